@@ -90,6 +90,15 @@ fn a_failed_check_has_an_exit_code_of_its_own() {
 }
 
 #[test]
+fn an_outage_that_misses_the_slo_fails_the_gate() {
+    // The overload makes the interval of the whole run wide enough to include 70%.
+    let scratch = Scratch::new("outage", r#"(slo: "crowd", good: "70%"),"#);
+    assert_eq!(scratch.code(&["run", "shop.ron", "--junit", "shop.xml"]), 99);
+    let xml = scratch.read("shop.xml");
+    assert!(xml.contains("<failure") && xml.contains("a fault or an incident") && !xml.contains("<skipped"), "{xml}");
+}
+
+#[test]
 fn junit_and_markdown_tell_the_same() {
     let scratch = Scratch::new("junit", FAILS);
     let arguments = ["run", "shop.ron", "--junit", "shop.xml", "--github-summary", "summary.md"];

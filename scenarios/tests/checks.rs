@@ -150,3 +150,31 @@ fn who_waits_in_vain_is_badly_served() {
     let journal = results.tables.iter().find(|table| table.name == "journal").expect("a fault has struck");
     assert!(journal.rows.iter().any(|row| row.contains(&"broken".to_owned())), "{:?}", journal.rows);
 }
+
+#[test]
+fn a_missed_limit_fails_in_a_run_with_a_fault_or_an_incident() {
+    const HEALTHY: &str = r#"Scenario(name: "gate", duration: "10min",
+        services: { "web": (workers: 1, queue: 10, endpoints: { "get": [Work("20ms")] }) },
+        workloads: { "users": (to: "web/get", rate: "10/s") })"#;
+    let errors = |rate, lasts| format!(r#"faults=[(what: Errors("{rate}"), when: At("3min"), lasts: "{lasts}")]"#);
+    let surge = r#"workloads.users.rate=Steps([("0s", "10/s"), ("3min", "60/s"), ("210s", "10/s")])"#;
+    let slo = r#"slo: "users", good: "99%", within: "1s""#;
+    for (disruption, expect) in [
+        (errors("100%", "30s").as_str(), slo),
+        (&errors("100%", "2min"), slo),
+        (&errors("100%", "30s"), r#"metric: "users.ok_share", above: "99%", during: Between("1min", "9min")"#),
+        // Too few errors for an incident.
+        (&errors("100%", "500ms"), r#"slo: "users", good: "99.99%""#),
+        // An incident without a fault.
+        (surge, r#"slo: "users", good: "97%""#),
+        (surge, r#"metric: "users.latency.mean", below: "55ms", during: BeforeFaults"#),
+    ] {
+        let late_fault = r#"faults=[(what: Errors("1%"), when: At("590s"), lasts: "1s")]"#;
+        let faults = if expect.contains("BeforeFaults") { late_fault } else { "faults=[]" };
+        let set = [faults.to_owned(), disruption.to_owned(), format!("expect=[({expect})]")];
+        let loaded = scenarios::load_from(&mut HEALTHY.as_bytes(), "gate", &set).unwrap();
+        let checks = scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results.checks;
+        assert_eq!(checks[0].verdict, Verdict::Fail, "{set:?}: {checks:?}");
+        assert!(checks[0].reason.contains("a fault or an incident"), "{set:?}: {checks:?}");
+    }
+}

@@ -6,6 +6,9 @@
 //! is on the wrong side, and is inconclusive otherwise. What has no interval, such as a count of a
 //! single run, is judged by itself.
 //!
+//! A fault or an incident widens the interval, but that is not sampling noise. In such a run, a check whose observed
+//! value misses the limit fails.
+//!
 //! Whoever keeps a store that breaks its promises learns it here, whatever else the file expects.
 
 use std::collections::BTreeMap;
@@ -19,7 +22,7 @@ use sim_core::results::{Check, Verdict, possible};
 use sim_core::stats::Interval;
 use sim_core::{Span, Time};
 
-use super::{CHANCE, LEVEL, Replication, find, load, stream};
+use super::{CHANCE, LEVEL, Replication, find, load, stream, troubles};
 use crate::measure::windows::{Covered, Windows};
 use crate::measure::{Measure, Meter, Readings, ServiceMeter, Tally};
 
@@ -34,7 +37,7 @@ pub(crate) fn checks(layout: &Layout<'_>, replications: &[Replication]) -> Vec<C
             parts.push((expect.during, replications.iter().map(list).collect()));
             parts.len() - 1
         });
-        checks.extend(check(layout.scenario, expect, &parts[known].1, replications));
+        checks.extend(check(layout, expect, &parts[known].1, replications));
     }
     checks
 }
@@ -74,7 +77,8 @@ fn broken_promises(layout: &Layout<'_>, replications: &[Replication]) -> Vec<Che
     runs.into_iter().map(check).collect()
 }
 
-fn check(scenario: &Scenario, expect: &Expect, figures: &[Vec<Figure>], replications: &[Replication]) -> Option<Check> {
+fn check(layout: &Layout<'_>, expect: &Expect, figures: &[Vec<Figure>], replications: &[Replication]) -> Option<Check> {
+    let scenario = layout.scenario;
     let (bounds, mut seen): (Bounds, Vec<(f64, Vec<f64>)>) = match &expect.slo {
         Some(workload) => {
             let seen = replications.iter().map(|one| good(scenario, one, workload, expect)).collect();
@@ -99,7 +103,14 @@ fn check(scenario: &Scenario, expect: &Expect, figures: &[Vec<Figure>], replicat
     let (low, high) = (interval.map(|ends| ends.0), interval.map(|ends| ends.1));
     let verdict =
         value.map_or(Verdict::Inconclusive, |value| bounds.judge(low.unwrap_or(value), high.unwrap_or(value)));
+    let missed_in_disruption = verdict == Verdict::Inconclusive
+        && value.is_some_and(|value| bounds.judge(value, value) == Verdict::Fail)
+        && replications.iter().any(|one| is_disrupted(layout, one, expect.during));
+    let verdict = if missed_in_disruption { Verdict::Fail } else { verdict };
     let reason = match (value, verdict) {
+        _ if missed_in_disruption => {
+            "the observed value misses the limit in a run with a fault or an incident".to_owned()
+        }
         (None, _) if replications.iter().all(|one| is_empty(one, expect.during)) => {
             format!("no step of the run was {}", expect.during)
         }
@@ -119,6 +130,17 @@ fn check(scenario: &Scenario, expect: &Expect, figures: &[Vec<Figure>], replicat
         verdict,
         reason,
     })
+}
+
+/// Whether a fault or an incident may have affected this part of the replication.
+fn is_disrupted(layout: &Layout<'_>, replication: &Replication, during: During) -> bool {
+    let windows = &replication.measure.windows;
+    if during != During::BeforeFaults {
+        return windows.saw_fault() || !troubles(layout, replication).is_empty();
+    }
+    // No fault has been injected yet, so only an incident that starts within the window counts.
+    let end = windows.find(during).and_then(|(_, covered)| covered.ends.last()).map_or(0.0, |end| end.as_secs_f64());
+    troubles(layout, replication).iter().any(|incident| incident.from_s.unwrap_or(0.0) < end)
 }
 
 /// The mean of what replications yielded, and its interval; of a single one that of its sections.

@@ -64,6 +64,11 @@ impl Windows {
         }
     }
 
+    /// Whether any fault has been injected.
+    pub(crate) fn saw_fault(&self) -> bool {
+        self.struck
+    }
+
     /// Which of them `during` is, and its steps.
     pub(crate) fn find(&self, during: During) -> Option<(usize, &Covered)> {
         let at = self.wanted.iter().position(|wanted| *wanted == during)?;
