@@ -11,16 +11,16 @@ use std::{env, fs};
 const SOURCES: [&str; 6] = [
     "sim-core/src",
     "models/src",
-    "scenarios/language/src",
-    "scenarios/monitoring/src",
+    "crates/language/src",
+    "crates/monitoring/src",
     "scenarios/src",
     "scenarios/src/study/cell.rs",
 ];
 /// What of that does neither.
 const OTHERS: [&str; 8] = [
-    "scenarios/language/src/catalog.rs",
-    "scenarios/language/src/text",
-    "scenarios/language/src/validate",
+    "crates/language/src/catalog.rs",
+    "crates/language/src/text",
+    "crates/language/src/validate",
     "scenarios/src/asked.rs",
     "scenarios/src/count.rs",
     "scenarios/src/figures/expectations",

@@ -7,7 +7,7 @@ use models::scale::Autoscaler;
 
 fn read(text: &str, overrides: &[&str]) -> Scenario {
     let source = overrides.iter().fold(Source::new("shop.ron", text), |source, set| source.set(set).unwrap());
-    crate::parse(&source, Path::new("..")).unwrap_or_else(|wrong| panic!("{wrong}")).scenario
+    crate::parse(&source, Path::new("../../scenarios")).unwrap_or_else(|wrong| panic!("{wrong}")).scenario
 }
 
 /// Whether both mean the same, each put in place of `of` in GOOD.

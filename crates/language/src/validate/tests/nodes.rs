@@ -92,7 +92,7 @@ fn nodes_that_come_and_go() {
     12 |     nodes: { "big": (count: 9, cpu: "8", memory: "32GiB", scale: (max: 0)), "small": (count: 3, cpu: "2", memory: "8GiB", regions: [...
        |                             ^ at nodes.big.count
 
-    error[E016]: ../no-provision.csv: cannot be read: No such file or directory (os error 2)
+    error[E016]: ../../scenarios/no-provision.csv: cannot be read: No such file or directory (os error 2)
       --> shop.ron:12:70
        |
     12 |     nodes: { "big": (count: 9, cpu: "8", memory: "32GiB", provision: Empirical(file: "no-provision.csv")), "small": (count: 3, cpu: ...

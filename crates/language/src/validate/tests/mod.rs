@@ -23,7 +23,7 @@ use crate::text::Source;
 const GOOD: &str = include_str!("good.ron");
 
 fn complaints(text: &str) -> Option<String> {
-    let wrong = crate::parse(&Source::new("shop.ron", text), Path::new(".."));
+    let wrong = crate::parse(&Source::new("shop.ron", text), Path::new("../../scenarios"));
     wrong.err().map(|diagnostics| diagnostics.render(false))
 }
 

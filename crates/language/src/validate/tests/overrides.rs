@@ -7,7 +7,7 @@ use super::*;
 /// The scenario that `GOOD` is with one override, or what is said about it.
 fn set(argument: &str) -> Result<crate::schema::Scenario, String> {
     let source = Source::new("shop.ron", GOOD).set(argument).map_err(|diagnostic| diagnostic.render(false))?;
-    let parsed = crate::parse(&source, Path::new(".."));
+    let parsed = crate::parse(&source, Path::new("../../scenarios"));
     parsed.map(|loaded| loaded.scenario).map_err(|diagnostics| diagnostics.render(false))
 }
 

@@ -28,7 +28,7 @@ fn settings_of_the_cluster() {
     7 |         endpoint_lag: Exponential(mean: "0s"),
       |                       ^^^^^^^^^^^ at cluster.endpoint_lag.Exponential
 
-    error[E016]: ../no-lag.csv: cannot be read: No such file or directory (os error 2)
+    error[E016]: ../../scenarios/no-lag.csv: cannot be read: No such file or directory (os error 2)
      --> shop.ron:7:23
       |
     7 |         endpoint_lag: Empirical(file: "no-lag.csv"),
@@ -97,7 +97,7 @@ fn pods() {
     17 |             pod: (cpu: "1", cpu_limit: "2", memory: "1GiB", pull: "5s", startup: LogNormal(mean: "3s", cv: 0.5)),
        |                                                     ^^^^^^ at services.shop.pod.memory
 
-    error[E016]: ../no-pulls.csv: cannot be read: No such file or directory (os error 2)
+    error[E016]: ../../scenarios/no-pulls.csv: cannot be read: No such file or directory (os error 2)
       --> shop.ron:17:69
        |
     17 | ...   pod: (cpu: "1", cpu_limit: "2", memory: "256MiB", pull: Empirical(file: "no-pulls.csv"), startup: LogNormal(mean: "3s", cv: 0....

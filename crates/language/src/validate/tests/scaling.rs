@@ -180,13 +180,13 @@ fn histories() {
         ),
     ]);
     assert_snapshot!(said, @r#"
-    error[E016]: ../no-history.csv: cannot be read: No such file or directory (os error 2)
+    error[E016]: ../../scenarios/no-history.csv: cannot be read: No such file or directory (os error 2)
       --> shop.ron:30:103
        |
     30 | ...plica: "5/s", history: (file: "no-history.csv"))), (replicas: 1)],
        |                                  ^^^^^^^^^^^^^^^^ at services.stock.groups[0].autoscaler.history.file
 
-    error[E016]: ../data/worldcup98.csv:1: no column "hits"; the header has t_s, requests
+    error[E016]: ../../scenarios/data/worldcup98.csv:1: no column "hits"; the header has t_s, requests
       --> shop.ron:30:103
        |
     30 | ...ica: "5/s", history: (file: "data/worldcup98.csv", column: "hits"))), (replicas: 1)],
