@@ -10,9 +10,9 @@
 use sim_core::{Observer, Span, Time};
 
 use crate::chaos::InjectionId;
-use crate::cluster::{Command, Container, Issued, PodId, ReplicaSetId};
 use crate::component::ComponentId;
-use crate::incident::{Affected, Incident};
+use crate::kubernetes::cluster::{Command, Container, Issued, PodId, ReplicaSetId};
+use crate::kubernetes::incident::{Affected, Incident};
 use crate::outcome::Outcome;
 use crate::place::NodeId;
 use crate::service::{Processor, Reachability, ReplicaId, Service, ServiceId, SplitDraws};

@@ -2,33 +2,26 @@
 //!
 //! No files, no wall clocks, no metrics, no plots: models are told the time and answer with effects.
 
-pub mod amount;
-pub mod api;
 pub mod balance;
 pub mod chaos;
 pub mod check;
-pub mod cluster;
-pub mod cluster_autoscaler;
 pub mod component;
 pub mod council;
-pub mod incident;
-mod labelled;
+mod delivery;
+mod kubernetes;
 pub mod network;
-pub mod node;
 pub mod outcome;
-pub mod pipeline;
 pub mod place;
-pub mod pod;
 pub mod policy;
 pub mod raft;
 pub mod reading;
-mod refuse;
 pub mod requests;
-pub mod rollout;
-pub mod scale;
-pub mod schedule;
 pub mod service;
-pub mod slots;
-mod table;
+mod support;
 pub mod traffic;
 pub mod world;
+
+// Folders group the modules by subject. The public paths are flat.
+pub use delivery::{pipeline, rollout};
+pub use kubernetes::{amount, api, cluster, cluster_autoscaler, incident, node, pod, scale, schedule};
+pub use support::slots;

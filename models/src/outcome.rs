@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::labelled::labelled;
+use crate::support::labelled::labelled;
 
 labelled! {
     /// How a call, or one attempt of it, ended. A simulated failure is a value, never an `Err`.

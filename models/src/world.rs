@@ -15,11 +15,11 @@ use sim_core::{Lane, Seed, Span, Ticket, Time};
 
 use crate::balance::{Balance, Pool};
 use crate::chaos::Chaos;
-use crate::cluster::{Cluster, ClusterSettings, Command, DeploymentId};
 use crate::component::{Answer, Bracket, ComponentId, Effect, Program};
+use crate::delivery::pipeline::Pipelines;
+use crate::kubernetes::cluster::{Cluster, ClusterSettings, Command, DeploymentId};
 use crate::network::Network;
 use crate::outcome::Outcome;
-use crate::pipeline::Pipelines;
 use crate::place::RegionId;
 use crate::policy::Turn;
 use crate::requests::Requests;
@@ -29,7 +29,7 @@ use crate::requests::setback::Setback;
 use crate::requests::task::TaskId;
 use crate::requests::workload::{Who, Workload, WorkloadId};
 use crate::service::{ReplicaId, ReplicaSettings, Servers, Service, ServiceId, ServiceSettings};
-use crate::table::Table;
+use crate::support::table::Table;
 
 pub use event::Event;
 pub use fact::{Fact, Gauge};

@@ -25,7 +25,7 @@ use super::power_of_choices::{Sample, check_choices};
 use super::{BackendId, Backends, Balance, Choice, Picked, Sampling, Settings, Settled, Surroundings};
 use crate::outcome::Outcome;
 use crate::place::RegionId;
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// The lowest of a weighted score over CPU, memory, latency, errors and connections.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -14,7 +14,7 @@ use sim_core::rng::hash_words;
 use sim_core::{Ratio, Time};
 
 use super::{BackendId, Backends, Balance, Choice, Settings, Surroundings};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// The server that has read most of the text, unless the calls are spread too unevenly.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

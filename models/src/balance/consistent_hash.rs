@@ -24,7 +24,7 @@ use sim_core::units::Ratio;
 
 use super::hash_table::HashTable;
 use super::{BackendId, Backends, Balance, Choice, Settings, Surroundings, WhenFull};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// The same key to the same backend, by consistent hashing.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -19,7 +19,7 @@ use sim_core::{Ratio, Span};
 use super::directions::Directions;
 use super::geographic::{ByRegion, above_regions};
 use super::{Balance, Balancer, Regions, RoundRobin, Settings, Surroundings};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// The share of checkers that have to find a region well.
 const WELL: f64 = 0.18;

@@ -11,7 +11,7 @@ use sim_core::{Ratio, Span, Time};
 
 use super::BackendId;
 use crate::outcome::Outcome;
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// When a backend is an outlier.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -16,7 +16,7 @@ use sim_core::{Draw, Ratio, Time};
 
 use super::tree::Tree;
 use super::{BackendId, Backends, Balance, Balancer, Choice, Follows, RoundRobin, Settings, Split, Surroundings};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// Regions in order of priority; inside, another balancer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -14,7 +14,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Draw, Span};
 
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// What the proxy in front of a service's servers does besides choosing one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 
 use super::tree::Tree;
 use super::{Balance, Balancer, PowerOfChoices, RoundRobin, Settings, Surroundings};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// Balancers above balancers, as DNS above global above regional ones.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

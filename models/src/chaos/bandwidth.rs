@@ -10,7 +10,7 @@ use sim_core::{Bytes, Span};
 
 use super::links::Disturbance;
 use super::{Disrupt, Hits, Injection, Settings};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 use crate::world::World;
 
 /// The link.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::{Disrupt, Hits, Injection, Settings};
-use crate::incident::Cause;
+use crate::kubernetes::incident::Cause;
 use crate::world::World;
 
 /// Ends the programs of its victims.

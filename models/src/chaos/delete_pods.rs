@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::{Disrupt, Hits, Injection, Replaced, Settings};
-use crate::incident::Cause;
+use crate::kubernetes::incident::Cause;
 use crate::world::World;
 
 /// Deletes its victims.

@@ -1,7 +1,7 @@
 //! A share of new calls fails at once, because the name of the service is not resolved.
 //!
 //! Calls in flight go on. Callers see it as having no backend. Left out: callers' caches of names, which
-//! would bridge a short failure; those are where names depend on the [API](crate::api).
+//! would bridge a short failure; those are where names depend on the [API](crate::kubernetes::api).
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -10,8 +10,8 @@ use sim_core::{Ratio, Span};
 
 use super::latency::all;
 use super::{Disrupt, Hits, Injection, Settings, check_share};
-use crate::api::Level;
-use crate::refuse::refuse;
+use crate::kubernetes::api::Level;
+use crate::support::refuse::refuse;
 use crate::world::World;
 
 /// What the program on each node asks.

@@ -13,15 +13,15 @@ use sim_core::{Draw, Draws, Sampler, Span, Time};
 
 use super::target::{Drawn, Side};
 use super::{Bandwidth, Chaos, Injection, InjectionId, Target};
-use crate::api::DnsCache;
-use crate::cluster::Cluster;
+use crate::kubernetes::api::DnsCache;
+use crate::kubernetes::cluster::Cluster;
 use crate::network::{self, Route};
 use crate::outcome::Outcome;
 use crate::policy::limit::Limit;
 use crate::requests::call::CallId;
 use crate::requests::setback::Kind;
 use crate::service::{ReplicaId, Servers, ServiceId};
-use crate::slots::{SlotId, Slots};
+use crate::support::slots::{SlotId, Slots};
 use crate::world::{Event, World};
 
 /// What happens to messages.

@@ -102,11 +102,11 @@ use dyn_clone::DynClone;
 use sim_core::sim::Cx;
 use sim_core::{Distribution, Recordings, Rng, Sampler, Span, strategies};
 
-use crate::cluster::ReleaseId;
 use crate::component::ComponentId;
+use crate::kubernetes::cluster::ReleaseId;
 use crate::requests::workload::WorkloadId;
 use crate::service::ServiceId;
-use crate::table::Table;
+use crate::support::table::Table;
 use crate::world::World;
 
 /// A fault's index, in the order of adding.

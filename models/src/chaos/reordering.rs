@@ -7,7 +7,7 @@ use sim_core::{Ratio, Span};
 
 use super::links::Disturbance;
 use super::{Disrupt, Hits, Injection, Settings, check_share};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 use crate::world::World;
 
 /// How many are held back, and for how long.

@@ -3,9 +3,9 @@
 use sim_core::rng::hash_words;
 use sim_core::{Draw, Draws, Rng};
 
-use crate::cluster::{Cluster, PodId, PoolId, ReplicaSetId};
 use crate::component::ComponentId;
 use crate::council::{CouncilId, Seat};
+use crate::kubernetes::cluster::{Cluster, PodId, PoolId, ReplicaSetId};
 use crate::place::{NodeId, Place, RegionId, ZoneId};
 use crate::raft::MemberId;
 use crate::requests::workload::WorkloadId;

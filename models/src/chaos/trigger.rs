@@ -9,10 +9,10 @@ use sim_core::sim::Cx;
 use sim_core::{Ratio, Span, Time};
 
 use super::{Chaos, CheckId, FaultId, Surroundings};
-use crate::cluster::ReleaseId;
+use crate::delivery::rollout::Phase;
+use crate::kubernetes::cluster::ReleaseId;
 use crate::policy::Turn;
 use crate::requests::plan::PolicyId;
-use crate::rollout::Phase;
 use crate::service::ServiceId;
 use crate::world::{Event, Fact, World};
 

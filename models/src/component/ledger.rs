@@ -16,8 +16,8 @@ use sim_core::{Span, Time};
 
 use super::{Answer, Bracket, Deed, Env, Kind, Reading, Settings, Surroundings, Use, User};
 use crate::outcome::Outcome;
-use crate::refuse::refuse;
 use crate::requests::task::TaskId;
+use crate::support::refuse::refuse;
 
 /// Remembers what was done.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -50,8 +50,8 @@ pub use queue::Queue;
 pub use store::{AtFollower, Store};
 pub use stream::Stream;
 
-use crate::cluster::ReplicaSetId;
 use crate::council::{Council, CouncilSettings, RaftGroup};
+use crate::kubernetes::cluster::ReplicaSetId;
 use crate::outcome::Outcome;
 use crate::place::RegionId;
 pub use crate::reading::{Kind, Reading};

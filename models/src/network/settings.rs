@@ -13,7 +13,7 @@ use sim_core::dist::Distribution;
 use sim_core::units::Ratio;
 
 use super::City;
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// A region: zones near each other.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -16,7 +16,7 @@ use sim_core::{Ratio, Span, Time};
 use super::{Admit, Passage, Policy, Report, Settings, Settle, Wake, check_limit};
 use crate::outcome::Outcome;
 use crate::reading::{Kind, Reading};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// Ends a call that takes far longer than most.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -28,7 +28,7 @@ use sim_core::{Ratio, Span, Time};
 use super::{Admit, Effect, Passage, Policy, Report, Settings, Settle, Turn};
 use crate::outcome::Outcome;
 use crate::reading::{Kind, Reading};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// When a service is left alone, and for how long.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

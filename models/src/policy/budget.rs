@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, Span, Time};
 
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// How many retries there may be.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

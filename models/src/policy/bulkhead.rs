@@ -15,8 +15,8 @@ use sim_core::{Span, Time};
 use super::{Admit, Effect, Passage, Policy, Report, Settings, Settle, Wake};
 use crate::outcome::Outcome;
 use crate::reading::{Kind, Reading};
-use crate::refuse::refuse;
 use crate::requests::call::CallId;
+use crate::support::refuse::refuse;
 
 /// How many calls there may be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -15,7 +15,7 @@ use sim_core::{Ratio, Span, Time};
 use super::{Admit, Passage, Policy, Report, Settings, Settle, To, Wake, check_limit};
 use crate::outcome::Outcome;
 use crate::reading::{Kind, Reading};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// Sends a slow call again and goes on waiting for both.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -16,7 +16,7 @@ use super::budget::{Budget, Purse};
 use super::{Admit, Habit, Passage, Policy, Report, Settings, Settle, To};
 use crate::outcome::Outcome;
 use crate::reading::{Kind, Reading};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// Sends a call again after a failure.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

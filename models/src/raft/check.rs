@@ -18,7 +18,7 @@ use super::group::{Host, Watch};
 use super::journal::Loss;
 use super::log::{Entry, Index, Payload, Position, Term};
 use super::member::{Input, Member, Output, Role};
-use crate::labelled::labelled;
+use crate::support::labelled::labelled;
 
 labelled! {
     /// What must hold.

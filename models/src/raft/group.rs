@@ -36,7 +36,7 @@ use super::journal::{Loss, WriteId};
 use super::member::{Input, Member, Output, Role};
 use super::message::Message;
 use super::settings::Settings;
-use crate::slots::{SlotId, Slots};
+use crate::support::slots::{SlotId, Slots};
 
 /// What a group is like.
 #[derive(Clone, Debug, PartialEq)]

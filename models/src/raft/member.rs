@@ -32,7 +32,7 @@ use super::message::{Body, Message, Round};
 use super::mutant::Mutant;
 use super::progress::{Flow, Progress};
 use super::settings::{Reads, Settings};
-use crate::labelled::labelled;
+use crate::support::labelled::labelled;
 
 labelled! {
     /// What a member is at present.

@@ -2,7 +2,7 @@
 //!
 //! Outside of tests, and without the feature `mutants`, each question after one is answered "no" by the compiler.
 
-use crate::labelled::labelled;
+use crate::support::labelled::labelled;
 
 labelled! {
     /// One bug.

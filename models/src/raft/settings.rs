@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::Span;
 
 use super::mutant::Mutant;
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// How reads that must see every write are answered without an entry in the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

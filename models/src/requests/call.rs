@@ -11,8 +11,8 @@ use sim_core::{Draws, Span, Ticket, Time};
 
 use crate::balance::{Choice, Picked, Settled};
 use crate::chaos::{Message, Side};
-use crate::cluster::PodId;
 use crate::component::ComponentId;
+use crate::kubernetes::cluster::PodId;
 use crate::outcome::Outcome;
 use crate::place::{Place, RegionId};
 use crate::policy::{Admit, Effect, Habit, Memo, Passage, Settle, To, Wake};
@@ -22,7 +22,7 @@ use crate::requests::setback::{Kind, Repeat};
 use crate::requests::task::{Task, TaskId};
 use crate::requests::workload::{Customer, WorkloadId};
 use crate::service::ReplicaId;
-use crate::slots::{ListId, SlotId};
+use crate::support::slots::{ListId, SlotId};
 use crate::world::{Due, Event, Fact, IN_FLIGHT_MAX, Transit, World};
 pub(crate) use line::Queued;
 

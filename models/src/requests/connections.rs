@@ -16,7 +16,7 @@ use super::task::TaskId;
 use crate::component::ComponentId;
 use crate::outcome::Outcome;
 use crate::service::{Replica, ReplicaId, ServiceId};
-use crate::slots::{SlotId, Slots};
+use crate::support::slots::{SlotId, Slots};
 use crate::world::{Fact, World};
 
 /// Names a connection while its pool keeps it.

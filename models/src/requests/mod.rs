@@ -26,8 +26,8 @@ use self::workload::{Workload, WorkloadId};
 use crate::balance::{BackendId, Picked};
 use crate::policy::Effect;
 use crate::service::{ReplicaId, ServiceId};
-use crate::slots::{Lists, Slots};
-use crate::table::{Table, found_by_id};
+use crate::support::slots::{Lists, Slots};
+use crate::support::table::{Table, found_by_id};
 
 /// All workloads, endpoints, calls and tasks.
 #[derive(Clone)]

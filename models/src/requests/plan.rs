@@ -10,7 +10,7 @@ use crate::component::ComponentId;
 use crate::outcome::Outcome;
 use crate::policy::{Habit, Policy};
 use crate::service::ServiceId;
-use crate::table::Table;
+use crate::support::table::Table;
 
 /// An operation's position in the world's [`Plan`].
 pub(crate) type Position = u32;

@@ -15,9 +15,8 @@ use sim_core::{Span, Time};
 
 pub use census::{Held, Holder, Lines};
 
-use crate::cluster::ReplicaSetId;
 use crate::component::ComponentId;
-use crate::labelled::labelled;
+use crate::kubernetes::cluster::ReplicaSetId;
 use crate::network::Route;
 use crate::outcome::Outcome;
 use crate::requests::Requests;
@@ -26,6 +25,7 @@ use crate::requests::plan::SiteId;
 use crate::requests::task::TaskId;
 use crate::requests::workload::WorkloadId;
 use crate::service::{ReplicaId, ServiceId};
+use crate::support::labelled::labelled;
 use crate::world::{Fact, World};
 
 /// A delay explains a call that took up to so many times as long.

@@ -18,7 +18,7 @@ use crate::requests::plan::{Asks, By, CallSite, Op, Position, SiteId, Wanted};
 use crate::requests::setback::{Kind, Meets};
 use crate::requests::workload::{Customer, WorkloadId};
 use crate::service::{Processor, Reachability, ReplicaId, ServiceId};
-use crate::slots::SlotId;
+use crate::support::slots::SlotId;
 use crate::world::{Due, Event, Fact, IN_FLIGHT_MAX, World};
 
 /// Before it has reached its replica.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::dist::{Distribution, Recordings, Sampler};
 use sim_core::{Draws, Span};
 
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// How many tokens, as a distribution with a long tail (LogNormal).
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -10,8 +10,8 @@ use sim_core::{Span, Time};
 
 use super::{Processor, Replica, ReplicaId, ReplicaSettings, Servers, ServiceSettings};
 use crate::chaos::{ClockSkew, InjectionId, Script};
-use crate::cluster::{Container, PodId};
-use crate::incident::Cause;
+use crate::kubernetes::cluster::{Container, PodId};
+use crate::kubernetes::incident::Cause;
 use crate::requests::task::TaskId;
 use crate::world::{Due, Event, World};
 

@@ -29,8 +29,8 @@ pub use shed::Shedding;
 pub(crate) use versions::{SplitDraws, Versions};
 
 use crate::balance::{BackendId, Choice, Pool, Proxy, Settled};
-use crate::cluster::{DefectsId, PodId};
 use crate::component::ComponentId;
+use crate::kubernetes::cluster::{DefectsId, PodId};
 use crate::outcome::Outcome;
 use crate::place::{Place, RegionId};
 use crate::requests::call::Queued;

@@ -5,7 +5,7 @@ use sim_core::{Span, Time};
 
 use super::{Pool, Processor, Replica, ReplicaId, ReplicaSettings, Service, ServiceId, Shedding, Upstream, Versions};
 use crate::balance::{Balance, Checks};
-use crate::table::{Table, found_by_id};
+use crate::support::table::{Table, found_by_id};
 use crate::world::{Event, World};
 
 /// All services and their replicas.

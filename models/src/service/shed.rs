@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Span, Time};
 
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// What a server turns away though it could take it up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

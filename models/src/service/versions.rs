@@ -7,9 +7,9 @@
 use sim_core::rng::hash_words;
 use sim_core::{Draw, Draws, Span};
 
+use crate::delivery::rollout::canary::WEIGHT_MAX;
+use crate::delivery::rollout::{Observed, Traffic};
 use crate::outcome::Outcome;
-use crate::rollout::canary::WEIGHT_MAX;
-use crate::rollout::{Observed, Traffic};
 
 /// The part of a request's chance that decides about its version.
 const SPLIT: u64 = u64::MAX;

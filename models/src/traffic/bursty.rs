@@ -16,7 +16,7 @@ use sim_core::{Draw, Rng, Span, Time};
 
 use super::curve::Clock;
 use super::{Arrive, Settings, Surroundings, clock};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// Settings of bursty arrivals.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -10,7 +10,7 @@ use sim_core::figure::Better;
 use sim_core::strategy::Lever;
 
 use crate::reading::{Kind, Reading};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// Clients who each hold a connection to one replica, and ask for another when it is lost.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -22,7 +22,7 @@ use sim_core::{Rng, Span, Time};
 use super::curve::Slope;
 use super::traces::CountTrace;
 use super::{Arrive, Settings, Surroundings};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// A float counts no further.
 const REQUESTS_MAX: f64 = (1_u64 << 53) as f64;

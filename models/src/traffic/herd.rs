@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{Draw, Rng, Span, Time};
 
 use super::{Arrive, Settings, Surroundings};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// Backstops against typing errors.
 const COUNT_MAX: u32 = 10_000_000;

@@ -26,7 +26,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::dist::Distribution;
 use sim_core::{Rng, Time, strategies};
 
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 pub use bursty::{Bursty, Phase};
 pub use clients::Clients;

@@ -19,7 +19,7 @@ use sim_core::units::{Rate, Ratio};
 use sim_core::{Span, Time};
 
 use super::curve::{Curve, Factor, Knot, Term};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// A rate over time.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -15,7 +15,7 @@ use super::clock;
 use super::curve::Clock;
 use super::traces::{TimeTrace, Works};
 use super::{Arrive, Settings, Surroundings};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// Settings of recorded arrival times.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -5,10 +5,10 @@ use std::hash::{Hash, Hasher};
 use sim_core::Draws;
 
 use crate::chaos::{CheckId, FaultId, InjectionId, ResendId};
-use crate::cluster::{DeploymentId, IssuedId, PodEvent, PodId, PoolId, ReleaseId, ReplicaSetId};
 use crate::component::ComponentId;
+use crate::delivery::pipeline::{JobId, PipelineId};
+use crate::kubernetes::cluster::{DeploymentId, IssuedId, PodEvent, PodId, PoolId, ReleaseId, ReplicaSetId};
 use crate::outcome::Outcome;
-use crate::pipeline::{JobId, PipelineId};
 use crate::place::NodeId;
 use crate::requests::call::CallId;
 use crate::requests::task::TaskId;

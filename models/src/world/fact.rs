@@ -2,16 +2,18 @@
 
 use sim_core::Span;
 
-use crate::api;
 use crate::chaos::{CheckId, FaultId, InjectionId};
-use crate::cluster::{ClusterGauge, Command, PoolId, ReleaseId, ReplicaSetId};
 use crate::component::ComponentId;
 use crate::council::{CouncilId, Status};
-use crate::incident::{Affected, Recovery};
+use crate::delivery::pipeline::{News, PipelineId};
+use crate::delivery::rollout::{Phase, Reason as RolloutReason};
+use crate::kubernetes::api;
+use crate::kubernetes::cluster::{ClusterGauge, Command, PoolId, ReleaseId, ReplicaSetId};
+use crate::kubernetes::incident::{Affected, Recovery};
+use crate::kubernetes::pod::probe::ProbeKind;
+use crate::kubernetes::scale::Reason;
 use crate::outcome::Outcome;
-use crate::pipeline::{News, PipelineId};
 use crate::place::{NodeId, RegionId};
-use crate::pod::probe::ProbeKind;
 use crate::policy::{Report, Turn};
 use crate::raft::MemberId;
 use crate::raft::check::Rule;
@@ -19,8 +21,6 @@ use crate::requests::call::CallId;
 use crate::requests::plan::{EndpointId, PolicyId, SiteId};
 use crate::requests::setback::{Holder, Lines, Repeat, Setback};
 use crate::requests::workload::WorkloadId;
-use crate::rollout::{Phase, Reason as RolloutReason};
-use crate::scale::Reason;
 use crate::service::{ReplicaId, ServiceId};
 
 /// What happened and is worth telling.

@@ -14,8 +14,8 @@ use sim_core::sim::Cx;
 
 use super::Act;
 use crate::chaos::{Build, Disrupt, Hits, Injection, Named, Settings, Surroundings};
-use crate::refuse::refuse;
 use crate::requests::workload::WorkloadId;
+use crate::support::refuse::refuse;
 use crate::world::World;
 
 /// Whose traffic, and how much of it.

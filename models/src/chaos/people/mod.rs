@@ -1,7 +1,7 @@
 //! People who act: what somebody on call does, at a time or when something happens, and some minutes late.
 //!
 //! To the world it is like a fault: it begins at its time, has its targets, and may be taken back. What it does to the
-//! cluster is a [command](crate::cluster::Command), as those of controllers are: without a leader of the control plane,
+//! cluster is a [command](crate::kubernetes::cluster::Command), as those of controllers are: without a leader of the control plane,
 //! people wait too. What needs no control plane, a cable that is plugged in again, is done at once.
 //!
 //! Left out: people who do only half of it, or in the wrong place; write that down as another action.

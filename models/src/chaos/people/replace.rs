@@ -8,7 +8,7 @@ use sim_core::sim::Cx;
 
 use super::Act;
 use crate::chaos::{Disrupt, Hits, Injection, Settings};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 use crate::world::World;
 
 /// Replaces members of the control plane, or of the target's `component`, those first that are gone: one, unless the target

@@ -17,14 +17,14 @@ use sim_core::{Draw, Draws, Ratio, Span, Time};
 use super::Act;
 use crate::balance::Balance;
 use crate::chaos::{Build, Disrupt, Hits, Injection, Named, Settings, Surroundings};
-use crate::cluster::{ReplicaSetId, Source};
+use crate::kubernetes::cluster::{ReplicaSetId, Source};
+use crate::kubernetes::scale::Scale;
 use crate::outcome::Outcome;
 use crate::policy::{Admit, Habit, Memo, Passage, Policy, Report, Settle, Wake};
-use crate::refuse::refuse;
 use crate::requests::call::CallId;
 use crate::requests::plan::SiteId;
-use crate::scale::Scale;
 use crate::service::{ReplicaId, ServiceId, Shedding};
+use crate::support::refuse::refuse;
 use crate::world::World;
 
 /// What is changed, and how soon for everybody.

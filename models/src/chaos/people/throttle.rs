@@ -12,8 +12,8 @@ use super::Act;
 use crate::chaos::links::Disturbance;
 use crate::chaos::{Build, Disrupt, Hits, Injection, Named, Settings, Surroundings, Target};
 use crate::policy::limit::{LimitSettings, TokenBucket};
-use crate::refuse::refuse;
 use crate::requests::workload::WorkloadId;
+use crate::support::refuse::refuse;
 use crate::world::World;
 
 /// Whose requests, and how many of them are let in.

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{Rng, Span, Time};
 
 use super::{Recur, Settings, exponential};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 const HOUR: u64 = 3_600_000_000_000;
 const DAY: u64 = 24 * HOUR;

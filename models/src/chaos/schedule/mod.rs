@@ -24,7 +24,7 @@ use dyn_clone::DynClone;
 use sim_core::{Draw, Rng, Span, Time, strategies};
 
 use super::{Build, Occurrence, Surroundings, Trigger};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// Decides when a fault strikes.
 pub trait Recur: DynClone {

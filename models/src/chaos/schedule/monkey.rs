@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{Rng, Span, Time};
 
 use super::{Recur, Settings, before, check_window, happens};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// How likely each candidate is hit, and how often that is drawn.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{Rng, Span, Time};
 
 use super::{Recur, Settings, happens};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// At each of these times, in order; written `Times(["1min", "90s"])`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

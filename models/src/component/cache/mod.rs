@@ -27,9 +27,9 @@ pub use store::{Coalesce, Found, Store, Told};
 
 use super::{Answer, Bracket, Env, Kind, Program, Reading, Settings, Surroundings, Use, User};
 use crate::outcome::Outcome;
-use crate::refuse::refuse;
 use crate::requests::task::TaskId;
 use crate::service::ReplicaId;
+use crate::support::refuse::refuse;
 
 /// Answers by key.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::strategy::Lever;
 use sim_core::{Draw, Draws, Ratio, Span, Time};
 
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// How a database is backed up.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -12,8 +12,8 @@ use sim_core::{Span, Time};
 
 use super::backup::Moment;
 use super::{Data, Due};
-use crate::cluster::ReplicaSetId;
 use crate::component::{Env, User};
+use crate::kubernetes::cluster::ReplicaSetId;
 use crate::service::ServiceId;
 
 /// A change of the form of the data, before the pods of a version start.

@@ -48,12 +48,12 @@ use super::{
     Answer, Answers, Ask, Bracket, Deed, Division, Env, Keeper, Kind, Program, Reading, Settings, Surroundings, Use,
     User,
 };
-use crate::cluster::ReplicaSetId;
+use crate::kubernetes::cluster::ReplicaSetId;
 use crate::outcome::Outcome;
 use crate::place::RegionId;
-use crate::refuse::refuse;
 use crate::requests::plan::EndpointId;
 use crate::service::{ReplicaId, ServiceId};
+use crate::support::refuse::refuse;
 
 /// One of the copies of a shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

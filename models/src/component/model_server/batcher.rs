@@ -18,7 +18,7 @@ use super::gpus::{OWN_GPUS, check_guest};
 use super::hardware::{Speed, check_table, look_up};
 use super::servers::{Machine, Said, Servers};
 use crate::component::{Bracket, Footprint, Kind, Reading, Settings, Surroundings, Use, User};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// A model whose requests are answered in batches, as Triton's dynamic batcher makes them.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -21,9 +21,9 @@ use super::runners::{Asked, MEMORY, Needs, News, Runners};
 use crate::component::timer::Timer;
 use crate::component::{Answer, Bracket, Env, Guest, Kind, Program, Reading, Settings, Surroundings, Use, User};
 use crate::outcome::Outcome;
-use crate::refuse::refuse;
 use crate::requests::task::TaskId;
 use crate::service::ReplicaId;
+use crate::support::refuse::refuse;
 
 /// The GPUs of each server, where several models share them, by the rules of Ollama. Models say so: `on: "gpus"`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

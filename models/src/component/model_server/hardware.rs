@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::Span;
 
 use super::scheduler::Step;
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// A kind of GPU.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

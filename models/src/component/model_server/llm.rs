@@ -12,7 +12,7 @@ use super::hardware::{Gpu, Hardware, ModelConfig, Speed, StepTime};
 use super::scheduler::{Limits, Policy, Request, Step};
 use super::servers::{Machine, Said, Servers};
 use crate::component::{Bracket, Footprint, Kind, Reading, Settings, Surroundings, Use, User};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// A language model that servers keep on their GPUs, as vLLM does.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -29,7 +29,7 @@ pub use self::hikari::HikariCp;
 pub use self::pgbouncer::{Bouncer, Mode};
 pub use self::shelf::{Act, Shelf};
 use super::{Bracket, Kind, Reading, Settings, Surroundings, Use};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// What happens to a pool.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -22,9 +22,9 @@ pub use self::broker::{Act, Broker, Why};
 use super::timer::Timer;
 use super::{Answer, Bracket, Env, Kind, Program, Reading, Settings, Surroundings, Use, User};
 use crate::outcome::Outcome;
-use crate::refuse::refuse;
 use crate::requests::plan::SiteId;
 use crate::service::ReplicaId;
+use crate::support::refuse::refuse;
 
 /// Messages for consumers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

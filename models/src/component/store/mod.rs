@@ -35,9 +35,9 @@ use crate::council::{Council, RaftGroup};
 use crate::outcome::Outcome;
 use crate::raft::check::Rule;
 use crate::raft::{Index, Input, MemberId, Output, Payload, Role, Term};
-use crate::refuse::refuse;
 use crate::requests::task::TaskId;
 use crate::service::{ReplicaId, ServiceId};
+use crate::support::refuse::refuse;
 
 /// Keys and values that members agree on.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

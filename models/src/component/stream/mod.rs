@@ -30,9 +30,9 @@ use self::group::{Group, Rules};
 use self::log::{Commit, Log};
 use super::{Answer, Bracket, Env, Kind, Program, Reading, Settings, Surroundings, Use, User};
 use crate::outcome::Outcome;
-use crate::refuse::refuse;
 use crate::requests::plan::SiteId;
 use crate::service::ReplicaId;
+use crate::support::refuse::refuse;
 
 /// Records in partitions, for a group of readers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -10,7 +10,7 @@ use sim_core::stats::Histogram;
 use sim_core::{Draw, Draws, Ratio, Span, Time};
 
 use super::{Estimate, EstimateSettings, Sample};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// By how much slower calls are than when there is no line.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -24,7 +24,7 @@ use window::Windowed;
 use super::{Admit, Passage, Policy, Report, Settings, Settle};
 use crate::outcome::Outcome;
 use crate::reading::{Kind, Reading};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// Says how many calls may be under way.
 pub trait Estimate: DynClone {

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{Draw, Draws, Ratio, Span, Time};
 
 use super::{Estimate, EstimateSettings, Sample};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 fn check_range(first: u32, min: u32, max: u32) -> Result<(), String> {
     refuse!(min == 0, "min: nobody would ever get through");

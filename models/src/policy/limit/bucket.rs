@@ -9,7 +9,7 @@ use sim_core::strategy::Lever;
 use sim_core::{Rate, Span, Time};
 
 use super::{Limit, LimitSettings};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// Tokens that come at a rate.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -9,7 +9,7 @@ use sim_core::strategy::Lever;
 use sim_core::{Span, Time};
 
 use super::{Limit, LimitSettings};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// So many calls in each cycle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -6,7 +6,7 @@ use sim_core::sim::Cx;
 use super::{ON_THE_WAY, Task, TaskId};
 use crate::chaos::Message;
 use crate::component::Program;
-use crate::incident::Cause;
+use crate::kubernetes::incident::Cause;
 use crate::outcome::Outcome;
 use crate::requests::setback::Kind;
 use crate::service::{Processor, ReplicaId};

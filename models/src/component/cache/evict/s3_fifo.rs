@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::Ratio;
 
 use super::{Comes, Entries, EntryId, Evict, List, Settings, part};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// What is new passes through a small queue first; most of it is never asked for again and soon gone.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -10,7 +10,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Comes, Entries, EntryId, Evict, List, Settings};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// `Lru` in steps: each time an entry is found it rises by one.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

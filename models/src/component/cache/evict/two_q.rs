@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::Ratio;
 
 use super::{Comes, Entries, EntryId, Evict, List, Settings, part};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// What is new has a queue of its own, and joins the others if it is asked for after it has left that.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

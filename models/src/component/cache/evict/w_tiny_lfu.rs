@@ -13,7 +13,7 @@ use sim_core::Ratio;
 
 use super::slru::Segments;
 use super::{Comes, Entries, EntryId, Evict, List, Settings, part};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// What is new gets in only if it was asked for more often than what would have to go.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

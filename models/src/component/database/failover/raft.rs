@@ -13,7 +13,7 @@ use sim_core::{Draw, Draws, Seed, Span, Time};
 use super::{Promote, Settings, Verdict, View};
 use crate::raft::Loss;
 use crate::raft::group::{Group, GroupSettings};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// By Raft, whose heartbeats and elections are set to this.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -21,7 +21,7 @@ use crate::component::database::restore::{OF_BACKUPS, and_of_backups};
 use crate::component::database::{COMMON, OF_ROWS};
 use crate::component::{Answers, Deed, Env, Kind, Reading, User};
 use crate::outcome::Outcome;
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// One copy takes all writes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

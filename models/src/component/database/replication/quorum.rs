@@ -18,7 +18,7 @@ use crate::component::database::COMMON;
 use crate::component::database::restore::{OF_BACKUPS, and_of_backups};
 use crate::component::{Answers, Env, Kind, Reading, User};
 use crate::outcome::Outcome;
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// Any copy takes reads and writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

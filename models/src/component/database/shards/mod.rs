@@ -28,7 +28,7 @@ pub use slots::Slots;
 pub use table::{Held, Move, Range};
 pub use whole::Whole;
 
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 use table::Table;
 
 strategies! {

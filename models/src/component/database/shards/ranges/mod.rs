@@ -20,7 +20,7 @@ use self::balance::{Load, migration};
 use self::load::Decider;
 use super::table::{Held, Line, Range, Table};
 use super::{Data, Divide, Due, Settings, Shards, check_shards, hash};
-use crate::refuse::refuse;
+use crate::support::refuse::refuse;
 
 /// Divides keys into ranges that split and move.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

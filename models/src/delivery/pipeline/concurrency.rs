@@ -1,0 +1,138 @@
+//! Concurrency groups: of all runs and jobs in a group only one is in progress.
+//!
+//! By the rules of GitHub Actions. One more may be pending, and a newer one takes its place, even where nothing that is in
+//! progress is cancelled: of eight quick pushes only the first and the last are deployed. With `queue: Max` up to a
+//! hundred wait, first come first served, and who finds all places taken is cancelled.
+
+use std::collections::VecDeque;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::support::refuse::refuse;
+
+/// So many wait at most where all may.
+const PENDING_MAX: usize = 100;
+
+/// What must not be in progress beside others of its group, in whichever pipeline they are.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Concurrency {
+    /// The group's name; capitals make no difference.
+    pub group: String,
+    /// Whether a newer one cancels what is in progress. Default false.
+    #[serde(default)]
+    pub cancel_in_progress: bool,
+    /// How many wait meanwhile. Default Single.
+    #[serde(default)]
+    pub queue: Queue,
+}
+
+/// Who waits until the group is free.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub enum Queue {
+    /// Only the newest: whoever waited before is cancelled.
+    #[default]
+    Single,
+    /// Up to 100, one after the other.
+    Max,
+}
+
+impl Concurrency {
+    /// What is wrong with it, if anything is: "field: complaint".
+    pub fn check(&self) -> Result<(), String> {
+        refuse!(self.group.is_empty(), "group: a group has a name");
+        refuse!(
+            self.cancel_in_progress && self.queue == Queue::Max,
+            "queue: nobody waits for what is cancelled; leave out `cancel_in_progress` or this"
+        );
+        Ok(())
+    }
+
+    /// Whether both are of one group.
+    pub fn is_same(&self, other: &Concurrency) -> bool {
+        self.key() == other.key()
+    }
+
+    /// What its group goes by.
+    pub(super) fn key(&self) -> String {
+        self.group.to_lowercase()
+    }
+}
+
+/// A group: who is in progress, and who is pending.
+#[derive(Clone, Debug)]
+pub struct Group<T> {
+    in_progress: Option<T>,
+    pending: VecDeque<T>,
+}
+
+impl<T> Default for Group<T> {
+    fn default() -> Group<T> {
+        Group { in_progress: None, pending: VecDeque::new() }
+    }
+}
+
+impl<T: Copy + PartialEq> Group<T> {
+    /// Somebody comes; says who is to be cancelled for it. Who is in progress has to [leave](Group::leave) all the same.
+    pub fn enter(&mut self, who: T, how: &Concurrency) -> Vec<T> {
+        let Some(busy) = self.in_progress else {
+            self.in_progress = Some(who);
+            return Vec::new();
+        };
+        if how.queue == Queue::Max && self.pending.len() >= PENDING_MAX {
+            return vec![who];
+        }
+        let replaced = if how.queue == Queue::Single { std::mem::take(&mut self.pending) } else { VecDeque::new() };
+        self.pending.push_back(who);
+        replaced.into_iter().chain(how.cancel_in_progress.then_some(busy)).collect()
+    }
+
+    /// Somebody has ended, or was cancelled; says who is in progress from now on, if that is another.
+    pub fn leave(&mut self, who: T) -> Option<T> {
+        self.pending.retain(|other| *other != who);
+        if self.in_progress != Some(who) {
+            return None;
+        }
+        self.in_progress = self.pending.pop_front();
+        self.in_progress
+    }
+
+    /// Whether it is this one's turn.
+    pub fn is_in_progress(&self, who: T) -> bool {
+        self.in_progress == Some(who)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn how(cancel_in_progress: bool, queue: Queue) -> Concurrency {
+        Concurrency { group: "production".to_owned(), cancel_in_progress, queue }
+    }
+
+    #[test]
+    fn the_newest_takes_the_place_of_who_waits() {
+        let (mut group, how) = (Group::default(), how(false, Queue::Single));
+        let cancelled: Vec<Vec<u32>> = (1..=4).map(|run| group.enter(run, &how)).collect();
+        assert_eq!(cancelled, [vec![], vec![], vec![2], vec![3]]);
+        assert_eq!((group.leave(1), group.leave(4)), (Some(4), None));
+    }
+
+    #[test]
+    fn who_is_cancelled_still_has_to_end() {
+        let (mut group, how) = (Group::default(), how(true, Queue::Single));
+        assert_eq!((group.enter(1, &how), group.enter(2, &how)), (vec![], vec![1]));
+        assert!(!group.is_in_progress(2));
+        assert_eq!(group.leave(1), Some(2));
+    }
+
+    #[test]
+    fn a_long_queue_is_full_at_a_hundred() {
+        let (mut group, how) = (Group::default(), how(false, Queue::Max));
+        assert!((0..=100).all(|run| group.enter(run, &how).is_empty()));
+        assert_eq!((group.enter(101, &how), group.leave(0)), (vec![101], Some(1)));
+    }
+}

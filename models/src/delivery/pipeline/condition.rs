@@ -1,0 +1,394 @@
+//! The conditions of jobs: the expressions of GitHub Actions, as far as a pipeline has something to say.
+//!
+//! `success()` asks of all ancestors, not only of those in `needs`: one job that was skipped skips everything below it. A
+//! condition that asks for no status at all means `success() && (…)`. Values are compared as there: text without regard to
+//! capitals, and what is of two kinds as numbers. Left out: contexts other than `needs`, and functions that make text.
+
+use super::run::Conclusion;
+use crate::support::refuse::refuse;
+
+/// The condition of a job.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Condition(Expression);
+
+#[derive(Clone, Debug, PartialEq)]
+enum Expression {
+    Value(Value),
+    Status(Status),
+    /// `needs.build.result`, or of all of them.
+    Result(Option<String>),
+    Not(Box<Expression>),
+    Binary(Operator, Box<[Expression; 2]>),
+    Text(Search, Box<[Expression; 2]>),
+}
+
+#[derive(Clone, Debug, PartialEq)]
+enum Value {
+    Null,
+    Bool(bool),
+    Number(f64),
+    Text(String),
+    List(Vec<String>),
+}
+
+/// What has become of a run so far.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Status {
+    Success,
+    Failure,
+    Cancelled,
+    Always,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Operator {
+    Or,
+    And,
+    Equal,
+    Unequal,
+    Less,
+    LessOrEqual,
+    Greater,
+    GreaterOrEqual,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Search {
+    Contains,
+    StartsWith,
+    EndsWith,
+}
+
+/// By how tightly they bind, the loosest first; of two that begin alike the longer one first.
+const OPERATORS: [&[(&str, Operator)]; 4] = [
+    &[("||", Operator::Or)],
+    &[("&&", Operator::And)],
+    &[("==", Operator::Equal), ("!=", Operator::Unequal)],
+    &[("<=", Operator::LessOrEqual), (">=", Operator::GreaterOrEqual), ("<", Operator::Less), (">", Operator::Greater)],
+];
+
+/// Nobody nests more in a condition.
+const PARTS_MAX: usize = 200;
+
+/// What a condition can ask for.
+pub(super) struct Facts<'a> {
+    /// How all jobs ended that this one comes after, at whatever distance.
+    pub(super) ancestors: &'a [Conclusion],
+    /// How those ended that it names.
+    pub(super) needs: &'a [(&'a str, Conclusion)],
+    /// Whether the run was cancelled.
+    pub(super) cancelled: bool,
+}
+
+impl Condition {
+    /// The condition that a file has written, with or without `${{ }}`.
+    ///
+    /// # Errors
+    ///
+    /// What cannot be understood, or is not known here.
+    pub fn parse(text: &str) -> Result<Condition, String> {
+        let text = text.trim();
+        let inner = text.strip_prefix("${{").and_then(|rest| rest.strip_suffix("}}")).unwrap_or(text);
+        refuse!(inner.matches(['(', '!']).count() > PARTS_MAX, "more than {PARTS_MAX} brackets and negations");
+        let mut parser = Parser { rest: inner.trim_start() };
+        let expression = parser.binary(0)?;
+        refuse!(!parser.rest.is_empty(), "{:?} is too much here", parser.rest);
+        let is_default = !expression.any(&|part| matches!(part, Expression::Status(_)));
+        let success = Expression::Status(Status::Success);
+        Ok(Condition(match is_default {
+            true => Expression::Binary(Operator::And, Box::new([success, expression])),
+            false => expression,
+        }))
+    }
+
+    /// A job that it asks for by name and that is none of `needs`.
+    pub(super) fn stranger(&self, needs: &[String]) -> Option<&str> {
+        let mut found = None;
+        self.0.walk(&mut |part| match part {
+            Expression::Result(Some(job)) if !needs.iter().any(|need| is_same(need, job)) => found = Some(job.as_str()),
+            _ => {}
+        });
+        found
+    }
+
+    pub(super) fn holds(&self, facts: &Facts<'_>) -> bool {
+        self.0.evaluate(facts).is_true()
+    }
+}
+
+impl Expression {
+    fn walk<'a>(&'a self, visit: &mut dyn FnMut(&'a Expression)) {
+        visit(self);
+        match self {
+            Expression::Not(inner) => inner.walk(visit),
+            Expression::Binary(_, parts) | Expression::Text(_, parts) => {
+                parts.iter().for_each(|part| part.walk(visit));
+            }
+            Expression::Value(_) | Expression::Status(_) | Expression::Result(_) => {}
+        }
+    }
+
+    fn any(&self, is_it: &dyn Fn(&Expression) -> bool) -> bool {
+        let mut found = false;
+        self.walk(&mut |part| found |= is_it(part));
+        found
+    }
+
+    fn evaluate(&self, facts: &Facts<'_>) -> Value {
+        match self {
+            Expression::Value(value) => value.clone(),
+            Expression::Status(status) => Value::Bool(status.holds(facts)),
+            Expression::Result(None) => {
+                Value::List(facts.needs.iter().map(|(_, result)| result.label().to_owned()).collect())
+            }
+            Expression::Result(Some(job)) => {
+                let found = facts.needs.iter().find(|(name, _)| is_same(name, job));
+                found.map_or(Value::Null, |(_, result)| Value::Text(result.label().to_owned()))
+            }
+            Expression::Not(inner) => Value::Bool(!inner.evaluate(facts).is_true()),
+            Expression::Binary(operator, parts) => {
+                let one = parts[0].evaluate(facts);
+                match (operator, one.is_true()) {
+                    (Operator::Or, true) | (Operator::And, false) => one,
+                    (Operator::Or | Operator::And, _) => parts[1].evaluate(facts),
+                    _ => Value::Bool(operator.compares(&one, &parts[1].evaluate(facts))),
+                }
+            }
+            Expression::Text(search, parts) => {
+                let [inside, what] = [parts[0].evaluate(facts), parts[1].evaluate(facts)];
+                Value::Bool(search.finds(&inside, &what))
+            }
+        }
+    }
+}
+
+impl Status {
+    fn holds(self, facts: &Facts<'_>) -> bool {
+        let cancelled = facts.cancelled || facts.ancestors.contains(&Conclusion::Cancelled);
+        match self {
+            Status::Success => !facts.cancelled && facts.ancestors.iter().all(|one| *one == Conclusion::Success),
+            Status::Failure => !facts.cancelled && facts.ancestors.contains(&Conclusion::Failure),
+            Status::Cancelled => cancelled,
+            Status::Always => true,
+        }
+    }
+}
+
+impl Operator {
+    fn compares(self, one: &Value, other: &Value) -> bool {
+        let order = match (one, other) {
+            (Value::Text(one), Value::Text(other)) => one.to_lowercase().partial_cmp(&other.to_lowercase()),
+            _ => one.number().partial_cmp(&other.number()),
+        };
+        match self {
+            Operator::Equal => order.is_some_and(|order| order.is_eq()),
+            Operator::Unequal => !order.is_some_and(|order| order.is_eq()),
+            Operator::Less => order.is_some_and(|order| order.is_lt()),
+            Operator::LessOrEqual => order.is_some_and(|order| order.is_le()),
+            Operator::Greater => order.is_some_and(|order| order.is_gt()),
+            Operator::GreaterOrEqual => order.is_some_and(|order| order.is_ge()),
+            Operator::Or | Operator::And => unreachable!("these choose one of the two"),
+        }
+    }
+}
+
+impl Search {
+    fn finds(self, inside: &Value, what: &Value) -> bool {
+        let what = what.text().to_lowercase();
+        match (self, inside) {
+            (Search::Contains, Value::List(list)) => list.iter().any(|one| one.to_lowercase() == what),
+            (Search::Contains, inside) => inside.text().to_lowercase().contains(&what),
+            (Search::StartsWith, inside) => inside.text().to_lowercase().starts_with(&what),
+            (Search::EndsWith, inside) => inside.text().to_lowercase().ends_with(&what),
+        }
+    }
+}
+
+impl Value {
+    fn is_true(&self) -> bool {
+        match self {
+            Value::Null => false,
+            Value::Bool(is) => *is,
+            Value::Number(number) => *number != 0.0 && !number.is_nan(),
+            Value::Text(text) => !text.is_empty(),
+            Value::List(_) => true,
+        }
+    }
+
+    fn number(&self) -> f64 {
+        match self {
+            Value::Null => 0.0,
+            Value::Bool(is) => f64::from(*is),
+            Value::Number(number) => *number,
+            Value::Text(text) if text.trim().is_empty() => 0.0,
+            Value::Text(text) => text.trim().parse().unwrap_or(f64::NAN),
+            Value::List(_) => f64::NAN,
+        }
+    }
+
+    fn text(&self) -> String {
+        match self {
+            Value::Null | Value::List(_) => String::new(),
+            Value::Bool(is) => is.to_string(),
+            Value::Number(number) => number.to_string(),
+            Value::Text(text) => text.clone(),
+        }
+    }
+}
+
+/// Whether a condition means this job, whose name it may write with other capitals.
+fn is_same(job: &str, named: &str) -> bool {
+    job.eq_ignore_ascii_case(named)
+}
+
+/// Reads an expression from left to right.
+struct Parser<'a> {
+    rest: &'a str,
+}
+
+impl Parser<'_> {
+    fn takes(&mut self, sign: &str) -> bool {
+        let found = self.rest.strip_prefix(sign);
+        self.rest = found.unwrap_or(self.rest).trim_start();
+        found.is_some()
+    }
+
+    fn expects(&mut self, sign: &str) -> Result<(), String> {
+        match self.takes(sign) {
+            true => Ok(()),
+            false if self.rest.is_empty() => Err(format!("{sign:?} is missing at the end")),
+            false => Err(format!("{sign:?} is missing before {:?}", self.rest)),
+        }
+    }
+
+    fn binary(&mut self, level: usize) -> Result<Expression, String> {
+        let Some(operators) = OPERATORS.get(level) else { return self.unary() };
+        let mut one = self.binary(level + 1)?;
+        while let Some((_, operator)) = operators.iter().find(|(sign, _)| self.takes(sign)) {
+            one = Expression::Binary(*operator, Box::new([one, self.binary(level + 1)?]));
+        }
+        Ok(one)
+    }
+
+    fn unary(&mut self) -> Result<Expression, String> {
+        if self.takes("!") {
+            return Ok(Expression::Not(Box::new(self.unary()?)));
+        }
+        if self.takes("(") {
+            let inner = self.binary(0)?;
+            return self.expects(")").map(|()| inner);
+        }
+        if let Some(rest) = self.rest.strip_prefix('\'') {
+            return self.quoted(rest);
+        }
+        let is_part = |c: char| c.is_alphanumeric() || "_-.*+".contains(c);
+        let end = self.rest.find(|c| !is_part(c)).unwrap_or(self.rest.len());
+        let word = self.rest[..end].to_owned();
+        refuse!(word.is_empty(), "a condition is missing {}", if self.rest.is_empty() { "at the end" } else { "here" });
+        self.rest = self.rest[end..].trim_start();
+        if self.takes("(") { self.function(&word) } else { named(&word) }
+    }
+
+    /// Text in single quotes, of which two stand for one.
+    fn quoted(&mut self, mut rest: &str) -> Result<Expression, String> {
+        let mut text = String::new();
+        loop {
+            let (part, after) = rest.split_once('\'').ok_or("the end of a quoted text is missing")?;
+            text.push_str(part);
+            match after.strip_prefix('\'') {
+                Some(more) => (text, rest) = (text + "'", more),
+                None => {
+                    self.rest = &self.rest[self.rest.len() - after.len()..];
+                    self.rest = self.rest.trim_start();
+                    return Ok(Expression::Value(Value::Text(text)));
+                }
+            }
+        }
+    }
+
+    fn function(&mut self, name: &str) -> Result<Expression, String> {
+        let status = match name.to_lowercase().as_str() {
+            "success" => Status::Success,
+            "failure" => Status::Failure,
+            "cancelled" => Status::Cancelled,
+            "always" => Status::Always,
+            other => {
+                let search = match other {
+                    "contains" => Search::Contains,
+                    "startswith" => Search::StartsWith,
+                    "endswith" => Search::EndsWith,
+                    _ => {
+                        let known = "success, failure, cancelled, always, contains, startsWith, endsWith";
+                        return Err(format!("{name}() is not known here; known: {known}"));
+                    }
+                };
+                let inside = self.binary(0)?;
+                self.expects(",")?;
+                let what = self.binary(0)?;
+                return self.expects(")").map(|()| Expression::Text(search, Box::new([inside, what])));
+            }
+        };
+        self.expects(")").map(|()| Expression::Status(status))
+    }
+}
+
+/// What a word without parentheses stands for.
+fn named(word: &str) -> Result<Expression, String> {
+    let value = match word {
+        "true" => Value::Bool(true),
+        "false" => Value::Bool(false),
+        "null" => Value::Null,
+        _ => match word.split('.').collect::<Vec<_>>()[..] {
+            ["needs", "*", "result"] => return Ok(Expression::Result(None)),
+            ["needs", job, "result"] => return Ok(Expression::Result(Some(job.to_owned()))),
+            _ if word.parse::<f64>().is_ok() => Value::Number(word.parse().expect("it was just read")),
+            _ => return Err(format!("{word:?} is not known here: `needs.build.result` is, and `needs.*.result`")),
+        },
+    };
+    Ok(Expression::Value(value))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn holds(text: &str, needs: &[(&str, Conclusion)]) -> bool {
+        let ancestors: Vec<Conclusion> = needs.iter().map(|(_, result)| *result).collect();
+        let condition = Condition::parse(text).unwrap_or_else(|error| panic!("{text}: {error}"));
+        condition.holds(&Facts { ancestors: &ancestors, needs, cancelled: false })
+    }
+
+    #[test]
+    fn a_condition_without_a_status_wants_success_too() {
+        let needs = [("build", Conclusion::Success), ("test", Conclusion::Failure)];
+        for (text, expected) in [
+            ("true", false),
+            ("needs.build.result == 'success'", false),
+            ("always() && needs.build.result == 'SUCCESS'", true),
+            ("!cancelled() && contains(needs.*.result, 'failure')", true),
+            ("${{ failure() && !(needs.test.result != 'failure') }}", true),
+            ("always() && (1 < 2) == true && '' == 0", true),
+            ("always() && startsWith('it''s', 'IT''')", true),
+            ("success() || failure() && false", false),
+        ] {
+            assert_eq!(holds(text, &needs), expected, "{text}");
+        }
+        assert!(holds("'yes'", &[("build", Conclusion::Success)]));
+    }
+
+    #[test]
+    fn what_is_not_known_is_refused() {
+        for (text, error) in [
+            ("github.ref == 'refs/heads/main'", "\"github.ref\" is not known here"),
+            ("hashFiles('a')", "hashFiles() is not known here"),
+            ("success(", "\")\" is missing at the end"),
+            ("success() failure()", "\"failure()\" is too much here"),
+            ("always() &&", "a condition is missing at the end"),
+            ("'open", "the end of a quoted text is missing"),
+        ] {
+            let told = Condition::parse(text).unwrap_err();
+            assert!(told.starts_with(error), "{text}: {told}");
+        }
+        assert!(Condition::parse(&format!("{}always()", "!".repeat(100_000))).is_err());
+    }
+}

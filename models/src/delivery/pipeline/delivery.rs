@@ -1,0 +1,517 @@
+//! Pipelines at work: teams push, jobs take their turns, and what is through goes to production.
+//!
+//! A job waits for its group, for people, for a runner, and then works; only one of these waits has an event at a time. A
+//! deployment is over when its rollout is done, so that nobody deploys into the middle of an analysis who keeps to a group.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use sim_core::rng::hash_name;
+use sim_core::sim::Cx;
+use sim_core::{Draw, Draws, Rng, Sampler, Span, Time};
+
+use super::concurrency::{Concurrency, Group};
+use super::{Conclusion, Graph, Job, Run};
+use crate::chaos::Recur;
+use crate::delivery::rollout::{Phase, Reason};
+use crate::kubernetes::cluster::ReleaseId;
+use crate::requests::workload::Shares;
+use crate::support::table::Table;
+use crate::world::{Event, EventTicket, Fact, World};
+
+/// Who is not approved by then fails.
+const APPROVAL_MAX: Span = Span::from_secs(30 * 24 * 3_600);
+
+/// What the choice of a change is drawn with, and that of an approval.
+const CHANGE: u64 = 1;
+const APPROVAL: u64 = 2;
+
+/// A pipeline's index, in the order of adding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct PipelineId(pub u16);
+
+/// A job's index in its pipeline.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct JobId(pub u16);
+
+/// What is told of a run, which is numbered as the push that began it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum News {
+    /// A team has pushed; this is what goes to production if all goes well.
+    Pushed(u16, ReleaseId),
+    /// A job has ended so.
+    Ended(JobId, Conclusion),
+    /// All its jobs are through.
+    Finished(Conclusion),
+    /// It begins to go to production.
+    Deploying,
+    /// It is through.
+    Deployed,
+    /// It has to go back, or does not get through.
+    Failed,
+    /// Customers have a good version again.
+    Restored,
+    /// The change is in production, by whichever run.
+    Delivered,
+}
+
+/// A pipeline.
+#[derive(Clone)]
+pub struct Pipeline {
+    graph: Graph,
+    jobs: Vec<Step>,
+    concurrency: Option<Concurrency>,
+    teams: Vec<Team>,
+    /// Runners that are free; `None` if there are always more.
+    runners: Option<u32>,
+    /// Who waits for one.
+    line: VecDeque<(u32, JobId)>,
+    /// By number.
+    runs: BTreeMap<u32, UnderWay>,
+    pushes: u32,
+    /// The fault in the branch that nobody has found.
+    fault: Option<ReleaseId>,
+    /// What was pushed and is not in production.
+    undelivered: Vec<(u32, ReleaseId)>,
+    /// What was last deployed.
+    production: Option<Deployment>,
+    /// The deployments that have failed since customers last had a good version.
+    broken: Vec<u32>,
+}
+
+/// A job with what it draws from.
+#[derive(Clone)]
+struct Step {
+    settings: Job,
+    takes: Sampler,
+    approval: Option<Sampler>,
+    identity: u64,
+}
+
+/// Who pushes.
+#[derive(Clone)]
+pub struct Team {
+    /// When.
+    pub schedule: Box<dyn Recur>,
+    /// What.
+    pub changes: Shares<Change>,
+    /// What its times are drawn with.
+    pub times: Rng,
+    /// What its pushes are drawn with.
+    pub rng: Rng,
+}
+
+/// What can be pushed.
+#[derive(Clone, Copy, Debug)]
+pub struct Change {
+    /// How it goes to production.
+    pub release: ReleaseId,
+    /// Whether anything is worse with it.
+    pub faulty: bool,
+}
+
+/// A run under way.
+#[derive(Clone)]
+struct UnderWay {
+    run: Run,
+    release: ReleaseId,
+    /// Whether anything is worse with that.
+    faulty: bool,
+    /// Whether it began, and does not wait for its group.
+    begun: bool,
+    draws: Draws,
+    jobs: Vec<Stage>,
+}
+
+/// How far a job is.
+#[derive(Clone, Copy, Debug, Default)]
+enum Stage {
+    /// It waits for others, or for its group; or it has ended.
+    #[default]
+    Idle,
+    /// People look at it, and approve it in time or not.
+    Approval(EventTicket, bool),
+    /// It waits for a runner.
+    Queued,
+    /// It works until then, and is cancelled at the other time.
+    Working(EventTicket, Time, Time),
+    /// Its release is under way.
+    Deploying(EventTicket),
+}
+
+#[derive(Clone, Copy)]
+struct Deployment {
+    run: u32,
+    job: JobId,
+    release: ReleaseId,
+    faulty: bool,
+    /// The run that first brought what is wrong with it to production.
+    culprit: u32,
+    failed: bool,
+}
+
+/// Who can be in a group: a run, or a job of it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Contender {
+    pipeline: PipelineId,
+    run: u32,
+    job: Option<JobId>,
+}
+
+/// All pipelines of a world, and the groups that they share.
+#[derive(Clone, Default)]
+pub(crate) struct Pipelines {
+    all: Table<PipelineId, Pipeline>,
+    groups: BTreeMap<String, Group<Contender>>,
+}
+
+impl Pipeline {
+    /// A pipeline of these jobs, which have been checked; `sampler` makes what they draw from.
+    pub fn new<'a>(
+        jobs: impl IntoIterator<Item = (&'a String, &'a Job)> + Clone,
+        sampler: &dyn Fn(&sim_core::Distribution) -> Sampler,
+        concurrency: Option<Concurrency>,
+        runners: Option<u32>,
+        teams: Vec<Team>,
+    ) -> Pipeline {
+        let graph = Graph::new(jobs.clone()).expect("its jobs have been checked");
+        let step = |(name, job): (&String, &Job)| Step {
+            settings: job.clone(),
+            takes: sampler(&job.takes),
+            approval: job.approval.as_ref().map(sampler),
+            identity: hash_name(name),
+        };
+        Pipeline {
+            graph,
+            jobs: jobs.into_iter().map(step).collect(),
+            concurrency,
+            teams,
+            runners,
+            line: VecDeque::new(),
+            runs: BTreeMap::new(),
+            pushes: 0,
+            fault: None,
+            undelivered: Vec::new(),
+            production: None,
+            broken: Vec::new(),
+        }
+    }
+
+    /// The fault has been found: it is taken out, and what brought it will not be delivered.
+    fn repair(&mut self, fault: ReleaseId) {
+        if self.fault == Some(fault) {
+            self.fault = None;
+            self.undelivered.retain(|(_, change)| *change != fault);
+        }
+    }
+}
+
+impl Pipelines {
+    pub(crate) fn start(&mut self, cx: &mut Cx<'_, World>) {
+        for id in self.all.ids() {
+            for team in 0..self.all[id].teams.len() {
+                self.schedule_push(cx, id, team as u16, None);
+            }
+        }
+    }
+
+    fn schedule_push(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, of: u16, last: Option<Time>) {
+        let team = &mut self.all[id].teams[usize::from(of)];
+        if let Some(next) = team.schedule.next(last, &mut team.times) {
+            cx.at(next, Event::Push { pipeline: id, team: of });
+        }
+    }
+}
+
+impl World {
+    /// Adds a pipeline.
+    ///
+    /// To be called before the world starts.
+    pub fn add_pipeline(&mut self, pipeline: Pipeline) -> PipelineId {
+        self.pipelines.all.push(pipeline)
+    }
+
+    /// A team pushes.
+    pub(crate) fn push(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, of: u16) {
+        self.pipelines.schedule_push(cx, id, of, Some(cx.now));
+        let pipeline = &mut self.pipelines.all[id];
+        let team = &mut pipeline.teams[usize::from(of)];
+        let draws = Draws::new(team.rng.next_u64());
+        let change = team.changes.pick(&mut draws.branch(CHANGE));
+        let number = pipeline.pushes;
+        pipeline.pushes += 1;
+        if change.faulty {
+            pipeline.fault = Some(change.release);
+        }
+        pipeline.undelivered.push((number, change.release));
+        let release = pipeline.fault.unwrap_or(change.release);
+        let (run, jobs) = (pipeline.graph.begin(), vec![Stage::Idle; pipeline.jobs.len()]);
+        let faulty = pipeline.fault.is_some();
+        pipeline.runs.insert(number, UnderWay { run, release, faulty, begun: false, draws, jobs });
+        let concurrency = pipeline.concurrency.clone();
+        cx.tell(Fact::Pipeline { pipeline: id, run: number, news: News::Pushed(of, release) });
+        self.contend(cx, Contender { pipeline: id, run: number, job: None }, concurrency.as_ref());
+    }
+
+    /// Somebody wants to begin, as soon as the group is free if there is one.
+    fn contend(&mut self, cx: &mut Cx<'_, World>, who: Contender, how: Option<&Concurrency>) {
+        let Some(how) = how else { return self.admit_contender(cx, who) };
+        let group = self.pipelines.groups.entry(how.key()).or_default();
+        let cancelled = group.enter(who, how);
+        if group.is_in_progress(who) {
+            self.admit_contender(cx, who);
+        }
+        cancelled.into_iter().for_each(|other| self.cancel_contender(cx, other));
+    }
+
+    fn admit_contender(&mut self, cx: &mut Cx<'_, World>, who: Contender) {
+        match who.job {
+            Some(job) => self.ask_for_approval(cx, who.pipeline, who.run, job),
+            None => {
+                if let Some(run) = self.pipelines.all[who.pipeline].runs.get_mut(&who.run) {
+                    run.begun = true;
+                }
+                self.go_on_with_run(cx, who.pipeline, who.run);
+            }
+        }
+    }
+
+    fn cancel_contender(&mut self, cx: &mut Cx<'_, World>, who: Contender) {
+        if let Some(job) = who.job {
+            return self.end_job(cx, who.pipeline, who.run, job, Conclusion::Cancelled);
+        }
+        let pipeline = &mut self.pipelines.all[who.pipeline];
+        let Some(run) = pipeline.runs.get_mut(&who.run) else { return };
+        if !run.begun {
+            // Of a run that never began no job runs, whatever its condition.
+            return self.end_run(cx, who.pipeline, who.run, Conclusion::Cancelled);
+        }
+        let stopped = run.run.cancel(&pipeline.graph);
+        for job in stopped {
+            self.end_job(cx, who.pipeline, who.run, JobId(job as u16), Conclusion::Cancelled);
+        }
+        self.go_on_with_run(cx, who.pipeline, who.run);
+    }
+
+    /// Whoever waited for this one's group has its turn.
+    fn leave_group(&mut self, cx: &mut Cx<'_, World>, who: Contender, how: Option<&Concurrency>) {
+        let group = how.and_then(|how| self.pipelines.groups.get_mut(&how.key()));
+        if let Some(next) = group.and_then(|group| group.leave(who)) {
+            self.admit_contender(cx, next);
+        }
+    }
+
+    /// Jobs begin that have waited for others, or the run is through.
+    fn go_on_with_run(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32) {
+        let pipeline = &mut self.pipelines.all[id];
+        let Some(run) = pipeline.runs.get_mut(&number) else { return };
+        for job in run.run.next(&pipeline.graph) {
+            let concurrency = self.pipelines.all[id].jobs[job].settings.concurrency.clone();
+            let who = Contender { pipeline: id, run: number, job: Some(JobId(job as u16)) };
+            self.contend(cx, who, concurrency.as_ref());
+        }
+        let run = self.pipelines.all[id].runs.get(&number);
+        if let Some(conclusion) = run.and_then(|run| run.run.conclusion()) {
+            self.end_run(cx, id, number, conclusion);
+        }
+    }
+
+    fn end_run(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32, conclusion: Conclusion) {
+        self.pipelines.all[id].runs.remove(&number);
+        cx.tell(Fact::Pipeline { pipeline: id, run: number, news: News::Finished(conclusion) });
+        let concurrency = self.pipelines.all[id].concurrency.clone();
+        self.leave_group(cx, Contender { pipeline: id, run: number, job: None }, concurrency.as_ref());
+    }
+
+    fn ask_for_approval(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32, job: JobId) {
+        let pipeline = &mut self.pipelines.all[id];
+        let Some(run) = pipeline.runs.get_mut(&number) else { return };
+        let step = &pipeline.jobs[usize::from(job.0)];
+        match &step.approval {
+            Some(approval) => {
+                let takes = approval.draw(&mut run.draws.branch(step.identity).branch(APPROVAL));
+                let ticket = cx.after(takes.min(APPROVAL_MAX), Event::Job { pipeline: id, run: number, job });
+                run.jobs[usize::from(job.0)] = Stage::Approval(ticket, takes <= APPROVAL_MAX);
+            }
+            None => self.ask_for_runner(cx, id, number, job),
+        }
+    }
+
+    fn ask_for_runner(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32, job: JobId) {
+        let pipeline = &mut self.pipelines.all[id];
+        if pipeline.runners == Some(0) {
+            let run = pipeline.runs.get_mut(&number).expect("a job that waits has a run");
+            run.jobs[usize::from(job.0)] = Stage::Queued;
+            return pipeline.line.push_back((number, job));
+        }
+        pipeline.runners = pipeline.runners.map(|free| free - 1);
+        pipeline.work(cx, id, number, job);
+    }
+
+    /// A wait of a job is over.
+    pub(crate) fn go_on_with_job(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32, job: JobId) {
+        let pipeline = &mut self.pipelines.all[id];
+        let run = pipeline.runs.get_mut(&number).expect("the events of a run end with it");
+        match std::mem::take(&mut run.jobs[usize::from(job.0)]) {
+            Stage::Approval(_, true) => self.ask_for_runner(cx, id, number, job),
+            Stage::Approval(_, false) => self.end_job(cx, id, number, job, Conclusion::Failure),
+            stage @ Stage::Working(_, done, timeout) => {
+                run.jobs[usize::from(job.0)] = stage;
+                match (done <= timeout).then(|| pipeline.outcome(number, job)) {
+                    Some(Conclusion::Success) if pipeline.jobs[usize::from(job.0)].settings.deploy => {
+                        self.deploy(cx, id, number, job, timeout);
+                    }
+                    outcome => self.end_job(cx, id, number, job, outcome.unwrap_or(Conclusion::Cancelled)),
+                }
+            }
+            stage @ Stage::Deploying(_) => {
+                run.jobs[usize::from(job.0)] = stage;
+                self.end_job(cx, id, number, job, Conclusion::Cancelled);
+            }
+            Stage::Idle | Stage::Queued => unreachable!("who waits for others has no event"),
+        }
+    }
+
+    fn deploy(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32, job: JobId, timeout: Time) {
+        // Who deploys beside another takes over.
+        let before = self.pipelines.all[id].production;
+        if let Some(before) = before {
+            self.end_deployment(cx, id, before, Conclusion::Cancelled);
+        }
+        let ticket = cx.at(timeout, Event::Job { pipeline: id, run: number, job });
+        let pipeline = &mut self.pipelines.all[id];
+        let run = pipeline.runs.get_mut(&number).expect("a job that works has a run");
+        run.jobs[usize::from(job.0)] = Stage::Deploying(ticket);
+        let UnderWay { release, faulty, .. } = *run;
+        let same = before.filter(|before| faulty && !before.failed && before.release == release);
+        let culprit = same.map_or(number, |before| before.culprit);
+        pipeline.production = Some(Deployment { run: number, job, release, faulty, culprit, failed: false });
+        cx.tell(Fact::Pipeline { pipeline: id, run: number, news: News::Deploying });
+        self.release(cx, release);
+    }
+
+    /// The job that has deployed is through, if it still waits for that.
+    fn end_deployment(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, of: Deployment, conclusion: Conclusion) {
+        let run = self.pipelines.all[id].runs.get(&of.run);
+        if run.is_some_and(|run| matches!(run.jobs[usize::from(of.job.0)], Stage::Deploying(_))) {
+            self.end_job(cx, id, of.run, of.job, conclusion);
+        }
+    }
+
+    fn end_job(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32, job: JobId, outcome: Conclusion) {
+        let pipeline = &mut self.pipelines.all[id];
+        let Some(run) = pipeline.runs.get_mut(&number) else { return };
+        let has_runner = match std::mem::take(&mut run.jobs[usize::from(job.0)]) {
+            Stage::Working(ticket, ..) | Stage::Deploying(ticket) => {
+                cx.cancel(ticket);
+                true
+            }
+            Stage::Approval(ticket, _) => {
+                cx.cancel(ticket);
+                false
+            }
+            Stage::Queued => {
+                pipeline.line.retain(|waiting| *waiting != (number, job));
+                false
+            }
+            Stage::Idle => false,
+        };
+        run.run.end(&pipeline.graph, usize::from(job.0), outcome);
+        cx.tell(Fact::Pipeline { pipeline: id, run: number, news: News::Ended(job, outcome) });
+        if has_runner {
+            match pipeline.line.pop_front() {
+                Some((next, job)) => pipeline.work(cx, id, next, job),
+                None => pipeline.runners = pipeline.runners.map(|free| free + 1),
+            }
+        }
+        let concurrency = pipeline.jobs[usize::from(job.0)].settings.concurrency.clone();
+        self.leave_group(cx, Contender { pipeline: id, run: number, job: Some(job) }, concurrency.as_ref());
+        self.go_on_with_run(cx, id, number);
+    }
+
+    /// A release has come to a phase that a pipeline may wait for.
+    pub(crate) fn tell_pipelines(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        release: ReleaseId,
+        phase: Phase,
+        reason: Option<Reason>,
+    ) {
+        for id in self.pipelines.all.ids() {
+            let Some(production) = self.pipelines.all[id].production else { continue };
+            let is_own = production.release == release;
+            if !is_own && (phase != Phase::Promoted || !self.cluster.is_same_service(release, production.release)) {
+                continue;
+            }
+            match phase {
+                Phase::Promoted if is_own => {
+                    self.pipelines.all[id].deliver(cx, id, production);
+                    self.end_deployment(cx, id, production, Conclusion::Success);
+                }
+                Phase::Promoted | Phase::RolledBack => {
+                    // Who releases another version past the pipeline has a reason.
+                    let failed = if is_own { production.run } else { production.culprit };
+                    self.pipelines.all[id].fail(cx, id, failed);
+                    self.pipelines.all[id].restore(cx, id);
+                    self.end_deployment(cx, id, production, Conclusion::Failure);
+                }
+                Phase::Aborting => self.pipelines.all[id].fail(cx, id, production.run),
+                Phase::Stalled if reason != Some(Reason::Superseded) => {
+                    self.pipelines.all[id].fail(cx, id, production.run);
+                    self.end_deployment(cx, id, production, Conclusion::Failure);
+                }
+                _ => {}
+            }
+        }
+    }
+}
+
+impl Pipeline {
+    /// A job has a runner and works.
+    fn work(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32, job: JobId) {
+        let run = self.runs.get_mut(&number).expect("a job that waits has a run");
+        let step = &self.jobs[usize::from(job.0)];
+        let done = cx.now + step.takes.draw(&mut run.draws.branch(step.identity));
+        let timeout = cx.now + step.settings.timeout;
+        let ticket = cx.at(done.min(timeout), Event::Job { pipeline: id, run: number, job });
+        run.jobs[usize::from(job.0)] = Stage::Working(ticket, done, timeout);
+    }
+
+    /// How a job has ended that was not stopped.
+    fn outcome(&mut self, number: u32, job: JobId) -> Conclusion {
+        let (run, step) = (&self.runs[&number], &self.jobs[usize::from(job.0)]);
+        let mut draws = run.draws.branch(step.identity).branch(CHANGE);
+        let is_flaky = draws.chance(step.settings.flaky.fraction());
+        let is_caught = run.faulty && draws.chance(step.settings.catches.fraction());
+        if is_caught {
+            let release = run.release;
+            self.repair(release);
+        }
+        if is_caught || is_flaky { Conclusion::Failure } else { Conclusion::Success }
+    }
+
+    /// Customers have what this run brought, and all that was pushed before.
+    fn deliver(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, by: Deployment) {
+        cx.tell(Fact::Pipeline { pipeline: id, run: by.run, news: News::Deployed });
+        let delivered = self.undelivered.extract_if(.., |(push, _)| *push <= by.run);
+        delivered.for_each(|(run, _)| cx.tell(Fact::Pipeline { pipeline: id, run, news: News::Delivered }));
+        if !by.faulty {
+            self.restore(cx, id);
+        }
+    }
+
+    /// What is in production is not good, because of this run.
+    fn fail(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, run: u32) {
+        let Some(production) = &mut self.production else { return };
+        if !std::mem::replace(&mut production.failed, true) {
+            let release = production.release;
+            self.broken.push(run);
+            self.repair(release);
+            cx.tell(Fact::Pipeline { pipeline: id, run, news: News::Failed });
+        }
+    }
+
+    fn restore(&mut self, cx: &mut Cx<'_, World>, id: PipelineId) {
+        let restored = std::mem::take(&mut self.broken).into_iter();
+        restored.for_each(|run| cx.tell(Fact::Pipeline { pipeline: id, run, news: News::Restored }));
+    }
+}

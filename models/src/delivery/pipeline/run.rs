@@ -1,0 +1,206 @@
+//! A run of a pipeline: which of its jobs may begin, and which are skipped.
+//!
+//! By the rules of GitHub Actions, read in its documentation. A job is looked at once all that it needs is through, however
+//! that ended; its condition then decides. A run has failed if a job has, unless that one says `continue_on_error`.
+
+use super::condition::Facts;
+use super::{Condition, Job};
+use crate::support::labelled::labelled;
+
+labelled! {
+    /// How a job or a run ended.
+    pub enum Conclusion {
+        /// It did what it shall.
+        Success = "success",
+        /// It did not.
+        Failure = "failure",
+        /// It was told to stop, or took too long.
+        Cancelled = "cancelled",
+        /// Its condition did not hold.
+        Skipped = "skipped",
+    }
+}
+
+/// The jobs of a pipeline as their order sees them: what each needs, by number.
+#[derive(Clone, Debug)]
+pub struct Graph(Vec<Node>);
+
+#[derive(Clone, Debug)]
+struct Node {
+    name: String,
+    condition: Option<Condition>,
+    continue_on_error: bool,
+    needs: Vec<usize>,
+    /// All that come before it.
+    ancestors: Vec<usize>,
+}
+
+impl Graph {
+    /// The order of these jobs.
+    ///
+    /// # Errors
+    ///
+    /// "field: complaint", if one needs what is not there, or itself in the end, or has a condition that cannot be understood.
+    pub fn new<'a>(jobs: impl IntoIterator<Item = (&'a String, &'a Job)> + Clone) -> Result<Graph, String> {
+        let names: Vec<&String> = jobs.clone().into_iter().map(|(name, _)| name).collect();
+        let mut nodes = Vec::new();
+        for (name, job) in jobs {
+            let number = |need: &String| {
+                let found = names.iter().position(|other| *other == need);
+                found.ok_or_else(|| format!("{name}.needs: there is no job {need:?}"))
+            };
+            let needs = job.needs.iter().map(number).collect::<Result<Vec<usize>, String>>()?;
+            let parsed = job.r#if.as_deref().map(Condition::parse).transpose();
+            let condition = parsed.map_err(|error| format!("{name}.if: {error}"))?;
+            if let Some(stranger) = condition.as_ref().and_then(|condition| condition.stranger(&job.needs)) {
+                return Err(format!("{name}.if: {stranger:?} is none of its `needs`"));
+            }
+            let (name, continue_on_error) = (name.clone(), job.continue_on_error);
+            nodes.push(Node { name, condition, continue_on_error, needs, ancestors: Vec::new() });
+        }
+        // Those of a job are known once those of all that it needs are.
+        let mut known = vec![false; nodes.len()];
+        while let Some(next) =
+            (0..nodes.len()).find(|job| !known[*job] && nodes[*job].needs.iter().all(|need| known[*need]))
+        {
+            let needs = nodes[next].needs.clone();
+            let mut ancestors: Vec<usize> = needs.iter().flat_map(|need| nodes[*need].ancestors.clone()).collect();
+            ancestors.extend(needs);
+            ancestors.sort_unstable();
+            ancestors.dedup();
+            (nodes[next].ancestors, known[next]) = (ancestors, true);
+        }
+        match known.iter().position(|known| !known) {
+            Some(job) => Err(format!("{}.needs: it would wait for itself", nodes[job].name)),
+            None => Ok(Graph(nodes)),
+        }
+    }
+
+    /// A run in which nothing has happened.
+    pub fn begin(&self) -> Run {
+        Run { results: vec![None; self.0.len()], begun: vec![false; self.0.len()], cancelled: false }
+    }
+}
+
+/// A run: how far its jobs are.
+#[derive(Clone, Debug)]
+pub struct Run {
+    results: Vec<Option<Conclusion>>,
+    begun: Vec<bool>,
+    cancelled: bool,
+}
+
+impl Run {
+    /// The jobs that begin now; those whose condition does not hold are skipped, with what follows from that.
+    pub fn next(&mut self, graph: &Graph) -> Vec<usize> {
+        let mut next = Vec::new();
+        loop {
+            let is_due =
+                |job: &usize| !self.begun[*job] && graph.0[*job].needs.iter().all(|need| self.results[*need].is_some());
+            let Some(job) = (0..graph.0.len()).find(is_due) else { return next };
+            self.begun[job] = true;
+            match self.holds(graph, job) {
+                true => next.push(job),
+                false => self.results[job] = Some(Conclusion::Skipped),
+            }
+        }
+    }
+
+    /// Whether the condition of a job holds as things stand.
+    fn holds(&self, graph: &Graph, job: usize) -> bool {
+        let Node { condition, needs, ancestors, .. } = &graph.0[job];
+        let ended = |job: &usize| self.results[*job].expect("a job is looked at when all that it needs is through");
+        let ancestors: Vec<Conclusion> = ancestors.iter().map(ended).collect();
+        let needs: Vec<(&str, Conclusion)> =
+            needs.iter().map(|need| (graph.0[*need].name.as_str(), ended(need))).collect();
+        let facts = Facts { ancestors: &ancestors, needs: &needs, cancelled: self.cancelled };
+        match condition {
+            Some(condition) => condition.holds(&facts),
+            None => !self.cancelled && ancestors.iter().all(|ancestor| *ancestor == Conclusion::Success),
+        }
+    }
+
+    /// A job has ended.
+    pub fn end(&mut self, graph: &Graph, job: usize, outcome: Conclusion) {
+        let forgiven = graph.0[job].continue_on_error && outcome == Conclusion::Failure;
+        self.results[job] = Some(if forgiven { Conclusion::Success } else { outcome });
+    }
+
+    /// The run is cancelled: says which of its jobs have to stop. One whose condition holds all the same goes on.
+    pub fn cancel(&mut self, graph: &Graph) -> Vec<usize> {
+        self.cancelled = true;
+        let under_way = |job: &usize| self.begun[*job] && self.results[*job].is_none();
+        (0..graph.0.len()).filter(|job| under_way(job) && !self.holds(graph, *job)).collect()
+    }
+
+    /// How a job ended, if it has.
+    pub fn result(&self, job: usize) -> Option<Conclusion> {
+        self.results[job]
+    }
+
+    /// How the run has ended, once all its jobs are through.
+    pub fn conclusion(&self) -> Option<Conclusion> {
+        let results = self.results.iter().copied().collect::<Option<Vec<Conclusion>>>()?;
+        let has = |conclusion| results.contains(&conclusion);
+        Some(match (has(Conclusion::Failure), self.cancelled || has(Conclusion::Cancelled)) {
+            (true, _) => Conclusion::Failure,
+            (false, true) => Conclusion::Cancelled,
+            (false, false) => Conclusion::Success,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn graph(jobs: &[(&str, &[&str], Option<&str>)]) -> Result<Graph, String> {
+        let job = |(name, needs, condition): &(&str, &[&str], Option<&str>)| {
+            let needs = needs.iter().map(|need| (*need).to_owned()).collect();
+            (name.to_string(), Job { needs, r#if: condition.map(str::to_owned), ..Job::default() })
+        };
+        let jobs: Vec<(String, Job)> = jobs.iter().map(job).collect();
+        Graph::new(jobs.iter().map(|(name, job)| (name, job)))
+    }
+
+    #[test]
+    fn who_is_cancelled_goes_on_only_where_its_condition_says_so() {
+        let graph = graph(&[
+            ("test", &[], None),
+            ("clean", &[], Some("always()")),
+            ("deploy", &["test"], None),
+            ("tell", &["test"], Some("cancelled()")),
+        ])
+        .unwrap();
+        let mut run = graph.begin();
+        assert_eq!(run.next(&graph), [0, 1]);
+        assert_eq!(run.cancel(&graph), [0]);
+        run.end(&graph, 0, Conclusion::Cancelled);
+        assert_eq!((run.next(&graph), run.result(2)), (vec![3], Some(Conclusion::Skipped)));
+        run.end(&graph, 3, Conclusion::Success);
+        assert_eq!(run.conclusion(), None);
+        run.end(&graph, 1, Conclusion::Success);
+        assert_eq!(run.conclusion(), Some(Conclusion::Cancelled));
+    }
+
+    #[test]
+    fn a_condition_names_jobs_with_any_capitals() {
+        let graph =
+            graph(&[("build", &[], None), ("deploy", &["build"], Some("needs.Build.result == 'success'"))]).unwrap();
+        let mut run = graph.begin();
+        assert_eq!(run.next(&graph), [0]);
+        run.end(&graph, 0, Conclusion::Success);
+        assert_eq!(run.next(&graph), [1]);
+    }
+
+    #[test]
+    fn what_cannot_be_is_refused() {
+        let told = |jobs| graph(jobs).unwrap_err();
+        assert_eq!(told(&[("a", &["b"], None)]), "a.needs: there is no job \"b\"");
+        assert_eq!(told(&[("a", &["b"], None), ("b", &["a"], None)]), "a.needs: it would wait for itself");
+        assert_eq!(
+            told(&[("a", &[], None), ("b", &[], Some("needs.a.result == ''"))]),
+            "b.if: \"a\" is none of its `needs`"
+        );
+    }
+}

@@ -1,0 +1,173 @@
+//! A deploy script's way: pull the image, back up, replace everything, look a few times, else the image before.
+//!
+//! What many teams run over SSH before they have a cluster: `docker compose pull`, a dump of the database, `up -d`, and a
+//! loop that asks for the health of what has started. All servers are replaced at once, so there is a gap; and a version
+//! that starts well passes, whatever it does to customers later. Left out: the backup is time, and nothing is restored from it.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sim_core::strategy::Lever;
+use sim_core::{Span, Time};
+
+use super::{Phase, Plan, Reason, RollOut, Settings, View};
+use crate::support::refuse::refuse;
+
+/// A script that replaces everything at once, and puts back what was there if that does not become healthy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct DeployScript {
+    /// Until the new image is there. Default 30s.
+    pub pull: Span,
+    /// How long the backup takes, before anything is replaced. Default 1min.
+    pub backup: Span,
+    /// How often it looks whether all servers are healthy. Default 10.
+    pub checks: u32,
+    /// From one look to the next. Default 20s.
+    pub interval: Span,
+}
+
+impl Default for DeployScript {
+    fn default() -> DeployScript {
+        let [pull, backup, interval] = [30, 60, 20].map(Span::from_secs);
+        DeployScript { pull, backup, checks: 10, interval }
+    }
+}
+
+impl Settings for DeployScript {
+    fn check(&self) -> Result<(), String> {
+        refuse!(self.checks == 0, "checks: who never looks never knows");
+        refuse!(self.interval == Span::ZERO, "interval: nothing becomes healthy in no time");
+        Ok(())
+    }
+
+    fn levers(&self) -> Vec<Lever> {
+        super::careful_ways()
+    }
+
+    fn min_ready(&self) -> Span {
+        Span::ZERO
+    }
+
+    fn routes(&self) -> bool {
+        false
+    }
+
+    fn bounds(&self, replicas: u32) -> Option<(u32, u32)> {
+        Some((0, replicas))
+    }
+
+    fn build(&self) -> Box<dyn RollOut> {
+        Box::new(Running { settings: *self, replaces_at: None, checked: 0, healthy: false })
+    }
+}
+
+/// A script at work.
+#[derive(Clone)]
+struct Running {
+    settings: DeployScript,
+    /// When the old servers are stopped.
+    replaces_at: Option<Time>,
+    checked: u32,
+    healthy: bool,
+}
+
+impl RollOut for Running {
+    fn look(&mut self, now: Time, view: &View<'_>) -> Plan {
+        let DeployScript { pull, backup, checks, interval } = self.settings;
+        let replaces_at = *self.replaces_at.get_or_insert(now + pull + backup);
+        let older: Vec<u32> = view.older.iter().map(|set| set.spec).collect();
+        if now < replaces_at {
+            return Plan { stable: view.replicas, older, again: Some(replaces_at), ..Plan::default() };
+        }
+        let next = |checked: u32| replaces_at + interval * u64::from(checked + 1);
+        while !self.healthy && self.checked < checks && now >= next(self.checked) {
+            self.checked += 1;
+            self.healthy = view.canary.available >= view.replicas;
+        }
+        let goes_back = !self.healthy && self.checked == checks;
+        let (new, old) = if goes_back { (&view.stable, &view.canary) } else { (&view.canary, &view.stable) };
+        // What starts needs the ports of what stops.
+        let is_free = view.older.iter().chain([old]).all(|set| set.pods + set.ending == 0);
+        let size = if is_free { view.replicas } else { new.spec };
+        let done = is_free && if goes_back { new.available >= view.replicas } else { self.healthy };
+        let (stable, canary) = if goes_back { (size, 0) } else { (0, size) };
+        Plan {
+            stable,
+            canary,
+            older: vec![0; older.len()],
+            phase: match (goes_back, done) {
+                (false, false) => Phase::Progressing,
+                (false, true) => Phase::Promoted,
+                (true, false) => Phase::Aborting,
+                (true, true) => Phase::RolledBack,
+            },
+            reason: goes_back.then_some(Reason::ProgressDeadline),
+            again: (!self.healthy && !goes_back).then(|| next(self.checked)),
+            done,
+            ..Plan::default()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::delivery::rollout::{Observed, SetView};
+
+    /// Looks every ten seconds at servers that take one look to stop or to start, and start for good only if they are `well`.
+    fn told(well: bool) -> Vec<String> {
+        let mut script = DeployScript { checks: 3, ..DeployScript::default() }.build();
+        let (mut stable, mut canary) = (2, 0);
+        let (seen, mut lines) = (Observed::default(), Vec::new());
+        for second in (0..400).step_by(10) {
+            let set = |pods: u32, ready: bool| {
+                let available = if ready { pods } else { 0 };
+                SetView { spec: pods, pods, ready: available, available, ending: 0 }
+            };
+            let view = View {
+                replicas: 2,
+                replicas_before: 2,
+                stable: set(stable, true),
+                canary: set(canary, well),
+                older: &[],
+                weight: 0,
+                stable_seen: &seen,
+                canary_seen: &seen,
+            };
+            let plan = script.look(Time::ZERO + Span::from_secs(second), &view);
+            (stable, canary) = (plan.stable, plan.canary);
+            let line = format!("{stable} old, {canary} new, {}", plan.phase.label());
+            if lines.last().is_none_or(|last: &String| !last.ends_with(&line)) {
+                lines.push(format!("{second} s: {line}"));
+            }
+            if plan.done {
+                break;
+            }
+        }
+        lines
+    }
+
+    #[test]
+    fn it_replaces_all_and_goes_back_when_nothing_becomes_healthy() {
+        assert_eq!(
+            told(true),
+            [
+                "0 s: 2 old, 0 new, progressing",
+                "90 s: 0 old, 0 new, progressing",
+                "100 s: 0 old, 2 new, progressing",
+                "110 s: 0 old, 2 new, promoted",
+            ]
+            .map(str::to_owned)
+        );
+        assert_eq!(
+            told(false)[2..],
+            [
+                "100 s: 0 old, 2 new, progressing",
+                "150 s: 0 old, 0 new, aborting",
+                "160 s: 2 old, 0 new, aborting",
+                "170 s: 2 old, 0 new, rolled_back",
+            ]
+            .map(str::to_owned)
+        );
+    }
+}

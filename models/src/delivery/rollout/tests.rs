@@ -1,0 +1,299 @@
+//! Rollouts without a world: a toy cluster carries out what they plan.
+
+use sim_core::stats::Histogram;
+use sim_core::{Draw, Draws, Ratio};
+
+use super::analysis::{Analysis, Check, ErrorRate, mann_whitney};
+use super::bandit::{Bandit, Thompson};
+use super::*;
+use crate::kubernetes::amount::Amount;
+
+/// Pods start at once but become available one look later.
+struct Toy {
+    rollout: Box<dyn RollOut>,
+    now: Time,
+    replicas: u32,
+    replicas_before: u32,
+    sets: [SetView; 2],
+    weight: u32,
+    error_rate: u64,
+    /// Whether pods of the new version ever become available.
+    starts: bool,
+    /// Pods of the old version that are away.
+    away: u32,
+    plans: Vec<Plan>,
+}
+
+impl Toy {
+    fn new(rollout: &dyn Settings, replicas: u32) -> Toy {
+        let full = SetView { spec: replicas, pods: replicas, ready: replicas, available: replicas, ending: 0 };
+        let sets = [full, SetView::default()];
+        Toy {
+            rollout: rollout.build(),
+            now: Time::ZERO,
+            replicas,
+            replicas_before: replicas,
+            sets,
+            weight: 0,
+            error_rate: 0,
+            starts: true,
+            away: 0,
+            plans: Vec::new(),
+        }
+    }
+
+    /// A look each five seconds, with a hundred requests to each version that has traffic.
+    fn run(&mut self, looks: usize) -> &Plan {
+        for _ in 0..looks {
+            let seen = |requests: u64, errors: u64| {
+                let mut seen = Observed::default();
+                (0..requests).for_each(|one| {
+                    seen.record(if one >= errors { Outcome::Ok } else { Outcome::Error }, Span::from_millis(10))
+                });
+                seen
+            };
+            let (stable, canary) = (seen(100, 0), seen(100, self.error_rate));
+            let [stable_set, canary_set] = self.sets;
+            let view = View {
+                replicas: self.replicas,
+                replicas_before: std::mem::replace(&mut self.replicas_before, self.replicas),
+                stable: stable_set,
+                canary: canary_set,
+                older: &[],
+                weight: self.weight,
+                stable_seen: &stable,
+                canary_seen: &canary,
+            };
+            let plan = self.rollout.look(self.now, &view);
+            for (index, (set, spec)) in self.sets.iter_mut().zip([plan.stable, plan.canary]).enumerate() {
+                let available = match index {
+                    0 => set.pods.min(spec).saturating_sub(self.away),
+                    _ if self.starts => set.pods.min(spec),
+                    _ => 0,
+                };
+                *set = SetView { spec, pods: spec, ready: available, available, ending: 0 };
+            }
+            self.weight = plan.traffic.map_or(0, |traffic| traffic.canary);
+            self.now = self.now + Span::from_secs(5);
+            self.plans.push(plan);
+        }
+        self.plans.last().expect("it has looked")
+    }
+
+    /// The phases it went through, without repetitions.
+    fn phases(&self) -> Vec<Phase> {
+        let mut phases: Vec<Phase> = self.plans.iter().map(|plan| plan.phase).collect();
+        phases.dedup();
+        phases
+    }
+}
+
+fn errors(max: f64) -> Vec<Check> {
+    vec![Check::ErrorRate(ErrorRate { max: Some(Ratio::new(max)), above_stable: None })]
+}
+
+#[test]
+fn a_rolling_update_keeps_its_bounds_and_gets_through() {
+    for (replicas, surge, unavailable) in [(10, 1, 0), (10, 0, 3), (7, 3, 2), (1, 0, 0), (40, 10, 10)] {
+        let (max_surge, max_unavailable) = (Amount::Count(surge), Amount::Count(unavailable));
+        let settings = Rolling { max_surge, max_unavailable, ..Rolling::default() };
+        let mut toy = Toy::new(&settings, replicas);
+        toy.run(200);
+        assert_eq!(toy.phases().last(), Some(&Phase::Promoted), "{replicas} {surge} {unavailable}");
+        let (surge, unavailable) = sync::fenceposts(max_surge, max_unavailable, replicas);
+        for plan in &toy.plans {
+            assert!(plan.stable + plan.canary <= replicas + surge, "{plan:?}");
+            assert!(plan.stable + plan.canary + unavailable >= replicas, "{plan:?}");
+        }
+    }
+}
+
+#[test]
+fn scaling_in_the_middle_of_a_rolling_update_keeps_both_versions_in_proportion() {
+    let mut toy = Toy::new(&Rolling::default(), 10);
+    while toy.sets[1].available < 5 {
+        toy.run(1);
+    }
+    // The new version alone has as many pods as are wanted from now on, and is still to be tried.
+    toy.replicas = toy.sets[1].available;
+    let [stable, canary] = toy.sets.map(|set| set.spec);
+    let plan = toy.run(1).clone();
+    let share = |stable: u32, canary: u32| f64::from(canary) / f64::from(stable + canary);
+    assert!((share(plan.stable, plan.canary) - share(stable, canary)).abs() < 0.1, "{plan:?}");
+}
+
+#[test]
+fn a_version_that_never_starts_stalls_a_rolling_update_or_is_undone() {
+    let deadline = Span::from_secs(60);
+    let settings = Rolling { progress_deadline: deadline, ..Rolling::default() };
+    let mut toy = Toy::new(&settings, 8);
+    toy.starts = false;
+    let plan = toy.run(60).clone();
+    assert_eq!((plan.phase, plan.reason), (Phase::Stalled, Some(Reason::ProgressDeadline)));
+    assert!(plan.stable >= 6, "a quarter may be missing: {plan:?}");
+    let mut toy = Toy::new(&Rolling { undo: true, ..settings }, 8);
+    toy.starts = false;
+    let plan = toy.run(120).clone();
+    assert_eq!((plan.phase, plan.stable, plan.canary), (Phase::RolledBack, 8, 0));
+}
+
+#[test]
+fn a_canary_goes_up_its_steps_or_back() {
+    let analysis = Analysis { checks: errors(0.02), interval: Span::from_secs(10), ..Analysis::default() };
+    let steps = vec![
+        canary::Step::SetWeight(20),
+        canary::Step::Analysis(analysis),
+        canary::Step::SetWeight(60),
+        canary::Step::Pause(Span::from_secs(10)),
+    ];
+    for dynamic_stable_scale in [false, true] {
+        let settings = Canary { steps: steps.clone(), dynamic_stable_scale, ..Canary::default() };
+        let mut good = Toy::new(&settings, 10);
+        let plan = good.run(60).clone();
+        assert!(plan.done && plan.phase == Phase::Promoted && (plan.stable, plan.canary) == (0, 10), "{plan:?}");
+        let mut bad = Toy::new(&settings, 10);
+        bad.error_rate = 5;
+        let plan = bad.run(60).clone();
+        assert_eq!((plan.phase, plan.reason), (Phase::RolledBack, Some(Reason::ErrorRate)));
+        assert!(plan.done && (plan.stable, plan.canary) == (10, 0) && plan.judged >= 200, "{plan:?}");
+        assert!(bad.plans.iter().all(|plan| plan.traffic.is_none_or(|traffic| traffic.canary <= 20)));
+    }
+}
+
+#[test]
+fn a_bad_canary_loses_its_traffic_at_once_though_old_pods_are_away() {
+    let analysis = Analysis { checks: errors(0.02), interval: Span::from_secs(10), ..Analysis::default() };
+    let steps = vec![canary::Step::SetWeight(50), canary::Step::Pause(Span::from_secs(600))];
+    let settings = Canary { steps, analysis: Some(analysis), ..Canary::default() };
+    let mut toy = Toy::new(&settings, 10);
+    (toy.error_rate, toy.away) = (50, 2);
+    while toy.run(1).reason != Some(Reason::ErrorRate) {
+        assert!(toy.plans.len() < 20, "{:?}", toy.phases());
+    }
+    assert!(toy.plans.iter().any(|plan| plan.traffic.is_some_and(|traffic| traffic.canary == 50)));
+    assert_eq!(toy.run(1).traffic, Some(Traffic::default()));
+    // Nor has one any traffic whose pods have all died.
+    let mut toy = Toy::new(&settings, 10);
+    toy.run(4);
+    (toy.starts, toy.away) = (false, 2);
+    toy.run(1);
+    assert_eq!(toy.run(1).traffic, Some(Traffic::default()));
+}
+
+#[test]
+fn blue_green_switches_at_once_and_back_at_once() {
+    let after = Analysis { checks: errors(0.02), interval: Span::from_secs(10), ..Analysis::default() };
+    let settings = BlueGreen { after: Some(after), ..BlueGreen::default() };
+    for (error_rate, end) in [(0, Phase::Promoted), (10, Phase::RolledBack)] {
+        let mut toy = Toy::new(&settings, 4);
+        toy.error_rate = error_rate;
+        assert_eq!(toy.run(60).phase, end);
+        let weights = toy.plans.iter().filter_map(|plan| plan.traffic).map(|traffic| traffic.canary);
+        assert!(weights.clone().all(|weight| weight == 0 || weight == 100) && weights.max() == Some(100));
+    }
+}
+
+#[test]
+fn progressive_climbs_while_its_checks_hold() {
+    let settings = Progressive {
+        checks: errors(0.02),
+        step_weight: Some(20),
+        max_weight: Some(50),
+        interval: Span::from_secs(10),
+        ..Progressive::default()
+    };
+    let mut toy = Toy::new(&settings, 6);
+    toy.run(60);
+    assert_eq!(toy.phases(), [Phase::Progressing, Phase::Promoting, Phase::Finalising, Phase::Promoted]);
+    let mut bad = Toy::new(&settings, 6);
+    bad.error_rate = 5;
+    assert_eq!((bad.run(60).phase, bad.phases()), (Phase::RolledBack, vec![Phase::Progressing, Phase::RolledBack]));
+}
+
+#[test]
+fn the_test_finds_a_shift_and_nothing_where_there_is_none() {
+    let sample = |shift: u64, count: u64| {
+        let mut sample = Histogram::default();
+        (0..count).for_each(|one| sample.record(10_000 + 37 * (one * 7_919 % 101) + shift));
+        sample
+    };
+    let none = mann_whitney::shift(&sample(0, 300), &sample(0, 300), 0.98);
+    assert!(none.low <= 0.0 && none.high >= 0.0 && !none.is_high(0.25), "{none:?}");
+    let up = mann_whitney::shift(&sample(2_000, 300), &sample(0, 300), 0.98);
+    assert!((up.estimate - 2_000.0).abs() < 100.0 && up.is_high(0.25), "{up:?}");
+    let few = mann_whitney::shift(&sample(300, 5), &sample(0, 5), 0.98);
+    assert!(!few.is_high(0.25), "five requests say nothing: {few:?}");
+}
+
+/// How a test ends in which so many of a thousand answers of each version are good: its phase and reason, and the
+/// requests to the new one. Of these so many in a thousand never end.
+fn tested(rollout: &dyn RollOut, good: [u64; 2], lost: u64, seed: u64) -> (Phase, Option<Reason>, u64) {
+    let mut draws = Draws::new(seed);
+    let full = SetView { spec: 4, pods: 4, ready: 4, available: 4, ending: 0 };
+    let (mut rollout, mut now, mut traffic) = (dyn_clone::clone_box(rollout), Time::ZERO, Traffic::default());
+    loop {
+        let mut seen = [Observed::default(), Observed::default()];
+        for _ in 0..200 {
+            let version = usize::from(draws.below(100) < traffic.canary as usize);
+            if version == 0 || draws.below(1_000) >= lost as usize {
+                let is_good = draws.below(1_000) < good[version] as usize;
+                seen[version].record(if is_good { Outcome::Ok } else { Outcome::Error }, Span::from_millis(10));
+            }
+        }
+        let view = View {
+            replicas: 4,
+            replicas_before: 4,
+            stable: full,
+            canary: full,
+            older: &[],
+            weight: traffic.canary,
+            stable_seen: &seen[0],
+            canary_seen: &seen[1],
+        };
+        let plan = rollout.look(now, &view);
+        if let Phase::Promoted | Phase::RolledBack = plan.phase {
+            return (plan.phase, plan.reason, plan.judged);
+        }
+        traffic = plan.traffic.expect("a router divides the traffic");
+        now = plan.again.expect("it is not over");
+    }
+}
+
+/// To find a difference of five points from 90 %.
+fn five_points() -> AbTest {
+    AbTest { baseline: Ratio::new(0.9), effect: Ratio::new(0.05), ..AbTest::default() }
+}
+
+#[test]
+fn an_ab_test_errs_as_rarely_as_it_says() {
+    let found = |settings: &AbTest, good: [u64; 2]| {
+        settings.check().unwrap();
+        let rollout = settings.build();
+        let ends = (0..400).map(|seed| tested(&*rollout, good, 0, seed).1);
+        ends.filter(|reason| !matches!(reason, Some(Reason::NoGain | Reason::Inconclusive))).count()
+    };
+    // Give or take four standard errors.
+    let alike = found(&five_points(), [900, 900]);
+    assert!((3..=37).contains(&alike), "5 % of the tests without a difference: {alike}");
+    let worse = found(&five_points(), [900, 850]);
+    assert!((288..=352).contains(&worse), "80 % of those with one of five points: {worse}");
+    let alike = found(&AbTest { looks: None, ..five_points() }, [900, 900]);
+    assert!(alike <= 20, "at most 5 %, though it looked 60 times: {alike}");
+}
+
+#[test]
+fn an_ab_test_picks_the_winner() {
+    let end = |settings: &AbTest, good: [u64; 2], lost: u64| tested(&*settings.build(), good, lost, 1);
+    let test = five_points();
+    assert_eq!(end(&test, [850, 950], 0).0, Phase::Promoted);
+    assert_eq!(end(&test, [950, 850], 0).1, Some(Reason::ErrorRate));
+    assert_eq!(end(&test, [850, 950], 300).1, Some(Reason::SampleRatio), "good are those that have ended");
+    let guarded = AbTest { checks: errors(0.01), ..test.clone() };
+    assert_eq!(end(&guarded, [850, 950], 0).1, Some(Reason::ErrorRate), "better, and not good enough");
+    // A bandit sends fewer to the worse version on the way.
+    let (phase, reason, fewer) =
+        end(&AbTest { bandit: Some(Bandit::Thompson(Thompson {})), ..test.clone() }, [950, 850], 0);
+    let half = test.demands()[0].requests;
+    assert_eq!((phase, reason), (Phase::RolledBack, Some(Reason::NoGain)));
+    assert!(fewer < half / 2, "{fewer} of {half}");
+}

@@ -1,0 +1,155 @@
+//! What is peculiar about a version: how it fails, leaks, crashes, or gives in under load.
+//!
+//! A replica without a behaviour pays nothing for it. Where there is one, its faults show when a request
+//! ends; chance comes from the request, so two strategies that send the same request to the same version
+//! see the same fault. A leak is looked at when a request ends: an idle server that is full lives until
+//! then.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sim_core::dist::Sampler;
+use sim_core::rng::hash_words;
+use sim_core::sim::Cx;
+use sim_core::{Bytes, Draw, Ratio, Span, Time};
+
+use super::{PodEvent, PodId};
+use crate::kubernetes::incident::Cause;
+use crate::outcome::Outcome;
+use crate::requests::plan::EndpointId;
+use crate::requests::task::TaskId;
+use crate::service::ReplicaId;
+use crate::world::{Event, World};
+
+/// What keeps the keys that a version fails for apart from other uses of keys.
+const KEYS: u64 = 0x6b_65_79_73;
+
+/// A behaviour's index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DefectsId(pub(crate) u16);
+
+/// What is peculiar about a version.
+#[derive(Clone, Debug, Default)]
+pub struct Defects {
+    /// The share of answers that are errors, whatever else.
+    pub error_rate: f64,
+    /// Memory that is never given back.
+    pub leak: Option<Leak>,
+    /// From its container's start until the program crashes.
+    pub crash_after: Option<Sampler>,
+    /// What is wrong only under load.
+    pub under_load: Option<UnderLoad>,
+    /// The share of keys for which all answers are errors.
+    pub bad_keys: f64,
+    /// Endpoints of its service that it answers in another way: with these instead.
+    pub endpoints: Vec<(EndpointId, EndpointId)>,
+}
+
+/// Memory that is never given back.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Leak {
+    /// By time. Default nothing.
+    pub per_hour: Bytes,
+    /// By requests that were taken up. Default nothing.
+    pub per_request: Bytes,
+}
+
+/// A fault that shows only under load.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UnderLoad {
+    /// It shows while a replica holds more requests than this.
+    pub above: u32,
+    /// The share of answers that are errors then. Default 0%.
+    #[serde(default)]
+    pub error_rate: Ratio,
+    /// How many times as long its work takes then. Default 1.0.
+    #[serde(default = "default_latency")]
+    pub latency: f64,
+}
+
+fn default_latency() -> f64 {
+    1.0
+}
+
+impl Defects {
+    /// How long a piece of work takes on a replica that holds so many requests.
+    pub(crate) fn under_load(&self, work: Span, held: u32) -> Span {
+        match self.under_load {
+            Some(load) if held > load.above => work.scale(load.latency),
+            _ => work,
+        }
+    }
+}
+
+impl World {
+    /// Adds what is peculiar about a version, to be named in its template.
+    pub fn add_defects(&mut self, defects: Defects) -> DefectsId {
+        self.cluster.defects.push(defects)
+    }
+
+    /// A container of a peculiar version starts.
+    pub(crate) fn start_defects(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
+        let record = &self.cluster.pods[pod];
+        let template = &self.cluster.replica_sets[record.replica_set].template;
+        let Some(defects) = template.defects else { return };
+        let replica = record.replica.expect("a pod that runs has a replica");
+        let (replica, service) = self.servers.with_service(replica);
+        replica.leaked = 0;
+        replica.refit(&service.settings);
+        let record = &mut self.cluster.pods[pod];
+        record.served_before = replica.taken;
+        if let Some(after) = &self.cluster.defects[defects].crash_after {
+            let after = after.draw(&mut record.draws);
+            record.fate = Some(cx.after(after, Event::Pod { pod, event: PodEvent::Crash }));
+        }
+    }
+
+    /// How a request of a peculiar version ends; `None` if its server ends with it.
+    pub(crate) fn defective_outcome(&mut self, cx: &mut Cx<'_, World>, id: TaskId) -> Option<Outcome> {
+        let task = &mut self.requests[id];
+        let replica = &self.servers[task.replica];
+        let defects = replica.settings.defects.expect("only peculiar replicas behave so");
+        let defects = &self.cluster.defects[defects];
+        let load = defects.under_load.filter(|load| replica.held() > load.above);
+        let error_rate = defects.error_rate.max(load.map_or(0.0, |load| load.error_rate.fraction()));
+        let by_chance = task.draws.chance(error_rate.max(replica.settings.error_rate));
+        let by_key = hash_words(&[task.key, KEYS]) as f64 / u64::MAX as f64;
+        let fails = by_chance || by_key < defects.bad_keys;
+        let (leaks, of) = (defects.leak.is_some(), task.replica);
+        if leaks && self.leak(cx, of) {
+            return None;
+        }
+        Some(if fails { Outcome::Error } else { Outcome::Ok })
+    }
+
+    /// A leak has left less memory than before; true if there was none left, and the program is gone.
+    fn leak(&mut self, cx: &mut Cx<'_, World>, of: ReplicaId) -> bool {
+        let replica = &self.servers[of];
+        let memory = self.servers[replica.service].settings.memory;
+        let (Some(memory), Some(pod)) = (memory, replica.pod) else { return false };
+        let leaked = self.leaked(pod, cx.now);
+        let (replica, service) = self.servers.with_service(of);
+        replica.leaked = leaked.count();
+        replica.refit(&service.settings);
+        let taken = replica.leaked.saturating_add(replica.memory_taken());
+        let is_full = memory.used(0).count().saturating_add(taken) > memory.limit.count();
+        if is_full {
+            self.crash(cx, pod, Cause::OutOfMemory);
+        }
+        is_full
+    }
+
+    /// Memory that a pod has leaked since its container started.
+    pub(crate) fn leaked(&self, pod: PodId, now: Time) -> Bytes {
+        let record = &self.cluster.pods[pod];
+        let template = &self.cluster.replica_sets[record.replica_set].template;
+        let Some(defects) = template.defects else { return Bytes::default() };
+        let leak = self.cluster.defects[defects].leak;
+        let (Some(leak), Some(replica)) = (leak, record.replica) else { return Bytes::default() };
+        let hours = now.since(record.container_started).as_secs_f64() / 3_600.0;
+        let served = self.servers[replica].taken - record.served_before;
+        let by_time = (leak.per_hour.count() as f64 * hours) as u64;
+        Bytes::new(by_time.saturating_add(leak.per_request.count().saturating_mul(served)))
+    }
+}

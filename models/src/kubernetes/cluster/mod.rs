@@ -1,0 +1,247 @@
+//! The cluster: replica sets and their pods, the nodes they run on, and who keeps it all as it should be.
+//!
+//! ```text
+//! autoscaler ─┐                                  ┌─▶ pods ─▶ kubelet: pull, start, probe, restart, stop
+//! healing    ─┼─▶ command ─▶ control plane ─▶ apply                      │
+//! scheduler  ─┘      (at once, or after a delay) └─▶ nodes               ▼
+//!      ▲──────────────── readings, facts ──────────────────── replicas behind their balancer
+//! ```
+//!
+//! Controllers never act on the world: each decision is a [`Command`], which takes effect when the
+//! control plane applies it. Rules that need no world (probes, back-off, scheduling, scaling, ...)
+//! live in `pod/`, `node/`, `schedule/` and `scale/`; this folder carries them out.
+
+mod api;
+mod command;
+mod control_plane;
+mod defects;
+mod drain;
+mod endpoint;
+mod lifecycle;
+mod needs;
+mod node;
+mod pod;
+mod pressure;
+mod probing;
+mod provider;
+mod provisioning;
+mod release;
+mod replica_set;
+mod scaling;
+mod scheduling;
+mod scraped;
+mod survey;
+mod targets;
+mod termination;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sim_core::dist::{Distribution, Recordings, Sampler};
+use sim_core::{Seed, Span, Ticket, Time};
+
+pub(crate) use api::Api;
+pub use command::Command;
+pub(crate) use command::Issued;
+pub use command::IssuedId;
+pub use control_plane::ControlPlane;
+use control_plane::Decisions;
+pub use defects::{Defects, DefectsId, Leak, UnderLoad};
+pub use needs::Needs;
+pub(crate) use node::Node;
+pub use pod::PodEvent;
+pub use pod::PodId;
+pub(crate) use pod::{Container, Pod};
+pub use pressure::{EVICTION_MONITORING_PERIOD, EVICTION_PRESSURE_TRANSITION_PERIOD};
+pub use probing::{ProbeCheck, ProbeTemplate};
+pub(crate) use provider::Provider;
+pub use provider::ProviderSettings;
+pub(crate) use provisioning::NodeScaling;
+pub use provisioning::Provision;
+pub(crate) use release::{Deployment, Releasing};
+pub use release::{DeploymentId, Release, ReleaseId, ReleaseStatus, Version, VersionStatus};
+pub(crate) use replica_set::ReplicaSet;
+pub use replica_set::{ReplicaSetId, Template};
+pub(crate) use scaling::Scaling;
+pub use scaling::Source;
+pub use scheduling::{Pool, PoolId};
+pub use scraped::Scraped;
+pub use survey::{ClusterGauge, PodState};
+
+use crate::kubernetes::api::ApiSettings;
+use crate::kubernetes::node::lifecycle::{Lifecycle, LifecycleSettings};
+use crate::kubernetes::pod::backoff::CrashLoopSettings;
+use crate::kubernetes::schedule::{PodKey, Scheduler};
+use crate::place::{NodeId, ZoneId};
+use crate::support::slots::Slots;
+use crate::support::table::{Table, found_by_id};
+
+/// How autoscalers learn what pods use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct MetricsSettings {
+    /// From one reading of all pods to the next; usage is the mean between two.
+    pub every: Span,
+    /// From a reading until autoscalers see it.
+    pub delay: Span,
+}
+
+impl Default for MetricsSettings {
+    fn default() -> MetricsSettings {
+        MetricsSettings { every: Span::from_secs(15), delay: Span::ZERO }
+    }
+}
+
+/// How the cluster as a whole works.
+#[derive(Clone, Debug)]
+pub struct ClusterSettings {
+    /// How decisions take effect.
+    pub control_plane: ControlPlane,
+    /// What they have to get through before, if anything.
+    pub api: Option<ApiSettings>,
+    /// From a pod's change of readiness until balancers know of it.
+    pub endpoint_lag: Sampler,
+    /// How autoscalers learn what pods use.
+    pub metrics: MetricsSettings,
+    /// How containers that end are started again.
+    pub crash_loop: CrashLoopSettings,
+    /// When nodes are given up.
+    pub lifecycle: LifecycleSettings,
+    /// How fast new machines are handed out, if that is limited.
+    pub provider: Option<ProviderSettings>,
+}
+
+impl Default for ClusterSettings {
+    fn default() -> ClusterSettings {
+        let endpoint_lag = Distribution::Constant(Span::ZERO).sampler(&Recordings::default());
+        ClusterSettings {
+            control_plane: ControlPlane::After(Span::ZERO),
+            api: None,
+            endpoint_lag,
+            metrics: MetricsSettings::default(),
+            crash_loop: CrashLoopSettings::default(),
+            lifecycle: LifecycleSettings::default(),
+            provider: None,
+        }
+    }
+}
+
+/// Everything of the world that is not a request.
+#[derive(Clone)]
+pub(crate) struct Cluster {
+    settings: ClusterSettings,
+    replica_sets: Table<ReplicaSetId, ReplicaSet>,
+    pods: Slots<Pod>,
+    /// What is peculiar about versions.
+    defects: Table<DefectsId, Defects>,
+    releases: Table<ReleaseId, Releasing>,
+    deployments: Table<DeploymentId, Deployment>,
+    /// Decided, and not yet applied.
+    commands: Slots<command::Issued>,
+    /// What they have to get through first, if anything.
+    api: Option<Api>,
+    /// Who has to agree first, if anybody has.
+    decisions: Option<Decisions>,
+    /// Without one, each pod has a machine of its own.
+    scheduler: Option<Scheduler>,
+    /// When the scheduler looks again, if nothing happens before.
+    wake: Option<(Time, Ticket)>,
+    /// Whether the metrics pipeline reads pods.
+    is_scraped: bool,
+    pools: Table<PoolId, Pool>,
+    node_scaling: Option<NodeScaling>,
+    provider: Option<Provider>,
+    nodes: Table<NodeId, Node>,
+    /// Those that have left, to be used again.
+    free_nodes: Vec<NodeId>,
+    /// Where no machine can be had at present.
+    lost_zones: Vec<ZoneId>,
+    /// The pools of which no node can be had.
+    lost_pools: Vec<PoolId>,
+    /// Nodes that were to come there: of which pool, and which order.
+    overdue: Vec<(PoolId, u32)>,
+    /// Pods that were to get a machine of their own there.
+    without_node: Vec<PodId>,
+    lifecycle: Lifecycle,
+    /// Hours of nodes that are gone, by pool; of those without one last.
+    hours: Vec<f64>,
+    seed: Seed,
+}
+
+found_by_id!(Cluster {
+    pods[PodId] => Pod,
+    replica_sets[ReplicaSetId] => ReplicaSet,
+    nodes[NodeId] => Node,
+    pools[PoolId] => Pool,
+    releases[ReleaseId] => Releasing,
+    defects[DefectsId] => Defects,
+});
+
+impl Cluster {
+    /// A pod, unless it is gone.
+    pub(crate) fn pod(&self, id: PodId) -> Option<&Pod> {
+        self.pods.get(id)
+    }
+
+    /// All sets of pods that are alike.
+    pub(crate) fn replica_sets(&self) -> &Table<ReplicaSetId, ReplicaSet> {
+        &self.replica_sets
+    }
+
+    /// All nodes, those that have left among them.
+    pub(crate) fn nodes(&self) -> &Table<NodeId, Node> {
+        &self.nodes
+    }
+
+    /// Commands on their way.
+    pub(crate) fn issued(&self) -> impl Iterator<Item = &Issued> {
+        self.commands.iter()
+    }
+
+    /// Whether a pod waits for a node to be found.
+    pub(crate) fn waits_for_node(&self, pod: PodId) -> bool {
+        match &self.scheduler {
+            None => self.without_node.contains(&pod),
+            Some(scheduler) => scheduler.is_pending(PodKey(pod.word())),
+        }
+    }
+
+    /// Whether there are places or pools of which no machine can be had.
+    pub(crate) fn is_anything_closed(&self) -> bool {
+        !(self.lost_zones.is_empty() && self.lost_pools.is_empty())
+    }
+
+    /// The services that have releases.
+    pub(crate) fn deployments(&self) -> &Table<DeploymentId, Deployment> {
+        &self.deployments
+    }
+
+    pub(crate) fn new(settings: ClusterSettings, seed: Seed) -> Cluster {
+        let provider = settings.provider.as_ref().map(Provider::new);
+        Cluster {
+            lifecycle: Lifecycle::new(settings.lifecycle.clone()),
+            api: settings.api.as_ref().map(|api| Api::new(api, seed)),
+            decisions: Decisions::new(&settings.control_plane, seed),
+            settings,
+            replica_sets: Table::default(),
+            pods: Slots::default(),
+            defects: Table::default(),
+            releases: Table::default(),
+            deployments: Table::default(),
+            commands: Slots::default(),
+            scheduler: None,
+            wake: None,
+            is_scraped: false,
+            lost_zones: Vec::new(),
+            lost_pools: Vec::new(),
+            overdue: Vec::new(),
+            without_node: Vec::new(),
+            pools: Table::default(),
+            node_scaling: None,
+            provider,
+            nodes: Table::default(),
+            hours: vec![0.0],
+            free_nodes: Vec::new(),
+            seed,
+        }
+    }
+}

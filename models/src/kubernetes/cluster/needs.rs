@@ -1,0 +1,64 @@
+//! What a program needs to start: other services.
+//!
+//! Most programs connect to their database first, and exit if nobody answers. The kubelet starts them again,
+//! after longer and longer waits; so a system that was lost as a whole is back minutes after its last part could
+//! be. Who waits in front of the program, as an init container does, is there a second after what it needs.
+//!
+//! Docker Compose's `depends_on` with `service_healthy` waits in the same way, but only when all is started by
+//! hand; here that is so at every start. Pods that are there when the run begins were started long ago. Left out:
+//! names that are not resolved, and a program that needs a service again later.
+
+use sim_core::Span;
+use sim_core::sim::Cx;
+
+use super::PodId;
+use crate::chaos::Side;
+use crate::kubernetes::incident::{Action, Affected, Cause, Incident};
+use crate::service::{Reachability, ReplicaId, ServiceId};
+use crate::world::{Fact, World};
+
+/// How often somebody looks who waits for others.
+pub(super) const LOOKS_EVERY: Span = Span::from_secs(1);
+
+/// The services that a program needs to start.
+#[derive(Clone, Debug, Default)]
+pub struct Needs {
+    /// Which they are.
+    pub services: Vec<ServiceId>,
+    /// Whether it is not started before they are there, rather than exit.
+    pub waits: bool,
+}
+
+impl World {
+    /// Whether a pod's program cannot start, since it does not reach what it needs. What is being healed of the pod is put
+    /// down to that from now on.
+    pub(super) fn lacks(&mut self, cx: &mut Cx<'_, World>, pod: PodId) -> bool {
+        let record = &self.cluster.pods[pod];
+        let own = record.replica.expect("a pod that is started has a replica");
+        let needs = &self.cluster.replica_sets[record.replica_set].template.needs;
+        let Some(&service) = needs.services.iter().find(|service| !self.reaches(own, **service)) else { return false };
+        let record = &mut self.cluster.pods[pod];
+        let affected = Affected::Pod(record.replica_set, record.serial);
+        let cause = Cause::MissingDependency;
+        let incident =
+            record.incident.get_or_insert(Incident { affected, cause, action: Action::Restart, since: cx.now });
+        if incident.since == cx.now || incident.cause != cause {
+            incident.cause = cause;
+            cx.tell(Fact::Lacked { pod: affected, service });
+        }
+        true
+    }
+
+    /// Whether a replica gets through to one of a service that its balancer takes for ready.
+    fn reaches(&self, from: ReplicaId, service: ServiceId) -> bool {
+        let links = self.chaos.links();
+        let is_cut = |from, to| links.are_cut(from, to, &self.servers, &self.cluster);
+        self.servers[service].all_replicas().any(|id| {
+            let (replica, from, to) = (&self.servers[id], Side::Replica(from), Side::Replica(id));
+            replica.is_ready_endpoint
+                && replica.reachability == Reachability::Listening
+                && !(is_cut(from, to) || is_cut(to, from))
+                && !links.are_refused(from, to, &self.servers, &self.cluster)
+        })
+    }
+}

@@ -1,0 +1,102 @@
+//! The provider of machines: it has only so many of a kind, and hands out only so many at a time.
+//!
+//! Whoever wants more machines than there are is told so at once. The cluster autoscaler then leaves that pool alone for
+//! five minutes, the next time for ten, and lets another grow if one would do. Machines that are there but asked for too fast
+//! come later.
+//!
+//! Source: Amazon EC2's error `InsufficientInstanceCapacity` and its limit on `RunInstances`: 1,000 instances at once, then
+//! two a second; the cluster autoscaler's `clusterstate.go`. Left out: what is left in each zone; that others take machines and
+//! give them back, which [`CapacityLoss`](crate::chaos::CapacityLoss) can stand for.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sim_core::{Rate, Span, Time};
+
+use super::Pool;
+use crate::support::refuse::refuse;
+
+/// How fast the provider hands out machines.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct ProviderSettings {
+    /// Machines that it hands out in a time, of all pools together. Default 2/s.
+    pub launches: Rate,
+    /// Machines that it hands out at once, if nobody has asked for a while. Default 1000.
+    pub burst: u32,
+}
+
+impl Default for ProviderSettings {
+    fn default() -> ProviderSettings {
+        ProviderSettings { launches: Rate::per_second(2.0), burst: 1_000 }
+    }
+}
+
+impl ProviderSettings {
+    /// Whether the parameters make sense; the error says which does not, and why.
+    pub fn check(&self) -> Result<(), String> {
+        refuse!(self.launches == Rate::default(), "launches: without any no node ever comes");
+        refuse!(self.burst == 0, "burst: at least one machine can be had at once");
+        Ok(())
+    }
+}
+
+/// The provider at work.
+#[derive(Clone, Debug)]
+pub(crate) struct Provider {
+    /// From one machine to the next, and how far ahead of that pace it may be.
+    interval: Span,
+    lead: Span,
+    /// When the next machine would be due at that pace.
+    due: Time,
+}
+
+impl Provider {
+    pub(super) fn new(settings: &ProviderSettings) -> Provider {
+        let interval = Span::from_secs_f64(1.0 / settings.launches.as_per_second());
+        Provider { interval, lead: interval * u64::from(settings.burst - 1), due: Time::ZERO }
+    }
+
+    /// How long whoever asks for a machine waits until it is launched.
+    pub(super) fn launch(&mut self, now: Time) -> Span {
+        self.due = self.due.max(now);
+        let wait = self.due.since(now).saturating_sub(self.lead);
+        self.due = self.due + self.interval;
+        wait
+    }
+}
+
+impl Pool {
+    /// How many of so many nodes can be had, where others are on their way.
+    pub(super) fn available(&self, wanted: u32, starting: u32) -> u32 {
+        let taken = self.there + starting;
+        self.provision.capacity.map_or(wanted, |capacity| capacity.saturating_sub(taken).min(wanted))
+    }
+
+    /// A node comes or goes.
+    pub(super) fn resize(&mut self, now: Time, there: u32) {
+        (self.on_demand, self.there, self.resized) = (self.on_demand_hours(now), there, now);
+    }
+
+    /// Node-hours so far beyond those that are reserved.
+    pub(super) fn on_demand_hours(&self, now: Time) -> f64 {
+        let more = self.there.saturating_sub(self.provision.reserved);
+        self.on_demand + f64::from(more) * now.since(self.resized).as_secs_f64() / 3_600.0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn some_machines_come_at_once_and_more_at_a_pace() {
+        let mut provider = Provider::new(&ProviderSettings { launches: Rate::per_second(0.5), burst: 3 });
+        let mut waits = |at, count| {
+            let now = Time::ZERO + Span::from_secs(at);
+            (0..count).map(|_| provider.launch(now).as_secs_f64()).collect::<Vec<_>>()
+        };
+        assert_eq!(waits(10, 5), [0.0, 0.0, 0.0, 2.0, 4.0]);
+        assert_eq!(waits(12, 1), [4.0]);
+        assert_eq!(waits(100, 4), [0.0, 0.0, 0.0, 2.0]);
+    }
+}

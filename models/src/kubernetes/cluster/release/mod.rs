@@ -1,0 +1,470 @@
+//! Releases: new versions of a service, each with its own set of pods, and the rollout that decides
+//! between them.
+//!
+//! ```text
+//! autoscaler ── Scale ──▶ deployment: so many are wanted ─▶ look ─▶ rollout ─▶ plan
+//! pods change ─────────────────────────────────────────▶ look               │
+//!                  Resize (a set) · Route (the traffic) ◀── differences ────┘
+//! ```
+//!
+//! All versions of a service are one deployment, whose first set is the one it started with: what is said of
+//! that one's size (by an autoscaler, say) is said of all together, and the rollout shares it out. A set is
+//! there from the beginning, without pods until its release, and is used again when somebody goes back to its
+//! version. Versions take turns in the two subsets of their service; where the traffic is not divided the next
+//! version joins the subset of the last.
+
+mod status;
+mod traffic;
+mod views;
+
+use sim_core::sim::Cx;
+use sim_core::{Span, Ticket, Time};
+
+pub use status::{ReleaseStatus, VersionStatus};
+
+use super::replica_set::Template;
+use super::{Command, ReplicaSetId};
+use crate::chaos::Occurrence;
+use crate::component::{ComponentId, Migration};
+use crate::delivery::rollout::{Phase, Plan, Reason, RollOut, Rollout, SetView, Traffic};
+use crate::kubernetes::cluster::Cluster;
+use crate::service::{ServiceId, Versions};
+use crate::world::{Due, Event, Fact, World};
+
+/// For how long after a release the last old pods may still end, and balancers not know it.
+const AFTERMATH: Span = Span::from_secs(60);
+
+/// A release's index, in the order of adding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ReleaseId(pub u16);
+
+/// The index of a service's versions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct DeploymentId(pub(crate) u16);
+
+/// A new version of a service.
+#[derive(Clone, Debug)]
+pub struct Release {
+    /// When it is begun; `None` if only a fault begins it.
+    pub at: Option<Time>,
+    /// What is released.
+    pub version: Version,
+    /// How it gets from the version before to this one.
+    pub rollout: Rollout,
+    /// An answer later than this harms who asked; by default only failures do.
+    pub slow: Option<Span>,
+    /// What is done to the data of a component before that.
+    pub migration: Option<(ComponentId, Migration)>,
+    /// Whether it may come again and again, each time as a version that was not there before.
+    pub again: bool,
+}
+
+/// What is released.
+#[derive(Clone, Debug)]
+pub enum Version {
+    /// One that has not been there before, with pods like these.
+    New(Box<Template>),
+    /// One whose pods there are, or were: as with `kubectl rollout undo`, its old set is scaled up again.
+    Earlier(ReplicaSetId),
+}
+
+/// A release as the world keeps it.
+#[derive(Clone)]
+pub(crate) struct Releasing {
+    pub(crate) deployment: DeploymentId,
+    pub(crate) replica_set: ReplicaSetId,
+    /// Where it may come again: pods that take the place of those which serve already.
+    other: Option<ReplicaSetId>,
+    at: Option<Time>,
+    pub(crate) rollout: Rollout,
+    slow: Option<Span>,
+    /// What has to be done to data before it begins.
+    migration: Option<(ComponentId, Migration)>,
+    /// Whether it has begun; a manifest that is applied again changes nothing.
+    begun: bool,
+    pub(crate) phase: Option<Phase>,
+    pub(crate) reason: Option<Reason>,
+}
+
+/// All versions of a service.
+#[derive(Clone)]
+pub(crate) struct Deployment {
+    pub(crate) service: ServiceId,
+    /// Their sets, by version; the first one is known by all the world.
+    pub(crate) sets: Vec<ReplicaSetId>,
+    /// Replicas that are wanted in all, and the most that were since the last release began.
+    pub(crate) wanted: u32,
+    pub(crate) wanted_max: u32,
+    /// The set that serves, and the size that each set was last told to have.
+    pub(crate) stable: ReplicaSetId,
+    pub(crate) asked: Vec<u32>,
+    pub(crate) active: Option<Active>,
+    /// The one that was last begun.
+    pub(crate) last: Option<ReleaseId>,
+    /// From when on what fails is no longer put down to the last change of pods.
+    calm_from: Time,
+    /// Whether it is to be looked at already.
+    queued: bool,
+}
+
+/// A release under way.
+#[derive(Clone)]
+pub(crate) struct Active {
+    pub(crate) release: ReleaseId,
+    rollout: Box<dyn RollOut>,
+    /// Sets that earlier releases have left, newest first.
+    pub(crate) older: Vec<ReplicaSetId>,
+    /// What the router was last told, and what was last said of it.
+    traffic: Option<Traffic>,
+    told: Option<(Phase, Option<u32>, Option<Reason>)>,
+    /// The number wanted at the last look.
+    replicas: u32,
+    /// The new version's share at the last look, in percent.
+    share: u32,
+    timer: Option<(Time, Ticket)>,
+}
+
+impl World {
+    /// Adds a release of the service that `head` runs; its versions must be all there is of the service.
+    ///
+    /// Says by which id the pods of its version go; if it may come again, others follow. To be called before the world starts.
+    pub fn add_release(&mut self, head: ReplicaSetId, release: Release) -> (ReleaseId, ReplicaSetId) {
+        let deployment = self.deployment_of(head);
+        let (replica_set, other) = match release.version {
+            Version::New(template) => {
+                let other = release.again.then(|| template.clone());
+                let replica_set = self.add_version(deployment, *template);
+                (replica_set, other.map(|template| self.add_version(deployment, *template)))
+            }
+            Version::Earlier(replica_set) => (replica_set, None),
+        };
+        self.cluster.releases.push(Releasing {
+            deployment,
+            replica_set,
+            other,
+            at: release.at,
+            rollout: release.rollout,
+            slow: release.slow,
+            migration: release.migration,
+            begun: false,
+            phase: None,
+            reason: None,
+        });
+        let id = u16::try_from(self.cluster.releases.len() - 1).expect("more than 65,536 releases");
+        (ReleaseId(id), replica_set)
+    }
+
+    /// The set of pods of a new version, without pods.
+    fn add_version(&mut self, deployment: DeploymentId, template: Template) -> ReplicaSetId {
+        let service = self.cluster.deployments[deployment].service;
+        let replica_set = self.add_replica_set(service, 0, template);
+        let record = &mut self.cluster.deployments[deployment];
+        record.sets.push(replica_set);
+        record.asked.push(0);
+        let version = u8::try_from(record.sets.len() - 1).expect("more than 255 versions of a service");
+        let set = &mut self.cluster.replica_sets[replica_set];
+        (set.deployment, set.version, set.selected) = (Some(deployment), version, false);
+        self.servers.versions_of(service).meters.push(Default::default());
+        replica_set
+    }
+
+    fn deployment_of(&mut self, head: ReplicaSetId) -> DeploymentId {
+        let replica_set = &mut self.cluster.replica_sets[head];
+        if let Some(deployment) = replica_set.deployment {
+            return deployment;
+        }
+        let deployment = self.cluster.deployments.next_id();
+        replica_set.deployment = Some(deployment);
+        self.cluster.deployments.push(Deployment {
+            service: replica_set.service,
+            sets: vec![head],
+            wanted: replica_set.desired,
+            wanted_max: replica_set.desired,
+            stable: head,
+            asked: vec![replica_set.desired],
+            active: None,
+            last: None,
+            calm_from: Time::ZERO,
+            queued: false,
+        });
+        let service = &mut self.servers[replica_set.service];
+        service.divide(2);
+        service.versions = Some(Box::new(Versions::new()));
+        deployment
+    }
+
+    /// It is time for a release: somebody applies the new version's manifest, when the data have the form that it needs.
+    pub(crate) fn release(&mut self, cx: &mut Cx<'_, World>, release: ReleaseId) {
+        let Releasing { replica_set, migration, .. } = &mut self.cluster.releases[release];
+        if let (version, Some((component, how))) = (*replica_set, migration.take()) {
+            let takes = self.ask_component(cx, component, |component, env| component.migrate(env, version, &how));
+            cx.after(takes, Event::Release(release));
+            return self.tell_release(cx, release, (Phase::Progressing, None, None), 0);
+        }
+        self.command(cx, Command::Release { release });
+    }
+
+    /// The control plane knows of a release.
+    pub(crate) fn begin_release(&mut self, cx: &mut Cx<'_, World>, id: ReleaseId) -> bool {
+        let release = &mut self.cluster.releases[id];
+        if std::mem::replace(&mut release.begun, true) && release.other.is_none() {
+            return false;
+        }
+        let deployment = release.deployment;
+        let overtaken = self.cluster.deployments[deployment].active.take();
+        let mut older = overtaken.map_or_else(Vec::new, |active| self.overtake(cx, active));
+        let (release, record) = (&mut self.cluster.releases[id], &mut self.cluster.deployments[deployment]);
+        if let Some(other) = release.other.as_mut().filter(|_| release.replica_set == record.stable) {
+            std::mem::swap(other, &mut release.replica_set);
+        }
+        (release.phase, release.reason) = (None, None);
+        let Releasing { replica_set, slow, other, .. } = *release;
+        let set = &mut self.cluster.replica_sets[replica_set];
+        // Who goes back to a version does not make it a later one.
+        if other.is_some() || (set.version > 0 && set.released.is_none()) {
+            set.released = Some(cx.now);
+        }
+        record.last = Some(id);
+        record.wanted_max = record.wanted;
+        let (service, stable, replicas) = (record.service, record.stable, record.wanted);
+        older.retain(|set| ![stable, replica_set].contains(set));
+        let rollout = &mut self.cluster.releases[id].rollout;
+        if replica_set == stable && !matches!(rollout, Rollout::Rolling(_) | Rollout::Recreate(_)) {
+            // Nothing has to be tried of what serves already: all traffic is its own again, as with Argo, and the
+            // others only have to go.
+            *rollout = Rollout::default();
+        }
+        let (rollout, routes) = (rollout.build(), rollout.routes());
+        let record = &mut self.cluster.deployments[deployment];
+        record.active =
+            Some(Active { release: id, rollout, older, traffic: None, told: None, replicas, share: 0, timer: None });
+        let versions = self.servers.versions_of(service);
+        (versions.watched, versions.slow, versions.traffic) = (true, slow, Traffic::default());
+        versions.meters.iter_mut().for_each(|meter| {
+            meter.recent.clear();
+            meter.release.clear();
+        });
+        let subset = self.cluster.replica_sets[stable].subset;
+        self.enter_subset(cx, replica_set, if routes { 1 - subset } else { subset });
+        self.select(cx, id);
+        self.touch(replica_set);
+        true
+    }
+
+    /// The pods of a set are of this subset from now on; those that it has in the other are of no use.
+    fn enter_subset(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId, subset: u8) {
+        let set = &mut self.cluster.replica_sets[id];
+        if std::mem::replace(&mut set.subset, subset) == subset || set.pods.is_empty() {
+            return;
+        }
+        set.desired = 0;
+        let (pods, version) = (set.pods.clone(), usize::from(set.version));
+        let deployment = set.deployment.expect("what is released has versions");
+        self.cluster.deployments[deployment].asked[version] = 0;
+        pods.into_iter().for_each(|pod| _ = self.delete_pod(cx, pod, None));
+    }
+
+    /// The next release has come before this one was through: what it has made is on its way out.
+    fn overtake(&mut self, cx: &mut Cx<'_, World>, active: Active) -> Vec<ReplicaSetId> {
+        if let Some((_, timer)) = active.timer {
+            cx.cancel(timer);
+        }
+        let Releasing { deployment, replica_set, phase, .. } = self.cluster.releases[active.release];
+        let mut left = replica_set;
+        if phase == Some(Phase::Promoted) {
+            // The new version serves already: it is what the next one starts from.
+            left = std::mem::replace(&mut self.cluster.deployments[deployment].stable, replica_set);
+            let subset = self.cluster.replica_sets[replica_set].subset;
+            let service = self.cluster.deployments[deployment].service;
+            self.servers.versions_of(service).stable = subset;
+        } else {
+            self.tell_release(cx, active.release, (Phase::Stalled, None, Some(Reason::Superseded)), 0);
+        }
+        std::iter::once(left).chain(active.older).collect()
+    }
+
+    /// Which versions may have traffic while this release is under way: with a router only stable and canary,
+    /// else all in the pool of the stable one.
+    fn select(&mut self, cx: &mut Cx<'_, World>, release: ReleaseId) {
+        let Releasing { deployment, replica_set: canary, .. } = self.cluster.releases[release];
+        let routes = self.cluster.releases[release].rollout.routes();
+        let stable = self.cluster.deployments[deployment].stable;
+        let subset = self.cluster.replica_sets[stable].subset;
+        for index in 0..self.cluster.deployments[deployment].sets.len() {
+            let id = self.cluster.deployments[deployment].sets[index];
+            let set = &mut self.cluster.replica_sets[id];
+            let selected = id == stable || id == canary || (!routes && set.subset == subset);
+            if std::mem::replace(&mut set.selected, selected) != selected {
+                set.selected_changed = cx.now;
+                let pods = set.pods.clone();
+                pods.into_iter().for_each(|pod| self.announce(cx, pod));
+            }
+        }
+    }
+
+    /// A service with all its versions shall have another size.
+    pub(crate) fn scale_versions(&mut self, cx: &mut Cx<'_, World>, id: DeploymentId, replicas: u32) -> bool {
+        let record = &mut self.cluster.deployments[id];
+        let changed = record.wanted != replicas;
+        record.wanted = replicas;
+        record.wanted_max = record.wanted_max.max(replicas);
+        if record.active.is_some() {
+            self.queue_look(id);
+        } else {
+            let stable = record.stable;
+            record.asked[record.sets.iter().position(|set| *set == stable).expect("one of its sets")] = replicas;
+            self.set_replicas(cx, stable, replicas);
+        }
+        changed
+    }
+
+    /// The router divides the traffic from now on as a release wants, unless another has taken over.
+    pub(crate) fn set_traffic(&mut self, release: ReleaseId, traffic: Traffic) -> bool {
+        let deployment = self.cluster.releases[release].deployment;
+        let record = &self.cluster.deployments[deployment];
+        if record.active.as_ref().is_none_or(|active| active.release != release) {
+            return false;
+        }
+        let service = record.service;
+        let versions = self.servers.versions_of(service);
+        std::mem::replace(&mut versions.traffic, traffic) != traffic
+    }
+
+    /// Something about the pods of a version has changed: its rollout has to look.
+    pub(crate) fn queue_look(&mut self, id: DeploymentId) {
+        let record = &mut self.cluster.deployments[id];
+        if record.active.is_some() && !std::mem::replace(&mut record.queued, true) {
+            self.agenda.push_back(Due::Look(id));
+        }
+    }
+
+    /// A command has taken effect that a rollout may wait for.
+    pub(crate) fn touch_command(&mut self, command: Command) {
+        match command {
+            Command::Resize { replica_set, .. } => self.touch(replica_set),
+            Command::Route { release, .. } => self.touch(self.cluster.releases[release].replica_set),
+            _ => {}
+        }
+    }
+
+    /// It is the time for which a rollout asked.
+    pub(crate) fn look_again(&mut self, cx: &mut Cx<'_, World>, id: DeploymentId) {
+        if let Some(active) = &mut self.cluster.deployments[id].active {
+            active.timer = None;
+            self.look_at_release(cx, id);
+        }
+    }
+
+    /// A rollout looks, and what it wants differently is commanded.
+    pub(crate) fn look_at_release(&mut self, cx: &mut Cx<'_, World>, id: DeploymentId) {
+        self.cluster.deployments[id].queued = false;
+        let Some(mut active) = self.cluster.deployments[id].active.take() else { return };
+        let (mut plan, due) = self.plan(cx.now, id, &mut active);
+        // What has gone back has gone back, whatever befalls its pods while the other's are given up.
+        if self.cluster.releases[active.release].phase == Some(Phase::RolledBack) {
+            plan.phase = Phase::RolledBack;
+        }
+        let deployment = &self.cluster.deployments[id];
+        let canary = self.cluster.releases[active.release].replica_set;
+        let stable = Some((deployment.stable, plan.stable)).filter(|(stable, _)| *stable != canary);
+        let mut wishes: Vec<(ReplicaSetId, u32)> = stable.into_iter().chain([(canary, plan.canary)]).collect();
+        wishes.extend(active.older.iter().copied().zip(plan.older.iter().copied()));
+        let traffic = plan.traffic.filter(|traffic| active.traffic.replace(*traffic) != Some(*traffic));
+        let told = (plan.phase, plan.traffic.map(|traffic| traffic.share()), plan.reason);
+        let news = active.told.replace(told) != Some(told);
+        self.set_timer(cx, id, &mut active, due);
+        let release = active.release;
+        let ended = plan.done.then_some((release, plan.phase));
+        let from = active.share;
+        self.cluster.deployments[id].active = Some(active);
+        let to = self.share_of(release);
+        if from != to {
+            self.cluster.deployments[id].active.as_mut().expect("it is under way").share = to;
+            self.chaos.occurred(cx, Occurrence::Share { release, from, to });
+        }
+        for (replica_set, replicas) in wishes {
+            self.resize(cx, id, replica_set, replicas);
+        }
+        if let Some(traffic) = traffic {
+            self.command(cx, Command::Route { release, traffic });
+        }
+        if news {
+            self.tell_release(cx, release, told, plan.judged);
+        }
+        if let Some((release, phase)) = ended {
+            self.end_release(cx.now, release, phase);
+            if phase == Phase::Promoted {
+                self.tell_pipelines(cx, release, phase, None);
+            }
+        }
+    }
+
+    fn set_timer(&mut self, cx: &mut Cx<'_, World>, id: DeploymentId, active: &mut Active, due: Option<Time>) {
+        if active.timer.as_ref().map(|(at, _)| *at) == due {
+            return;
+        }
+        if let Some((_, ticket)) = active.timer.take() {
+            cx.cancel(ticket);
+        }
+        active.timer = due.map(|at| (at, cx.at(at.max(cx.now), Event::Look(id))));
+    }
+
+    fn resize(&mut self, cx: &mut Cx<'_, World>, id: DeploymentId, replica_set: ReplicaSetId, replicas: u32) {
+        let deployment = &mut self.cluster.deployments[id];
+        let version = deployment.sets.iter().position(|set| *set == replica_set).expect("one of its sets");
+        if std::mem::replace(&mut deployment.asked[version], replicas) != replicas {
+            self.command(cx, Command::Resize { replica_set, replicas });
+        }
+    }
+
+    fn tell_release(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        release: ReleaseId,
+        (phase, share, reason): (Phase, Option<u32>, Option<Reason>),
+        judged: u64,
+    ) {
+        let record = &mut self.cluster.releases[release];
+        let is_new = record.phase.replace(phase) != Some(phase);
+        record.reason = reason;
+        if is_new {
+            self.chaos.occurred(cx, Occurrence::Phase(release, phase));
+            if phase != Phase::Promoted {
+                self.tell_pipelines(cx, release, phase, reason);
+            }
+        }
+        let status = self.release_status(release);
+        let error_rates = [status.stable.error_rate, status.canary.error_rate];
+        cx.tell(Fact::Released { release, phase, share, reason, judged, error_rates });
+    }
+
+    /// Nothing is left to be done: the version that has won is the stable one.
+    fn end_release(&mut self, now: Time, release: ReleaseId, phase: Phase) {
+        let Releasing { deployment, replica_set, .. } = self.cluster.releases[release];
+        let record = &mut self.cluster.deployments[deployment];
+        if phase == Phase::Promoted {
+            record.stable = replica_set;
+        }
+        record.active = None;
+        record.calm_from = now + AFTERMATH;
+        let (service, stable) = (record.service, record.stable);
+        let subset = self.cluster.replica_sets[stable].subset;
+        let versions = self.servers.versions_of(service);
+        (versions.stable, versions.traffic) = (subset, Traffic::default());
+    }
+}
+
+impl Cluster {
+    /// Whether two releases are of the same service.
+    pub(crate) fn is_same_service(&self, one: ReleaseId, other: ReleaseId) -> bool {
+        self.releases[one].deployment == self.releases[other].deployment
+    }
+
+    pub(crate) fn start_releases(&mut self, cx: &mut Cx<'_, World>) {
+        for (index, release) in self.releases.iter().enumerate() {
+            if let Some(at) = release.at {
+                cx.at(at, Event::Release(ReleaseId(index as u16)));
+            }
+        }
+    }
+}

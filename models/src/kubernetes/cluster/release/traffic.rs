@@ -1,0 +1,111 @@
+//! The requests of a service with releases: which version each is for, how that version fared with it,
+//! and whom the release has harmed.
+//!
+//! Harmed is a call that failed in the end, or came too late, and of which at least one attempt was spoilt by
+//! the release: the new version had it; its pod went to make room, and the balancer did not know; there was no
+//! pod. What befalls pods from outside (they are killed, their node is lost) is nobody's release's fault, nor is
+//! what an autoscaler does to them when the release is over. Left out: injections that make a version slow or wrong
+//! cannot be told from what it is like by itself.
+
+use sim_core::sim::Cx;
+use sim_core::{Span, Time};
+
+use super::Deployment;
+use crate::balance::Picked;
+use crate::kubernetes::cluster::Cluster;
+use crate::kubernetes::cluster::{PodId, ReplicaSetId};
+use crate::outcome::Outcome;
+use crate::requests::call::{Blame, CallId};
+use crate::service::ServiceId;
+use crate::world::{Fact, World};
+
+impl World {
+    /// An attempt has ended that a version of a service with releases was sent.
+    pub(crate) fn observe(&mut self, now: Time, id: CallId, picked: Picked, outcome: Outcome, latency: Span) {
+        let call = &self.requests[id];
+        let service = self.requests.target(call.site).1;
+        let is_retry = call.attempts > 1;
+        let replica = &self.servers[self.servers[service].replica(call.upstream, picked.backend)];
+        let (version, pod) = (replica.version, replica.pod);
+        let versions = self.servers[service].versions.as_mut().expect("only what has a router is observed");
+        versions.observe(version, is_retry, outcome, latency);
+        let late = versions.slow.is_some_and(|slow| latency > slow);
+        if versions.watched && (!outcome.is_ok() || late) {
+            let blame = self.cluster.blame(now, service, version, pod, outcome);
+            self.requests[id].blame = self.requests[id].blame.max(blame);
+        }
+    }
+
+    /// A call found no backend.
+    pub(crate) fn unserved(&mut self, now: Time, id: CallId) {
+        let call = &self.requests[id];
+        let (service, subset) = (self.requests.target(call.site).1, (call.upstream % 2) as u8);
+        if !self.servers.versions_of(service).watched {
+            return;
+        }
+        let (deployment, new) = self.cluster.last_release(service);
+        let new = &self.cluster.replica_sets[new];
+        let fails = |&pod: &PodId| self.cluster.pods[pod].incident.is_some_and(|incident| incident.cause.is_own());
+        let blame = match (deployment.is_changing(now), new.subset == subset) {
+            (true, true) => Blame::Canary,
+            (true, false) => Blame::Change,
+            (false, true) if new.pods.iter().any(fails) => Blame::Canary,
+            (false, _) => Blame::None,
+        };
+        self.requests[id].blame = self.requests[id].blame.max(blame);
+    }
+
+    /// A call is over of which a release has spoilt an attempt: it is harmed unless another one was good.
+    #[cold]
+    pub(crate) fn blame_release(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        service: ServiceId,
+        blame: Blame,
+        outcome: Outcome,
+        latency: Span,
+        key: u64,
+    ) {
+        let late = self.servers.versions_of(service).slow.is_some_and(|slow| latency > slow);
+        if !outcome.is_ok() || late {
+            let release = self.cluster.last_release(service).0.last.expect("it is blamed");
+            cx.tell(Fact::Harmed { release, canary: blame == Blame::Canary, key });
+        }
+    }
+}
+
+impl Deployment {
+    /// Whether pods come and go for a release, or the last of them just have.
+    fn is_changing(&self, now: Time) -> bool {
+        self.active.is_some() || now < self.calm_from
+    }
+}
+
+impl Cluster {
+    /// Whether it is because of the last release that an attempt fared badly: because the new version had it, or
+    /// because its pod went for the other's.
+    fn blame(&self, now: Time, service: ServiceId, version: u8, pod: Option<PodId>, outcome: Outcome) -> Blame {
+        let (deployment, new) = self.last_release(service);
+        let is_new = version == self.replica_sets[new].version;
+        let pod = pod.map(|pod| &self.pods[pod]).filter(|pod| pod.deleting.is_none());
+        match (outcome, pod) {
+            (Outcome::Refused | Outcome::Reset | Outcome::Lost, None) if !deployment.is_changing(now) => Blame::None,
+            (Outcome::Refused | Outcome::Reset | Outcome::Lost, None) if !is_new => Blame::Change,
+            (Outcome::Refused | Outcome::Reset | Outcome::Lost, Some(pod))
+                if pod.incident.is_some_and(|incident| !incident.cause.is_own()) =>
+            {
+                Blame::None
+            }
+            _ if is_new => Blame::Canary,
+            _ => Blame::None,
+        }
+    }
+
+    /// A service's versions, and the pods of the one that was last released.
+    fn last_release(&self, service: ServiceId) -> (&Deployment, ReplicaSetId) {
+        let deployment = self.deployments.iter().find(|deployment| deployment.service == service);
+        let deployment = deployment.expect("what is watched has versions");
+        let release = deployment.last.expect("what is watched has a release");
+        (deployment, self.releases[release].replica_set)
+    }
+}

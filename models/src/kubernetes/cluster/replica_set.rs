@@ -1,0 +1,322 @@
+//! Replica sets: so many pods of one template. The replica set controller adds and removes pods until
+//! there are as many as desired.
+
+use std::collections::VecDeque;
+
+use sim_core::dist::Sampler;
+use sim_core::sim::Cx;
+use sim_core::{Draw, Draws, Time};
+
+use super::pod::Container;
+use super::probing::Probing;
+use super::{Cluster, Command, DefectsId, DeploymentId, Needs, Pod, PodId, ProbeTemplate, Scaling};
+use crate::chaos::Occurrence;
+use crate::kubernetes::incident::Incident;
+use crate::kubernetes::pod::backoff::CrashLoop;
+use crate::kubernetes::pod::budget::DisruptionBudget;
+use crate::kubernetes::pod::termination::Termination;
+use crate::kubernetes::pod::{Phase, Resources};
+use crate::kubernetes::schedule::{BudgetId, ClassId};
+use crate::place::{Place, RegionId, ZoneId};
+use crate::service::ServiceId;
+use crate::world::World;
+
+/// A replica set's index, in the order of adding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ReplicaSetId(pub u16);
+
+/// What all pods of a replica set have in common.
+#[derive(Clone, Debug)]
+pub struct Template {
+    /// Share of the traffic of each, relative to others.
+    pub weight: u32,
+    /// How much work each does in a unit of time; 1 is normal.
+    pub speed: f64,
+    /// How much of its processors each gets, where a limit leaves it less than all.
+    pub cpu_share: f64,
+    /// The share of its answers that are errors.
+    pub error_rate: f64,
+    /// Whether it refuses connections.
+    pub down: bool,
+    /// The zones it may run in, region by region; one nameless zone if there are none.
+    pub zones: Vec<Vec<(RegionId, ZoneId)>>,
+    /// What each asks of its node, in all; the base of utilisation.
+    pub requests: Option<Resources>,
+    /// Who makes room first when memory runs short; lower goes first.
+    pub priority: i32,
+    /// From being sent to a node until its image is there.
+    pub pull: Option<Sampler>,
+    /// From its container's start until the program listens.
+    pub startup: Option<Sampler>,
+    /// Whether that keeps its processors busy.
+    pub startup_busy: bool,
+    /// What has to be there for it to start.
+    pub needs: Needs,
+    /// How it ends.
+    pub termination: Termination,
+    /// How many of them may be missing on purpose.
+    pub budget: Option<DisruptionBudget>,
+    /// What it is asked while it runs.
+    pub probes: Vec<ProbeTemplate>,
+    /// What is peculiar about this version, if anything is.
+    pub defects: Option<DefectsId>,
+}
+
+/// A replica set at run time.
+#[derive(Clone)]
+pub(crate) struct ReplicaSet {
+    pub(crate) service: ServiceId,
+    pub(crate) template: Template,
+    /// What the scheduler knows its pods and its budget by.
+    pub(crate) class: Option<ClassId>,
+    pub(crate) budget: Option<BudgetId>,
+    pub(crate) desired: u32,
+    /// All its pods, those that are ending among them, in the order of their creation.
+    pub(crate) pods: Vec<PodId>,
+    /// How many of them count.
+    pub(crate) active: u32,
+    /// How many are ready and not ending.
+    pub(crate) ready: u32,
+    /// Commanded, and not yet there.
+    pub(crate) creating: u32,
+    /// Commanded to end, and still counted.
+    pub(crate) marked: u32,
+    serial: u32,
+    /// How many of its pods each zone of the template has.
+    pub(crate) spread: Vec<Vec<u32>>,
+    /// Where the chance of its pods comes from.
+    pub(crate) draws: Draws,
+    pub(crate) scaling: Option<Scaling>,
+    /// Requests that reached pods which are gone.
+    pub(crate) reached_before: u64,
+    /// What befell pods for which others shall come.
+    pub(crate) replacing: VecDeque<Incident>,
+    /// The versions of a service that this is one of, where there are releases, and which.
+    pub(crate) deployment: Option<DeploymentId>,
+    pub(crate) version: u8,
+    /// When that was released; `None` for the one that was there from the beginning.
+    pub(crate) released: Option<Time>,
+    /// The pool that its pods are in, and whether they are to have traffic there.
+    pub(crate) subset: u8,
+    pub(crate) selected: bool,
+    /// When that last changed.
+    pub(crate) selected_changed: Time,
+}
+
+impl World {
+    /// Adds a replica set of `service` with so many pods, all of which run and are ready when the run
+    /// begins.
+    ///
+    /// To be called before the world starts.
+    pub fn add_replica_set(&mut self, service: ServiceId, replicas: u32, template: Template) -> ReplicaSetId {
+        let owner = &mut self.servers[service];
+        let stream = format!("deployment/{:x}/{}", owner.settings.identity, owner.replica_sets);
+        owner.replica_sets += 1;
+        let draws = Draws::new(self.cluster.seed.stream(&stream).next_u64());
+        let spread = template.zones.iter().map(|zones| vec![0; zones.len()]).collect();
+        self.cluster.replica_sets.push(ReplicaSet {
+            service,
+            spread,
+            template,
+            class: None,
+            budget: None,
+            desired: replicas,
+            pods: Vec::new(),
+            active: 0,
+            ready: 0,
+            creating: 0,
+            marked: 0,
+            serial: 0,
+            draws,
+            scaling: None,
+            reached_before: 0,
+            replacing: VecDeque::new(),
+            deployment: None,
+            version: 0,
+            released: None,
+            subset: 0,
+            selected: true,
+            selected_changed: Time::ZERO,
+        })
+    }
+
+    /// The pods that are there when the run begins.
+    pub(crate) fn start_replica_sets(&mut self, cx: &mut Cx<'_, World>, stopped: &dyn Fn() -> bool) {
+        for id in self.cluster.replica_sets.ids() {
+            for _ in 0..self.cluster.replica_sets[id].desired {
+                let pod = self.new_pod(cx.now, id);
+                if !self.cluster.await_node(cx.now, pod) {
+                    self.place_by_itself(cx, pod);
+                    self.begin_running(cx, pod);
+                }
+            }
+        }
+        self.place_first_pods(cx, stopped);
+    }
+
+    /// An autoscaler or a user wants another size of a replica set, or of a service with all its versions.
+    pub(crate) fn scale(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId, replicas: u32) -> bool {
+        match self.cluster.replica_sets[id].deployment {
+            None => self.set_replicas(cx, id, replicas),
+            Some(deployment) => self.scale_versions(cx, deployment, replicas),
+        }
+    }
+
+    /// Something about its pods has changed: where there are releases, one may have waited for it.
+    pub(crate) fn touch(&mut self, id: ReplicaSetId) {
+        if let Some(deployment) = self.cluster.replica_sets[id].deployment {
+            self.queue_look(deployment);
+        }
+    }
+
+    /// A replica set shall have so many replicas.
+    pub(crate) fn set_replicas(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId, replicas: u32) -> bool {
+        let replica_set = &mut self.cluster.replica_sets[id];
+        let changed = replica_set.desired != replicas;
+        replica_set.desired = replicas;
+        if changed {
+            let service = replica_set.service;
+            self.chaos.occurred(cx, Occurrence::Scaled(service));
+        }
+        self.reconcile(cx, id);
+        changed
+    }
+
+    /// The replica set controller compares what is with what shall be.
+    pub(crate) fn reconcile(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId) {
+        let replica_set = &mut self.cluster.replica_sets[id];
+        // What is still to be created can be left undone; see `create_pod`.
+        let (have, coming, desired) = (replica_set.staying(), replica_set.creating, replica_set.desired);
+        if have + coming < desired {
+            replica_set.creating = desired - have;
+            (have + coming..desired).for_each(|_| self.command(cx, Command::Create { replica_set: id }));
+            return;
+        }
+        if coming == 0 {
+            // Nobody will come for those that are left.
+            replica_set.replacing.clear();
+        }
+        if have > desired {
+            let shard = |pod: PodId| self.cluster[pod].replica.map_or(0, |replica| self.servers[replica].upstream);
+            for pod in self.cluster.surplus(cx.now, id, (have - desired) as usize, shard) {
+                self.cluster.pods[pod].marked = true;
+                self.cluster.replica_sets[id].marked += 1;
+                self.command(cx, Command::Delete { pod, cause: None });
+            }
+        }
+    }
+
+    /// One pod more; it still has to find its place. False if it is needed no longer.
+    pub(crate) fn create_pod(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId) -> bool {
+        let replica_set = &mut self.cluster.replica_sets[id];
+        replica_set.creating -= 1;
+        if replica_set.staying() >= replica_set.desired {
+            replica_set.replacing.clear();
+            return false;
+        }
+        let pod = self.new_pod(cx.now, id);
+        self.cluster.pods[pod].incident = self.cluster.replica_sets[id].replacing.pop_front();
+        if self.cluster.await_node(cx.now, pod) {
+            self.schedule(cx);
+        } else {
+            self.place_alone(cx, pod);
+        }
+        true
+    }
+
+    fn new_pod(&mut self, now: Time, id: ReplicaSetId) -> PodId {
+        let Cluster { replica_sets, pods, settings, .. } = &mut self.cluster;
+        let replica_set = &mut replica_sets[id];
+        let serial = replica_set.serial;
+        replica_set.serial += 1;
+        replica_set.active += 1;
+        let draws = replica_set.draws.branch(u64::from(serial));
+        let pod = pods.insert_with(|| Pod {
+            replica_set: id,
+            serial,
+            phase: Phase::Pending,
+            created: now,
+            assigned: None,
+            node: None,
+            replica: None,
+            container: Container::Waiting,
+            started: None,
+            container_started: now,
+            ending: None,
+            fate: None,
+            served_before: 0,
+            crash_loop: CrashLoop::new(&settings.crash_loop),
+            probes: replica_set.template.probes.iter().map(Probing::new).collect(),
+            scrape: None,
+            samples: Vec::new(),
+            restarts: 0,
+            ready: false,
+            ready_changed: now,
+            deleting: None,
+            marked: false,
+            incident: None,
+            timer: None,
+            draws,
+        });
+        replica_set.pods.push(pod);
+        self.touch(id);
+        pod
+    }
+
+    /// A pod starts on a machine of its own, or waits until there is one to be had.
+    fn place_alone(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
+        match self.place_by_itself(cx, pod) {
+            true => self.cluster.fetch(cx, pod),
+            false => self.cluster.without_node.push(pod),
+        }
+    }
+
+    /// There may be machines again for pods that have none.
+    pub(crate) fn place_waiting(&mut self, cx: &mut Cx<'_, World>) {
+        for pod in std::mem::take(&mut self.cluster.without_node) {
+            if self.cluster.pods.get(pod).is_some_and(Pod::is_active) {
+                self.place_alone(cx, pod);
+            }
+        }
+    }
+
+    /// Without nodes a pod is a server of its own, in the zone that has the fewest of its replica set.
+    /// False if all its zones are lost.
+    fn place_by_itself(&mut self, cx: &mut Cx<'_, World>, pod: PodId) -> bool {
+        let replica_set = &self.cluster.replica_sets[self.cluster.pods[pod].replica_set];
+        let (region, zone) = replica_set.emptiest(&self.cluster.lost_zones);
+        if self.cluster.lost_zones.contains(&zone) {
+            return false;
+        }
+        let node = self.cluster.own_node(cx.now, Place { region, zone, ..Place::default() });
+        self.cluster.node(node).allocatable =
+            self.cluster.replica_sets[self.cluster.pods[pod].replica_set].template.requests.unwrap_or_default();
+        self.occupy(cx, pod, node);
+        true
+    }
+}
+
+impl ReplicaSet {
+    /// How many pods it has that nobody has told to end.
+    fn staying(&self) -> u32 {
+        self.active - self.marked
+    }
+
+    /// The zone with the fewest pods in the region with the fewest, as far as they are not `lost`.
+    fn emptiest(&self, lost: &[ZoneId]) -> (RegionId, ZoneId) {
+        let zones = &self.template.zones;
+        let is_lost = |region: usize, zone: usize| lost.contains(&zones[region][zone].1);
+        let all_lost = |region: usize| (0..zones[region].len()).all(|zone| is_lost(region, zone));
+        let pods = |&region: &usize| (all_lost(region), self.spread[region].iter().sum::<u32>());
+        let Some(region) = (0..self.spread.len()).min_by_key(pods) else { return Default::default() };
+        let zone =
+            (0..self.spread[region].len()).min_by_key(|&zone| (is_lost(region, zone), self.spread[region][zone]));
+        zones[region][zone.expect("a region has a zone")]
+    }
+
+    /// How many of its pods are in the zone.
+    pub(crate) fn in_zone(&mut self, zone: ZoneId) -> Option<&mut u32> {
+        let zones = self.template.zones.iter().flatten();
+        zones.zip(self.spread.iter_mut().flatten()).find(|((_, other), _)| *other == zone).map(|(_, count)| count)
+    }
+}

@@ -1,0 +1,221 @@
+//! Scaling: readings are taken and, with a delay, shown to the autoscalers, whose decisions are commands.
+
+use sim_core::sim::Cx;
+use sim_core::{Bytes, Cores, Span, Ticket, Time};
+
+use super::pod::Container;
+use super::{Cluster, Command, PodId, ReplicaSetId};
+use crate::component::ComponentId;
+use crate::kubernetes::scale::{PodReading, PodSample, Reading, Scale};
+use crate::requests::workload::WorkloadId;
+use crate::service::ServiceId;
+use crate::world::{Event, Fact, World};
+
+/// What an autoscaler is shown besides its pods.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Source {
+    /// Requests a second that reach its own pods.
+    OwnRate,
+    /// Requests a second that are sent to a service.
+    Rate(ServiceId),
+    /// Requests that wait or are in service there, and those that found no backend.
+    Waiting(ServiceId),
+    /// What is left to be done of what a component was given.
+    Backlog(ComponentId),
+    /// Requests a second of a workload.
+    Workload(WorkloadId),
+}
+
+/// An autoscaler at work.
+#[derive(Clone)]
+pub(crate) struct Scaling {
+    scale: Box<dyn Scale>,
+    sources: Vec<Source>,
+    /// What each source had counted when it was last read.
+    counted: Vec<u64>,
+    asked: Time,
+    /// When it is asked next.
+    ticket: Option<Ticket>,
+}
+
+impl Scaling {
+    pub(crate) fn new(scale: Box<dyn Scale>, sources: Vec<Source>) -> Scaling {
+        let counted = vec![0; sources.len()];
+        Scaling { scale, sources, counted, asked: Time::ZERO, ticket: None }
+    }
+}
+
+/// What had been counted of a pod when it was last scraped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Scrape {
+    at: Time,
+    cpu: u128,
+    taken: u64,
+}
+
+impl World {
+    /// Lets an autoscaler see to a replica set.
+    ///
+    /// To be called before the world starts.
+    pub fn set_autoscaler(&mut self, id: ReplicaSetId, scale: Box<dyn Scale>, sources: Vec<Source>) {
+        self.cluster.replica_sets[id].scaling = Some(Scaling::new(scale, sources));
+    }
+
+    pub(crate) fn start_scaling(&mut self, cx: &mut Cx<'_, World>) {
+        if self.cluster.replica_sets.iter().all(|replica_set| replica_set.scaling.is_none()) {
+            return;
+        }
+        self.cluster.is_scraped = true;
+        self.scrape(cx);
+        for id in self.cluster.replica_sets.ids() {
+            self.ask_later(cx, id);
+        }
+    }
+
+    /// Another autoscaler, or none, sees to a replica set from now on.
+    pub(crate) fn exchange_autoscaler(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        id: ReplicaSetId,
+        scale: Option<(Box<dyn Scale>, Vec<Source>)>,
+    ) {
+        if let Some(ticket) = self.cluster.replica_sets[id].scaling.take().and_then(|before| before.ticket) {
+            cx.cancel(ticket);
+        }
+        let Some((scale, sources)) = scale else { return };
+        let mut scaling = Scaling::new(scale, sources);
+        self.read(cx.now, id, &mut scaling);
+        self.cluster.replica_sets[id].scaling = Some(scaling);
+        if !std::mem::replace(&mut self.cluster.is_scraped, true) {
+            self.scrape(cx);
+        }
+        self.ask_later(cx, id);
+    }
+
+    /// The autoscaler of a replica set, if it has one, is asked after its period.
+    fn ask_later(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId) {
+        if let Some(scaling) = &mut self.cluster.replica_sets[id].scaling {
+            scaling.ticket = Some(cx.after(scaling.scale.period(), Event::Autoscale(id)));
+        }
+    }
+
+    /// The metrics pipeline reads the pods of all replica sets that somebody scales.
+    pub(crate) fn scrape(&mut self, cx: &mut Cx<'_, World>) {
+        let (every, delay) = (self.cluster.settings.metrics.every, self.cluster.settings.metrics.delay);
+        for id in self.cluster.replica_sets.ids() {
+            let scaling = self.cluster.replica_sets[self.cluster.head_of(id)].scaling.as_ref();
+            if !scaling.is_some_and(|scaling| scaling.scale.looks_at_pods()) {
+                continue;
+            }
+            for number in 0..self.cluster.replica_sets[id].pods.len() {
+                let pod = self.cluster.replica_sets[id].pods[number];
+                self.scrape_pod(cx.now, pod, delay);
+            }
+        }
+        cx.after(every, Event::Scrape);
+    }
+
+    fn scrape_pod(&mut self, now: Time, pod: PodId, delay: Span) {
+        let record = &mut self.cluster.pods[pod];
+        let runs = matches!(record.container, Container::Running | Container::Stopping);
+        let Some(replica) = record.replica.filter(|_| runs) else {
+            record.scrape = None;
+            return;
+        };
+        let replica = &self.servers[replica];
+        let service = &self.servers[replica.service].settings;
+        let scrape = Scrape { at: now, cpu: replica.working.integral(now), taken: replica.taken };
+        let before = record.scrape.replace(scrape);
+        // A rate takes two readings of the same container.
+        let Some(before) = before.filter(|before| before.at >= record.container_started && before.at < now) else {
+            return;
+        };
+        let window = now.since(before.at);
+        let nanos = window.as_nanos();
+        let held = u64::from(replica.held());
+        let share = self.cluster.replica_sets[record.replica_set].template.cpu_share;
+        let cpu = (scrape.cpu - before.cpu) as u64 as f64 * share * 1e3 / nanos as f64;
+        let memory = service.memory.map_or(0, |memory| memory.used(held).count() + replica.memory_taken());
+        let (requests, in_flight) =
+            (((scrape.taken - before.taken) as f64 * 1e12 / nanos as f64) as i64, held as i64 * 1_000);
+        let memory = Bytes::new(memory + self.leaked(pod, now).count());
+        let record = &mut self.cluster.pods[pod];
+        let sample = PodSample { at: now, window, cpu: Cores::milli((cpu + 0.5) as u64), memory, requests, in_flight };
+        let shown = record.samples.iter().rposition(|sample| sample.at + delay <= now).unwrap_or(0);
+        record.samples.drain(..shown);
+        record.samples.push(sample);
+    }
+
+    /// An autoscaler is asked.
+    pub(crate) fn autoscale(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId) {
+        let mut scaling = self.cluster.replica_sets[id].scaling.take().expect("only scaled deployments ask");
+        let signals = self.read(cx.now, id, &mut scaling);
+        // Its selector finds the pods of all versions.
+        let sets = || self.cluster.versions(id).map(|set| &self.cluster.replica_sets[set]);
+        let pods = sets().filter(|_| scaling.scale.looks_at_pods()).flat_map(|set| set.pods.iter().copied());
+        let pods: Vec<PodReading> = pods.map(|pod| self.cluster.pod_reading(cx.now, pod)).collect();
+        let (desired, current) = (self.cluster.wanted(id), sets().map(|set| set.active).sum());
+        let decision = scaling.scale.decide(cx.now, &Reading { desired, current, pods: &pods, signals: &signals });
+        if let Some(forecast) = decision.forecast {
+            cx.tell(Fact::Forecast { replica_set: id, value: forecast.value, error: forecast.error });
+        }
+        if decision.replicas != desired {
+            let (from, to, reason) = (desired, decision.replicas, decision.reason);
+            cx.tell(Fact::Scaled { replica_set: id, from, to, reason });
+            self.command(cx, Command::Scale { replica_set: id, replicas: to });
+        }
+        self.cluster.replica_sets[id].scaling = Some(scaling);
+        self.ask_later(cx, id);
+    }
+
+    /// Reads the sources, in thousandths.
+    fn read(&self, now: Time, id: ReplicaSetId, scaling: &mut Scaling) -> Vec<Option<i64>> {
+        let seconds = now.since(scaling.asked).as_secs_f64();
+        scaling.asked = now;
+        let signal = |(source, counted): (&Source, &mut u64)| {
+            let count = match source {
+                Source::OwnRate => self.reached(id),
+                Source::Rate(service) => self.servers[*service].asked,
+                Source::Waiting(service) => self.servers[*service].unserved,
+                Source::Backlog(component) => return Some(self.components[*component].backlog() as i64 * 1_000),
+                Source::Workload(workload) => self.requests.workloads()[*workload].asked(),
+            };
+            let since = count - std::mem::replace(counted, count);
+            Some(match source {
+                Source::Waiting(service) => {
+                    let levels = &self.servers[*service].levels;
+                    (levels.busy.value() + levels.waiting.value() + since) as i64 * 1_000
+                }
+                _ => (since as f64 / seconds * 1_000.0).round() as i64,
+            })
+        };
+        scaling.sources.iter().zip(&mut scaling.counted).map(signal).collect()
+    }
+
+    /// Requests that have reached the pods of a replica set since the beginning.
+    fn reached(&self, id: ReplicaSetId) -> u64 {
+        let of = |set: ReplicaSetId| {
+            let replica_set = &self.cluster.replica_sets[set];
+            let replicas = replica_set.pods.iter().filter_map(|&pod| self.cluster.pods[pod].replica);
+            replica_set.reached_before + replicas.map(|replica| self.servers[replica].reached).sum::<u64>()
+        };
+        self.cluster.versions(id).map(of).sum()
+    }
+}
+
+impl Cluster {
+    /// A pod as its autoscaler sees it.
+    fn pod_reading(&self, now: Time, pod: PodId) -> PodReading {
+        let record = &self.pods[pod];
+        let delay = self.settings.metrics.delay;
+        PodReading {
+            phase: record.phase,
+            deleting: record.deleting.is_some(),
+            ready: record.started.map(|_| record.ready),
+            started: record.started,
+            ready_changed: record.started.map(|_| record.ready_changed),
+            requests: self.replica_sets[record.replica_set].template.requests,
+            sample: record.samples.iter().rfind(|sample| sample.at + delay <= now).copied(),
+        }
+    }
+}

@@ -1,0 +1,237 @@
+//! Scheduling: pods that wait are placed on nodes, and nodes of pools come and go.
+
+use sim_core::rng::hash_name;
+use sim_core::sim::Cx;
+use sim_core::{Rng, Time};
+
+use super::{Cluster, Command, Node, PodId, Provision, ReplicaSetId};
+use crate::kubernetes::incident::Cause;
+use crate::kubernetes::schedule::{
+    Attempt, ClassId, ClassSpec, NodeSpec, PodKey, Scheduler, SchedulerSettings, Selector, Unfit,
+};
+use crate::place::{NodeId, Place};
+use crate::support::slots::SlotId;
+use crate::world::{Event, Fact, World};
+
+/// A pool's index, in the order of adding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct PoolId(pub u16);
+
+/// What all nodes of a pool have in common.
+#[derive(Clone, Debug)]
+pub struct Pool {
+    /// What a node of it is like, but for its name and place.
+    pub node: NodeSpec,
+    /// What the names of its nodes begin with.
+    pub name: String,
+    /// Where its nodes are, in turn: the place, and the labels that say so.
+    pub places: Vec<(Place, Vec<(String, String)>)>,
+    /// How its nodes come and go.
+    pub provision: Provision,
+    /// How many nodes it has had.
+    pub(crate) made: u32,
+    /// How many it has, since when, and the node-hours until then that were not reserved.
+    pub(super) there: u32,
+    pub(super) resized: Time,
+    pub(super) on_demand: f64,
+    /// Whose turn it is among its places.
+    turn: usize,
+}
+
+impl Pool {
+    /// A pool of such nodes at these places, in turn.
+    pub fn new(name: &str, node: NodeSpec, places: Vec<(Place, Vec<(String, String)>)>, provision: Provision) -> Pool {
+        assert!(!places.is_empty(), "nodes are somewhere");
+        let (name, resized) = (name.to_owned(), Time::ZERO);
+        Pool { node, name, places, provision, made: 0, there: 0, resized, on_demand: 0.0, turn: 0 }
+    }
+}
+
+impl World {
+    /// Lets pods be placed on the nodes of pools by a scheduler; `ties` decides between equal nodes.
+    ///
+    /// To be called before pools and replica sets are added.
+    pub fn with_scheduler(mut self, settings: &SchedulerSettings, ties: Rng) -> World {
+        self.cluster.scheduler = Some(Scheduler::new(settings, ties));
+        self
+    }
+
+    /// Adds a pool with so many nodes. Panics without a scheduler.
+    pub fn add_pool(&mut self, pool: Pool, count: u32) -> PoolId {
+        let id = self.cluster.pools.push(pool);
+        let others = self.cluster.hours.len() - 1;
+        self.cluster.hours.insert(others, 0.0);
+        (0..count).for_each(|_| _ = self.cluster.add_node(Time::ZERO, id));
+        id
+    }
+
+    /// Registers the pods of a replica set with the scheduler; its labels must be its own.
+    pub fn set_class(&mut self, id: ReplicaSetId, class: ClassSpec) {
+        let scheduler = self.cluster.scheduler.as_mut().expect("classes are for a scheduler");
+        let replica_set = &mut self.cluster.replica_sets[id];
+        if replica_set.template.budget.is_some() {
+            let labels = class.labels.iter().map(|(key, value)| (key.as_str(), value.as_str()));
+            let selector = Selector::labels(labels);
+            replica_set.budget = Some(scheduler.cluster_mut().add_budget(&class.namespace, selector));
+        }
+        replica_set.class = Some(scheduler.add_class(class));
+    }
+
+    /// Places the pods that are there when the run begins; they run at once.
+    pub(crate) fn place_first_pods(&mut self, cx: &mut Cx<'_, World>, stopped: &dyn Fn() -> bool) {
+        while let Some(attempt) = self.cluster.scheduler.as_mut().and_then(|scheduler| scheduler.next(cx.now)) {
+            match attempt {
+                Attempt::Bind { pod, node, .. } => {
+                    let pod = SlotId::from_word(pod.0);
+                    self.cluster.pods[pod].assigned = Some(node);
+                    self.occupy(cx, pod, node);
+                    self.begin_running(cx, pod);
+                }
+                Attempt::Preempt { .. } => {}
+                Attempt::Unschedulable { pod, .. } => self.cluster.tell_unschedulable(cx, pod),
+            }
+            if stopped() {
+                return;
+            }
+        }
+        self.schedule(cx);
+    }
+
+    /// The scheduler tries the pods that are to be tried now.
+    pub(crate) fn schedule(&mut self, cx: &mut Cx<'_, World>) {
+        let Some(scheduler) = &mut self.cluster.scheduler else { return };
+        if !scheduler.has_active() && scheduler.wake_at().is_none_or(|at| at > cx.now) {
+            return self.cluster.wake_scheduler(cx);
+        }
+        self.cluster.set_budgets();
+        while let Some(attempt) = self.cluster.scheduler.as_mut().and_then(|scheduler| scheduler.next(cx.now)) {
+            match attempt {
+                Attempt::Bind { pod, node, .. } => {
+                    let pod = SlotId::from_word(pod.0);
+                    self.cluster.pods[pod].assigned = Some(node);
+                    self.command(cx, Command::Bind { pod, node });
+                }
+                Attempt::Preempt { victims, .. } => {
+                    for victim in victims {
+                        self.mark_for_deletion(cx, SlotId::from_word(victim.0), Some(Cause::Preempted));
+                    }
+                }
+                Attempt::Unschedulable { pod, .. } => self.cluster.tell_unschedulable(cx, pod),
+            }
+        }
+        self.cluster.wake_scheduler(cx);
+    }
+
+    /// The pods that no node takes, as things are now: of which replica set, how many, and why, in
+    /// kube-scheduler's words.
+    pub fn unplaced(&mut self) -> Vec<(ReplicaSetId, u32, Unfit)> {
+        let Cluster { scheduler, replica_sets, .. } = &mut self.cluster;
+        let misfits = scheduler.as_mut().map_or_else(Vec::new, Scheduler::misfits);
+        let of = |class: ClassId| replica_sets.entries().find(|(_, one)| one.class == Some(class));
+        let of = |class: ClassId| of(class).expect("each class is a deployment's").0;
+        misfits.into_iter().map(|(class, pods, unfit)| (of(class), pods, unfit)).collect()
+    }
+
+    /// It is time to look again.
+    pub(crate) fn schedule_again(&mut self, cx: &mut Cx<'_, World>) {
+        self.cluster.wake = None;
+        self.schedule(cx);
+    }
+
+    /// A pod goes to a node, if both still exist.
+    pub(crate) fn bind(&mut self, cx: &mut Cx<'_, World>, pod: PodId, node: NodeId) -> bool {
+        let waits =
+            self.cluster.pods.get(pod).is_some_and(|record| record.replica.is_none() && record.deleting.is_none());
+        if !waits {
+            return false;
+        }
+        if self.cluster.node(node).removed {
+            self.cluster.pods[pod].assigned = None;
+            self.cluster.await_node(cx.now, pod);
+            self.schedule(cx);
+            return false;
+        }
+        self.occupy(cx, pod, node);
+        if self.cluster.node(node).alive {
+            self.cluster.fetch(cx, pod);
+        } else {
+            // Nobody is there to fetch anything, but that is not known yet.
+            self.end_container(cx, pod, None);
+        }
+        true
+    }
+}
+
+impl Cluster {
+    /// A node joins a pool.
+    pub(crate) fn add_node(&mut self, now: Time, id: PoolId) -> NodeId {
+        let pool = &mut self.pools[id];
+        pool.resize(now, pool.there + 1);
+        // The next place in turn at which machines can be had.
+        let lost = &self.lost_zones;
+        let turns = (0..pool.places.len()).map(|ahead| (pool.turn + ahead) % pool.places.len());
+        let turn = turns.clone().find(|&turn| !lost.contains(&pool.places[turn].0.zone)).unwrap_or(pool.turn);
+        pool.turn = (turn + 1) % pool.places.len();
+        let (place, labels) = &pool.places[turn];
+        let name = format!("{}-{}", pool.name, pool.made);
+        let mut spec = pool.node.named(&name);
+        spec.labels.extend(labels.iter().cloned());
+        pool.made += 1;
+        let mut node = Node::new(now, Place { node: self.nodes.next_id(), ..*place });
+        (node.pool, node.identity, node.allocatable) = (Some(id), hash_name(&name), spec.allocatable);
+        let scheduler = self.scheduler.as_mut().expect("a world with pools has a scheduler");
+        let node_id = scheduler.add_node(now, &spec);
+        assert_eq!(self.nodes.push(node), node_id, "scheduler and cluster count nodes alike");
+        node_id
+    }
+
+    fn class_of(&self, pod: PodId) -> Option<ClassId> {
+        self.replica_sets[self.pods[pod].replica_set].class
+    }
+
+    /// A new pod waits for a node. False if there is no scheduler to find one.
+    pub(crate) fn await_node(&mut self, now: Time, pod: PodId) -> bool {
+        let Some(class) = self.class_of(pod) else { return false };
+        let Some(scheduler) = &mut self.scheduler else { return false };
+        scheduler.push(now, PodKey(pod.word()), class);
+        true
+    }
+
+    fn tell_unschedulable(&self, cx: &mut Cx<'_, World>, pod: PodKey) {
+        let replica_set = self.pods[SlotId::from_word(pod.0)].replica_set;
+        cx.tell(Fact::Unschedulable { replica_set });
+    }
+
+    /// Sees to it that the scheduler looks again when something in it is due.
+    fn wake_scheduler(&mut self, cx: &mut Cx<'_, World>) {
+        let wake_at = self.scheduler.as_ref().and_then(Scheduler::wake_at);
+        if self.wake.map(|(at, _)| at) == wake_at {
+            return;
+        }
+        if let Some((_, ticket)) = self.wake.take() {
+            cx.cancel(ticket);
+        }
+        self.wake = wake_at.map(|at| (at, cx.at(at.max(cx.now), Event::Schedule)));
+    }
+
+    /// The scheduler forgets a pod, and what it held is free.
+    pub(crate) fn unschedule(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
+        let assigned = self.pods[pod].assigned;
+        let Some(scheduler) = &mut self.scheduler else { return };
+        match assigned {
+            Some(node) => _ = scheduler.release(cx.now, PodKey(pod.word()), node),
+            None => _ = scheduler.remove_pending(PodKey(pod.word())),
+        }
+    }
+
+    /// The scheduler learns how many pods may be taken away for others.
+    fn set_budgets(&mut self) {
+        for id in self.replica_sets.ids() {
+            let Some(budget) = self.replica_sets[id].budget else { continue };
+            let allowed = self.budget(id).map_or(0, |status| status.allowed);
+            if let Some(scheduler) = &mut self.scheduler {
+                scheduler.cluster_mut().set_allowed(budget, allowed);
+            }
+        }
+    }
+}

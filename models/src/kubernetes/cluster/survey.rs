@@ -1,0 +1,177 @@
+//! Readings of the cluster: how many of what there are, and how full it is.
+
+use sim_core::Time;
+use sim_core::sim::Cx;
+
+use super::ReplicaSetId;
+use crate::kubernetes::incident::Incident;
+use crate::kubernetes::pod::Phase;
+use crate::place::ZoneId;
+use crate::service::Reachability;
+use crate::support::labelled::labelled;
+use crate::support::table::Id;
+use crate::world::{Fact, World};
+
+/// What is read of the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum ClusterGauge {
+    /// Nodes there are.
+    Nodes,
+    /// Nodes that the control plane takes for ready.
+    ReadyNodes,
+    /// Pods that have no node yet, or whose image is being fetched.
+    PendingPods,
+    /// Pods whose container has started, now or before.
+    RunningPods,
+    /// Pods that are to end.
+    EndingPods,
+    /// Processor that ready nodes have for pods, in thousandths of a core.
+    CpuAllocatable,
+    /// Processor that pods on ready nodes request.
+    CpuRequested,
+    /// Processor that they use, on average since the last reading.
+    CpuUsed,
+    /// Memory that ready nodes have for pods, in bytes.
+    MemoryAllocatable,
+    /// Memory that pods on ready nodes request.
+    MemoryRequested,
+    /// Memory that they use.
+    MemoryUsed,
+}
+
+impl ClusterGauge {
+    /// Every gauge, in declaration order.
+    pub const ALL: [ClusterGauge; 11] = [
+        ClusterGauge::Nodes,
+        ClusterGauge::ReadyNodes,
+        ClusterGauge::PendingPods,
+        ClusterGauge::RunningPods,
+        ClusterGauge::EndingPods,
+        ClusterGauge::CpuAllocatable,
+        ClusterGauge::CpuRequested,
+        ClusterGauge::CpuUsed,
+        ClusterGauge::MemoryAllocatable,
+        ClusterGauge::MemoryRequested,
+        ClusterGauge::MemoryUsed,
+    ];
+}
+
+labelled! {
+    /// How a pod really is, whatever the control plane believes.
+    pub enum PodState {
+        /// It serves, and nobody waits.
+        Ready = "ready",
+        /// Requests wait in its queue.
+        Queueing = "queueing",
+        /// It has not been ready yet, or its probe fails.
+        Unready = "unready",
+        /// It is to end.
+        Ending = "ending",
+        /// It has crashed or stands still, or its machine is dead.
+        Down = "down",
+    }
+}
+
+impl World {
+    /// Every pod: whose it is, its number there, its zone once it has one, and how it is.
+    pub fn pod_states(&self) -> impl Iterator<Item = (ReplicaSetId, u32, Option<ZoneId>, PodState)> {
+        self.cluster.pods.iter().map(|pod| {
+            let replica = pod.replica.map(|replica| &self.servers[replica]);
+            let has_run = pod.ready || pod.ready_changed > pod.created || pod.restarts > 0;
+            let state = match replica {
+                Some(one) if one.reachability == Reachability::Unreachable || one.is_paused() => PodState::Down,
+                _ if !pod.is_active() => PodState::Ending,
+                Some(one) if one.reachability == Reachability::Refusing && has_run => PodState::Down,
+                _ if !pod.ready => PodState::Unready,
+                Some(one) if one.line.next().is_some() => PodState::Queueing,
+                _ => PodState::Ready,
+            };
+            (pod.replica_set, pod.serial, replica.map(|one| one.settings.place.zone), state)
+        })
+    }
+
+    /// Tells how many replicas each replica set has, and how the cluster as a whole stands.
+    pub(crate) fn survey(&mut self, cx: &mut Cx<'_, World>) {
+        for (id, replica_set) in self.cluster.replica_sets.entries() {
+            let (mut desired, mut active, mut ready) = (replica_set.desired, replica_set.active, replica_set.ready);
+            if let Some(deployment) = self.cluster.headed_by(id) {
+                // All versions of it together.
+                let sets = || deployment.sets.iter().map(|set| &self.cluster.replica_sets[*set]);
+                desired = deployment.wanted;
+                (active, ready) = (sets().map(|set| set.active).sum(), sets().map(|set| set.ready).sum());
+            }
+            cx.tell(Fact::Counted { replica_set: id, desired, active, ready });
+        }
+        self.survey_versions(cx);
+        self.cluster.survey_api(cx);
+        let mut values = [0; ClusterGauge::ALL.len()];
+        let mut add = |gauge: ClusterGauge, value: u64| {
+            values[gauge as usize] = u64::saturating_add(values[gauge as usize], value);
+        };
+        for node in self.cluster.nodes.iter().filter(|node| !node.removed) {
+            add(ClusterGauge::Nodes, 1);
+            // A node that is lost has nothing for anybody; nor do the pods that it took along take any.
+            if !node.ready {
+                continue;
+            }
+            add(ClusterGauge::ReadyNodes, 1);
+            add(ClusterGauge::CpuAllocatable, node.allocatable.cpu.as_milli());
+            add(ClusterGauge::MemoryAllocatable, node.allocatable.memory.count());
+        }
+        for (pool, _) in self.cluster.pools.entries() {
+            let nodes = || self.cluster.nodes.iter().filter(|node| node.pool == Some(pool) && !node.removed);
+            let ready = nodes().filter(|node| node.ready).count() as u32;
+            cx.tell(Fact::Pooled { pool, nodes: nodes().count() as u32, ready });
+        }
+        for replica_set in &self.cluster.replica_sets {
+            let requests = replica_set.template.requests.unwrap_or_default();
+            for &pod in &replica_set.pods {
+                let record = &self.cluster.pods[pod];
+                add(ClusterGauge::EndingPods, u64::from(record.deleting.is_some()));
+                add(ClusterGauge::PendingPods, u64::from(record.phase == Phase::Pending));
+                add(ClusterGauge::RunningPods, u64::from(record.phase == Phase::Running && record.deleting.is_none()));
+                let Some(replica) = record.replica.map(|replica| &self.servers[replica]) else { continue };
+                if !self.cluster.nodes[replica.settings.place.node].ready {
+                    continue;
+                }
+                add(ClusterGauge::CpuRequested, requests.cpu.as_milli());
+                add(ClusterGauge::MemoryRequested, requests.memory.count());
+                let cores = replica.cores_used * replica_set.template.cpu_share;
+                add(ClusterGauge::CpuUsed, (cores * 1e3).round() as u64);
+                add(ClusterGauge::MemoryUsed, self.memory_used(pod, cx.now).count());
+            }
+        }
+        for gauge in ClusterGauge::ALL {
+            cx.tell(Fact::Surveyed { gauge, value: values[gauge as usize] });
+        }
+    }
+
+    /// What is wrong and not healed.
+    pub fn incidents(&self) -> impl Iterator<Item = Incident> {
+        let nodes = self.cluster.nodes.iter().flat_map(|node| node.incident.into_iter().chain(node.drain));
+        let pods = self.cluster.pods.iter().filter_map(|pod| pod.incident);
+        nodes.chain(pods).chain(self.cluster.replica_sets.iter().flat_map(|one| one.replacing.iter().copied()))
+    }
+
+    /// When each command was decided that has had no effect so far.
+    pub fn undecided(&self) -> impl Iterator<Item = Time> {
+        self.cluster.commands.iter().map(|issued| issued.at)
+    }
+
+    /// Node-hours so far that cost what their pool's nodes cost, by pool: all but those that are reserved.
+    pub fn on_demand_hours(&self, now: Time) -> Vec<f64> {
+        let all = self.node_hours(now);
+        let pools = self.cluster.pools.iter().zip(all);
+        pools.map(|(pool, all)| if pool.provision.reserved == 0 { all } else { pool.on_demand_hours(now) }).collect()
+    }
+
+    /// Node-hours so far, by pool, in the order of adding; those of nodes that belong to no pool last.
+    pub fn node_hours(&self, now: Time) -> Vec<f64> {
+        let mut hours = self.cluster.hours.clone();
+        for node in self.cluster.nodes.iter().filter(|node| !node.removed) {
+            let index = node.pool.map_or(hours.len() - 1, Id::index);
+            hours[index] += now.since(node.created).as_secs_f64() / 3_600.0;
+        }
+        hours
+    }
+}

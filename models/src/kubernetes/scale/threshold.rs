@@ -1,0 +1,233 @@
+//! Two thresholds, a fixed step and cooldowns: the plain scaler of VM groups and dashboards.
+//!
+//! One threshold to go out, a lower one to come in (half of the first unless given), so that the
+//! step out does not at once ask for the step back. How long the cooldowns hold is read as follows:
+//! no step out within `cooldown_out` of the last step out; no step in within `cooldown_in` of the last
+//! step in either direction. A step in never delays a step out: too few replicas hurt more than too
+//! many. The first steps of a run wait for nothing.
+//!
+//! CPU is what the ready pods use of what they request, all together, and so is memory where it is looked at
+//! too: then a step out takes one of them above its threshold, a step in both below theirs, as with several
+//! alarms on one group. Samples are taken as they come, start-up and all; the HPA is warier.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sim_core::{Ratio, Span, Time};
+
+use super::bounds::min_default;
+use super::hpa::sync_period_default;
+use super::{Bounds, Decision, Limits, Need, PodSample, Reading, Reason, Scale, ScaleSurroundings, Settings};
+use crate::kubernetes::pod::Resources;
+use crate::support::refuse::refuse;
+
+/// Settings of the threshold scaler.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Threshold {
+    /// The least replicas.
+    #[serde(default = "min_default")]
+    pub min: u32,
+    /// The most replicas.
+    pub max: u32,
+    /// Above this mean CPU utilisation a step out.
+    #[serde(default = "above_default")]
+    pub above: Ratio,
+    /// Below this a step in; half of `above` if not given.
+    #[serde(default)]
+    pub below: Option<Ratio>,
+    /// Thresholds of memory besides; without them only the CPU matters.
+    #[serde(default)]
+    pub memory: Option<MemoryThresholds>,
+    /// How much a step adds or takes away.
+    #[serde(default = "step_default")]
+    pub step: Step,
+    /// The least time from one step out to the next.
+    #[serde(default = "cooldown_out_default")]
+    pub cooldown_out: Span,
+    /// The least time from any step to a step in.
+    #[serde(default = "cooldown_in_default")]
+    pub cooldown_in: Span,
+    /// How often it looks.
+    #[serde(default = "sync_period_default")]
+    pub period: Span,
+}
+
+/// Thresholds of the share of requested memory that is in use.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct MemoryThresholds {
+    /// Above this a step out.
+    pub above: Ratio,
+    /// Below this, and with little use of the CPU, a step in; half of `above` if not given.
+    pub below: Option<Ratio>,
+}
+
+impl Default for MemoryThresholds {
+    fn default() -> MemoryThresholds {
+        MemoryThresholds { above: Ratio::new(0.8), below: None }
+    }
+}
+
+/// How much a step changes.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub enum Step {
+    /// So many replicas.
+    Pods(u32),
+    /// This share of the present replicas, at least one.
+    Percent(Ratio),
+}
+
+fn above_default() -> Ratio {
+    Ratio::new(0.7)
+}
+
+fn step_default() -> Step {
+    Step::Percent(Ratio::new(0.2))
+}
+
+fn cooldown_out_default() -> Span {
+    Span::from_secs(60)
+}
+
+fn cooldown_in_default() -> Span {
+    Span::from_secs(300)
+}
+
+impl Step {
+    fn of(self, replicas: u32) -> u32 {
+        match self {
+            Step::Pods(pods) => pods,
+            Step::Percent(share) => ((f64::from(replicas) * share.fraction()).round() as u32).max(1),
+        }
+    }
+}
+
+impl Settings for Threshold {
+    fn check(&self) -> Result<(), String> {
+        Bounds { min: self.min, max: self.max }.check()?;
+        let memory = self.memory.map(|memory| ("memory.below", memory.above, memory.below));
+        for (field, above, below) in std::iter::once(("below", self.above, self.below)).chain(memory) {
+            let below = lower(above, below);
+            refuse!(below >= above, "{field}: {below} is not less than above, {above}");
+        }
+        refuse!(
+            matches!(self.step, Step::Pods(0)) || matches!(self.step, Step::Percent(share) if share == Ratio::ZERO),
+            "step: a step of nothing leads nowhere"
+        );
+        refuse!(self.period == Span::ZERO, "period: it must be longer than zero");
+        Ok(())
+    }
+
+    fn limits(&self) -> Option<Limits> {
+        Some(Limits { min: self.min, max: self.max, period: ("period", self.period) })
+    }
+
+    /// There are no pods to read where there are none.
+    fn wakes(&self) -> bool {
+        self.min > 0
+    }
+
+    fn needs(&self) -> Vec<(String, Need<'_>)> {
+        let memory = self.memory.map(|_| ("memory".to_owned(), Need::Memory));
+        std::iter::once((String::new(), Need::RequestedCpu)).chain(memory).collect()
+    }
+
+    fn build(&self, _: &ScaleSurroundings) -> Box<dyn Scale> {
+        Box::new(Stepping { settings: self.clone(), last_out: None, last_in: None })
+    }
+}
+
+#[derive(Clone)]
+struct Stepping {
+    settings: Threshold,
+    last_out: Option<Time>,
+    last_in: Option<Time>,
+}
+
+/// The lower threshold: half of the upper one unless given.
+fn lower(above: Ratio, below: Option<Ratio>) -> Ratio {
+    below.unwrap_or(Ratio::new(above.fraction() / 2.0))
+}
+
+/// A share in use, if it is known, and its thresholds.
+struct Watched {
+    used: Option<f64>,
+    above: f64,
+    below: f64,
+}
+
+impl Watched {
+    /// What the ready pods use of a resource, as a share of what they request of it.
+    fn new(reading: &Reading<'_>, of: fn(&Resources) -> u64, above: Ratio, below: Option<Ratio>) -> Watched {
+        let ready = reading.pods.iter().filter(|pod| pod.is_ready() && !pod.deleting);
+        let (used, requested) = ready.fold((0, 0), |(used, requested), pod| match (pod.sample, pod.requests) {
+            (Some(PodSample { cpu, memory, .. }), Some(requests)) => {
+                (used + of(&Resources { cpu, memory }), requested + of(&requests))
+            }
+            _ => (used, requested),
+        });
+        let used = (requested > 0).then(|| used as f64 / requested as f64);
+        Watched { used, above: above.fraction(), below: lower(above, below).fraction() }
+    }
+
+    fn is_above(&self) -> bool {
+        self.used.is_some_and(|used| used > self.above)
+    }
+
+    fn is_below(&self) -> bool {
+        self.used.is_some_and(|used| used < self.below)
+    }
+}
+
+fn is_within(now: Time, last: Option<Time>, cooldown: Span) -> bool {
+    last.is_some_and(|last| now.since(last) < cooldown)
+}
+
+impl Stepping {
+    fn wish(&self, now: Time, reading: &Reading<'_>) -> (u32, Reason) {
+        let Threshold { above, below, memory, step, cooldown_out, cooldown_in, .. } = self.settings;
+        let desired = reading.desired;
+        let cpu = Watched::new(reading, |of| of.cpu.as_milli(), above, below);
+        let memory = memory.map(|memory| Watched::new(reading, |of| of.memory.count(), memory.above, memory.below));
+        let mut watched = std::iter::once(&cpu).chain(&memory);
+        if watched.clone().any(Watched::is_above) {
+            if is_within(now, self.last_out, cooldown_out) {
+                return (desired, Reason::Cooldown);
+            }
+            (desired.saturating_add(step.of(desired)), Reason::AboveThreshold)
+        } else if watched.clone().all(Watched::is_below) {
+            if is_within(now, self.last_out.max(self.last_in), cooldown_in) {
+                return (desired, Reason::Cooldown);
+            }
+            (desired.saturating_sub(step.of(desired)), Reason::BelowThreshold)
+        } else if watched.any(|one| one.used.is_none()) {
+            (desired, Reason::FailedGetResourceMetric)
+        } else {
+            (desired, Reason::BetweenThresholds)
+        }
+    }
+}
+
+impl Scale for Stepping {
+    fn decide(&mut self, now: Time, reading: &Reading<'_>) -> Decision {
+        let Threshold { min, max, .. } = self.settings;
+        let (wish, reason) = self.wish(now, reading);
+        let replicas = Bounds { min, max }.hold(wish);
+        if replicas > reading.desired {
+            self.last_out = Some(now);
+        } else if replicas < reading.desired {
+            self.last_in = Some(now);
+        }
+        let reason = match replicas {
+            held if held < wish => Reason::TooManyReplicas,
+            held if held > wish => Reason::TooFewReplicas,
+            _ => reason,
+        };
+        Decision::new(replicas, reason)
+    }
+
+    fn period(&self) -> Span {
+        self.settings.period
+    }
+}

@@ -1,0 +1,168 @@
+//! Tables: things under ids that were given out in a row and stay for the whole run.
+
+use std::marker::PhantomData;
+use std::ops::{Deref, DerefMut, Index, IndexMut};
+
+use crate::chaos::{CheckId, FaultId};
+use crate::component::ComponentId;
+use crate::delivery::pipeline::PipelineId;
+use crate::kubernetes::cluster::{DefectsId, DeploymentId, PoolId, ReleaseId, ReplicaSetId};
+use crate::place::NodeId;
+use crate::requests::plan::{EndpointId, SiteId};
+use crate::requests::workload::WorkloadId;
+use crate::service::{ReplicaId, ServiceId};
+
+/// A number that names a thing in a [`Table`].
+pub(crate) trait Id: Copy {
+    /// The id of the thing at `index`.
+    fn of(index: usize) -> Self;
+    /// Its index.
+    fn index(self) -> usize;
+}
+
+macro_rules! ids {
+    ($($id:ident($number:ty)),+ $(,)?) => {
+        $(impl Id for $id {
+            #[inline]
+            fn of(index: usize) -> $id {
+                let number = <$number>::try_from(index);
+                $id(number.unwrap_or_else(|_| panic!("more than {} of what {} names", <$number>::MAX, stringify!($id))))
+            }
+
+            #[inline]
+            fn index(self) -> usize {
+                self.0 as usize
+            }
+        })+
+    };
+}
+
+ids!(
+    CheckId(u16),
+    ComponentId(u16),
+    DefectsId(u16),
+    ReplicaSetId(u16),
+    EndpointId(u16),
+    FaultId(u16),
+    DeploymentId(u16),
+    NodeId(u32),
+    PipelineId(u16),
+    PoolId(u16),
+    ReleaseId(u16),
+    ReplicaId(u32),
+    ServiceId(u16),
+    SiteId(u16),
+    WorkloadId(u16),
+);
+
+/// Things of one kind, in the order of adding.
+#[derive(Clone, Debug)]
+pub(crate) struct Table<I, T> {
+    things: Vec<T>,
+    of: PhantomData<fn(I)>,
+}
+
+impl<I, T> Default for Table<I, T> {
+    fn default() -> Table<I, T> {
+        Table { things: Vec::new(), of: PhantomData }
+    }
+}
+
+impl<I: Id, T> Table<I, T> {
+    /// Adds a thing and names it.
+    pub(crate) fn push(&mut self, thing: T) -> I {
+        let id = self.next_id();
+        self.things.push(thing);
+        id
+    }
+
+    /// What the next thing will be called.
+    pub(crate) fn next_id(&self) -> I {
+        I::of(self.things.len())
+    }
+
+    /// All ids, in order.
+    pub(crate) fn ids(&self) -> impl Iterator<Item = I> + use<I, T> {
+        (0..self.things.len()).map(I::of)
+    }
+
+    /// All things with their ids, in order.
+    pub(crate) fn entries(&self) -> impl Iterator<Item = (I, &T)> {
+        self.things.iter().enumerate().map(|(index, thing)| (I::of(index), thing))
+    }
+}
+
+impl<I: Id, T> Index<I> for Table<I, T> {
+    type Output = T;
+
+    #[inline]
+    fn index(&self, id: I) -> &T {
+        &self.things[id.index()]
+    }
+}
+
+impl<I: Id, T> IndexMut<I> for Table<I, T> {
+    #[inline]
+    fn index_mut(&mut self, id: I) -> &mut T {
+        &mut self.things[id.index()]
+    }
+}
+
+impl<I, T> Deref for Table<I, T> {
+    type Target = [T];
+
+    #[inline]
+    fn deref(&self) -> &[T] {
+        &self.things
+    }
+}
+
+impl<I, T> DerefMut for Table<I, T> {
+    #[inline]
+    fn deref_mut(&mut self) -> &mut [T] {
+        &mut self.things
+    }
+}
+
+impl<'a, I, T> IntoIterator for &'a Table<I, T> {
+    type Item = &'a T;
+    type IntoIter = std::slice::Iter<'a, T>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.things.iter()
+    }
+}
+
+impl<'a, I, T> IntoIterator for &'a mut Table<I, T> {
+    type Item = &'a mut T;
+    type IntoIter = std::slice::IterMut<'a, T>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.things.iter_mut()
+    }
+}
+
+/// Lets others find the things of an owner by their ids, but not add or remove any.
+macro_rules! found_by_id {
+    ($owner:ty { $($table:ident[$id:ty] => $thing:ty),+ $(,)? }) => {
+        $(
+            impl std::ops::Index<$id> for $owner {
+                type Output = $thing;
+
+                #[inline]
+                fn index(&self, id: $id) -> &$thing {
+                    &self.$table[id]
+                }
+            }
+
+            impl std::ops::IndexMut<$id> for $owner {
+                #[inline]
+                fn index_mut(&mut self, id: $id) -> &mut $thing {
+                    &mut self.$table[id]
+                }
+            }
+        )+
+    };
+}
+
+pub(crate) use found_by_id;
