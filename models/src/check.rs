@@ -9,13 +9,12 @@
 
 use sim_core::{Observer, Span, Time};
 
-use crate::chaos::InjectionId;
-use crate::component::ComponentId;
-use crate::kubernetes::cluster::{Command, Container, Issued, PodId, ReplicaSetId};
+use crate::ids::{ComponentId, InjectionId, PodId, ReplicaId, ReplicaSetId, ServiceId};
+use crate::kubernetes::cluster::{Command, Container, Issued};
 use crate::kubernetes::incident::{Affected, Incident};
 use crate::outcome::Outcome;
-use crate::place::NodeId;
-use crate::service::{Processor, Reachability, ReplicaId, Service, ServiceId, SplitDraws};
+use crate::place::{NodeId, Reachability};
+use crate::service::{Processor, Service, SplitDraws};
 use crate::world::{Fact, World};
 
 impl World {

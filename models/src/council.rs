@@ -23,8 +23,9 @@ use sim_core::sim::Cx;
 use sim_core::{Distribution, Seed, Span, Ticket, Time};
 
 use self::replacement::Replacement;
-use crate::chaos::{ClockSkew, Hits, InjectionId, Side, Target};
-use crate::component::ComponentId;
+use crate::chaos::{ClockSkew, Hits, Side, Target};
+pub use crate::ids::CouncilId;
+use crate::ids::InjectionId;
 use crate::place::{Place, ZoneId};
 use crate::raft::check::{Checks, Rule};
 use crate::raft::group::{Group, GroupSettings};
@@ -64,15 +65,6 @@ pub struct CouncilSettings {
     pub distances: Vec<Vec<Span>>,
     /// Whether it is watched that they keep what [`Checks`] says.
     pub checked: bool,
-}
-
-/// Whose members.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum CouncilId {
-    /// Those of the control plane.
-    ControlPlane,
-    /// Those of a component.
-    Component(ComponentId),
 }
 
 /// A member of a council.

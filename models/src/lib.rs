@@ -8,6 +8,7 @@ pub mod check;
 pub mod component;
 pub mod council;
 mod delivery;
+mod ids;
 mod kubernetes;
 pub mod network;
 pub mod outcome;

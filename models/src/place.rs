@@ -22,3 +22,14 @@ pub struct Place {
     /// The node, of that zone.
     pub node: NodeId,
 }
+
+/// What a message finds that reaches a replica.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Reachability {
+    /// Somebody who listens.
+    Listening,
+    /// A machine on which nobody listens: connections are refused.
+    Refusing,
+    /// Nothing at all: its machine is dead, and messages get lost.
+    Unreachable,
+}

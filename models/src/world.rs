@@ -11,24 +11,24 @@ use std::collections::VecDeque;
 use std::sync::mpsc::Sender;
 
 use sim_core::sim::{self, Cx};
-use sim_core::{Lane, Seed, Span, Ticket, Time};
+use sim_core::{Lane, Seed, Span, Time};
 
 use crate::balance::{Balance, Pool};
 use crate::chaos::Chaos;
-use crate::component::{Answer, Bracket, ComponentId, Effect, Program};
+use crate::component::{Answer, Bracket, Effect, Program};
 use crate::delivery::pipeline::Pipelines;
-use crate::kubernetes::cluster::{Cluster, ClusterSettings, Command, DeploymentId};
+use crate::ids::{CallId, ComponentId, DeploymentId, PolicyId, ReplicaId, ServiceId, SiteId, TaskId, WorkloadId};
+use crate::kubernetes::cluster::{Cluster, ClusterSettings, Command};
 use crate::network::Network;
 use crate::outcome::Outcome;
 use crate::place::RegionId;
 use crate::policy::Turn;
 use crate::requests::Requests;
-use crate::requests::call::{CallId, Origin};
-use crate::requests::plan::{Plan, PolicyId, Position, SiteId};
+use crate::requests::call::Origin;
+use crate::requests::plan::{Plan, Position};
 use crate::requests::setback::Setback;
-use crate::requests::task::TaskId;
-use crate::requests::workload::{Who, Workload, WorkloadId};
-use crate::service::{ReplicaId, ReplicaSettings, Servers, Service, ServiceId, ServiceSettings};
+use crate::requests::workload::{Who, Workload};
+use crate::service::{ReplicaSettings, Servers, Service, ServiceSettings};
 use crate::support::table::Table;
 
 pub use event::Event;
@@ -40,9 +40,6 @@ pub use fact::{Fact, Gauge};
 /// It halts as well where more than this follows at once from one event: such as retries without a wait,
 /// which may go on for ever while no time passes.
 pub(crate) const IN_FLIGHT_MAX: usize = 2_000_000;
-
-/// A ticket for an event of this world.
-pub(crate) type EventTicket = Ticket;
 
 /// What follows at once from an event.
 #[derive(Clone, Copy, Debug)]

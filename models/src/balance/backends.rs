@@ -7,8 +7,7 @@
 use sim_core::Draw;
 
 use super::{BackendId, Choice};
-use crate::place::{Place, RegionId, ZoneId};
-use crate::service::Reachability;
+use crate::place::{Place, Reachability, RegionId, ZoneId};
 
 /// Draws that may miss before the exact, slower way is taken.
 const MISSES_MAX: u32 = 8;

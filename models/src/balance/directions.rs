@@ -14,7 +14,7 @@ use sim_core::{Draw, Draws, Span, Time};
 
 use super::geographic::ByRegion;
 use super::{BackendId, Backends, Balance, Choice, Follows};
-use crate::service::Reachability;
+use crate::place::Reachability;
 
 /// Chooses among regions, each of which is one backend here, by what was known of them when the caller asked.
 #[derive(Clone)]

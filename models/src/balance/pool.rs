@@ -8,8 +8,7 @@ use sim_core::{Span, Time};
 use super::health::HealthRecords;
 use super::outliers::OutlierRecords;
 use super::{BackendId, Backends, Balance, Choice, Follows, Outliers, PassiveHealth, Picked, Settled, WhenFull};
-use crate::place::Place;
-use crate::service::Reachability;
+use crate::place::{Place, Reachability};
 
 /// Backends, their balancer, and their health as their calls show it.
 #[derive(Clone)]

@@ -17,8 +17,7 @@ use sim_core::Time;
 use sim_core::rng::hash_words;
 
 use super::{BackendId, Backends, Balance, Choice, Follows, Picked, Settled, Split};
-use crate::place::Place;
-use crate::service::Reachability;
+use crate::place::{Place, Reachability};
 
 /// A tree of balancers; itself a balancer.
 #[derive(Clone)]

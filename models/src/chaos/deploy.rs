@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::{Build, Disrupt, Hits, Injection, Named, Settings, Surroundings};
-use crate::kubernetes::cluster::ReleaseId;
+use crate::ids::ReleaseId;
 use crate::world::World;
 
 /// A release begins; written `Deploy("shop v2")`, by the service and its version.

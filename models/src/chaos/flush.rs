@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::{Build, Disrupt, Hits, Injection, Named, Settings, Surroundings};
-use crate::component::ComponentId;
+use crate::ids::ComponentId;
 use crate::world::World;
 
 /// Empties a component; written `Flush("pages")`, by its name.

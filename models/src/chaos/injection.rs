@@ -6,17 +6,14 @@ use sim_core::{Rng, Sampler, Seed, Span, Time};
 
 use super::people::Act;
 use super::target::Drawn;
-use super::{Chaos, Disrupt, Fault, FaultId, Hits, Occurrence, People, Target, Trigger};
+use super::{Chaos, Disrupt, Fault, Hits, Occurrence, People, Target, Trigger};
 use crate::council::Seat;
-use crate::kubernetes::cluster::{Command, PodId, PoolId};
+use crate::ids::{FaultId, InjectionId, PodId, PoolId};
+use crate::kubernetes::cluster::Command;
 use crate::kubernetes::incident::Affected;
 use crate::place::{NodeId, ZoneId};
 use crate::service::Effect;
 use crate::world::{Event, Fact, World};
-
-/// Numbers the injections of a run, of all faults together.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct InjectionId(pub u32);
 
 /// One time that a fault breaks something.
 #[derive(Clone, Debug)]

@@ -12,15 +12,15 @@ use sim_core::sim::Cx;
 use sim_core::{Draw, Draws, Sampler, Span, Time};
 
 use super::target::{Drawn, Side};
-use super::{Bandwidth, Chaos, Injection, InjectionId, Target};
+use super::{Bandwidth, Chaos, Injection, Target};
+use crate::ids::{CallId, InjectionId, ReplicaId, ServiceId};
 use crate::kubernetes::api::DnsCache;
 use crate::kubernetes::cluster::Cluster;
 use crate::network::{self, Route};
 use crate::outcome::Outcome;
 use crate::policy::limit::Limit;
-use crate::requests::call::CallId;
 use crate::requests::setback::Kind;
-use crate::service::{ReplicaId, Servers, ServiceId};
+use crate::service::Servers;
 use crate::support::slots::{SlotId, Slots};
 use crate::world::{Event, World};
 

@@ -73,7 +73,7 @@ pub use errors::Errors;
 pub use expired_certificate::ExpiredCertificate;
 pub use flush::Flush;
 pub use greedy_agents::GreedyAgents;
-pub use injection::{Injection, InjectionId};
+pub use injection::Injection;
 pub use latency::Latency;
 pub(crate) use links::{Links, Message};
 pub use links::{Resend, ResendId};
@@ -90,11 +90,11 @@ pub use reordering::Reordering;
 pub use schedule::{At, BusinessHours, Day, Every, Monkey, On, Random, Recur, Schedule, Times};
 pub use script::{Answer, Script};
 pub use slow::Slow;
+pub use steady::SteadyState;
 pub(crate) use steady::Watch;
-pub use steady::{CheckId, SteadyState};
 pub(crate) use target::Side;
 pub use target::Target;
-pub use trigger::{AlertId, Awaited, Occurrence, Trigger};
+pub use trigger::{Awaited, Occurrence, Trigger};
 
 use std::collections::BTreeSet;
 
@@ -102,16 +102,10 @@ use dyn_clone::DynClone;
 use sim_core::sim::Cx;
 use sim_core::{Distribution, Recordings, Rng, Sampler, Span, strategies};
 
-use crate::component::ComponentId;
-use crate::kubernetes::cluster::ReleaseId;
-use crate::requests::workload::WorkloadId;
-use crate::service::ServiceId;
+pub use crate::ids::{AlertId, CheckId, FaultId, InjectionId};
+use crate::ids::{ComponentId, ReleaseId, ServiceId, WorkloadId};
 use crate::support::table::Table;
 use crate::world::World;
-
-/// A fault's index, in the order of adding.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct FaultId(pub u16);
 
 /// What a fault breaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

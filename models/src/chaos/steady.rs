@@ -9,18 +9,13 @@ use sim_core::sim::Cx;
 use sim_core::{Span, Time};
 
 use super::{Chaos, Occurrence};
+use crate::ids::{CheckId, ServiceId, WorkloadId};
 use crate::outcome::Outcome;
 use crate::requests::call::Origin;
-use crate::requests::workload::WorkloadId;
-use crate::service::ServiceId;
 use crate::world::{Event, Fact, World};
 
 /// Parts of a window.
 const PARTS: usize = 10;
-
-/// A check's index, in the order of adding.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct CheckId(pub u16);
 
 /// What shall be so.
 #[derive(Clone, Copy, Debug, PartialEq)]

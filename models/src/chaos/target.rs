@@ -3,13 +3,12 @@
 use sim_core::rng::hash_words;
 use sim_core::{Draw, Draws, Rng};
 
-use crate::component::ComponentId;
-use crate::council::{CouncilId, Seat};
-use crate::kubernetes::cluster::{Cluster, PodId, PoolId, ReplicaSetId};
+use crate::council::Seat;
+use crate::ids::{ComponentId, CouncilId, PodId, PoolId, ReplicaId, ReplicaSetId, ServiceId, WorkloadId};
+use crate::kubernetes::cluster::Cluster;
 use crate::place::{NodeId, Place, RegionId, ZoneId};
 use crate::raft::MemberId;
-use crate::requests::workload::WorkloadId;
-use crate::service::{ReplicaId, Servers, ServiceId};
+use crate::service::Servers;
 use crate::world::World;
 
 /// Which of all there are; without any condition, all.

@@ -8,17 +8,11 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 use sim_core::{Ratio, Span, Time};
 
-use super::{Chaos, CheckId, FaultId, Surroundings};
+use super::{Chaos, Surroundings};
 use crate::delivery::rollout::Phase;
-use crate::kubernetes::cluster::ReleaseId;
+use crate::ids::{AlertId, CheckId, FaultId, PolicyId, ReleaseId, ServiceId};
 use crate::policy::Turn;
-use crate::requests::plan::PolicyId;
-use crate::service::ServiceId;
 use crate::world::{Event, Fact, World};
-
-/// An alert's index among those that somebody waits for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct AlertId(pub u16);
 
 /// Something that has happened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

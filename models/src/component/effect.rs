@@ -4,8 +4,7 @@
 //! [listens](crate::world::World::tell_effects), and change nothing. Left out: stores, queues, caches, and which write a database
 //! without a leader has lost.
 
-use super::ComponentId;
-use crate::service::ReplicaId;
+use crate::ids::{ComponentId, ReplicaId};
 
 /// Something that a component did for a task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,23 +6,22 @@ use std::sync::mpsc::Sender;
 use sim_core::sim::Cx;
 use sim_core::{Draws, Span, Ticket, Time};
 
-use super::{Answer, Bracket, ComponentId, Deed, Effect, Guest, Program, User};
+use super::{Answer, Bracket, Deed, Effect, Guest, Program, User};
 use crate::balance::Choice;
 use crate::chaos::{Links, Side};
-use crate::council::{Council, CouncilId};
-use crate::kubernetes::cluster::{Cluster, ReplicaSetId};
+use crate::council::Council;
+use crate::ids::{ComponentId, CouncilId, ReplicaId, ReplicaSetId, ServiceId, SiteId, TaskId};
+use crate::kubernetes::cluster::Cluster;
 use crate::kubernetes::incident::Affected;
 use crate::network::Network;
 use crate::outcome::Outcome;
-use crate::place::Place;
+use crate::place::{Place, Reachability};
 use crate::raft::MemberId;
 use crate::raft::check::Rule;
 use crate::requests::Requests;
-use crate::requests::call::{Call, Origin};
+use crate::requests::call::{CallRecord, Origin};
 use crate::requests::connections::{ConnectionId, Connections};
-use crate::requests::plan::SiteId;
-use crate::requests::task::TaskId;
-use crate::service::{Discipline, Reachability, Replica, ReplicaId, Servers, ServiceId};
+use crate::service::{Discipline, Replica, Servers};
 use crate::world::{Due, Event, Fact, World};
 
 /// What a component sees of the world, and may do to it.
@@ -94,11 +93,11 @@ impl Env<'_, '_> {
     pub fn call(&mut self, site: SiteId, to: ReplicaId, number: u32, user: &User) {
         let origin = Origin::Component { component: self.id, to, number };
         let from = self.servers[user.replica].settings.place;
-        let call = self.requests.begin(self.cx, || Call {
+        let call = self.requests.begin(self.cx, || CallRecord {
             customer: user.customer,
             key: user.key,
             request: user.request,
-            ..Call::new(origin, site, from, user.seed, self.now)
+            ..CallRecord::new(origin, site, from, user.seed, self.now)
         });
         let (service, number) = (self.requests.target(site).1, user.seed.number());
         self.cx.tell(Fact::Called { site, service, customer: None, call, parent: None, number });
@@ -430,7 +429,7 @@ impl World {
 
     /// Whether a component waits for a replica, or somebody who has a connection to it, and its balancer does not know of that.
     pub(crate) fn is_called_by_component(&self, replica: ReplicaId) -> bool {
-        let is_there = |call: &Call| matches!(call.origin, Origin::Component { to, .. } if to == replica);
+        let is_there = |call: &CallRecord| matches!(call.origin, Origin::Component { to, .. } if to == replica);
         !self.components.is_empty()
             && (self.requests.connections.lead_to(replica)
                 || self.requests.calls().iter().any(|call| call.in_flight && is_there(call)))

@@ -15,8 +15,8 @@ use sim_core::strategy::Lever;
 use sim_core::{Span, Time};
 
 use super::{Answer, Bracket, Deed, Env, Kind, Reading, Settings, Surroundings, Use, User};
+use crate::ids::TaskId;
 use crate::outcome::Outcome;
-use crate::requests::task::TaskId;
 use crate::support::refuse::refuse;
 
 /// Remembers what was done.

@@ -12,9 +12,8 @@ use sim_core::strategy::Lever;
 use sim_core::{Span, Ticket, Time};
 
 use super::{Answer, Bracket, Env, Kind, Reading, Settings, Surroundings, Use, User};
+use crate::ids::{ReplicaId, TaskId};
 use crate::outcome::Outcome;
-use crate::requests::task::TaskId;
-use crate::service::ReplicaId;
 
 /// Lets so many in at once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

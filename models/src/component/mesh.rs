@@ -13,8 +13,8 @@ use sim_core::strategy::Lever;
 use sim_core::{Draw, Rng, Span, Ticket};
 
 use super::{Answer, Bracket, Env, Kind, Program, Reading, Settings, Surroundings, Use, User};
+use crate::ids::{ReplicaId, ServiceId};
 use crate::outcome::Outcome;
-use crate::service::{ReplicaId, ServiceId};
 
 /// The servers that use it keep a thread for each other.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -51,18 +51,13 @@ pub use store::{AtFollower, Store};
 pub use stream::Stream;
 
 use crate::council::{Council, CouncilSettings, RaftGroup};
-use crate::kubernetes::cluster::ReplicaSetId;
+pub use crate::ids::ComponentId;
+use crate::ids::{EndpointId, ReplicaId, ReplicaSetId, ServiceId, SiteId, TaskId};
 use crate::outcome::Outcome;
 use crate::place::RegionId;
 pub use crate::reading::{Kind, Reading};
-use crate::requests::plan::{EndpointId, Position, SiteId};
-use crate::requests::task::TaskId;
+use crate::requests::plan::Position;
 use crate::requests::workload::Customer;
-use crate::service::{ReplicaId, ServiceId};
-
-/// A component's index, in the scenario's order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ComponentId(pub u16);
 
 strategies! {
     /// What requests use besides services.

@@ -2,7 +2,7 @@
 
 use sim_core::{Span, Time};
 
-use crate::kubernetes::cluster::ReplicaSetId;
+use crate::ids::ReplicaSetId;
 use crate::place::NodeId;
 use crate::support::labelled::labelled;
 

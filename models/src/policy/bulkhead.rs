@@ -13,9 +13,9 @@ use sim_core::strategy::Lever;
 use sim_core::{Span, Time};
 
 use super::{Admit, Effect, Passage, Policy, Report, Settings, Settle, Wake};
+use crate::ids::CallId;
 use crate::outcome::Outcome;
 use crate::reading::{Kind, Reading};
-use crate::requests::call::CallId;
 use crate::support::refuse::refuse;
 
 /// How many calls there may be.

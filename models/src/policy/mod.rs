@@ -45,9 +45,9 @@ pub use limit::RateLimit;
 pub use retry::{CapAt, Jitter, Memory, Retry};
 pub use timeout::Timeout;
 
+use crate::ids::CallId;
 use crate::outcome::Outcome;
 use crate::reading::Reading;
-use crate::requests::call::CallId;
 
 /// A layer around calls.
 pub trait Policy: DynClone {

@@ -6,8 +6,8 @@ use sim_core::{Draws, Rate, Ratio, Span, Time};
 
 use super::limit::{FixedWindow, LimitSettings, SlidingWindow, TokenBucket};
 use super::{Admit, Budget, Bulkhead, Effect, Jitter, Memo, Passage, Retry, Settings, Settle};
+use crate::ids::CallId;
 use crate::outcome::Outcome;
-use crate::requests::call::CallId;
 
 /// A call that passes one layer.
 pub(super) struct Passing {

@@ -11,27 +11,23 @@ use sim_core::{Draws, Span, Ticket, Time};
 
 use crate::balance::{Choice, Picked, Settled};
 use crate::chaos::{Message, Side};
-use crate::component::ComponentId;
-use crate::kubernetes::cluster::PodId;
+pub use crate::ids::{Call, CallId};
+use crate::ids::{ComponentId, PodId, PolicyId, ReplicaId, SiteId, TaskId, WorkloadId};
 use crate::outcome::Outcome;
 use crate::place::{Place, RegionId};
 use crate::policy::{Admit, Effect, Habit, Memo, Passage, Settle, To, Wake};
 use crate::requests::Requests;
-use crate::requests::plan::{CallSite, PolicyId, Position, SiteId, SitePolicy};
+use crate::requests::plan::{CallSite, Position, SitePolicy};
 use crate::requests::setback::{Kind, Repeat};
-use crate::requests::task::{Task, TaskId};
-use crate::requests::workload::{Customer, WorkloadId};
-use crate::service::ReplicaId;
-use crate::support::slots::{ListId, SlotId};
+use crate::requests::task::TaskRecord;
+use crate::requests::workload::Customer;
+use crate::support::slots::ListId;
 use crate::world::{Due, Event, Fact, IN_FLIGHT_MAX, Transit, World};
 pub(crate) use line::Queued;
 
-/// Names a call while it lasts.
-pub type CallId = SlotId<Call>;
-
 /// A call in flight: one customer's request, or one call of a task further down.
 #[derive(Clone, Copy, Debug)]
-pub struct Call {
+pub(crate) struct CallRecord {
     pub(crate) origin: Origin,
     pub(crate) site: SiteId,
     pub(crate) customer: Customer,
@@ -273,7 +269,7 @@ impl World {
             call = &self.requests.calls[id];
         }
         let start = self.requests.plan.endpoints[self.requests.plan.sites[call.site].target].start;
-        let task = self.requests.tasks.insert_with(|| Task::new(call, id, replica, route, start, seed));
+        let task = self.requests.tasks.insert_with(|| TaskRecord::new(call, id, replica, route, start, seed));
         match transit {
             Transit::Fixed(lane) => _ = cx.after_lane(lane, Event::Reach(task)),
             Transit::Drawn if delay > Span::ZERO => _ = cx.after(delay, Event::Reach(task)),
@@ -429,8 +425,20 @@ impl World {
 
     /// The caller has its answer.
     fn finish_call(&mut self, cx: &mut Cx<'_, World>, id: CallId, outcome: Outcome) {
-        let &Call {
-            site, origin, began, customer, from, tried, seed, blame, key, upstream, picked, confidence, ..
+        let &CallRecord {
+            site,
+            origin,
+            began,
+            customer,
+            from,
+            tried,
+            seed,
+            blame,
+            key,
+            upstream,
+            picked,
+            confidence,
+            ..
         } = &self.requests.calls[id];
         let latency = cx.now.since(began);
         self.requests.note_end(cx, id, origin, (outcome, latency));
@@ -485,11 +493,11 @@ impl World {
     }
 }
 
-impl Call {
+impl CallRecord {
     /// A call that begins now, of a customer without a number or a priority.
     #[inline]
-    pub(crate) fn new(origin: Origin, site: SiteId, from: Place, seed: Draws, now: Time) -> Call {
-        Call {
+    pub(crate) fn new(origin: Origin, site: SiteId, from: Place, seed: Draws, now: Time) -> CallRecord {
+        CallRecord {
             origin,
             site,
             customer: Customer::NOBODY,
@@ -526,7 +534,12 @@ impl Call {
     }
 }
 
-fn passage<'a>(id: CallId, call: &'a mut Call, layer: &'a mut Layer, effects: &'a mut Vec<Effect>) -> Passage<'a> {
+fn passage<'a>(
+    id: CallId,
+    call: &'a mut CallRecord,
+    layer: &'a mut Layer,
+    effects: &'a mut Vec<Effect>,
+) -> Passage<'a> {
     Passage {
         id,
         caller: call.caller,
@@ -561,7 +574,7 @@ fn stop_timer(cx: &mut Cx<'_, World>, layer: &mut Layer) {
 impl Requests {
     /// Begins a call, which then has to be [admitted](World::admit).
     #[inline]
-    pub(crate) fn begin(&mut self, cx: &mut Cx<'_, World>, make: impl FnOnce() -> Call) -> CallId {
+    pub(crate) fn begin(&mut self, cx: &mut Cx<'_, World>, make: impl FnOnce() -> CallRecord) -> CallId {
         let id = self.calls.insert_with(make);
         if id.index() >= IN_FLIGHT_MAX {
             cx.halt();
@@ -612,7 +625,7 @@ impl Requests {
         let call = &self.calls[id];
         let target = self.plan.sites[call.site].target;
         let start = self.plan.endpoints[target].start;
-        let task = self.tasks.insert_with(|| Task::new(call, id, replica, route, start, seed));
+        let task = self.tasks.insert_with(|| TaskRecord::new(call, id, replica, route, start, seed));
         cx.after(delay, Event::Reach(task));
     }
 

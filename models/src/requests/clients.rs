@@ -17,11 +17,11 @@ use sim_core::dist::Sampler;
 use sim_core::sim::Cx;
 use sim_core::{Draw, Span, Time};
 
-use super::call::{Call, CallId};
-use super::workload::{BREATH, Customer, Who, WorkloadId};
+use super::call::CallRecord;
+use super::workload::{BREATH, Customer, Who};
 use crate::balance::Choice;
+use crate::ids::{CallId, ReplicaId, WorkloadId};
 use crate::outcome::Outcome;
-use crate::service::ReplicaId;
 use crate::world::{Due, Event, Fact, World};
 
 /// The readings of [`Clients`](crate::traffic::Clients::READINGS), in their order.
@@ -53,8 +53,8 @@ impl Clients {
     }
 
     /// A client's request: its key is the client's own, so that servers know it again.
-    pub(super) fn own(call: Call) -> Call {
-        Call { key: u64::from(call.customer.user()) + 1, ..call }
+    pub(super) fn own(call: CallRecord) -> CallRecord {
+        CallRecord { key: u64::from(call.customer.user()) + 1, ..call }
     }
 
     /// How many are connected to a replica.
@@ -120,7 +120,7 @@ impl World {
     fn place(&mut self, cx: &mut Cx<'_, World>, id: CallId) -> Option<ReplicaId> {
         let service = self.requests.target(self.requests.calls[id].site).1;
         let chosen = if self.servers[service].is_routed() { self.find_upstream(cx, id) } else { None };
-        let Call { key, from, upstream, draws, .. } = &mut self.requests.calls[id];
+        let CallRecord { key, from, upstream, draws, .. } = &mut self.requests.calls[id];
         let mut choice = Choice::new(*key, from.region, &[], draws);
         self.servers[service].place(cx.now, *upstream, chosen, &mut choice)
     }

@@ -11,11 +11,10 @@ use std::collections::BTreeMap;
 use sim_core::sim::Cx;
 
 use super::Requests;
-use super::call::{CallId, Origin};
-use super::task::TaskId;
-use crate::component::ComponentId;
+use super::call::Origin;
+use crate::ids::{CallId, ComponentId, ReplicaId, ServiceId, TaskId};
 use crate::outcome::Outcome;
-use crate::service::{Replica, ReplicaId, ServiceId};
+use crate::service::Replica;
 use crate::support::slots::{SlotId, Slots};
 use crate::world::{Fact, World};
 

@@ -17,15 +17,15 @@ pub mod workload;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use self::call::{Call, CallId, Layer};
+use self::call::{CallRecord, Layer};
 use self::connections::Connections;
-use self::plan::{EndpointId, Plan, SiteId};
+use self::plan::Plan;
 use self::setback::{Setback, Trail};
-use self::task::{Task, TaskId};
-use self::workload::{Workload, WorkloadId};
+use self::task::TaskRecord;
+use self::workload::Workload;
 use crate::balance::{BackendId, Picked};
+use crate::ids::{Call, CallId, EndpointId, ReplicaId, ServiceId, SiteId, Task, TaskId, WorkloadId};
 use crate::policy::Effect;
-use crate::service::{ReplicaId, ServiceId};
 use crate::support::slots::{Lists, Slots};
 use crate::support::table::{Table, found_by_id};
 
@@ -34,8 +34,8 @@ use crate::support::table::{Table, found_by_id};
 pub(crate) struct Requests {
     plan: Plan,
     workloads: Table<WorkloadId, Workload>,
-    calls: Slots<Call>,
-    tasks: Slots<Task>,
+    calls: Slots<CallRecord, Call>,
+    tasks: Slots<TaskRecord, Task>,
     /// For each call's slot, its layers' memories: `depth` apiece.
     layers: Vec<Layer>,
     depth: usize,
@@ -64,18 +64,18 @@ pub(crate) struct Requests {
 }
 
 found_by_id!(Requests {
-    calls[CallId] => Call,
-    tasks[TaskId] => Task,
+    calls[CallId] => CallRecord,
+    tasks[TaskId] => TaskRecord,
 });
 
 impl Requests {
     /// Calls that have begun and not ended.
-    pub(crate) fn calls(&self) -> &Slots<Call> {
+    pub(crate) fn calls(&self) -> &Slots<CallRecord, Call> {
         &self.calls
     }
 
     /// Attempts that have set out for a replica, or are on one.
-    pub(crate) fn tasks(&self) -> &Slots<Task> {
+    pub(crate) fn tasks(&self) -> &Slots<TaskRecord, Task> {
         &self.tasks
     }
 

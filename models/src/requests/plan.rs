@@ -6,31 +6,14 @@ use sim_core::dist::Sampler;
 use sim_core::stats::answers::Skill;
 use sim_core::{Draws, KeySampler, Lane, Span};
 
-use crate::component::ComponentId;
+use crate::ids::{ComponentId, ServiceId};
+pub use crate::ids::{EndpointId, PolicyId, SiteId};
 use crate::outcome::Outcome;
 use crate::policy::{Habit, Policy};
-use crate::service::ServiceId;
 use crate::support::table::Table;
 
 /// An operation's position in the world's [`Plan`].
 pub(crate) type Position = u32;
-
-/// A call site's index in the world's [`Plan`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct SiteId(pub u16);
-
-/// A policy around the calls of a site.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct PolicyId {
-    /// Which site.
-    pub site: SiteId,
-    /// Its place there, counted from the outermost.
-    pub layer: u8,
-}
-
-/// An endpoint's index in the world's [`Plan`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct EndpointId(pub u16);
 
 /// A step of an endpoint.
 #[derive(Clone, Debug)]

@@ -15,16 +15,11 @@ use sim_core::{Span, Time};
 
 pub use census::{Held, Holder, Lines};
 
-use crate::component::ComponentId;
-use crate::kubernetes::cluster::ReplicaSetId;
+use crate::ids::{CallId, ComponentId, ReplicaId, ReplicaSetId, ServiceId, SiteId, TaskId, WorkloadId};
 use crate::network::Route;
 use crate::outcome::Outcome;
 use crate::requests::Requests;
-use crate::requests::call::{CallId, Origin};
-use crate::requests::plan::SiteId;
-use crate::requests::task::TaskId;
-use crate::requests::workload::WorkloadId;
-use crate::service::{ReplicaId, ServiceId};
+use crate::requests::call::Origin;
 use crate::support::labelled::labelled;
 use crate::world::{Fact, World};
 

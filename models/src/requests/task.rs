@@ -9,16 +9,17 @@ use hearing::{Heard, Hearing};
 use sim_core::sim::Cx;
 use sim_core::{Draw, Draws, Span, Time};
 
+use crate::ids::{CallId, ReplicaId, ServiceId, SiteId, WorkloadId};
+pub use crate::ids::{Task, TaskId};
 use crate::network::Route;
 use crate::outcome::Outcome;
-use crate::place::RegionId;
+use crate::place::{Reachability, RegionId};
 use crate::requests::Requests;
-use crate::requests::call::{Call, CallId, Origin};
-use crate::requests::plan::{Asks, By, CallSite, Op, Position, SiteId, Wanted};
+use crate::requests::call::{CallRecord, Origin};
+use crate::requests::plan::{Asks, By, CallSite, Op, Position, Wanted};
 use crate::requests::setback::{Kind, Meets};
-use crate::requests::workload::{Customer, WorkloadId};
-use crate::service::{Processor, Reachability, ReplicaId, ServiceId};
-use crate::support::slots::SlotId;
+use crate::requests::workload::Customer;
+use crate::service::Processor;
 use crate::world::{Due, Event, Fact, IN_FLIGHT_MAX, World};
 
 /// Before it has reached its replica.
@@ -30,12 +31,9 @@ const DIFFICULTY: u64 = 1 << 37;
 /// Keeps what is right, doubted or mistaken apart from the work that comes after: that stays the same however good a model is.
 const JUDGEMENT: u64 = 1 << 38;
 
-/// Names a task while it lasts.
-pub type TaskId = SlotId<Task>;
-
 /// An attempt on a replica, waiting or in service.
 #[derive(Clone, Copy, Debug)]
-pub struct Task {
+pub(crate) struct TaskRecord {
     pub(crate) call: CallId,
     pub(crate) attempt: u32,
     pub(crate) replica: ReplicaId,
@@ -66,10 +64,17 @@ pub struct Task {
     pub(crate) draws: Draws,
 }
 
-impl Task {
+impl TaskRecord {
     #[inline]
-    pub(crate) fn new(call: &Call, id: CallId, replica: ReplicaId, route: Route, at: Position, seed: Draws) -> Task {
-        Task {
+    pub(crate) fn new(
+        call: &CallRecord,
+        id: CallId,
+        replica: ReplicaId,
+        route: Route,
+        at: Position,
+        seed: Draws,
+    ) -> TaskRecord {
+        TaskRecord {
             call: id,
             attempt: call.attempts,
             replica,
@@ -93,7 +98,7 @@ impl Task {
     }
 }
 
-impl Task {
+impl TaskRecord {
     /// It has used an answer of this quality.
     fn lower(&mut self, to: Outcome) {
         if to == Outcome::Wrong {
@@ -312,7 +317,8 @@ impl World {
                 Op::End => {
                     let replica = &mut self.servers[task.replica];
                     // A script is for requests: probes do not use it up.
-                    let is_probe = |call: Option<&Call>| matches!(call, Some(Call { origin: Origin::Probe(..), .. }));
+                    let is_probe =
+                        |call: Option<&CallRecord>| matches!(call, Some(CallRecord { origin: Origin::Probe(..), .. }));
                     let fails = replica.condition.is_some()
                         && !is_probe(self.requests.calls.get(task.call))
                         && replica.fails_by_script();
@@ -417,13 +423,13 @@ impl World {
 
     /// A task makes one call; `number` is which of its endpoint's calls it is.
     #[inline]
-    fn call(&mut self, cx: &mut Cx<'_, World>, id: TaskId, task: &Task, site: SiteId, number: u64) {
+    fn call(&mut self, cx: &mut Cx<'_, World>, id: TaskId, task: &TaskRecord, site: SiteId, number: u64) {
         let (from, now) = (self.servers[task.replica].settings.place, cx.now);
         let seed = task.seed.branch(number);
         let CallSite { asks, service, .. } = self.requests.plan.sites[site];
         let key = asks.key(task.key, seed, &mut self.requests.new_keys);
         let upstream = if let Asks::EachShard = asks { self.shard(task, site, number, service) } else { 0 };
-        let call = self.requests.begin(cx, || Call {
+        let call = self.requests.begin(cx, || CallRecord {
             customer: task.customer,
             home: task.home,
             caller: task.replica.number() + 1,
@@ -431,7 +437,7 @@ impl World {
             upstream,
             deadline: task.deadline,
             request: task.request,
-            ..Call::new(Origin::Task(id, task.at), site, from, seed, now)
+            ..CallRecord::new(Origin::Task(id, task.at), site, from, seed, now)
         });
         let (parent, number) = (Some(task.call), seed.number());
         cx.tell(Fact::Called { site, service, customer: None, call, parent, number });
@@ -441,7 +447,7 @@ impl World {
 
     /// The first upstream of the shard that a call asks which is one of several: as many are before it as shards.
     #[cold]
-    fn shard(&self, task: &Task, site: SiteId, number: u64, service: ServiceId) -> u16 {
+    fn shard(&self, task: &TaskRecord, site: SiteId, number: u64, service: ServiceId) -> u16 {
         let Op::Call { sites, before, .. } = &self.requests.plan.ops[task.at as usize] else { return 0 };
         let earlier = sites[..(number - u64::from(*before)) as usize].iter().filter(|other| **other == site).count();
         let upstreams = self.servers[service].upstreams.len();

@@ -8,12 +8,13 @@ use sim_core::dist::Sampler;
 use sim_core::sim::Cx;
 use sim_core::{Draw, Draws, KeySampler, Rng, Span, Time};
 
-use crate::chaos::InjectionId;
+pub use crate::ids::WorkloadId;
+use crate::ids::{InjectionId, SiteId};
 use crate::place::{NodeId, Place, RegionId, ZoneId};
 use crate::requests::Requests;
-use crate::requests::call::{Call, Origin};
+use crate::requests::call::{CallRecord, Origin};
 use crate::requests::clients::Clients;
-use crate::requests::plan::{CallSite, SiteId};
+use crate::requests::plan::CallSite;
 use crate::requests::tokens::Lengths;
 use crate::traffic::{Arrive, Works};
 use crate::world::{Event, Fact, World};
@@ -28,10 +29,6 @@ const VISIT: u64 = 1 << 34;
 /// The part of a request's chance that says whom it brings along under another load, and the time within which they come.
 const LOAD: u64 = (1 << 34) + 1;
 const BROUGHT_WITHIN: Span = Span::from_secs(1);
-
-/// A workload's index, in the scenario's order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct WorkloadId(pub u16);
 
 /// On whose behalf a call is made. It goes along with all calls further down.
 #[derive(Clone, Copy, Debug)]
@@ -246,7 +243,7 @@ impl Workload {
 
     /// What a customer asks for, from where, and with which key; new ones are counted in `new_keys`.
     #[inline(always)]
-    pub(super) fn call(&self, id: WorkloadId, who: Who, seed: Draws, now: Time, new_keys: &mut u64) -> Call {
+    pub(super) fn call(&self, id: WorkloadId, who: Who, seed: Draws, now: Time, new_keys: &mut u64) -> CallRecord {
         let mut draws = seed.branch(0);
         let region = self.origins.pick(&mut draws);
         let site = self.targets.pick(&mut draws);
@@ -257,7 +254,7 @@ impl Workload {
         // Customers share no zone and no node with any server.
         let from = Place { region, zone: ZoneId(u16::MAX), node: NodeId(u32::MAX) };
         let customer = Customer { workload: id, who, priority: self.priority };
-        Call { customer, key, draws, ..Call::new(Origin::Workload(id), site, from, seed, now) }
+        CallRecord { customer, key, draws, ..CallRecord::new(Origin::Workload(id), site, from, seed, now) }
     }
 
     /// Who asks next of an open workload.

@@ -8,11 +8,11 @@
 use sim_core::sim::Cx;
 use sim_core::{Span, Time};
 
-use super::{Processor, Replica, ReplicaId, ReplicaSettings, Servers, ServiceSettings};
-use crate::chaos::{ClockSkew, InjectionId, Script};
-use crate::kubernetes::cluster::{Container, PodId};
+use super::{Processor, Replica, ReplicaSettings, Servers, ServiceSettings};
+use crate::chaos::{ClockSkew, Script};
+use crate::ids::{InjectionId, PodId, ReplicaId, TaskId};
+use crate::kubernetes::cluster::Container;
 use crate::kubernetes::incident::Cause;
-use crate::requests::task::TaskId;
 use crate::world::{Due, Event, World};
 
 /// What an injection does to a replica.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use crate::requests::task::TaskId;
+use crate::ids::TaskId;
 
 /// Tasks that wait for a worker.
 #[derive(Clone, Debug)]

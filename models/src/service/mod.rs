@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, VecDeque};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::stats::TimeWeighted;
-use sim_core::{Bytes, Span, Time};
+use sim_core::{Bytes, Span, Ticket, Time};
 
 pub(crate) use condition::Condition;
 pub use condition::Effect;
@@ -29,28 +29,11 @@ pub use shed::Shedding;
 pub(crate) use versions::{SplitDraws, Versions};
 
 use crate::balance::{BackendId, Choice, Pool, Proxy, Settled};
-use crate::component::ComponentId;
-use crate::kubernetes::cluster::{DefectsId, PodId};
+use crate::ids::{ComponentId, DefectsId, PodId, TaskId};
+pub use crate::ids::{ReplicaId, ServiceId};
 use crate::outcome::Outcome;
-use crate::place::{Place, RegionId};
+use crate::place::{Place, Reachability, RegionId};
 use crate::requests::call::Queued;
-use crate::requests::task::TaskId;
-use crate::world::EventTicket;
-
-/// A service's index, in the scenario's order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ServiceId(pub u16);
-
-/// A replica's index over all services.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ReplicaId(pub(crate) u32);
-
-impl ReplicaId {
-    /// Its number among all replicas of the world, counted from 0.
-    pub const fn number(self) -> u32 {
-        self.0
-    }
-}
 
 /// In which order a replica takes up what waits.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -293,17 +276,6 @@ pub(crate) struct Levels {
     pub(crate) running: TimeWeighted,
 }
 
-/// What a message finds that reaches a replica.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Reachability {
-    /// Somebody who listens.
-    Listening,
-    /// A machine on which nobody listens: connections are refused.
-    Refusing,
-    /// Nothing at all: its machine is dead, and messages get lost.
-    Unreachable,
-}
-
 /// A replica at run time.
 #[derive(Clone, Debug)]
 pub(crate) struct Replica {
@@ -322,7 +294,7 @@ pub(crate) struct Replica {
     /// Whether its balancer takes it for ready.
     pub(crate) is_ready_endpoint: bool,
     /// When the checks of a proxy will have found out how it is, if they do not know yet.
-    pub(crate) finds_out: Option<EventTicket>,
+    pub(crate) finds_out: Option<Ticket>,
     /// What injections do to it, if any does.
     pub(crate) condition: Option<Box<Condition>>,
     /// The pod that runs it, if a replica set does.
@@ -354,7 +326,7 @@ pub(crate) enum Processor {
     PerWorker,
     /// The cores are shared; the next job to end has this ticket. Boxed, so that replicas without,
     /// of which there may be thousands, stay small.
-    Shared(Box<Sharing<TaskId>>, Option<EventTicket>),
+    Shared(Box<Sharing<TaskId>>, Option<Ticket>),
 }
 
 impl Replica {

@@ -3,8 +3,9 @@
 use sim_core::sim::Cx;
 use sim_core::{Span, Time};
 
-use super::{Pool, Processor, Replica, ReplicaId, ReplicaSettings, Service, ServiceId, Shedding, Upstream, Versions};
+use super::{Pool, Processor, Replica, ReplicaSettings, Service, Shedding, Upstream, Versions};
 use crate::balance::{Balance, Checks};
+use crate::ids::{ReplicaId, ServiceId};
 use crate::support::table::{Table, found_by_id};
 use crate::world::{Event, World};
 

@@ -65,25 +65,26 @@ impl<T> std::fmt::Debug for SlotId<T> {
     }
 }
 
-/// Things under stable ids.
+/// Values under stable ids. A separate `Tag` lets other modules hold ids without importing `T`.
 #[derive(Clone, Debug)]
-pub(crate) struct Slots<T> {
+pub(crate) struct Slots<T, Tag = T> {
     // An occupied slot has an odd generation.
     slots: Vec<(u32, T)>,
     free: Vec<u32>,
+    tag: PhantomData<fn() -> Tag>,
 }
 
-impl<T> Default for Slots<T> {
-    fn default() -> Slots<T> {
-        Slots { slots: Vec::new(), free: Vec::new() }
+impl<T, Tag> Default for Slots<T, Tag> {
+    fn default() -> Slots<T, Tag> {
+        Slots { slots: Vec::new(), free: Vec::new(), tag: PhantomData }
     }
 }
 
-impl<T> Slots<T> {
+impl<T, Tag> Slots<T, Tag> {
     /// Stores a thing and names it. It is made in its slot: built before and moved there, it would be
     /// read back right after it was written, in other pieces, for which processors wait.
     #[inline(always)]
-    pub(crate) fn insert_with(&mut self, make: impl FnOnce() -> T) -> SlotId<T> {
+    pub(crate) fn insert_with(&mut self, make: impl FnOnce() -> T) -> SlotId<Tag> {
         if let Some(index) = self.free.pop() {
             let slot = &mut self.slots[index as usize];
             slot.0 = slot.0.wrapping_add(1);
@@ -97,21 +98,21 @@ impl<T> Slots<T> {
 
     /// The thing called `id`, unless it was removed.
     #[inline]
-    pub(crate) fn get(&self, id: SlotId<T>) -> Option<&T> {
+    pub(crate) fn get(&self, id: SlotId<Tag>) -> Option<&T> {
         let slot = &self.slots[id.index as usize];
         (slot.0 == id.generation).then_some(&slot.1)
     }
 
     /// The thing called `id`, unless it was removed.
     #[inline]
-    pub(crate) fn get_mut(&mut self, id: SlotId<T>) -> Option<&mut T> {
+    pub(crate) fn get_mut(&mut self, id: SlotId<Tag>) -> Option<&mut T> {
         let slot = &mut self.slots[id.index as usize];
         (slot.0 == id.generation).then_some(&mut slot.1)
     }
 
     /// Removes the thing called `id`; panics if it was removed before.
     #[inline]
-    pub(crate) fn remove(&mut self, id: SlotId<T>) {
+    pub(crate) fn remove(&mut self, id: SlotId<Tag>) {
         let slot = &mut self.slots[id.index as usize];
         assert!(slot.0 == id.generation, "a thing is removed once");
         slot.0 = slot.0.wrapping_add(1);
@@ -129,24 +130,24 @@ impl<T> Slots<T> {
     }
 
     /// The ids of the things alive, in the order of their slots.
-    pub(crate) fn ids(&self) -> impl Iterator<Item = SlotId<T>> {
+    pub(crate) fn ids(&self) -> impl Iterator<Item = SlotId<Tag>> {
         let alive = self.slots.iter().enumerate().filter(|(_, (generation, _))| generation % 2 == 1);
         alive.map(|(index, (generation, _))| SlotId { index: index as u32, generation: *generation, of: PhantomData })
     }
 }
 
 /// Panics if the thing was removed: for ids that their owner knows to be alive.
-impl<T> std::ops::Index<SlotId<T>> for Slots<T> {
+impl<T, Tag> std::ops::Index<SlotId<Tag>> for Slots<T, Tag> {
     type Output = T;
     #[inline]
-    fn index(&self, id: SlotId<T>) -> &T {
+    fn index(&self, id: SlotId<Tag>) -> &T {
         self.get(id).expect("the id's owner keeps it alive")
     }
 }
 
-impl<T> std::ops::IndexMut<SlotId<T>> for Slots<T> {
+impl<T, Tag> std::ops::IndexMut<SlotId<Tag>> for Slots<T, Tag> {
     #[inline]
-    fn index_mut(&mut self, id: SlotId<T>) -> &mut T {
+    fn index_mut(&mut self, id: SlotId<Tag>) -> &mut T {
         self.get_mut(id).expect("the id's owner keeps it alive")
     }
 }
@@ -210,7 +211,7 @@ mod tests {
 
     #[test]
     fn a_stale_id_finds_nothing() {
-        let mut slots = Slots::default();
+        let mut slots: Slots<_> = Slots::default();
         let first = slots.insert_with(|| 'a');
         slots.remove(first);
         let second = slots.insert_with(|| 'b');

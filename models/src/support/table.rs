@@ -3,15 +3,6 @@
 use std::marker::PhantomData;
 use std::ops::{Deref, DerefMut, Index, IndexMut};
 
-use crate::chaos::{CheckId, FaultId};
-use crate::component::ComponentId;
-use crate::delivery::pipeline::PipelineId;
-use crate::kubernetes::cluster::{DefectsId, DeploymentId, PoolId, ReleaseId, ReplicaSetId};
-use crate::place::NodeId;
-use crate::requests::plan::{EndpointId, SiteId};
-use crate::requests::workload::WorkloadId;
-use crate::service::{ReplicaId, ServiceId};
-
 /// A number that names a thing in a [`Table`].
 pub(crate) trait Id: Copy {
     /// The id of the thing at `index`.
@@ -19,41 +10,6 @@ pub(crate) trait Id: Copy {
     /// Its index.
     fn index(self) -> usize;
 }
-
-macro_rules! ids {
-    ($($id:ident($number:ty)),+ $(,)?) => {
-        $(impl Id for $id {
-            #[inline]
-            fn of(index: usize) -> $id {
-                let number = <$number>::try_from(index);
-                $id(number.unwrap_or_else(|_| panic!("more than {} of what {} names", <$number>::MAX, stringify!($id))))
-            }
-
-            #[inline]
-            fn index(self) -> usize {
-                self.0 as usize
-            }
-        })+
-    };
-}
-
-ids!(
-    CheckId(u16),
-    ComponentId(u16),
-    DefectsId(u16),
-    ReplicaSetId(u16),
-    EndpointId(u16),
-    FaultId(u16),
-    DeploymentId(u16),
-    NodeId(u32),
-    PipelineId(u16),
-    PoolId(u16),
-    ReleaseId(u16),
-    ReplicaId(u32),
-    ServiceId(u16),
-    SiteId(u16),
-    WorkloadId(u16),
-);
 
 /// Things of one kind, in the order of adding.
 #[derive(Clone, Debug)]

@@ -4,16 +4,14 @@ use std::hash::{Hash, Hasher};
 
 use sim_core::Draws;
 
-use crate::chaos::{CheckId, FaultId, InjectionId, ResendId};
-use crate::component::ComponentId;
-use crate::delivery::pipeline::{JobId, PipelineId};
-use crate::kubernetes::cluster::{DeploymentId, IssuedId, PodEvent, PodId, PoolId, ReleaseId, ReplicaSetId};
+use crate::chaos::ResendId;
+use crate::ids::{
+    CallId, CheckId, ComponentId, DeploymentId, FaultId, InjectionId, JobId, PipelineId, PodId, PoolId, ReleaseId,
+    ReplicaId, ReplicaSetId, TaskId, WorkloadId,
+};
+use crate::kubernetes::cluster::{IssuedId, PodEvent};
 use crate::outcome::Outcome;
 use crate::place::NodeId;
-use crate::requests::call::CallId;
-use crate::requests::task::TaskId;
-use crate::requests::workload::WorkloadId;
-use crate::service::ReplicaId;
 
 /// What can happen at an instant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

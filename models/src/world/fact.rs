@@ -2,13 +2,15 @@
 
 use sim_core::Span;
 
-use crate::chaos::{CheckId, FaultId, InjectionId};
-use crate::component::ComponentId;
-use crate::council::{CouncilId, Status};
-use crate::delivery::pipeline::{News, PipelineId};
+use crate::council::Status;
+use crate::delivery::pipeline::News;
 use crate::delivery::rollout::{Phase, Reason as RolloutReason};
+use crate::ids::{
+    CallId, CheckId, ComponentId, CouncilId, EndpointId, FaultId, InjectionId, PipelineId, PolicyId, PoolId, ReleaseId,
+    ReplicaId, ReplicaSetId, ServiceId, SiteId, WorkloadId,
+};
 use crate::kubernetes::api;
-use crate::kubernetes::cluster::{ClusterGauge, Command, PoolId, ReleaseId, ReplicaSetId};
+use crate::kubernetes::cluster::{ClusterGauge, Command};
 use crate::kubernetes::incident::{Affected, Recovery};
 use crate::kubernetes::pod::probe::ProbeKind;
 use crate::kubernetes::scale::Reason;
@@ -17,11 +19,7 @@ use crate::place::{NodeId, RegionId};
 use crate::policy::{Report, Turn};
 use crate::raft::MemberId;
 use crate::raft::check::Rule;
-use crate::requests::call::CallId;
-use crate::requests::plan::{EndpointId, PolicyId, SiteId};
 use crate::requests::setback::{Holder, Lines, Repeat, Setback};
-use crate::requests::workload::WorkloadId;
-use crate::service::{ReplicaId, ServiceId};
 
 /// What happened and is worth telling.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -5,7 +5,8 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::Act;
-use crate::chaos::{Build, Disrupt, FaultId, Hits, Injection, InjectionId, Named, Settings, Surroundings};
+use crate::chaos::{Build, Disrupt, Hits, Injection, Named, Settings, Surroundings};
+use crate::ids::{FaultId, InjectionId};
 use crate::world::World;
 
 /// Ends a fault; written `End("Crash shop")`, by its name.

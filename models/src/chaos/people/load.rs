@@ -14,7 +14,7 @@ use sim_core::sim::Cx;
 
 use super::Act;
 use crate::chaos::{Build, Disrupt, Hits, Injection, Named, Settings, Surroundings};
-use crate::requests::workload::WorkloadId;
+use crate::ids::WorkloadId;
 use crate::support::refuse::refuse;
 use crate::world::World;
 

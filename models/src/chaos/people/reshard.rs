@@ -8,7 +8,7 @@ use sim_core::sim::Cx;
 
 use super::Act;
 use crate::chaos::{Build, Disrupt, Hits, Injection, Named, Settings, Surroundings};
-use crate::component::ComponentId;
+use crate::ids::ComponentId;
 use crate::world::World;
 
 /// The database, by its name; written `Reshard("accounts")`.

@@ -6,7 +6,7 @@ use sim_core::sim::Cx;
 
 use super::Act;
 use crate::chaos::{Build, Disrupt, Hits, Injection, Named, Settings, Surroundings};
-use crate::service::ServiceId;
+use crate::ids::ServiceId;
 use crate::world::World;
 
 /// Which service, and how many servers it shall have.

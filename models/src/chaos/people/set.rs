@@ -17,13 +17,12 @@ use sim_core::{Draw, Draws, Ratio, Span, Time};
 use super::Act;
 use crate::balance::Balance;
 use crate::chaos::{Build, Disrupt, Hits, Injection, Named, Settings, Surroundings};
-use crate::kubernetes::cluster::{ReplicaSetId, Source};
+use crate::ids::{CallId, ReplicaId, ReplicaSetId, ServiceId, SiteId};
+use crate::kubernetes::cluster::Source;
 use crate::kubernetes::scale::Scale;
 use crate::outcome::Outcome;
 use crate::policy::{Admit, Habit, Memo, Passage, Policy, Report, Settle, Wake};
-use crate::requests::call::CallId;
-use crate::requests::plan::SiteId;
-use crate::service::{ReplicaId, ServiceId, Shedding};
+use crate::service::Shedding;
 use crate::support::refuse::refuse;
 use crate::world::World;
 

@@ -11,8 +11,8 @@ use sim_core::sim::Cx;
 use super::Act;
 use crate::chaos::links::Disturbance;
 use crate::chaos::{Build, Disrupt, Hits, Injection, Named, Settings, Surroundings, Target};
+use crate::ids::WorkloadId;
 use crate::policy::limit::{LimitSettings, TokenBucket};
-use crate::requests::workload::WorkloadId;
 use crate::support::refuse::refuse;
 use crate::world::World;
 

@@ -26,9 +26,8 @@ pub use evict::{Arc, Clock, Comes, Evict, Eviction, Fifo, Lfu, Lru, S3Fifo, Siev
 pub use store::{Coalesce, Found, Store, Told};
 
 use super::{Answer, Bracket, Env, Kind, Program, Reading, Settings, Surroundings, Use, User};
+use crate::ids::{ReplicaId, TaskId};
 use crate::outcome::Outcome;
-use crate::requests::task::TaskId;
-use crate::service::ReplicaId;
 use crate::support::refuse::refuse;
 
 /// Answers by key.

@@ -13,8 +13,7 @@ use sim_core::{Span, Time};
 use super::backup::Moment;
 use super::{Data, Due};
 use crate::component::{Env, User};
-use crate::kubernetes::cluster::ReplicaSetId;
-use crate::service::ServiceId;
+use crate::ids::{ReplicaSetId, ServiceId};
 
 /// A change of the form of the data, before the pods of a version start.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

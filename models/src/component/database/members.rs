@@ -2,8 +2,8 @@
 
 use super::CopyId;
 use crate::component::Env;
+use crate::ids::ReplicaId;
 use crate::place::Place;
-use crate::service::ReplicaId;
 
 /// A copy, and the server that has its disk.
 #[derive(Clone, Copy, Debug)]

@@ -48,11 +48,9 @@ use super::{
     Answer, Answers, Ask, Bracket, Deed, Division, Env, Keeper, Kind, Program, Reading, Settings, Surroundings, Use,
     User,
 };
-use crate::kubernetes::cluster::ReplicaSetId;
+use crate::ids::{EndpointId, ReplicaId, ReplicaSetId, ServiceId};
 use crate::outcome::Outcome;
 use crate::place::RegionId;
-use crate::requests::plan::EndpointId;
-use crate::service::{ReplicaId, ServiceId};
 use crate::support::refuse::refuse;
 
 /// One of the copies of a shard.

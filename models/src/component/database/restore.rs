@@ -13,7 +13,7 @@ use sim_core::{Span, Time};
 use super::backup::{Backups, Loss, Restoration};
 use super::{DESTROYED, Data, Due, Shard};
 use crate::component::{Env, Kind, Reading};
-use crate::service::ReplicaId;
+use crate::ids::ReplicaId;
 
 /// What databases that have backups tell behind all else.
 pub(super) const OF_BACKUPS: [Reading; 6] = [

@@ -7,8 +7,8 @@ use sim_core::{Span, Time};
 use super::rows::TransactionId;
 use super::{ABORTED, Data, Due, IN_DOUBT, Shard, answer};
 use crate::component::{Answer, Answers, Env, User};
+use crate::ids::ReplicaId;
 use crate::outcome::Outcome;
-use crate::service::ReplicaId;
 
 impl Data {
     /// The transaction that a task is part of, by way of whoever waits for its answer.

@@ -20,9 +20,8 @@ use sim_core::{Span, Time};
 use super::runners::{Asked, MEMORY, Needs, News, Runners};
 use crate::component::timer::Timer;
 use crate::component::{Answer, Bracket, Env, Guest, Kind, Program, Reading, Settings, Surroundings, Use, User};
+use crate::ids::{ReplicaId, TaskId};
 use crate::outcome::Outcome;
-use crate::requests::task::TaskId;
-use crate::service::ReplicaId;
 use crate::support::refuse::refuse;
 
 /// The GPUs of each server, where several models share them, by the rules of Ollama. Models say so: `on: "gpus"`.

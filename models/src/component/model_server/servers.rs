@@ -7,9 +7,8 @@ use sim_core::Time;
 use super::hardware::Speed;
 use crate::component::timer::Timer;
 use crate::component::{Answer, Bracket, Env, Program, User};
+use crate::ids::{ReplicaId, TaskId};
 use crate::outcome::Outcome;
-use crate::requests::task::TaskId;
-use crate::service::ReplicaId;
 
 /// How fast a program is that stands still: so slow that nothing ends, and what is left can be told from it.
 const STILL: Speed = Speed { cpu: 1e-8, gpus: 1e-8 };

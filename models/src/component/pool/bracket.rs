@@ -7,12 +7,10 @@ use sim_core::{Draw, Draws, Span, Ticket, Time};
 use super::shelf::Act;
 use super::{Event, Rules};
 use crate::component::{Answer, Bracket, Env, Program, Surroundings, User};
+use crate::ids::{ReplicaId, ServiceId, SiteId, TaskId};
 use crate::outcome::Outcome;
 use crate::requests::connections::ConnectionId;
-use crate::requests::plan::SiteId;
-use crate::requests::task::TaskId;
 use crate::requests::workload::Customer;
-use crate::service::{ReplicaId, ServiceId};
 
 /// The readings, in their order.
 pub(super) const ACTIVE: u8 = 0;

@@ -21,9 +21,8 @@ use sim_core::{Span, Time};
 pub use self::broker::{Act, Broker, Why};
 use super::timer::Timer;
 use super::{Answer, Bracket, Env, Kind, Program, Reading, Settings, Surroundings, Use, User};
+use crate::ids::{ReplicaId, SiteId};
 use crate::outcome::Outcome;
-use crate::requests::plan::SiteId;
-use crate::service::ReplicaId;
 use crate::support::refuse::refuse;
 
 /// Messages for consumers.

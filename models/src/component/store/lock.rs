@@ -22,9 +22,8 @@ use sim_core::{Ticket, Time};
 
 use super::{CAMPAIGN, Client, EXPIRED, KINDS, LEASE, LEAVES, LOCK, Members, OVERRUN, Stage};
 use crate::component::{Env, User};
+use crate::ids::{ReplicaId, TaskId};
 use crate::raft::{Input, MemberId};
-use crate::requests::task::TaskId;
-use crate::service::ReplicaId;
 
 /// Keeps elections apart from the keys of requests.
 const ELECTION: u64 = 0x656c_6563_7469_6f6e;

@@ -32,11 +32,10 @@ use self::history::{Did, Histories};
 use self::lock::Locks;
 use super::{Answer, Bracket, Env, Kind, Program, Reading, Settings, Surroundings, Use, User};
 use crate::council::{Council, RaftGroup};
+use crate::ids::{ReplicaId, ServiceId, TaskId};
 use crate::outcome::Outcome;
 use crate::raft::check::Rule;
 use crate::raft::{Index, Input, MemberId, Output, Payload, Role, Term};
-use crate::requests::task::TaskId;
-use crate::service::{ReplicaId, ServiceId};
 use crate::support::refuse::refuse;
 
 /// Keys and values that members agree on.

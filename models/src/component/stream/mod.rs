@@ -29,9 +29,8 @@ use self::assign::Assignor;
 use self::group::{Group, Rules};
 use self::log::{Commit, Log};
 use super::{Answer, Bracket, Env, Kind, Program, Reading, Settings, Surroundings, Use, User};
+use crate::ids::{ReplicaId, SiteId};
 use crate::outcome::Outcome;
-use crate::requests::plan::SiteId;
-use crate::service::ReplicaId;
 use crate::support::refuse::refuse;
 
 /// Records in partitions, for a group of readers.

@@ -7,16 +7,16 @@ use std::collections::{BTreeMap, VecDeque};
 
 use sim_core::rng::hash_name;
 use sim_core::sim::Cx;
-use sim_core::{Draw, Draws, Rng, Sampler, Span, Time};
+use sim_core::{Draw, Draws, Rng, Sampler, Span, Ticket, Time};
 
 use super::concurrency::{Concurrency, Group};
 use super::{Conclusion, Graph, Job, Run};
 use crate::chaos::Recur;
 use crate::delivery::rollout::{Phase, Reason};
-use crate::kubernetes::cluster::ReleaseId;
+use crate::ids::{JobId, PipelineId, ReleaseId};
 use crate::requests::workload::Shares;
 use crate::support::table::Table;
-use crate::world::{Event, EventTicket, Fact, World};
+use crate::world::{Event, Fact, World};
 
 /// Who is not approved by then fails.
 const APPROVAL_MAX: Span = Span::from_secs(30 * 24 * 3_600);
@@ -24,14 +24,6 @@ const APPROVAL_MAX: Span = Span::from_secs(30 * 24 * 3_600);
 /// What the choice of a change is drawn with, and that of an approval.
 const CHANGE: u64 = 1;
 const APPROVAL: u64 = 2;
-
-/// A pipeline's index, in the order of adding.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct PipelineId(pub u16);
-
-/// A job's index in its pipeline.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct JobId(pub u16);
 
 /// What is told of a run, which is numbered as the push that began it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -129,13 +121,13 @@ enum Stage {
     #[default]
     Idle,
     /// People look at it, and approve it in time or not.
-    Approval(EventTicket, bool),
+    Approval(Ticket, bool),
     /// It waits for a runner.
     Queued,
     /// It works until then, and is cancelled at the other time.
-    Working(EventTicket, Time, Time),
+    Working(Ticket, Time, Time),
     /// Its release is under way.
-    Deploying(EventTicket),
+    Deploying(Ticket),
 }
 
 #[derive(Clone, Copy)]

@@ -26,9 +26,10 @@ use sim_core::{Distribution, Ratio, Span};
 pub use concurrency::{Concurrency, Group};
 pub use condition::Condition;
 pub(crate) use delivery::Pipelines;
-pub use delivery::{Change, JobId, News, Pipeline, PipelineId, Team};
+pub use delivery::{Change, News, Pipeline, Team};
 pub use run::{Conclusion, Graph, Run};
 
+pub use crate::ids::{JobId, PipelineId};
 use crate::support::refuse::refuse;
 
 /// A part of a pipeline that runs in one go.

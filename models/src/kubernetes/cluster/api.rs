@@ -17,7 +17,8 @@ use sim_core::{Rng, Seed, Span, Time};
 
 use super::command::{Command, IssuedId};
 use super::{Cluster, Node};
-use crate::chaos::{GreedyAgents, InjectionId};
+use crate::chaos::GreedyAgents;
+use crate::ids::InjectionId;
 use crate::kubernetes::api::{Answer, ApiServers, ApiSettings, Level, Load};
 use crate::kubernetes::node::lifecycle::LEASE_RENEW_INTERVAL;
 use crate::world::{Event, Fact, World};

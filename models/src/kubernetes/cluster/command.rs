@@ -3,9 +3,9 @@
 use sim_core::sim::Cx;
 use sim_core::{Span, Time};
 
-use super::{ControlPlane, PodId, PoolId, ReleaseId, ReplicaSetId};
-use crate::chaos::{FaultId, InjectionId};
+use super::ControlPlane;
 use crate::delivery::rollout::Traffic;
+use crate::ids::{FaultId, InjectionId, PodId, PoolId, ReleaseId, ReplicaSetId};
 use crate::kubernetes::incident::Cause;
 use crate::place::NodeId;
 use crate::support::slots::SlotId;

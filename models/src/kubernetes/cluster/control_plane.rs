@@ -15,7 +15,8 @@ use sim_core::{Seed, Span};
 
 use super::Cluster;
 use super::command::IssuedId;
-use crate::council::{Council, CouncilId, CouncilSettings};
+use crate::council::{Council, CouncilSettings};
+use crate::ids::CouncilId;
 use crate::raft::{Index, Input, MemberId, Output, Payload};
 use crate::world::{Due, Event, Fact, World};
 

@@ -12,20 +12,14 @@ use sim_core::rng::hash_words;
 use sim_core::sim::Cx;
 use sim_core::{Bytes, Draw, Ratio, Span, Time};
 
-use super::{PodEvent, PodId};
+use super::PodEvent;
+use crate::ids::{DefectsId, EndpointId, PodId, ReplicaId, TaskId};
 use crate::kubernetes::incident::Cause;
 use crate::outcome::Outcome;
-use crate::requests::plan::EndpointId;
-use crate::requests::task::TaskId;
-use crate::service::ReplicaId;
 use crate::world::{Event, World};
 
 /// What keeps the keys that a version fails for apart from other uses of keys.
 const KEYS: u64 = 0x6b_65_79_73;
-
-/// A behaviour's index.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct DefectsId(pub(crate) u16);
 
 /// What is peculiar about a version.
 #[derive(Clone, Debug, Default)]

@@ -5,7 +5,8 @@
 use sim_core::sim::Cx;
 use sim_core::{Span, Time};
 
-use super::{Cluster, PodId, ReplicaSet, ReplicaSetId};
+use super::{Cluster, ReplicaSet};
+use crate::ids::{PodId, ReplicaSetId};
 use crate::kubernetes::cluster_autoscaler::LONG_TERMINATING_EXTRA;
 use crate::kubernetes::incident::{Action, Affected, Cause, Incident, Recovery};
 use crate::kubernetes::pod::budget::{BudgetStatus, Guarded};

@@ -6,9 +6,10 @@
 use sim_core::Span;
 use sim_core::sim::Cx;
 
-use super::PodId;
+use crate::ids::{PodId, ReplicaId};
 use crate::kubernetes::pod::endpoints::{Conditions, EndpointPod};
-use crate::service::{Reachability, Replica, ReplicaId};
+use crate::place::Reachability;
+use crate::service::Replica;
 use crate::world::{Due, Event, World};
 
 impl World {

@@ -9,13 +9,14 @@ use sim_core::{Span, Time};
 
 use super::needs::LOOKS_EVERY;
 use super::pod::Container;
-use super::{Cluster, PodEvent, PodId};
+use super::{Cluster, PodEvent};
 use crate::component::Program;
+use crate::ids::{PodId, ReplicaId, ServiceId};
 use crate::kubernetes::incident::{Action, Affected, Cause, Incident, Recovery};
 use crate::kubernetes::pod::Phase;
 use crate::outcome::Outcome;
-use crate::place::{NodeId, Place};
-use crate::service::{Reachability, Replica, ReplicaId, ReplicaSettings, ServiceId};
+use crate::place::{NodeId, Place, Reachability};
+use crate::service::{Replica, ReplicaSettings};
 use crate::world::{Event, Fact, World};
 
 impl World {

@@ -45,12 +45,11 @@ pub(crate) use command::Issued;
 pub use command::IssuedId;
 pub use control_plane::ControlPlane;
 use control_plane::Decisions;
-pub use defects::{Defects, DefectsId, Leak, UnderLoad};
+pub use defects::{Defects, Leak, UnderLoad};
 pub use needs::Needs;
 pub(crate) use node::Node;
 pub use pod::PodEvent;
-pub use pod::PodId;
-pub(crate) use pod::{Container, Pod};
+pub(crate) use pod::{Container, PodRecord};
 pub use pressure::{EVICTION_MONITORING_PERIOD, EVICTION_PRESSURE_TRANSITION_PERIOD};
 pub use probing::{ProbeCheck, ProbeTemplate};
 pub(crate) use provider::Provider;
@@ -58,15 +57,17 @@ pub use provider::ProviderSettings;
 pub(crate) use provisioning::NodeScaling;
 pub use provisioning::Provision;
 pub(crate) use release::{Deployment, Releasing};
-pub use release::{DeploymentId, Release, ReleaseId, ReleaseStatus, Version, VersionStatus};
+pub use release::{Release, ReleaseStatus, Version, VersionStatus};
 pub(crate) use replica_set::ReplicaSet;
-pub use replica_set::{ReplicaSetId, Template};
+pub use replica_set::Template;
 pub(crate) use scaling::Scaling;
 pub use scaling::Source;
-pub use scheduling::{Pool, PoolId};
+pub use scheduling::Pool;
 pub use scraped::Scraped;
 pub use survey::{ClusterGauge, PodState};
 
+use crate::ids::Pod;
+pub use crate::ids::{DefectsId, DeploymentId, PodId, PoolId, ReleaseId, ReplicaSetId};
 use crate::kubernetes::api::ApiSettings;
 use crate::kubernetes::node::lifecycle::{Lifecycle, LifecycleSettings};
 use crate::kubernetes::pod::backoff::CrashLoopSettings;
@@ -130,7 +131,7 @@ impl Default for ClusterSettings {
 pub(crate) struct Cluster {
     settings: ClusterSettings,
     replica_sets: Table<ReplicaSetId, ReplicaSet>,
-    pods: Slots<Pod>,
+    pods: Slots<PodRecord, Pod>,
     /// What is peculiar about versions.
     defects: Table<DefectsId, Defects>,
     releases: Table<ReleaseId, Releasing>,
@@ -168,7 +169,7 @@ pub(crate) struct Cluster {
 }
 
 found_by_id!(Cluster {
-    pods[PodId] => Pod,
+    pods[PodId] => PodRecord,
     replica_sets[ReplicaSetId] => ReplicaSet,
     nodes[NodeId] => Node,
     pools[PoolId] => Pool,
@@ -178,7 +179,7 @@ found_by_id!(Cluster {
 
 impl Cluster {
     /// A pod, unless it is gone.
-    pub(crate) fn pod(&self, id: PodId) -> Option<&Pod> {
+    pub(crate) fn pod(&self, id: PodId) -> Option<&PodRecord> {
         self.pods.get(id)
     }
 

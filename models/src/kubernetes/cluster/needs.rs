@@ -11,10 +11,10 @@
 use sim_core::Span;
 use sim_core::sim::Cx;
 
-use super::PodId;
 use crate::chaos::Side;
+use crate::ids::{PodId, ReplicaId, ServiceId};
 use crate::kubernetes::incident::{Action, Affected, Cause, Incident};
-use crate::service::{Reachability, ReplicaId, ServiceId};
+use crate::place::Reachability;
 use crate::world::{Fact, World};
 
 /// How often somebody looks who waits for others.

@@ -5,13 +5,12 @@
 use sim_core::sim::Cx;
 use sim_core::{Span, Time};
 
-use super::{Cluster, Command, PodId, PoolId, ReplicaSetId};
-use crate::chaos::InjectionId;
+use super::{Cluster, Command};
+use crate::ids::{InjectionId, PodId, PoolId, ReplicaSetId};
 use crate::kubernetes::incident::{Action, Affected, Cause, Incident, Recovery};
 use crate::kubernetes::node::lifecycle::{Effect, LEASE_RENEW_INTERVAL, NodeView};
 use crate::kubernetes::pod::Resources;
-use crate::place::{NodeId, Place};
-use crate::service::Reachability;
+use crate::place::{NodeId, Place, Reachability};
 use crate::support::table::Id;
 use crate::world::{Event, Fact, World};
 

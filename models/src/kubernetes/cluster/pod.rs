@@ -2,24 +2,19 @@
 
 use sim_core::{Draws, Ticket, Time};
 
-use super::ReplicaSetId;
 use super::probing::Probing;
 use super::scaling::Scrape;
+use crate::ids::{ReplicaId, ReplicaSetId};
 use crate::kubernetes::incident::Incident;
 use crate::kubernetes::pod::Phase;
 use crate::kubernetes::pod::backoff::CrashLoop;
 use crate::kubernetes::pod::termination::Ending;
 use crate::kubernetes::scale::PodSample;
 use crate::place::NodeId;
-use crate::service::ReplicaId;
-use crate::support::slots::SlotId;
-
-/// Names a pod while it exists.
-pub type PodId = SlotId<Pod>;
 
 /// A pod.
 #[derive(Clone, Debug)]
-pub struct Pod {
+pub(crate) struct PodRecord {
     pub(crate) replica_set: ReplicaSetId,
     /// Its number among the pods of its replica set.
     pub(crate) serial: u32,
@@ -90,7 +85,7 @@ pub enum PodEvent {
     Crash,
 }
 
-impl Pod {
+impl PodRecord {
     /// Whether it counts as one of its replica set's replicas.
     pub(crate) fn is_active(&self) -> bool {
         self.deleting.is_none() && !matches!(self.phase, Phase::Succeeded | Phase::Failed)

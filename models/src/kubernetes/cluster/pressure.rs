@@ -7,8 +7,8 @@
 use sim_core::sim::Cx;
 use sim_core::{Bytes, Span, Time};
 
-use super::PodId;
 use super::pod::Container;
+use crate::ids::PodId;
 use crate::kubernetes::incident::Cause;
 use crate::kubernetes::schedule::{Effect, Taint};
 use crate::place::NodeId;

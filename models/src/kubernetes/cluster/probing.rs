@@ -12,17 +12,17 @@
 use sim_core::sim::Cx;
 use sim_core::{Draw, Ticket};
 
+use super::Cluster;
 use super::pod::Container;
-use super::{Cluster, PodId};
+use crate::ids::{PodId, SiteId};
 use crate::kubernetes::incident::{Action, Affected, Cause, Incident};
 use crate::kubernetes::pod::probe::{
     ContainerState, ContainerView, ProbeKind, ProbeOutcome, ProbeSettings, ProbedPod, Prober, Tick, Verdict,
 };
 use crate::kubernetes::pod::{ContainerId, RestartPolicy};
 use crate::outcome::Outcome;
-use crate::requests::call::{Call, Origin};
-use crate::requests::plan::SiteId;
-use crate::service::Reachability;
+use crate::place::Reachability;
+use crate::requests::call::{CallRecord, Origin};
 use crate::world::{Event, Fact, World};
 
 /// What keeps the times of a pod's first probes apart from the rest of its chance.
@@ -109,7 +109,7 @@ impl World {
         let from = self.replica_of(pod).settings.place;
         let seed = self.cluster.pods[pod].draws.branch(cx.now.as_nanos());
         let now = cx.now;
-        let call = self.requests.begin(cx, || Call::new(Origin::Probe(pod, probe), site, from, seed, now));
+        let call = self.requests.begin(cx, || CallRecord::new(Origin::Probe(pod, probe), site, from, seed, now));
         self.admit(cx, call, 0);
     }
 

@@ -5,7 +5,8 @@ use sim_core::dist::Sampler;
 use sim_core::sim::Cx;
 use sim_core::{Rng, Span};
 
-use super::{Cluster, Command, PoolId};
+use super::{Cluster, Command};
+use crate::ids::PoolId;
 use crate::kubernetes::cluster_autoscaler::{
     self, Action, ClusterAutoscaler, ClusterAutoscalerSettings, NodeView, Starting, View,
 };

@@ -9,8 +9,9 @@ use sim_core::{Draw, Draws, Time};
 
 use super::pod::Container;
 use super::probing::Probing;
-use super::{Cluster, Command, DefectsId, DeploymentId, Needs, Pod, PodId, ProbeTemplate, Scaling};
+use super::{Cluster, Command, Needs, PodRecord, ProbeTemplate, Scaling};
 use crate::chaos::Occurrence;
+use crate::ids::{DefectsId, DeploymentId, PodId, ReplicaSetId, ServiceId};
 use crate::kubernetes::incident::Incident;
 use crate::kubernetes::pod::backoff::CrashLoop;
 use crate::kubernetes::pod::budget::DisruptionBudget;
@@ -18,12 +19,7 @@ use crate::kubernetes::pod::termination::Termination;
 use crate::kubernetes::pod::{Phase, Resources};
 use crate::kubernetes::schedule::{BudgetId, ClassId};
 use crate::place::{Place, RegionId, ZoneId};
-use crate::service::ServiceId;
 use crate::world::World;
-
-/// A replica set's index, in the order of adding.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ReplicaSetId(pub u16);
 
 /// What all pods of a replica set have in common.
 #[derive(Clone, Debug)]
@@ -231,7 +227,7 @@ impl World {
         replica_set.serial += 1;
         replica_set.active += 1;
         let draws = replica_set.draws.branch(u64::from(serial));
-        let pod = pods.insert_with(|| Pod {
+        let pod = pods.insert_with(|| PodRecord {
             replica_set: id,
             serial,
             phase: Phase::Pending,
@@ -274,7 +270,7 @@ impl World {
     /// There may be machines again for pods that have none.
     pub(crate) fn place_waiting(&mut self, cx: &mut Cx<'_, World>) {
         for pod in std::mem::take(&mut self.cluster.without_node) {
-            if self.cluster.pods.get(pod).is_some_and(Pod::is_active) {
+            if self.cluster.pods.get(pod).is_some_and(PodRecord::is_active) {
                 self.place_alone(cx, pod);
             }
         }

@@ -4,11 +4,9 @@ use sim_core::sim::Cx;
 use sim_core::{Bytes, Cores, Span, Ticket, Time};
 
 use super::pod::Container;
-use super::{Cluster, Command, PodId, ReplicaSetId};
-use crate::component::ComponentId;
+use super::{Cluster, Command};
+use crate::ids::{ComponentId, PodId, ReplicaSetId, ServiceId, WorkloadId};
 use crate::kubernetes::scale::{PodReading, PodSample, Reading, Scale};
-use crate::requests::workload::WorkloadId;
-use crate::service::ServiceId;
 use crate::world::{Event, Fact, World};
 
 /// What an autoscaler is shown besides its pods.

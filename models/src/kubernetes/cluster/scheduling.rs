@@ -4,7 +4,8 @@ use sim_core::rng::hash_name;
 use sim_core::sim::Cx;
 use sim_core::{Rng, Time};
 
-use super::{Cluster, Command, Node, PodId, Provision, ReplicaSetId};
+use super::{Cluster, Command, Node, Provision};
+use crate::ids::{PodId, PoolId, ReplicaSetId};
 use crate::kubernetes::incident::Cause;
 use crate::kubernetes::schedule::{
     Attempt, ClassId, ClassSpec, NodeSpec, PodKey, Scheduler, SchedulerSettings, Selector, Unfit,
@@ -12,10 +13,6 @@ use crate::kubernetes::schedule::{
 use crate::place::{NodeId, Place};
 use crate::support::slots::SlotId;
 use crate::world::{Event, Fact, World};
-
-/// A pool's index, in the order of adding.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct PoolId(pub u16);
 
 /// What all nodes of a pool have in common.
 #[derive(Clone, Debug)]

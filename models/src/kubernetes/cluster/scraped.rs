@@ -9,10 +9,9 @@
 
 use sim_core::{Span, Time};
 
-use super::{PodId, ReplicaSetId};
 use crate::chaos::Side;
-use crate::place::Place;
-use crate::service::{Reachability, ReplicaId};
+use crate::ids::{PodId, ReplicaId, ReplicaSetId};
+use crate::place::{Place, Reachability};
 use crate::world::World;
 
 /// How long a scrape waits for its answer.

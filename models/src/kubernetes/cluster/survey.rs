@@ -3,11 +3,10 @@
 use sim_core::Time;
 use sim_core::sim::Cx;
 
-use super::ReplicaSetId;
+use crate::ids::ReplicaSetId;
 use crate::kubernetes::incident::Incident;
 use crate::kubernetes::pod::Phase;
-use crate::place::ZoneId;
-use crate::service::Reachability;
+use crate::place::{Reachability, ZoneId};
 use crate::support::labelled::labelled;
 use crate::support::table::Id;
 use crate::world::{Fact, World};

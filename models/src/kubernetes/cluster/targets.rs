@@ -1,9 +1,9 @@
 //! Which pods, nodes and places a fault's target means.
 
-use super::{Cluster, Container, PodId, PoolId};
+use super::{Cluster, Container};
 use crate::chaos::Target;
+use crate::ids::{PodId, PoolId, ServiceId};
 use crate::place::{NodeId, Place, RegionId, ZoneId};
-use crate::service::ServiceId;
 
 impl Cluster {
     /// What a pod's lots go by: its replica set and its number there.

@@ -4,14 +4,15 @@ use sim_core::sim::Cx;
 use sim_core::{Draw, Time};
 
 use super::pod::Container;
-use super::{Cluster, PodEvent, PodId, ReplicaSetId};
+use super::{Cluster, PodEvent};
 use crate::component::Program;
+use crate::ids::{PodId, ReplicaSetId};
 use crate::kubernetes::incident::{Action, Affected, Cause, Incident};
 use crate::kubernetes::pod::delete_rank::{Deletable, DeleteRank};
 use crate::kubernetes::pod::termination::OnTerm;
 use crate::kubernetes::schedule::PodKey;
 use crate::outcome::Outcome;
-use crate::service::Reachability;
+use crate::place::Reachability;
 use crate::world::World;
 
 impl World {

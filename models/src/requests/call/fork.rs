@@ -6,13 +6,12 @@
 
 use sim_core::sim::Cx;
 
-use super::{Blame, Call, CallId, Origin, follow, passage, stop_timer};
+use super::{Blame, CallRecord, Origin, follow, passage, stop_timer};
 use crate::balance::BackendId;
+use crate::ids::{CallId, PolicyId, TaskId};
 use crate::outcome::Outcome;
 use crate::policy::{Settle, To};
 use crate::requests::Requests;
-use crate::requests::plan::PolicyId;
-use crate::requests::task::TaskId;
 use crate::world::{Due, Fact, World};
 
 /// Attempts of the first fork are numbered from here on, of the second from twice this: each has its own chance.
@@ -62,7 +61,7 @@ impl World {
         let number = requests.calls[first].forks.saturating_add(1);
         requests.calls[first].forks = number;
         requests.calls[id].forks = number;
-        let fork = requests.begin(cx, || Call {
+        let fork = requests.begin(cx, || CallRecord {
             origin: Origin::Fork(id, layer),
             floor: layer + 1,
             draws: call.seed.branch(FORKS | u64::from(number)),

@@ -1,14 +1,14 @@
 //! The line that a proxy keeps in front of servers who are full.
 
 use sim_core::sim::Cx;
-use sim_core::{Span, Time};
+use sim_core::{Span, Ticket, Time};
 
-use super::{Blame, Call, CallId, Origin};
+use super::{Blame, CallRecord, Origin};
 use crate::balance::{BackendId, Settled};
+use crate::ids::{CallId, ReplicaId};
 use crate::outcome::Outcome;
 use crate::requests::setback::Kind;
-use crate::service::ReplicaId;
-use crate::world::{Due, Event, EventTicket, Fact, World};
+use crate::world::{Due, Event, Fact, World};
 
 /// An attempt that waits for a server. It may have ended meanwhile.
 #[derive(Clone, Copy, Debug)]
@@ -18,7 +18,7 @@ pub(crate) struct Queued {
     /// The only one that will do, if any will not.
     waits_for: Option<BackendId>,
     until: Time,
-    gives_up: EventTicket,
+    gives_up: Ticket,
 }
 
 impl World {
@@ -51,7 +51,7 @@ impl World {
             self.requests.abandoned.insert((id, call.attempts), (replica, picked));
             return;
         }
-        let copy = Call {
+        let copy = CallRecord {
             origin: Origin::Mirror,
             blame: Blame::None,
             open: 0,

@@ -2,9 +2,10 @@
 
 use sim_core::sim::Cx;
 
-use super::{Blame, Call, CallId, Origin};
+use super::{Blame, CallRecord, Origin};
 use crate::balance::BackendId;
 use crate::component::{Answers, Ask};
+use crate::ids::CallId;
 use crate::requests::plan::Asks;
 use crate::requests::setback::Repeat;
 use crate::world::{Due, Fact, World};
@@ -52,7 +53,7 @@ impl World {
             Answers::Nobody => Some(BackendId::NOBODY),
         };
         if let Some(upstream) = mirror {
-            let copy = Call {
+            let copy = CallRecord {
                 origin: Origin::Mirror,
                 upstream,
                 blame: Blame::None,

@@ -9,12 +9,10 @@ use sim_core::Time;
 use sim_core::sim::Cx;
 
 use super::{Kind, Part, Setback};
+use crate::ids::{CallId, ServiceId, SiteId, TaskId, WorkloadId};
 use crate::place::RegionId;
-use crate::requests::call::{Call, CallId, Origin};
-use crate::requests::plan::SiteId;
-use crate::requests::task::TaskId;
-use crate::requests::workload::WorkloadId;
-use crate::service::{Processor, ServiceId};
+use crate::requests::call::{CallRecord, Origin};
+use crate::service::Processor;
 use crate::world::{Fact, World};
 
 /// A look goes through at most so many slots, and so many more for each request since the last: it never costs much beside them.
@@ -69,7 +67,7 @@ impl World {
             return;
         }
         requests.begun_at_census = requests.begun;
-        let is_overdue = |call: &Call| matches!(call.origin, Origin::Workload(of) if cx.now.since(call.began) > requests.workloads[of].limit);
+        let is_overdue = |call: &CallRecord| matches!(call.origin, Origin::Workload(of) if cx.now.since(call.began) > requests.workloads[of].limit);
         if !std::mem::take(&mut requests.is_troubled) && !requests.calls.iter().any(is_overdue) {
             return;
         }

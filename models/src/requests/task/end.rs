@@ -3,13 +3,14 @@
 use sim_core::Span;
 use sim_core::sim::Cx;
 
-use super::{ON_THE_WAY, Task, TaskId};
+use super::{ON_THE_WAY, TaskRecord};
 use crate::chaos::Message;
 use crate::component::Program;
+use crate::ids::{ReplicaId, TaskId};
 use crate::kubernetes::incident::Cause;
 use crate::outcome::Outcome;
 use crate::requests::setback::Kind;
-use crate::service::{Processor, ReplicaId};
+use crate::service::Processor;
 use crate::world::{Event, Transit, World};
 
 impl World {
@@ -66,7 +67,7 @@ impl World {
     pub(super) fn lose(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
         self.abandon_components(cx, id);
         self.leave_place(id);
-        let &Task { call, attempt, route, .. } = &self.requests.tasks[id];
+        let &TaskRecord { call, attempt, route, .. } = &self.requests.tasks[id];
         self.requests.tasks.remove(id);
         if self.requests.calls.get(call).is_some_and(|call| call.awaits(attempt)) {
             cx.after(self.network.patience(route), Event::Reply { call, attempt, outcome: Outcome::Lost });

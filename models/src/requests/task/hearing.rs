@@ -3,9 +3,10 @@
 
 use sim_core::{Draw, Draws};
 
-use super::Task;
+use super::TaskRecord;
+use crate::ids::SiteId;
 use crate::outcome::Outcome;
-use crate::requests::plan::{SiteId, Wanted};
+use crate::requests::plan::Wanted;
 
 /// Keeps what an answer is taken for apart from all else that follows from a request.
 const DOUBT: u64 = 1 << 39;
@@ -39,7 +40,7 @@ impl Hearing {
     }
 }
 
-impl Task {
+impl TaskRecord {
     /// One of its calls has ended.
     #[inline]
     pub(super) fn hear(

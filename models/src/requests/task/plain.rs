@@ -7,10 +7,11 @@
 use sim_core::Span;
 use sim_core::sim::Cx;
 
-use super::{Task, TaskId};
+use super::TaskRecord;
 use crate::balance::{Choice, Settled};
+use crate::ids::{CallId, TaskId};
 use crate::outcome::Outcome;
-use crate::requests::call::{Blame, Call, CallId, Origin};
+use crate::requests::call::{Blame, CallRecord, Origin};
 use crate::requests::plan::Op;
 use crate::requests::setback::Kind;
 use crate::world::{Due, Event, Fact, Transit, World};
@@ -70,7 +71,7 @@ impl World {
     #[inline(always)]
     pub(super) fn end_plainly(&mut self, cx: &mut Cx<'_, World>, id: TaskId) -> bool {
         let World { requests, servers, transits, chaos, .. } = self;
-        let &Task { call, attempt, replica: of, route, at, quality, .. } = &requests.tasks[id];
+        let &TaskRecord { call, attempt, replica: of, route, at, quality, .. } = &requests.tasks[id];
         let (replica, service) = servers.with_service(of);
         let is_last = matches!(requests.plan.ops[at as usize], Op::End) && quality == Outcome::Ok;
         let transit = transits[route.index()];
@@ -136,7 +137,7 @@ impl World {
             customer: asked_by,
             number,
         });
-        let &Call { site, origin, customer, tried, open, seed, confidence, .. } = call;
+        let &CallRecord { site, origin, customer, tried, open, seed, confidence, .. } = call;
         requests.note_end(cx, id, origin, (outcome, latency));
         requests.end_habits(cx, id, open);
         requests.tried.remove(tried);

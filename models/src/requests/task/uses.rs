@@ -4,16 +4,16 @@ use sim_core::Time;
 use sim_core::sim::Cx;
 
 use super::hearing::Hearing;
-use super::{ENDPOINT, Task, TaskId};
-use crate::component::{Answer, ComponentId, User};
+use super::{ENDPOINT, TaskRecord};
+use crate::component::{Answer, User};
+use crate::ids::{CallId, ComponentId, ReplicaId, TaskId};
 use crate::network::Route;
 use crate::outcome::Outcome;
 use crate::place::RegionId;
 use crate::requests::Requests;
-use crate::requests::call::{CallId, Origin};
+use crate::requests::call::Origin;
 use crate::requests::plan::{Op, Position};
 use crate::requests::setback::{Kind, Meets};
-use crate::service::ReplicaId;
 use crate::world::{Due, World};
 
 /// Keeps the chance of a task's uses of components apart from that of its calls.
@@ -22,7 +22,7 @@ const USES: u64 = 1 << 32;
 /// The call of who does not answer one.
 const NOBODY: u64 = 0;
 
-impl Task {
+impl TaskRecord {
     fn user(&self, id: TaskId, enter: Position, op: &Op) -> (ComponentId, User) {
         let &Op::Enter { component, does, before } = op else { unreachable!("a use begins where one enters") };
         let seed = self.seed.branch(USES | u64::from(before));
@@ -43,8 +43,8 @@ impl Task {
     }
 
     /// One that does the steps inside of a use once more, and answers nobody.
-    fn errand(user: &User, at: RegionId, route: Route, now: Time) -> Task {
-        Task {
+    fn errand(user: &User, at: RegionId, route: Route, now: Time) -> TaskRecord {
+        TaskRecord {
             call: CallId::from_word(NOBODY),
             attempt: 0,
             replica: user.replica,
@@ -140,7 +140,7 @@ impl Requests {
 
     /// A task begins that does the steps inside of this use, on the replica where they were to be done.
     pub(crate) fn begin_errand(&mut self, user: &User, at: RegionId, route: Route, now: Time) -> TaskId {
-        self.tasks.insert_with(|| Task::errand(user, at, route, now))
+        self.tasks.insert_with(|| TaskRecord::errand(user, at, route, now))
     }
 }
 

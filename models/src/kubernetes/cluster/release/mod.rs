@@ -22,25 +22,18 @@ use sim_core::{Span, Ticket, Time};
 
 pub use status::{ReleaseStatus, VersionStatus};
 
+use super::Command;
 use super::replica_set::Template;
-use super::{Command, ReplicaSetId};
 use crate::chaos::Occurrence;
-use crate::component::{ComponentId, Migration};
+use crate::component::Migration;
 use crate::delivery::rollout::{Phase, Plan, Reason, RollOut, Rollout, SetView, Traffic};
+use crate::ids::{ComponentId, DeploymentId, ReleaseId, ReplicaSetId, ServiceId};
 use crate::kubernetes::cluster::Cluster;
-use crate::service::{ServiceId, Versions};
+use crate::service::Versions;
 use crate::world::{Due, Event, Fact, World};
 
 /// For how long after a release the last old pods may still end, and balancers not know it.
 const AFTERMATH: Span = Span::from_secs(60);
-
-/// A release's index, in the order of adding.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ReleaseId(pub u16);
-
-/// The index of a service's versions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct DeploymentId(pub(crate) u16);
 
 /// A new version of a service.
 #[derive(Clone, Debug)]

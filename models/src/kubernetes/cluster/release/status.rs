@@ -2,9 +2,9 @@
 
 use sim_core::Span;
 
-use super::{ReleaseId, Releasing};
+use super::Releasing;
 use crate::delivery::rollout::{Phase, Reason};
-use crate::kubernetes::cluster::ReplicaSetId;
+use crate::ids::{ReleaseId, ReplicaSetId};
 use crate::world::World;
 
 /// How a release stands.

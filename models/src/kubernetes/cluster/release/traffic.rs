@@ -12,11 +12,10 @@ use sim_core::{Span, Time};
 
 use super::Deployment;
 use crate::balance::Picked;
+use crate::ids::{CallId, PodId, ReplicaSetId, ServiceId};
 use crate::kubernetes::cluster::Cluster;
-use crate::kubernetes::cluster::{PodId, ReplicaSetId};
 use crate::outcome::Outcome;
-use crate::requests::call::{Blame, CallId};
-use crate::service::ServiceId;
+use crate::requests::call::Blame;
 use crate::world::{Fact, World};
 
 impl World {

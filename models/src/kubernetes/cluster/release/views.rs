@@ -3,10 +3,10 @@
 use sim_core::Time;
 use sim_core::sim::Cx;
 
-use super::{Active, Deployment, DeploymentId, Plan, ReleaseId, SetView};
+use super::{Active, Deployment, Plan, SetView};
 use crate::delivery::rollout::{Observed, View};
+use crate::ids::{DeploymentId, ReleaseId, ReplicaSetId};
 use crate::kubernetes::cluster::Cluster;
-use crate::kubernetes::cluster::ReplicaSetId;
 use crate::world::{Fact, World};
 
 impl World {
