@@ -17,7 +17,7 @@ mod replacement;
 
 use std::collections::VecDeque;
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 use sim_core::{Distribution, Seed, Span, Ticket, Time};

@@ -1,6 +1,6 @@
 //! How a call ends.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::support::labelled::labelled;

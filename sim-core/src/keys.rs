@@ -4,7 +4,7 @@
 //! and how unevenly hashing loads its servers. Where keys are added, the newest may be the most popular
 //! instead, as YCSB's "latest" has it. Left out: other popularity that changes with time.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::rng::Draw;

@@ -5,6 +5,9 @@
 //! into one enum, as a scenario file names them. The enum derefs to that trait, so nobody matches on strategies to ask
 //! them something, and keeps their one-line descriptions for `gameday list`.
 
+#[doc(hidden)]
+pub use schema_derive::JsonSchema;
+
 /// One strategy as `gameday list` prints it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Listing {
@@ -68,7 +71,7 @@ macro_rules! strategies {
         }
     ) => {
         $(#[doc = $family])+
-        #[derive(Clone, Debug, PartialEq, ::serde::Serialize, ::serde::Deserialize, ::schemars::JsonSchema)]
+        #[derive(Clone, Debug, PartialEq, ::serde::Serialize, ::serde::Deserialize, $crate::strategy::JsonSchema)]
         #[serde(deny_unknown_fields)]
         pub enum $name {
             $(#[doc = $about] $variant($settings),)+

@@ -9,7 +9,7 @@
 use std::fmt::Debug;
 
 use dyn_clone::DynClone;
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Bytes, Span, Time, strategies};
 

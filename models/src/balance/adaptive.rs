@@ -14,7 +14,7 @@
 //! spirit of the multi-signal balancers of Netflix (2018) and Prequal (2024); there is no reference
 //! to match.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Draw, Span, Time};
 

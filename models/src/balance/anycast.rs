@@ -8,7 +8,7 @@
 //! region. Where a region's neighbours notice its silence only when BGP's hold time is over, 90 s by RFC 4271,
 //! that comes on top.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Span;
 

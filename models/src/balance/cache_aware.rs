@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::rng::hash_words;
 use sim_core::{Ratio, Time};

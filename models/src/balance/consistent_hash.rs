@@ -16,7 +16,7 @@
 //! health keeps its place, and its keys go to the next; one that is down loses it. The hash itself
 //! is this project's own, so a key's backend is not the one a real proxy would name.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Time;
 use sim_core::rng::hash_words;

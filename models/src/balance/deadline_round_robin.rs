@@ -4,7 +4,7 @@
 //! the same; the order is what differs. Envoy starts the cycle at a random place, this at its
 //! beginning.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Time;
 

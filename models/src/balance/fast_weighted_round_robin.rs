@@ -8,7 +8,7 @@
 //! Source: HAProxy, lb_fwrr.c, with its scale of 16 positions for each unit of weight. A backend
 //! whose weight changes leaves and joins again, where HAProxy moves it along.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Time;
 

@@ -12,7 +12,7 @@
 //! people ask that they know nothing, those so large that many customers change their region at one instant, and
 //! resolvers that are far from those who ask them.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, Span};
 

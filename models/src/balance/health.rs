@@ -9,7 +9,7 @@
 //! same second come back together. After a cascade that decides whether they can share the load, or are
 //! drowned one by one as they return.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Span, Time};
 

@@ -4,7 +4,7 @@
 //! al. 2011). Nearly as good as the shortest queue while there are idle ones; under heavy load it
 //! falls back to chance. Here the balancer knows who is idle at once.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Time;
 

@@ -5,7 +5,7 @@
 //! each time, and shorter again after a while without trouble. Never are more than a share of the backends ejected; with its
 //! 10 % nothing is ever ejected from fewer than ten.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, Span, Time};
 

@@ -8,7 +8,7 @@
 //! Source: Finagle, PeakEwma.scala and P2C. Failures count with the time they took, so a backend
 //! that fails fast looks good: passive health must take it out. Weights are ignored.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Span, Time};
 

@@ -9,7 +9,7 @@
 //! HAProxy's `random` draws points of its hash ring, on which ten servers of weight 1 have from 7 to 13 % instead of 10 % each:
 //! [`Sampling::Ring`]. The ring is `lb_chash.c`'s, its hash one of Bob Jenkins'.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Draw, Time};
 

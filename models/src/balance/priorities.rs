@@ -10,7 +10,7 @@
 
 use std::collections::BTreeMap;
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Draw, Ratio, Time};
 

@@ -10,7 +10,7 @@
 //! Left out: a proxy that forgets those who have gone (`option abortonclose`), checks that ask a program how it is (`option httpchk`),
 //! priorities in the line, and limits that grow with the load (`minconn`).
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Draw, Span};
 

@@ -4,7 +4,7 @@
 //! well as one. The price is chance itself: some backend always has a streak of bad luck, and n
 //! queues fed at random behave like n separate M/M/1.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Time;
 

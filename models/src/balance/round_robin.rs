@@ -4,7 +4,7 @@
 //! it is blind to what the calls cost and to how fast each backend is. Weights are ignored:
 //! [`SmoothWeightedRoundRobin`](super::SmoothWeightedRoundRobin) heeds them.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Time;
 

@@ -5,7 +5,7 @@
 //! backend's effective weight by weight / max_fails, and each pick restores 1, so a backend that
 //! recovers is eased back in (nginx, ngx_http_upstream_round_robin.c).
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Time;
 

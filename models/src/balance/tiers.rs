@@ -13,7 +13,7 @@
 //! ])
 //! ```
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::tree::Tree;

@@ -3,7 +3,7 @@
 //! A message that finds the buffer full is lost, and sent again by the transport. Each direction has a
 //! link of its own. All messages are of one size. Left out: that TCP slows down before the link is full.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 use sim_core::{Bytes, Span};

@@ -3,7 +3,7 @@
 //! The trouble is behind the service, so that pods that come while it lasts have it too, unless its
 //! victims are drawn by number.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Ratio;
 use sim_core::sim::Cx;

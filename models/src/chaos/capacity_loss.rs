@@ -4,7 +4,7 @@
 //! machine can be had in all of those places, or of that pool: neither for pods that wait nor by the
 //! cluster autoscaler, whose orders come to nothing. (AWS FIS calls this insufficient capacity.)
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 

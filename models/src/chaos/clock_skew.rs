@@ -5,7 +5,7 @@
 //! another, monotonic clock and stay right. (Jepsen's bumps and strobes; Chaos Mesh's TimeChaos.) Members of a store have
 //! one clock only: they wait for a leader, and trust in a lease, by the wrong one.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 use sim_core::{Ratio, Span, Time};

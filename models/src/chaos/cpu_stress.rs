@@ -4,7 +4,7 @@
 //! them; where each worker has a core of its own, each core is slower. Left out: what the stressor
 //! itself uses, which readings of CPU do not show.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Ratio;
 use sim_core::sim::Cx;

@@ -2,7 +2,7 @@
 //!
 //! Chaos Monkey's and Chaos Mesh's "container kill". What the program had in hand is reset.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 

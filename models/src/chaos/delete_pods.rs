@@ -1,6 +1,6 @@
 //! Pods are deleted as by `kubectl delete pod`: with all grace, and others take their place.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 

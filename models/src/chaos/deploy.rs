@@ -2,7 +2,7 @@
 //!
 //! What follows is the release's own: its strategy finds out or does not, and goes back or does not.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 

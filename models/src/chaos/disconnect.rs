@@ -3,7 +3,7 @@
 //!
 //! Left out: requests under way, which would be reset too.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 

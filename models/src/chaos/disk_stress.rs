@@ -3,7 +3,7 @@
 //! A step `Sleep` stands for waiting of this kind. A wait that has begun keeps its length. Members of a store take longer
 //! until what they promise is safe.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 

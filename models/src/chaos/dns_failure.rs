@@ -3,7 +3,7 @@
 //! Calls in flight go on. Callers see it as having no backend. Left out: callers' caches of names, which
 //! would bridge a short failure; those are where names depend on the [API](crate::kubernetes::api).
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Ratio;
 use sim_core::sim::Cx;

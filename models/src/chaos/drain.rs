@@ -1,7 +1,7 @@
 //! Nodes are cordoned and emptied, as `kubectl drain` does it and as budgets allow. Healed, they take
 //! pods again, unless another drain holds them or they are to go.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 

@@ -3,7 +3,7 @@
 //! The caller takes the first answer and ignores the second. What costs is the second execution, with
 //! all calls further down. Answers that arrive twice cost nothing and are left out.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Ratio;
 use sim_core::sim::Cx;

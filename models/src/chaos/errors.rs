@@ -3,7 +3,7 @@
 //! It comes on top of what these pods fail by themselves: of 10 % and 10 % become 19 %. Probes that ask an
 //! endpoint fail as well, and take such pods out.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Ratio;
 use sim_core::sim::Cx;

@@ -3,7 +3,7 @@
 //! The handshake fails after a round trip. Requests that are being served are not touched, nor are
 //! probes, which kubelets make without verifying anything. Pods that come meanwhile have the same secret.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 

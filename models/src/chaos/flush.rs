@@ -1,7 +1,7 @@
 //! A component loses what it holds: a cache is cold, a queue is empty, and fills again by itself. The tables of a database are dropped: every
 //! copy follows at once, and only a backup brings them back.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 

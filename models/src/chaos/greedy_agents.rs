@@ -3,7 +3,7 @@
 //! What each of them asks grows with the cluster, and so does their number. To heal it, somebody asks for the program to
 //! be removed, and it goes on until that has got through the same API. (OpenAI's outage of 11 December 2024.)
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 use sim_core::{Ratio, Span};

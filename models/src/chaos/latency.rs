@@ -3,7 +3,7 @@
 //! Each message that is hit takes a time of its own more; a distribution is delay and jitter in one.
 //! By default the way there alone is slow, so that calls take longer by this once.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 use sim_core::{Distribution, Ratio, Sampler};

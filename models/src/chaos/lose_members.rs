@@ -4,7 +4,7 @@
 //! not, nothing is decided until it is back. One whose disk is gone does not come back by itself: [`council`](crate::council)
 //! says why.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 

@@ -3,7 +3,7 @@
 //! Where it takes all machines of a place, none can be had there until it is over: that is a zone's or
 //! a region's loss. A machine that two injections took is back when both are over.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 

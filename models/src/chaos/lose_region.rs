@@ -1,7 +1,7 @@
 //! A region goes dark, drawn from those of the target, as Chaos Kong does it: all machines of all its zones
 //! fall silent, and none can be had there until it is over. Its customers stay, and ask elsewhere.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 

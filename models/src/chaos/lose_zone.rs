@@ -1,7 +1,7 @@
 //! A zone goes dark, drawn from those of the target, as Chaos Gorilla does it: all its machines fall
 //! silent, and none can be had there until it is over.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 

@@ -3,7 +3,7 @@
 //! As on any route of the network, what callers see of loss is time; only after many minutes does the
 //! transport give up.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Ratio;
 use sim_core::sim::Cx;

@@ -4,7 +4,7 @@
 //! too little is left, and the kubelet's eviction where the node runs short. Without a known memory of
 //! the service there is nothing to take.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Bytes;
 use sim_core::sim::Cx;

@@ -4,7 +4,7 @@
 //! retransmission, which after a minute of silence may be another minute away. Members of a control plane or a store on
 //! two sides of it do not reach each other either.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 

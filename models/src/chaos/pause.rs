@@ -5,7 +5,7 @@
 //! TERM waits with everything else, KILL does not. It is the process that is stopped: a container that
 //! starts again runs. Left out: a stopped caller's own timeouts, which go on running here.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 

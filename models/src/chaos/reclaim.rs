@@ -1,7 +1,7 @@
 //! The provider takes nodes back, as it does with spot nodes: after a notice, in which they are drained,
 //! they are gone for good.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Span;
 use sim_core::sim::Cx;

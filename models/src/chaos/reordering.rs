@@ -1,6 +1,6 @@
 //! A share of messages is held back for a while, so that those sent later overtake them.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 use sim_core::{Ratio, Span};

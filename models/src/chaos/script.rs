@@ -3,7 +3,7 @@
 //! Each victim counts its own answers from the beginning of the injection, those to probes not among them. After the last entry all
 //! pass, or the script starts over.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 

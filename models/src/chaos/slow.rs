@@ -2,7 +2,7 @@
 //!
 //! Work that has begun keeps its pace. Those pods alone are slow: pods that come later are not.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 

@@ -3,7 +3,7 @@
 //! An [`Occurrence`] is what happened; a [`Trigger`] is what a scenario file waits for, by names. Parts of the
 //! world tell of them through [`World::occurred`]; where no fault waits for any, that is one branch.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 use sim_core::{Ratio, Span, Time};

@@ -14,7 +14,7 @@
 //! memory. Large lists can exhaust that long before the seats are taken, and then no level is safe from another (KEP-3157):
 //! that is what `priorities: false` is like.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::Lever;
 use sim_core::{Draw, Span, Time};

@@ -6,7 +6,7 @@
 //! Dean's numbers); 500 us between zones of a region (round trips of 0.3 to 1.5 ms between AWS
 //! zones as FlashGrid measured them in 2023, up to 2.2 ms at IBM). Between cities: [`City`].
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Span;
 use sim_core::dist::Distribution;

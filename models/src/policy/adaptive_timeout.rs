@@ -6,7 +6,7 @@
 //! that of the nearest rank, within the precision of a histogram, 1 %. Left out: each server learns for itself; here those of a
 //! service learn together.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::stats::Histogram;

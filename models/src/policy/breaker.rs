@@ -19,7 +19,7 @@
 
 use std::collections::VecDeque;
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::strategy::Lever;

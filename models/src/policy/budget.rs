@@ -5,7 +5,7 @@
 //! circuit breakers" (2022), whose published program `retry-strategies-brooker` is from; gRPC's A6 (retry throttling);
 //! Finagle's `RetryBudget`.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, Span, Time};
 

@@ -1,6 +1,6 @@
 //! A stack of policies under one name. What it stands for is said elsewhere: whoever builds policies looks it up first.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Policy, Settings};

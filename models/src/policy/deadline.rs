@@ -3,7 +3,7 @@
 //! The caller gives up when it has passed, and so does every server further down: a server that takes
 //! up a call after its deadline drops it instead of working on it, and calls it makes inherit what is left.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::Lever;
 use sim_core::{Span, Time};

@@ -6,7 +6,7 @@
 //! once, and the server that lost is told: it drops what still waits for a worker. Left out: gRPC's throttle, so near its
 //! limits a service is pushed over them; and stopping work that has begun.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::stats::Histogram;

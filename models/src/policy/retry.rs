@@ -6,7 +6,7 @@
 //! is already doubled; gRPC A6 (+-20 % applied after the cap); resilience4j (cap after the jitter);
 //! nginx's proxy_next_upstream (`elsewhere`, no wait).
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::strategy::Lever;

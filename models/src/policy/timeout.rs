@@ -3,7 +3,7 @@
 //! When it strikes, the caller goes on; the server is not told and works on in vain, which is what
 //! makes overload feed itself. Around a retry it limits all attempts together, inside one each of them.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::Lever;
 use sim_core::{Span, Time};

@@ -1,6 +1,6 @@
 //! What a group is set to.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Span;
 

@@ -2,7 +2,7 @@
 //!
 //! A prompt has its length wherever it is read: it is drawn from the request's own chance. A token is about four characters.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::dist::{Distribution, Recordings, Sampler};
 use sim_core::{Draws, Span};

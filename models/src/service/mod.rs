@@ -14,7 +14,7 @@ mod versions;
 
 use std::collections::{BTreeMap, VecDeque};
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::stats::TimeWeighted;
 use sim_core::{Bytes, Span, Ticket, Time};

@@ -5,7 +5,7 @@
 //! harm while it empties now and then; where even the shortest wait of an interval is too long, one is dropped, and then ever
 //! more often. Facebook's "Fail at Scale" (2015) does the like for requests.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Span, Time};
 

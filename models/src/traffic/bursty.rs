@@ -8,7 +8,7 @@
 //! Left out: phases that follow each other at random; two or three in turn fit the measured
 //! variance and correlation of most traffic.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::units::Ratio;
 use sim_core::ziggurat::exponential;

@@ -2,7 +2,7 @@
 //!
 //! They cost next to nothing while nothing happens, and all come at once when something does.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Span;
 use sim_core::dist::Distribution;

@@ -13,7 +13,7 @@
 
 use std::sync::Arc;
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::units::Ratio;
 use sim_core::ziggurat::exponential;

@@ -3,7 +3,7 @@
 //! It is what most load generators send, and kinder than any users: a queue that is not overloaded
 //! hardly forms. Draws nothing.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Rng, Time};
 

@@ -2,7 +2,7 @@
 //!
 //! What was set to the same moment comes at the same moment. Spread over a while it is nothing; at once it is a line.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Draw, Rng, Span, Time};
 

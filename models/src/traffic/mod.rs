@@ -21,7 +21,7 @@ mod times;
 mod traces;
 
 use dyn_clone::DynClone;
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::dist::Distribution;
 use sim_core::{Rng, Time, strategies};

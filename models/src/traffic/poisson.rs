@@ -3,7 +3,7 @@
 //! The area under the rate between two arrivals is exponential with mean 1 (Çınlar 1975), so one
 //! draw and one inversion give the next arrival, exactly, at any rate.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::ziggurat::exponential;
 use sim_core::{Rng, Time};

@@ -13,7 +13,7 @@
 //!
 //! It says how many arrivals to expect; the process ([`Arrivals`](super::Arrivals)) says when they come.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::units::{Rate, Ratio};
 use sim_core::{Span, Time};

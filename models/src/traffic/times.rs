@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::units::Ratio;
 use sim_core::{Rng, Span, Time};

@@ -11,7 +11,7 @@ mod moments;
 mod recordings;
 mod sampler;
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 pub use recordings::{Recording, Recordings};

@@ -5,7 +5,7 @@
 //!
 //! Source: Page's cumulative sums, "Continuous Inspection Schemes" (1954). Left out: when the change began.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Span;
 use sim_core::stats::Welford;

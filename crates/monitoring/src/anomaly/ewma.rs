@@ -4,7 +4,7 @@
 //!
 //! Source: Roberts, "Control Chart Tests Based on Geometric Moving Averages" (1959); the variance after West (1979).
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Span;
 

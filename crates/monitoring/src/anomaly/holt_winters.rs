@@ -5,7 +5,7 @@
 //!
 //! Source: Winters (1960); Brutlag, "Aberrant Behavior Detection in Time Series for Network Monitoring" (2000), as in RRDtool.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, Span};
 

@@ -4,7 +4,7 @@
 //!
 //! Source: Hampel, "The Influence Curve and its Role in Robust Estimation" (1974).
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Span;
 

@@ -4,7 +4,7 @@
 //!
 //! Source: Shewhart's control charts (1931), with a window that moves along.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Span;
 use sim_core::stats::Welford;

@@ -10,7 +10,7 @@
 mod collector;
 mod policy;
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Ratio;
 

@@ -1,6 +1,6 @@
 //! Somebody mends what a fault has broken.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 

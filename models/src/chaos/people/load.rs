@@ -7,7 +7,7 @@
 //! Left out: added customers are not independent of those who bring them. Counted over many seconds, n times the load varies
 //! as the original does times n, not times the root of n.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Ratio;
 use sim_core::sim::Cx;

@@ -1,7 +1,7 @@
 //! Somebody replaces a member whose disk or machine is gone for good. How that goes, step by step, is in
 //! `council/replacement.rs`.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Span;
 use sim_core::sim::Cx;

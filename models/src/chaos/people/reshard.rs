@@ -2,7 +2,7 @@
 //!
 //! What moves lives where it lived until its copy is whole. How much moves, and how fast, is up to the database.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 

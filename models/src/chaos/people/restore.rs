@@ -3,7 +3,7 @@
 //! Which one, and how long it takes, is up to the database. It is the newest from before the data were lost; if they were not, from before the
 //! last release that changed their form.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 

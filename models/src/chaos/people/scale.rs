@@ -1,6 +1,6 @@
 //! Somebody scales a service by hand, as `kubectl scale` does.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 

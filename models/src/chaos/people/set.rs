@@ -9,7 +9,7 @@
 
 use std::collections::BTreeMap;
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 use sim_core::{Draw, Draws, Ratio, Span, Time};

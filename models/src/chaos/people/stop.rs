@@ -3,7 +3,7 @@
 //! So nobody has to notice that the leader is gone: another one leads within milliseconds. A member that cannot hand over
 //! within an election timeout stops all the same.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Span;
 use sim_core::sim::Cx;

@@ -3,7 +3,7 @@
 //! A bucket holds what may come in a second, and is filled evenly. Who finds it empty is refused with `throttled`, and
 //! tries again if his policies say so. What is under way goes on.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Rate;
 use sim_core::sim::Cx;

@@ -4,7 +4,7 @@
 //! times between strikes are exponential in hours at work, so that an injection that would fall into the
 //! night comes the next morning, as much later as it was due after 15 h.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Rng, Span, Time};
 

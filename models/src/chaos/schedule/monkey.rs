@@ -3,7 +3,7 @@
 //! At a level of 1 % a minute and 1,000 servers that is ten a minute, give or take three; a server
 //! lives for an hour and 40 minutes on average.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Rng, Span, Time};
 

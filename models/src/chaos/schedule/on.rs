@@ -1,6 +1,6 @@
 //! When something happens in the world, a while after it.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Rng, Span, Time};
 

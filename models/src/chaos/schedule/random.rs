@@ -1,6 +1,6 @@
 //! At random: a Poisson process of accidents.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Rng, Span, Time};
 

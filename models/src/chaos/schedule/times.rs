@@ -1,6 +1,6 @@
 //! At times that somebody has written down.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Rng, Span, Time};
 

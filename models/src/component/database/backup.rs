@@ -13,7 +13,7 @@
 //! These are the rules alone: they are told the time and how much was written. Left out: backups of what has changed since the last one, and
 //! those in which some records are wrong.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::Lever;
 use sim_core::{Draw, Draws, Ratio, Span, Time};

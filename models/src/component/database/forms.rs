@@ -5,7 +5,7 @@
 //! change](https://martinfowler.com/bliki/ParallelChange.html)). A backup from before has the old form. Left out: the contraction, and what
 //! other services make of a form that they do not know.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::Lever;
 use sim_core::{Span, Time};

@@ -21,7 +21,7 @@
 
 use std::cmp::Ordering;
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Draw, Draws, Span, Time};
 

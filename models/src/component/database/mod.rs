@@ -27,7 +27,7 @@ mod trials;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::strategy::Lever;

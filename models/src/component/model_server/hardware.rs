@@ -13,7 +13,7 @@
 //! slowed down, or a limit on it, costs nothing until the GPUs wait for it. Left out: what remains between two steps. Who has measured, says
 //! so: [`StepTime`].
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Span;
 

@@ -1,6 +1,6 @@
 //! A language model on the GPUs of each server, by the rules of vLLM and in its words.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::strategy::Lever;

@@ -18,7 +18,7 @@ mod shelf;
 #[cfg(test)]
 mod tests;
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::strategy::Lever;

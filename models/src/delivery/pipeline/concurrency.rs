@@ -6,7 +6,7 @@
 
 use std::collections::VecDeque;
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::support::refuse::refuse;

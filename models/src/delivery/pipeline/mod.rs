@@ -19,7 +19,7 @@ mod condition;
 mod delivery;
 mod run;
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Distribution, Ratio, Span};
 

@@ -25,7 +25,7 @@
 //! Sources: `sim_core::stats::experiment`. Leaves out: outcomes other than answers, such as what customers buy, more than two versions, and that
 //! requests of one user have more in common than others.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::stats::experiment::sequential::{Rule, inflation};
 use sim_core::stats::experiment::{Aim, Difference, pooled_z, sample_ratio};

@@ -7,7 +7,7 @@
 //! Sources: Thompson (1933); Auer, Cesa-Bianchi and Fischer (2002) for UCB1 and epsilon-greedy. Left out: rewards
 //! other than success or failure, and versions that change.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::dist::beta;
 use sim_core::{Draw, Draws, Ratio, strategies};

@@ -6,7 +6,7 @@
 //!
 //! Source: argoproj/argo-rollouts, rollout/bluegreen.go. Left out: promotion by hand.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Span, Time};
 

@@ -4,7 +4,7 @@
 //! loop that asks for the health of what has started. All servers are replaced at once, so there is a gap; and a version
 //! that starts well passes, whatever it does to customers later. Left out: the backup is time, and nothing is restored from it.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::Lever;
 use sim_core::{Span, Time};

@@ -37,7 +37,7 @@ pub use rolling::Rolling;
 
 use analysis::Demand;
 use dyn_clone::DynClone;
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::stats::Histogram;
 use sim_core::strategy::Lever;

@@ -3,7 +3,7 @@
 //! For programs of which two versions must never run at once. The gap is as long as the slowest end of an
 //! old pod and the start of the first new one. As in Kubernetes, a missed deadline is reported, no more.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::Lever;
 use sim_core::{Span, Time};

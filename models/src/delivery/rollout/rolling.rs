@@ -5,7 +5,7 @@
 //! starts well gets all of it. As in Kubernetes, a missed deadline is reported and nothing else; with
 //! `undo` the pipeline that started the release runs `kubectl rollout undo` then, and when a check fails.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::Lever;
 use sim_core::{Span, Time};

@@ -7,7 +7,7 @@
 //! Source: kubernetes/kubernetes, pkg/controller/deployment/{rolling,sync,progress}.go and
 //! util/deployment_util.go. Left out: paused deployments.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Span;
 

@@ -5,7 +5,7 @@
 //! see the same fault. A leak is looked at when a request ends: an idle server that is full lives until
 //! then.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::dist::Sampler;
 use sim_core::rng::hash_words;

@@ -34,7 +34,7 @@ mod survey;
 mod targets;
 mod termination;
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::dist::{Distribution, Recordings, Sampler};
 use sim_core::{Seed, Span, Ticket, Time};

@@ -8,7 +8,7 @@
 //! two a second; the cluster autoscaler's `clusterstate.go`. Left out: what is left in each zone; that others take machines and
 //! give them back, which [`CapacityLoss`](crate::chaos::CapacityLoss) can stand for.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Rate, Span, Time};
 

@@ -5,7 +5,7 @@
 //! of them is drawn. The price strategy leaves out the original's liking for certain sizes.
 
 use dyn_clone::DynClone;
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategies;
 

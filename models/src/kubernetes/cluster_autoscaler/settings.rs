@@ -2,7 +2,7 @@
 //!
 //! Defaults: cluster-autoscaler/FAQ.md, `config/const.go` and `main.go`.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, Span};
 

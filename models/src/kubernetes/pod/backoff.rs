@@ -4,7 +4,7 @@
 //! does not use for containers), and kubelet, kuberuntime_manager.go (`doBackOff`). Left out: the
 //! kubelet looks only when it syncs the pod, so real restarts come up to some seconds later.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Span, Time};
 

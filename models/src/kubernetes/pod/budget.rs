@@ -4,7 +4,7 @@
 //! scale-down and a crash do not. Source: Kubernetes, pkg/controller/disruption/disruption.go and
 //! pkg/registry/core/pod/storage/eviction.go. Left out: `AlwaysAllow` for pods that are not ready.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Phase;

@@ -8,7 +8,7 @@
 
 use std::cmp::Ordering;
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Span, Time};
 

@@ -7,7 +7,7 @@ pub mod endpoints;
 pub mod probe;
 pub mod termination;
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Bytes, Cores};
 

@@ -11,7 +11,7 @@
 //! here a [tick](Prober::tick) asks for a probe and its [outcome](Prober::outcome) comes later, and
 //! ticks in between are skipped. Left out: the probe at once that a container's start triggers.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Span, Time};
 

@@ -5,7 +5,7 @@
 //! go elsewhere; then comes TERM, and KILL when the period is over. A hook that takes it all leaves
 //! two seconds. Source: kubelet, kuberuntime_container.go (`killContainer`, `executePreStopHook`).
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Span, Time};
 

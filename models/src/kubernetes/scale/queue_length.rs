@@ -12,7 +12,7 @@
 //! Like KEDA, it does not wait at the very beginning: a deployment that has never had work is closed at
 //! the first look after the run's beginning, unless `initial_cooldown` holds it.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Span, Time};
 

@@ -3,7 +3,7 @@
 //! Everything here is what a real controller would read from the API server and the metrics APIs:
 //! samples are averages over a window that ended a while ago, and may be missing.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Bytes, Cores, Span, Time};
 

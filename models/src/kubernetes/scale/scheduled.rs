@@ -7,7 +7,7 @@
 //!
 //! A schedule is blind to the load: it is on time or it is not.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Span, Time};
 

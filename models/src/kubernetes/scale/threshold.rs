@@ -10,7 +10,7 @@
 //! too: then a step out takes one of them above its threshold, a step in both below theirs, as with several
 //! alarms on one group. Samples are taken as they come, start-up and all; the HPA is warier.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, Span, Time};
 

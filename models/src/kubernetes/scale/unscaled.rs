@@ -1,6 +1,6 @@
 //! No autoscaler: the deployment keeps the size that the file gives it.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Span, Time};
 

@@ -1,7 +1,7 @@
 //! NodeResourcesBalancedAllocation: better where the shares of all resources in use are alike, so
 //! that none runs out while others lie idle. Source: `noderesources/balanced_allocation.go`.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::class::ClassId;

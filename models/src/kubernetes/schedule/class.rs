@@ -4,7 +4,7 @@
 //! those of a pod's spec; what is left out (volumes, runtime classes, scheduling gates, dynamic
 //! resources) is ready or absent in this world.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Bytes, Cores, Span};
 

@@ -1,7 +1,7 @@
 //! ImageLocality: better where large images are already; an image that few nodes have counts less,
 //! or all pods would run to them. Source: `framework/plugins/imagelocality`.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::class::ClassId;

@@ -6,7 +6,7 @@
 //!
 //! Source: `framework/plugins/interpodaffinity/{filtering,scoring}.go`.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::class::ClassId;

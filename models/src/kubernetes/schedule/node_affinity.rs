@@ -1,7 +1,7 @@
 //! NodeAffinity: the pod's node selector and required node affinity decide where it may run, its
 //! preferred terms where it would rather. Source: `framework/plugins/nodeaffinity`.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::class::ClassId;

@@ -1,7 +1,7 @@
 //! NodePorts: a port of the node belongs to one pod. Source: `framework/plugins/nodeports`; host
 //! addresses and protocols are left out.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::class::ClassId;

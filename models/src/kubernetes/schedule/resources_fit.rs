@@ -4,7 +4,7 @@
 //! Source: `noderesources/{fit,least_allocated,most_allocated,requested_to_capacity_ratio}.go`.
 //! The filter goes by what pods ask for; the score counts 100m and 200 MiB for what they do not say.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::class::ClassId;

@@ -2,7 +2,7 @@
 //!
 //! Defaults: `pkg/scheduler/apis/config/v1/{defaults,default_plugins}.go` and `backend/queue/scheduling_queue.go`.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Span;
 

@@ -1,7 +1,7 @@
 //! TaintToleration: no node with a hard taint that the pod does not tolerate; better one with few
 //! such soft taints. Source: `framework/plugins/tainttoleration`.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::class::ClassId;

@@ -4,7 +4,7 @@
 //! Nodes share few different lists of taints: each list is kept once, and each class of pods knows
 //! for each list whether it is kept off and how many of its soft taints it does not tolerate.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// What a taint does to pods that do not tolerate it.

@@ -7,7 +7,7 @@
 //! Source: `framework/plugins/podtopologyspread/{filtering,scoring}.go`. Match label keys are left
 //! out: they belong in the selector.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::class::ClassId;

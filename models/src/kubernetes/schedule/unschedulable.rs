@@ -1,6 +1,6 @@
 //! NodeUnschedulable: a cordoned node takes no pods but those that tolerate it.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::class::ClassId;

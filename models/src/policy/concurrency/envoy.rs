@@ -4,7 +4,7 @@
 //! two, and the square root of it on top, so that the limit finds its way up again. Source: `gradient_controller.cc`. It
 //! has timers; here what they would have done is done when the next call comes or ends.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::stats::Histogram;
 use sim_core::{Draw, Draws, Ratio, Span, Time};

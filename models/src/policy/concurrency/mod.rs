@@ -11,7 +11,7 @@ mod netflix;
 mod window;
 
 use dyn_clone::DynClone;
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::{Draws, Span, Time, strategies};

@@ -1,6 +1,6 @@
 //! The three limits of Netflix' concurrency-limits: AIMD, Gradient2 and Vegas, with its defaults.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Draw, Draws, Ratio, Span, Time};
 

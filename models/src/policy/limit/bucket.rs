@@ -3,7 +3,7 @@
 //! A bucket of tokens that is filled and a leaking one that is emptied are the same, seen from two sides: what is
 //! kept is when it will be full, or empty, again. Sources: nginx' `ngx_http_limit_req_module`; the generic cell rate algorithm.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::Lever;
 use sim_core::{Rate, Span, Time};

@@ -3,7 +3,7 @@
 //! Cycles follow each other from the beginning, whether anybody calls or not. What is not used is not saved up.
 //! `rate-limiter-cycles` are recordings of it.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::Lever;
 use sim_core::{Span, Time};

@@ -10,7 +10,7 @@ mod window;
 use std::collections::BTreeMap;
 
 use dyn_clone::DynClone;
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::strategy::Lever;

@@ -11,7 +11,7 @@
 //!   It rises above 1 / p by chance with probability p at most, however often somebody looks (Robbins 1970; Johari et
 //!   al. 2017).
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Aim, Difference};

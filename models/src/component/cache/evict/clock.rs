@@ -5,7 +5,7 @@
 //!
 //! Source: F. J. Corbató, "A Paging Experiment with the Multics System", 1968.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Comes, Entries, EntryId, Evict, List, Settings};

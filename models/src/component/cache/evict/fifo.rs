@@ -2,7 +2,7 @@
 //!
 //! The simplest to keep, as nothing moves when an entry is found; the popular have to be fetched again and again.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Comes, Entries, Evict, List, Settings};

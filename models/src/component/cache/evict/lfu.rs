@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Comes, Entries, EntryId, Evict, List, Settings};

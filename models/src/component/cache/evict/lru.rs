@@ -3,7 +3,7 @@
 //! What was wanted just now will be wanted again, more often than not. One pass over many keys that are asked for once empties it
 //! all the same; [`TwoQ`](super::TwoQ) and those after it are made against that.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Comes, Entries, EntryId, Evict, List, Settings};

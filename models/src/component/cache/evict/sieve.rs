@@ -5,7 +5,7 @@
 //!
 //! Source: Zhang, Yang, Yue, Vigfusson, Rashmi, "SIEVE is Simpler than LRU", NSDI 2024.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Comes, Entries, EntryId, Evict, List, Settings};

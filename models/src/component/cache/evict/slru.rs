@@ -6,7 +6,7 @@
 //! Source: Karedla, Love, Wherry, "Caching strategies to improve disk system performance", 1994; with more than two segments as in Facebook's
 //! photo caches (Huang and others, SOSP 2013).
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Comes, Entries, EntryId, Evict, List, Settings};

@@ -7,7 +7,7 @@
 //! Source: Einziger, Friedman, Manes, "TinyLFU: A Highly Efficient Cache Admission Policy", ACM Transactions on Storage 2017; the sketch's size and
 //! hashes as in libCacheSim. Left out: Caffeine's window that adapts its size.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Ratio;
 

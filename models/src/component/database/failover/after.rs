@@ -3,7 +3,7 @@
 //! Whoever it is sees which copy lacks least, and promotes that one. Left out: that people take longer at night;
 //! `actions` in a scenario have that.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Draws, Span, Time};
 

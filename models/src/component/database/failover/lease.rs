@@ -3,7 +3,7 @@
 //! The lease of a leader who died has to run out first; one that cannot renew its lease steps down before that. See
 //! [`Store`](crate::component::Store).
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Draws, Time};
 

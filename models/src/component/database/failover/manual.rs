@@ -1,7 +1,7 @@
 //! No failover: a shard without a leader waits until that is back, as a single server does, or a primary whose standbys
 //! nobody promotes. No write is lost, and none is taken.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Draws, Time};
 

@@ -6,7 +6,7 @@
 
 use std::ops::RangeInclusive;
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Draw, Draws, Seed, Span, Time};
 

@@ -6,7 +6,7 @@
 //! Left out: a former leader that nobody has fenced off, and that goes on to take writes from those who still reach it. Here they fail, as
 //! with a leader that steps down.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::strategy::Lever;

@@ -3,7 +3,7 @@
 //! Copies in several regions can serve all of them so: who only asks copies of its own region answers fast, and the regions agree later.
 //! [`Spread`] knows who has which write; this puts them on servers.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::strategy::Lever;

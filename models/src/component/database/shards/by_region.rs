@@ -3,7 +3,7 @@
 //! As CockroachDB's REGIONAL BY ROW and laws on data residency have it: the region is part of the key, so the same number means
 //! another record elsewhere. Left out: customers who move to another region, and regions of different size.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::table::{Line, Table};

@@ -6,7 +6,7 @@
 //! While that lasts, keys are told apart by their remainders modulo the least common multiple of both numbers: those of one
 //! remainder there come from one shard and go to one, and move together.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Time;
 

@@ -7,7 +7,7 @@
 //! Source: the Redis Cluster specification and redis-cli; the slots of keys are those of a real server. A key of this model is named
 //! `key:17`. Left out: weights, and the threshold of 2 % below which redis-cli does nothing.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Time;
 

@@ -1,6 +1,6 @@
 //! One shard that has all keys.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::table::{Line, Table};

@@ -1,7 +1,7 @@
 //! What a measurement looks at: error rate and latency by thresholds, or a test of whether the new version
 //! is slower.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, Span};
 

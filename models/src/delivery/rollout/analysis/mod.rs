@@ -17,7 +17,7 @@ pub use check::{Accuracy, Check, ErrorRate, LatencyCheck, MannWhitney, Measured}
 pub use demand::Demand;
 pub use limits::{CONSECUTIVE_ERROR_LIMIT, Counters, Limits, Status, verdict};
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Span, Time};
 

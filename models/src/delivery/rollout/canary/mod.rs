@@ -10,7 +10,7 @@
 pub mod counts;
 mod stepping;
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Span;
 use stepping::Stepping;

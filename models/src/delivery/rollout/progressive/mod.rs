@@ -8,7 +8,7 @@
 
 pub mod ladder;
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, Span, Time};
 

@@ -3,7 +3,7 @@
 //! Whoever gives a part of it gets the API server's defaults for the rest; whoever gives none gets
 //! the controller's older, simpler limits.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, Span};
 

@@ -1,6 +1,6 @@
 //! Metrics and targets as a scenario file gives them.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Bytes, Cores, Rate, Ratio};
 

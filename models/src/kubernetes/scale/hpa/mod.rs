@@ -29,7 +29,7 @@ pub use metric::Metric;
 
 pub(super) use metric::target;
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::Lever;
 use sim_core::{Ratio, Span};

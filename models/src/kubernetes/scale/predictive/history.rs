@@ -1,6 +1,6 @@
 //! A recording of the load before the run.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, Span};
 

@@ -17,7 +17,7 @@ pub use history::History;
 
 use std::collections::VecDeque;
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Rate, Ratio, Span, Time};
 

@@ -12,7 +12,7 @@ mod load;
 
 use std::collections::BTreeMap;
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Bytes, Draws, Rate, Time};
 
