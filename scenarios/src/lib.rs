@@ -21,7 +21,7 @@ pub mod study;
 pub mod task;
 mod telemetry;
 
-pub use language::{Loaded, catalog, inputs, layout, outages, schema, text, validate};
+pub use language::{DataFiles, Loaded, catalog, inputs, layout, outages, schema, text, validate};
 use text::{Diagnostics, Source};
 
 /// Reads and checks a scenario file.
@@ -72,7 +72,11 @@ pub fn load_from(reader: &mut dyn Read, name: &str, overrides: &[String]) -> Res
 ///
 /// As [`load`].
 pub fn parse(source: &Source, folder: &Path) -> Result<Loaded, Diagnostics> {
-    let loaded = language::parse(source, folder)?;
+    check(schema::Scenario::from_source(source)?, source, folder)
+}
+
+fn check(scenario: schema::Scenario, source: &Source, folder: &Path) -> Result<Loaded, Diagnostics> {
+    let loaded = language::check(scenario, source, DataFiles::in_folder(folder))?;
     match figures::expectations(&loaded.scenario) {
         problems if problems.is_empty() => Ok(loaded),
         problems => Err(Diagnostics::locate(&problems, source)),

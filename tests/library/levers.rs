@@ -3,7 +3,7 @@
 //! Leaves out: the race between the changes (tests/advise.rs), and the cures that the guide says are not found.
 
 use scenarios::schema::Scenario;
-use scenarios::text::{self, Source};
+use scenarios::text::Source;
 
 use crate::figures::value;
 use crate::support;
@@ -133,7 +133,8 @@ fn every_lever_can_be_set_and_leaves_the_faults_alone() {
         let source = Source::read(support::folder().join(format!("{name}.ron")).to_str().unwrap()).unwrap();
         let scenario = support::load(name, &[]).scenario;
         for lever in scenario.levers() {
-            let changed = source.set(&format!("{}={}", lever.path, lever.value)).and_then(|set| text::parse(&set));
+            let changed =
+                source.set(&format!("{}={}", lever.path, lever.value)).and_then(|set| Scenario::from_source(&set));
             let changed: Scenario = changed.unwrap_or_else(|wrong| panic!("{name}: {}", wrong.render(false)));
             assert_eq!(changed.faults, scenario.faults, "{name}: {}", lever.about);
         }

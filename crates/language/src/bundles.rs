@@ -3,7 +3,7 @@
 use models::policy::{Bundle, CallPolicy};
 
 use crate::schema::Scenario;
-use crate::text::{Source, parse};
+use crate::text::{Source, deserialize};
 
 /// A stack that every scenario knows.
 pub struct Known {
@@ -59,7 +59,7 @@ impl Scenario {
     pub fn bundle(&self, name: &str) -> Option<Vec<CallPolicy>> {
         let known = || {
             let known = KNOWN.iter().find(|known| known.name == name)?;
-            Some(parse(&Source::new(name, known.policies)).expect("they are written as in a file"))
+            Some(deserialize(&Source::new(name, known.policies)).expect("they are written as in a file"))
         };
         self.bundles.get(name).cloned().or_else(known)
     }
@@ -72,7 +72,7 @@ mod tests {
     #[test]
     fn all_that_are_known_can_be_built() {
         let text = "Scenario(name: \"n\", duration: \"1s\", services: {}, workloads: {})";
-        let scenario: Scenario = parse(&Source::new("empty", text)).expect("a scenario");
+        let scenario: Scenario = deserialize(&Source::new("empty", text)).expect("a scenario");
         for Known { name, .. } in KNOWN {
             for policy in scenario.bundle(name).expect(name) {
                 assert_eq!(policy.check(), Ok(()), "{name}");

@@ -189,7 +189,7 @@ pub fn find(name: &str) -> Result<Vec<Choice>, Vec<String>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::text::{Source, parse};
+    use crate::text::{Source, deserialize};
 
     #[test]
     fn a_choice_says_all_about_itself() {
@@ -233,7 +233,7 @@ mod tests {
             let text = format!(
                 "Scenario(name: \"n\", duration: \"1s\", services: {{ \"s\": ({service}) }}, workloads: {{ \"w\": ({workload}) }}, {rest})"
             );
-            let read = parse::<Scenario>(&Source::new("example", text));
+            let read = deserialize::<Scenario>(&Source::new("example", text));
             assert!(read.is_ok(), "{}", read.unwrap_err().render(false));
         }
     }

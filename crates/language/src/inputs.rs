@@ -13,6 +13,7 @@ use monitoring::watch::Watch;
 use sim_core::dist::{Distribution, Recordings};
 use sim_core::{Span, Time};
 
+use crate::files::DataFiles;
 use crate::schema::{Monitoring, Scenario, Step, Workload, walk};
 use crate::trace;
 
@@ -44,13 +45,17 @@ impl Inputs {
     /// Reads the files that `scenario` names, relative to `folder`. A file that cannot be read is
     /// remembered and reported by [`validate`](crate::validate::validate).
     pub fn read(scenario: &Scenario, folder: &Path) -> Inputs {
+        Inputs::read_from(scenario, DataFiles::in_folder(folder))
+    }
+
+    pub(crate) fn read_from(scenario: &Scenario, folder: DataFiles<'_>) -> Inputs {
         Inputs::gather(Inputs::default(), scenario, folder)
     }
 
     /// The files that `scenario` names, as it writes them. None is opened.
     pub fn files(scenario: &Scenario) -> BTreeSet<String> {
         let listing = Inputs { is_listing: true, ..Inputs::default() };
-        Inputs::gather(listing, scenario, Path::new("")).files
+        Inputs::gather(listing, scenario, DataFiles::in_folder(Path::new(""))).files
     }
 
     /// Notes a file; true if that is all, and it is not to be read.
@@ -59,7 +64,7 @@ impl Inputs {
         self.is_listing
     }
 
-    fn gather(mut inputs: Inputs, scenario: &Scenario, folder: &Path) -> Inputs {
+    fn gather(mut inputs: Inputs, scenario: &Scenario, folder: DataFiles<'_>) -> Inputs {
         for workload in scenario.workloads.values() {
             inputs.read_traffic(&workload.arrivals, folder);
             let think = workload.users.iter().map(|users| &users.think);
@@ -153,7 +158,7 @@ impl Inputs {
         self.failures.get(&(file.to_owned(), column.to_owned())).map_or(Ok(()), |failure| Err(failure.clone()))
     }
 
-    fn read_rules(&mut self, monitoring: &Monitoring, folder: &Path) {
+    fn read_rules(&mut self, monitoring: &Monitoring, folder: DataFiles<'_>) {
         let settings = Settings { evaluation_interval: monitoring.evaluation_interval, ..Settings::default() };
         let mut read = |file: &str, parse: &mut dyn FnMut(&str) -> Result<(), String>| {
             if self.lists(file) {
@@ -200,7 +205,7 @@ impl Inputs {
         self.watch = Some(watch);
     }
 
-    fn read_traffic(&mut self, arrivals: &Arrivals, folder: &Path) {
+    fn read_traffic(&mut self, arrivals: &Arrivals, folder: DataFiles<'_>) {
         match arrivals {
             Arrivals::Counts(counts) => self.read_counts(&counts.file, &counts.column, folder),
             Arrivals::Times(times) if !self.lists(&times.file) => {
@@ -223,7 +228,7 @@ impl Inputs {
         }
     }
 
-    fn read_counts(&mut self, file: &str, column: &str, folder: &Path) {
+    fn read_counts(&mut self, file: &str, column: &str, folder: DataFiles<'_>) {
         if self.lists(file) {
             return;
         }
@@ -236,7 +241,7 @@ impl Inputs {
         self.failures.extend(read.err().map(|error| ((file.to_owned(), column.to_owned()), error)));
     }
 
-    fn read_recordings<'a>(&mut self, distributions: impl Iterator<Item = &'a Distribution>, folder: &Path) {
+    fn read_recordings<'a>(&mut self, distributions: impl Iterator<Item = &'a Distribution>, folder: DataFiles<'_>) {
         for recording in distributions.flat_map(Distribution::recordings) {
             if self.lists(recording.file) {
                 continue;

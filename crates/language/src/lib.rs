@@ -11,6 +11,7 @@ use std::path::Path;
 
 pub mod bundles;
 pub mod catalog;
+mod files;
 pub mod inputs;
 pub mod layout;
 pub mod outages;
@@ -19,8 +20,9 @@ pub mod text;
 mod trace;
 pub mod validate;
 
+pub use files::DataFiles;
 use inputs::Inputs;
-use schema::Scenario;
+use schema::{Fault, Scenario};
 use text::{Diagnostic, Diagnostics, Guess, Source};
 
 /// A scenario that has been read, checked and can be run.
@@ -43,8 +45,16 @@ pub struct Loaded {
 ///
 /// Everything that is wrong with it, each with its place; unless the text itself cannot be read, which is one.
 pub fn parse(source: &Source, folder: &Path) -> Result<Loaded, Diagnostics> {
-    let mut scenario: Scenario = text::parse(source)?;
-    let inputs = Inputs::read(&scenario, folder);
+    check(Scenario::from_source(source)?, source, DataFiles::in_folder(folder))
+}
+
+/// Reads the data files of a scenario that was parsed from `source`, and validates it.
+///
+/// # Errors
+///
+/// Every validation error, each with its location.
+pub fn check(mut scenario: Scenario, source: &Source, files: DataFiles<'_>) -> Result<Loaded, Diagnostics> {
+    let inputs = Inputs::read_from(&scenario, files);
     let problems = validate::validate(&scenario, &inputs);
     if !problems.is_empty() {
         return Err(Diagnostics::locate(&problems, source));
@@ -59,10 +69,34 @@ pub fn parse(source: &Source, folder: &Path) -> Result<Loaded, Diagnostics> {
 ///
 /// The first thing that keeps it from being read.
 pub fn description(source: &Source) -> Result<String, Diagnostic> {
-    text::parse::<Scenario>(source).map(|scenario| scenario.description)
+    Scenario::from_source(source).map(|scenario| scenario.description)
+}
+
+impl Fault {
+    /// Parses a fault without validating it.
+    ///
+    /// # Errors
+    ///
+    /// The first syntax or type error.
+    #[inline(never)]
+    pub fn from_source(source: &Source) -> Result<Fault, Diagnostic> {
+        text::deserialize(source)
+    }
 }
 
 impl Scenario {
+    /// Parses a scenario without validating it.
+    ///
+    /// Prefer this to the generic [`text::parse`], which compiles the whole deserializer again in the calling crate.
+    ///
+    /// # Errors
+    ///
+    /// The first syntax or type error.
+    #[inline(never)]
+    pub fn from_source(source: &Source) -> Result<Scenario, Diagnostic> {
+        text::deserialize(source)
+    }
+
     /// It as a file, with all its defaults.
     pub fn written(&self) -> String {
         text::write("Scenario", self)

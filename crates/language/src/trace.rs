@@ -6,13 +6,13 @@
 //! never end. A scenario may be a stranger's, and its messages stand in the log of a CI system: of files
 //! outside of the scenario's folder they quote nothing.
 
-use std::fs::{self, File};
-use std::io::{Read, Take};
-use std::path::Path;
+use std::io::{self, Read, Take};
 
 use csv::{ErrorKind, Reader, StringRecord};
 use models::traffic::{CountTrace, TimeTrace};
 use sim_core::{Span, Time};
+
+use crate::files::DataFiles;
 
 /// The largest recording that is read, in bytes: 256 MiB. In memory it may take four times as much.
 const SIZE_MAX: u64 = 1 << 28;
@@ -28,7 +28,7 @@ const REQUESTS_MAX: u64 = 1 << 53;
 
 /// Reads requests per interval: the first column of `t_s`, `t_ms`, `t_us`, `t_ns` holds the
 /// beginning of each interval, `column` the counts. `file` is relative to the scenario's `folder`.
-pub(crate) fn read_counts(folder: &Path, file: &str, column: &str) -> Result<CountTrace, String> {
+pub(crate) fn read_counts(folder: DataFiles<'_>, file: &str, column: &str) -> Result<CountTrace, String> {
     let mut rows = Rows::open(folder, file)?;
     let (time, nanos) = rows.time_column()?;
     let count = rows.column(column)?;
@@ -63,20 +63,20 @@ pub(crate) fn read_counts(folder: &Path, file: &str, column: &str) -> Result<Cou
 }
 
 /// Reads arrival times from `column`, whose name ends in their unit.
-pub(crate) fn read_times(folder: &Path, file: &str, column: &str) -> Result<TimeTrace, String> {
+pub(crate) fn read_times(folder: DataFiles<'_>, file: &str, column: &str) -> Result<TimeTrace, String> {
     Ok(TimeTrace { times: read_column(folder, file, Some(column), true)? })
 }
 
 /// Reads durations in any order from `column`, or from the first one; the column's name ends in
 /// their unit.
-pub(crate) fn read_spans(folder: &Path, file: &str, column: Option<&str>) -> Result<Vec<Span>, String> {
+pub(crate) fn read_spans(folder: DataFiles<'_>, file: &str, column: Option<&str>) -> Result<Vec<Span>, String> {
     let times = read_column(folder, file, column, false)?;
     Ok(times.into_iter().map(|time| time.since(Time::ZERO)).collect())
 }
 
 /// Reads the tokens of prompts and answers from two columns.
 pub(crate) fn read_tokens(
-    folder: &Path,
+    folder: DataFiles<'_>,
     file: &str,
     (prompt, answer): &(String, String),
 ) -> Result<Vec<(u32, u32)>, String> {
@@ -90,7 +90,7 @@ pub(crate) fn read_tokens(
     Ok(tokens)
 }
 
-fn read_column(folder: &Path, file: &str, column: Option<&str>, sorted: bool) -> Result<Vec<Time>, String> {
+fn read_column(folder: DataFiles<'_>, file: &str, column: Option<&str>, sorted: bool) -> Result<Vec<Time>, String> {
     let mut rows = Rows::open(folder, file)?;
     let index = column.map_or(Ok(0), |column| rows.column(column))?;
     let nanos = rows.unit_of(index)?;
@@ -122,21 +122,16 @@ fn wrong(file: &str, line: Option<u64>, message: &str) -> String {
 }
 
 /// Reads a file of words, such as rules; messages about its content may quote it only if the second value is true.
-pub(crate) fn read_text(folder: &Path, file: &str) -> Result<(String, bool), String> {
-    let path = folder.join(file);
-    let file = path.display().to_string();
+pub(crate) fn read_text(folder: DataFiles<'_>, file: &str) -> Result<(String, bool), String> {
+    let (opened, may_quote) = (open(folder, file)?, folder.may_quote(file));
+    let file = folder.path(file).display().to_string();
     let unreadable = |cause| wrong(&file, None, &format!("cannot be read: {cause}"));
-    // Before it is opened: a pipe that nobody writes to would wait for ever.
-    if !fs::metadata(&path).map_err(unreadable)?.is_file() {
-        return Err(wrong(&file, None, "not a regular file"));
-    }
     let mut text = String::new();
-    let opened = File::open(&path).map_err(unreadable)?;
     opened.take(TEXT_MAX).read_to_string(&mut text).map_err(unreadable)?;
     if text.len() as u64 == TEXT_MAX {
         return Err(wrong(&file, None, &format!("more than {} MiB", TEXT_MAX >> 20)));
     }
-    Ok((text, is_within(folder, &path)))
+    Ok((text, may_quote))
 }
 
 /// A CSV file, row by row.
@@ -144,22 +139,16 @@ struct Rows {
     file: String,
     /// Whether messages may quote it.
     is_open: bool,
-    reader: Reader<Take<File>>,
+    reader: Reader<Take<Box<dyn Read>>>,
     header: StringRecord,
     row: StringRecord,
 }
 
 impl Rows {
-    fn open(folder: &Path, file: &str) -> Result<Rows, String> {
-        let path = folder.join(file);
-        let file = path.display().to_string();
+    fn open(folder: DataFiles<'_>, file: &str) -> Result<Rows, String> {
+        let (opened, is_open) = (open(folder, file)?, folder.may_quote(file));
+        let file = folder.path(file).display().to_string();
         let error = |message: &str| wrong(&file, None, message);
-        let unreadable = |cause| error(&format!("cannot be read: {cause}"));
-        // Before it is opened: a pipe that nobody writes to would wait for ever.
-        if !fs::metadata(&path).map_err(unreadable)?.is_file() {
-            return Err(error("not a regular file"));
-        }
-        let opened = File::open(&path).map_err(unreadable)?;
         let mut reader = csv::ReaderBuilder::new().trim(csv::Trim::All).from_reader(opened.take(SIZE_MAX));
         let header = reader.headers().cloned().map_err(|cause| explain(&file, &cause))?;
         if reader.position().byte() >= SIZE_MAX {
@@ -168,7 +157,7 @@ impl Rows {
         if header.is_empty() {
             return Err(error("the file is empty"));
         }
-        Ok(Rows { file, is_open: is_within(folder, &path), reader, header, row: StringRecord::new() })
+        Ok(Rows { file, is_open, reader, header, row: StringRecord::new() })
     }
 
     /// What stands in the file, as a message may say it.
@@ -275,10 +264,11 @@ impl Rows {
     }
 }
 
-/// Whether a file lies below `folder`, whatever its name and symbolic links make of it.
-fn is_within(folder: &Path, path: &Path) -> bool {
-    let folder = if folder.as_os_str().is_empty() { Path::new(".") } else { folder };
-    matches!((folder.canonicalize(), path.canonicalize()), (Ok(folder), Ok(path)) if path.starts_with(&folder))
+fn open(folder: DataFiles<'_>, file: &str) -> Result<Box<dyn Read>, String> {
+    folder.open(file).map_err(|cause| {
+        let prefix = if cause.kind() == io::ErrorKind::InvalidInput { "" } else { "cannot be read: " };
+        format!("{}: {prefix}{cause}", folder.path(file).display())
+    })
 }
 
 /// The CSV reader's error in our words, which name the line once.
@@ -296,14 +286,17 @@ fn explain(file: &str, cause: &csv::Error) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+    use std::path::Path;
+
     use super::*;
 
     /// What `read` makes of a file of that content, in a folder, under a name of its own.
-    fn read<T>(name: &str, content: &[u8], read: impl Fn(&Path, &str) -> T) -> T {
+    fn read<T>(name: &str, content: &[u8], read: impl Fn(DataFiles<'_>, &str) -> T) -> T {
         let folder = std::env::temp_dir();
         let file = format!("gameday-trace-{}-{name}.csv", std::process::id());
         fs::write(folder.join(&file), content).unwrap();
-        let result = read(&folder, &file);
+        let result = read(DataFiles::in_folder(&folder), &file);
         fs::remove_file(folder.join(&file)).unwrap();
         result
     }
@@ -361,7 +354,7 @@ mod tests {
             let got = complaint(read(name, content, |folder, file| read_counts(folder, file, "requests")));
             assert!(got.starts_with(expected), "{name}: {got}");
         }
-        let missing = complaint(read_counts(Path::new("/nowhere"), "log.csv", "requests"));
+        let missing = complaint(read_counts(DataFiles::in_folder(Path::new("/nowhere")), "log.csv", "requests"));
         assert!(missing.starts_with(": cannot be read: "), "{missing}");
     }
 
@@ -375,7 +368,7 @@ mod tests {
             let said = read(name, content, |folder, file| {
                 let scenario = folder.join(format!("{file}-scenario"));
                 fs::create_dir_all(&scenario).unwrap();
-                let result = read_spans(&scenario, &format!("../{file}"), None);
+                let result = read_spans(DataFiles::in_folder(&scenario), &format!("../{file}"), None);
                 fs::remove_dir_all(scenario).unwrap();
                 complaint(result)
             });
@@ -385,7 +378,10 @@ mod tests {
 
     #[test]
     fn only_regular_files_are_read() {
-        assert_eq!(complaint(read_counts(Path::new("/"), "dev/zero", "requests")), ": not a regular file");
+        assert_eq!(
+            complaint(read_counts(DataFiles::in_folder(Path::new("/")), "dev/zero", "requests")),
+            ": not a regular file"
+        );
     }
 
     #[test]

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use scenarios::schema::{Scenario, Step, walk};
-use scenarios::text::{self, Diagnostics, key};
+use scenarios::text::{Diagnostics, key};
 
 use crate::edit::{Edited, significant};
 use crate::places::place;
@@ -71,7 +71,7 @@ fn repeated(call: &str, often: f64) -> Option<String> {
 
 /// Corrects the calls that are guesses.
 pub(crate) fn correct(edited: &mut Edited, traced: &Sight, notes: &mut Vec<String>) -> Result<(), Diagnostics> {
-    let scenario: Scenario = text::parse(edited.source())?;
+    let scenario = Scenario::from_source(edited.source())?;
     let often = |name: &str, to: &str| {
         let seen = traced.table.get(name).filter(|seen| seen.ended > 0.0)?;
         Some(seen.calls.get(to).copied().unwrap_or(0.0) / seen.ended)
@@ -88,7 +88,7 @@ pub(crate) fn correct(edited: &mut Edited, traced: &Sight, notes: &mut Vec<Strin
             }
         }
     }
-    let scenario: Scenario = text::parse(edited.source())?;
+    let scenario = Scenario::from_source(edited.source())?;
     let mut calls = graph(&scenario);
     for (name, path, steps) in endpoints(&scenario) {
         let Some(seen) = traced.table.get(&name) else { continue };

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use scenarios::schema::Scenario;
-use scenarios::text::{self, Diagnostics, Source, key};
+use scenarios::text::{Diagnostics, Source, key};
 use sim_core::Ratio;
 
 use crate::edit::{Edited, significant};
@@ -97,7 +97,7 @@ impl Recordings {
         let metrics = metrics::summary(self.series.clone());
         let mut notes = Vec::new();
         let mut edited = Edited::new(source);
-        let mut scenario: Scenario = text::parse(edited.source())?;
+        let mut scenario = Scenario::from_source(edited.source())?;
         if scenario.services.is_empty() {
             let seen = [&visits.seen, &self.requests, &metrics.seen].into_iter().find(|seen| !seen.is_empty());
             let (services, workloads) = skeleton(seen.unwrap_or(&visits.seen), &visits.first);
@@ -105,11 +105,11 @@ impl Recordings {
             if scenario.workloads.is_empty() {
                 edited.set("workloads", &workloads, "")?;
             }
-            scenario = text::parse(edited.source())?;
+            scenario = Scenario::from_source(edited.source())?;
         }
         let traced = Sight::new(&scenario, &visits.seen, self.named(&["spans"]), &mut notes);
         calls::correct(&mut edited, &traced, &mut notes)?;
-        scenario = text::parse(edited.source())?;
+        scenario = Scenario::from_source(edited.source())?;
         let logged = Sight::new(&scenario, &self.requests, self.named(&["requests"]), &mut notes);
         let scraped = Sight::new(&scenario, &metrics.seen, self.named(&["series", "samples"]), &mut notes);
         if !metrics.unknown.is_empty() {

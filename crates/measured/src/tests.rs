@@ -78,7 +78,7 @@ fn fitted(into: &str, files: &[&(&str, String)]) -> Fitted {
 
 /// How long the first step of an endpoint takes on average, in milliseconds.
 fn work(fitted: &Fitted, place: &str) -> f64 {
-    let scenario: Scenario = scenarios::text::parse(&fitted.source).expect("it is right");
+    let scenario = Scenario::from_source(&fitted.source).expect("it is right");
     let (service, endpoint) = scenario.resolve(place).expect("it is there");
     let Step::Work(length) = &scenario.services[service].endpoints[endpoint][0] else { panic!("work comes first") };
     length.mean(&Default::default()).expect("nothing is recorded") * 1e3

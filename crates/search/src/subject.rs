@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use models::component::Component;
 use scenarios::Loaded;
 use scenarios::schema::{During, Expect, Fault, Scenario};
-use scenarios::text::{self, Code, Diagnostic, Diagnostics, Outline, Problem, Source, key};
+use scenarios::text::{Code, Diagnostic, Diagnostics, Outline, Problem, Source, key};
 use sim_core::Span;
 
 use crate::faults::{Blow, Faults};
@@ -111,8 +111,8 @@ impl Subject {
         let scenario = &given.scenario;
         let goals = goals(asked, &source, &folder, scenario)?;
         let accepts = |blow: &Blow| {
-            let fault: Fault =
-                text::parse(&Source::new("", blow.written())).expect("faults are written as they are read");
+            let fault =
+                Fault::from_source(&Source::new("", blow.written())).expect("faults are written as they are read");
             let with = Scenario { faults: vec![fault], ..scenario.clone() };
             scenarios::validate::validate(&with, &given.inputs)
                 .iter()

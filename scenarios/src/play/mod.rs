@@ -18,7 +18,7 @@ use std::path::PathBuf;
 
 use language::Loaded;
 use language::inputs::Inputs;
-use language::text::{self, Code, Diagnostic, Diagnostics, Source};
+use language::text::{Code, Diagnostic, Diagnostics, Source};
 use serde::Deserialize;
 use sim_core::{Span, Time};
 
@@ -163,12 +163,13 @@ impl Session {
     }
 
     fn load(&self, source: &Source) -> Result<Loaded, Diagnostics> {
-        if let Some(file) = Inputs::files(&text::parse(source)?).difference(&self.files).next() {
+        let scenario = language::schema::Scenario::from_source(source)?;
+        if let Some(file) = Inputs::files(&scenario).difference(&self.files).next() {
             let message = format!("{file:?} is not read: the scenario did not name it when the control room opened");
             let help = "name it in the scenario's file, and start `gameday play` again";
             return Err(Diagnostic::new(Code::TraceFile, source.name(), message).help(help).into());
         }
-        crate::parse(source, &self.folder)
+        crate::check(scenario, source, &self.folder)
     }
 
     /// Shows another text: as a `branch` of this name, or else in the place of what is shown.

@@ -10,7 +10,7 @@ use sim_core::strategy::Lever;
 use sim_core::{Distribution, Span};
 
 use super::{Scenario, Target};
-use crate::text::{self, Source};
+use crate::text::Source;
 
 /// Something that people do.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -66,7 +66,7 @@ impl Scenario {
     /// What is wrong with the first that leads nowhere, or with what comes of them all.
     fn with(&self, values: &[String]) -> Result<Scenario, String> {
         let source = values.iter().try_fold(Source::new("settings", self.written()), |source, value| source.set(value));
-        match source.map(|source| text::parse::<Scenario>(&source)) {
+        match source.map(|source| Scenario::from_source(&source)) {
             Ok(Ok(scenario)) => Ok(scenario),
             Ok(Err(error)) | Err(error) => Err(error.message),
         }

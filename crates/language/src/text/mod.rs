@@ -26,6 +26,7 @@ pub use codes::Code;
 pub use diagnostic::{Diagnostic, Diagnostics, Problem};
 pub use guess::{GUESS, Guess};
 pub use outline::Outline;
+pub(crate) use parse::deserialize;
 pub use parse::parse;
 pub use path::key;
 pub(crate) use path::{Path, Segment};

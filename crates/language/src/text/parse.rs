@@ -32,6 +32,11 @@ pub(crate) struct Failure {
 ///
 /// The first mistake: in the text's form, or in its fit to the type.
 pub fn parse<T: DeserializeOwned>(source: &Source) -> Result<T, Diagnostic> {
+    deserialize(source)
+}
+
+/// [`parse`] for use inside this crate. Clippy bans `parse`, so that no other crate compiles the schema's deserializer.
+pub(crate) fn deserialize<T: DeserializeOwned>(source: &Source) -> Result<T, Diagnostic> {
     let outline = Outline::parse(source.text()).map_err(|wrong| Diagnostic::locate(&wrong, source, None))?;
     let mut repairs = Repairs::new(source, outline);
     loop {

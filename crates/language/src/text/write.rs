@@ -31,7 +31,7 @@ pub(crate) fn inline<T: Serialize + DeserializeOwned + PartialEq>(strategy: &T) 
     for index in (0..fields.len()).rev() {
         let field = fields.remove(index);
         let shorter = format!("{}({})", outline.name(), fields.join(", "));
-        match super::parse::<T>(&Source::new("", &shorter)) {
+        match super::deserialize::<T>(&Source::new("", &shorter)) {
             Ok(read) if read == *strategy => shortest = shorter,
             _ => fields.insert(index, field),
         }

@@ -22,7 +22,7 @@ proptest! {
             text.replace_range(start..end, FRAGMENTS[fragment]);
         }
         let source = Source::new("fuzz.ron", text);
-        if let Err(diagnostic) = parse::<Scenario>(&source) {
+        if let Err(diagnostic) = deserialize::<Scenario>(&source) {
             prop_assert!(diagnostic.line.is_some() && diagnostic.column.is_some(), "{}", diagnostic.render(false));
             prop_assert!(diagnostic.render(false).contains(" --> fuzz.ron:"), "{}", diagnostic.render(false));
         }

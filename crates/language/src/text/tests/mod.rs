@@ -146,7 +146,7 @@ fn changed(from: &str, to: &str) -> String {
 }
 
 fn broken(text: &str) -> String {
-    match parse::<Scenario>(&Source::new("shop.ron", text)) {
+    match deserialize::<Scenario>(&Source::new("shop.ron", text)) {
         Ok(scenario) => panic!("should not parse: {scenario:?}"),
         Err(diagnostic) => diagnostic.render(false),
     }
@@ -154,7 +154,7 @@ fn broken(text: &str) -> String {
 
 fn set(arguments: &[&str]) -> Result<Scenario, Diagnostic> {
     let source = arguments.iter().try_fold(Source::new("shop.ron", GOOD), |source, argument| source.set(argument))?;
-    parse(&source)
+    deserialize(&source)
 }
 
 fn set_fails(argument: &str) -> String {

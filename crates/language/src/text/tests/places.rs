@@ -5,14 +5,14 @@ use super::*;
 #[test]
 fn places_are_those_of_the_file_as_it_was() {
     let broken = GOOD.replace("rate: \"10/s\"", "rate: \"10\"");
-    let alone = parse::<Scenario>(&Source::new("shop.ron", broken.clone())).unwrap_err();
+    let alone = deserialize::<Scenario>(&Source::new("shop.ron", broken.clone())).unwrap_err();
     let source = Source::new("shop.ron", broken);
     let source = source.set("name=A name that is\nmuch longer").unwrap().set("workloads.bots.from=europe").unwrap();
-    let overridden = parse::<Scenario>(&source).unwrap_err();
+    let overridden = deserialize::<Scenario>(&source).unwrap_err();
     assert_eq!(overridden, alone);
     // An override of an override: the last one is to blame.
     let source = Source::new("shop.ron", GOOD).set("services.shop.balancer=PowerOfChoices(choices: 3)").unwrap();
-    let message = parse::<Scenario>(&source.set("services.shop.balancer.choices=x").unwrap()).unwrap_err();
+    let message = deserialize::<Scenario>(&source.set("services.shop.balancer.choices=x").unwrap()).unwrap_err();
     assert_eq!((&*message.file, message.line, message.column), ("--set", Some(1), Some(32)));
 }
 
