@@ -26,3 +26,7 @@ pub mod world;
 pub use delivery::{pipeline, rollout};
 pub use kubernetes::{amount, api, cluster, cluster_autoscaler, incident, node, pod, scale, schedule};
 pub use support::slots;
+
+/// A hash of the sources of this crate that affect simulation results.
+#[doc(hidden)]
+pub const SOURCE_HASH: &str = env!("SOURCE_HASH");

@@ -107,3 +107,7 @@ impl Scenario {
         text::write_explained("Scenario", self, source)
     }
 }
+
+/// A hash of the sources of this crate that affect simulation results.
+#[doc(hidden)]
+pub const SOURCE_HASH: &str = env!("SOURCE_HASH");

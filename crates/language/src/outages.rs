@@ -1,7 +1,7 @@
 //! The famous outages of `scenarios/outages/`, built into the program so that their names do for files in any folder.
 
 macro_rules! files {
-    ($($name:literal),* $(,)?) => { &[$(($name, include_str!(concat!("../../../scenarios/outages/", $name, ".ron")))),*] };
+    ($($name:literal),* $(,)?) => { &[$(($name, include_str!(concat!(env!("OUTAGES_FOLDER"), $name, ".ron")))),*] };
 }
 
 /// Name and text of each, the oldest first.

@@ -20,3 +20,7 @@ pub mod slo;
 mod template;
 pub mod trace_context;
 pub mod watch;
+
+/// A hash of the sources of this crate that affect simulation results.
+#[doc(hidden)]
+pub const SOURCE_HASH: &str = env!("SOURCE_HASH");

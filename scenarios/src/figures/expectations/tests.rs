@@ -6,7 +6,7 @@ use insta::assert_snapshot;
 use language::text::Source;
 
 /// A scenario in which everything about a cluster is said, and right.
-const GOOD: &str = include_str!("../../../../crates/language/src/validate/tests/good.ron");
+const GOOD: &str = include_str!("good.ron");
 
 fn complaints(text: &str) -> Option<String> {
     let wrong = crate::parse(&Source::new("shop.ron", text), Path::new("."));
