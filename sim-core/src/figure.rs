@@ -49,6 +49,11 @@ pub enum Attention {
 }
 
 impl Metric {
+    /// Whether `other` is the same measurement. Releases may differ in how they rank and display it.
+    pub fn measures_same(&self, other: &Metric) -> bool {
+        (&self.kind, &self.subject, &self.name, &self.unit) == (&other.kind, &other.subject, &other.name, &other.unit)
+    }
+
     /// "web.latency.p99"; of the run "latency.p99".
     pub fn label(&self) -> String {
         if self.subject.is_empty() { self.name.clone() } else { format!("{}.{}", self.subject, self.name) }

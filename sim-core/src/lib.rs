@@ -5,6 +5,7 @@
 pub mod digest;
 pub mod dist;
 pub mod figure;
+pub mod format;
 pub mod keys;
 pub mod queue;
 pub mod results;
@@ -27,3 +28,7 @@ pub use rng::{Draw, Draws, Rng, Seed};
 pub use sim::{Cx, Observer, Sim, World};
 pub use time::{Span, Time};
 pub use units::{Bytes, Cores, Rate, Ratio};
+
+/// A hash of the sources of this crate that affect simulation results.
+#[doc(hidden)]
+pub const SOURCE_HASH: &str = env!("SOURCE_HASH");

@@ -86,7 +86,14 @@ fn schema<T: JsonSchema>() -> Schema {
 
 /// The JSON schema of a scenario file. RON's `Hpa(min: 2)` is `{"Hpa": {"min": 2}}` there, as serde has it.
 pub fn file() -> Value {
-    schema::<Scenario>().to_value()
+    let mut schema = schema::<Scenario>().to_value();
+    schema["properties"]["format"] = serde_json::json!({
+        "description": "Version of the file format. A release that is too old for the file reports that.",
+        "type": "integer",
+        "minimum": 1,
+        "default": sim_core::format::CURRENT,
+    });
+    schema
 }
 
 /// One thing that a file can choose, or a part of it that has fields.

@@ -9,6 +9,7 @@ mod diagnostic;
 mod edit;
 mod explain;
 mod guess;
+mod marker;
 mod outline;
 mod parse;
 mod path;

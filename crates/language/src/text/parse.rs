@@ -7,6 +7,7 @@ use serde::de::DeserializeOwned;
 
 use super::diagnostic::Diagnostic;
 use super::explain::explain;
+use super::marker;
 use super::outline::{Body, Group, Kind, Outline};
 use super::path::Segment;
 use super::repair::{CONSTANT, Repairs, is_no_name};
@@ -38,6 +39,10 @@ pub fn parse<T: DeserializeOwned>(source: &Source) -> Result<T, Diagnostic> {
 /// [`parse`] for use inside this crate. Clippy bans `parse`, so that no other crate compiles the schema's deserializer.
 pub(crate) fn deserialize<T: DeserializeOwned>(source: &Source) -> Result<T, Diagnostic> {
     let outline = Outline::parse(source.text()).map_err(|wrong| Diagnostic::locate(&wrong, source, None))?;
+    let marker = marker::find(&outline).map_err(|wrong| Diagnostic::locate(&wrong, source, Some(&outline)))?;
+    if let Some(marker) = marker {
+        return deserialize(&source.blanked(marker));
+    }
     let mut repairs = Repairs::new(source, outline);
     loop {
         let mut failure = match read::<T>(&repairs.text()) {

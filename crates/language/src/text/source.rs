@@ -68,10 +68,20 @@ impl Source {
     /// A file that is missing, a folder, unreadable, larger than [`SIZE_MAX`] (told from its
     /// metadata where it has some), not UTF-8, or holds nothing but comments.
     pub fn read(path: &str) -> Result<Source, Diagnostic> {
-        if let Some(text) = outages::text(path).filter(|_| !FilePath::new(path).is_file()) {
-            return Ok(Source::new(path, text));
+        Source::read_or_built_in(path, outages::OUTAGES)
+    }
+
+    /// Reads the file at `path`, or the entry of that name in `built_in`. A local `NAME` or `NAME.ron` wins over it.
+    ///
+    /// # Errors
+    ///
+    /// As [`Source::read`].
+    pub fn read_or_built_in(path: &str, built_in: &[(&str, &str)]) -> Result<Source, Diagnostic> {
+        if let Some((_, text)) = built_in.iter().find(|(name, _)| *name == path && !FilePath::new(path).is_file()) {
+            let local = format!("{path}.ron");
+            return if FilePath::new(&local).is_file() { Source::read(&local) } else { Ok(Source::new(path, *text)) };
         }
-        let fail = |error: io::Error| unreadable(path, &error);
+        let fail = |error: io::Error| unreadable(path, &error, built_in);
         let metadata = fs::metadata(path).map_err(fail)?;
         if metadata.is_dir() {
             return Err(Diagnostic::new(Code::Io, path, format!("{path} is a folder, not a scenario file")));
@@ -90,7 +100,7 @@ impl Source {
     pub fn read_from(reader: &mut dyn Read, path: &str) -> Result<Source, Diagnostic> {
         // A device or a pipe tells no length beforehand, and may never end.
         let mut bytes = Vec::new();
-        reader.take(SIZE_MAX + 1).read_to_end(&mut bytes).map_err(|error| unreadable(path, &error))?;
+        reader.take(SIZE_MAX + 1).read_to_end(&mut bytes).map_err(|error| unreadable(path, &error, &[]))?;
         if bytes.len() as u64 > SIZE_MAX {
             return Err(too_large(path, "more"));
         }
@@ -112,6 +122,13 @@ impl Source {
     /// The text, with its overrides.
     pub fn text(&self) -> &str {
         &self.text
+    }
+
+    /// This source with spaces in place of `span`. All locations stay valid.
+    pub(crate) fn blanked(&self, span: Range<usize>) -> Source {
+        let mut blanked = self.clone();
+        blanked.text.replace_range(span.clone(), &" ".repeat(span.len()));
+        blanked
     }
 
     /// Where the bytes `span` of the text are, in the user's own words.
@@ -200,7 +217,7 @@ fn not_utf8(path: &str, bytes: &[u8], error: std::str::Utf8Error) -> Diagnostic 
 }
 
 /// Says why `path` cannot be read, and which file was perhaps meant.
-fn unreadable(path: &str, error: &io::Error) -> Diagnostic {
+fn unreadable(path: &str, error: &io::Error, built_in: &[(&str, &str)]) -> Diagnostic {
     if error.kind() != io::ErrorKind::NotFound {
         return Diagnostic::new(Code::Io, path, format!("cannot read {path}: {error}"));
     }
@@ -211,6 +228,9 @@ fn unreadable(path: &str, error: &io::Error) -> Diagnostic {
         _ => FilePath::new("."),
     };
     let Ok(entries) = fs::read_dir(folder) else {
+        if let Some((name, _)) = built_in.iter().find(|(name, _)| wanted.file_stem() == Some(name.as_ref())) {
+            return missing.help(format!("did you mean the built-in scenario {name}?"));
+        }
         return missing.help(format!("the folder {} does not exist either", folder.display()));
     };
     let mut names: Vec<String> = entries
@@ -221,7 +241,9 @@ fn unreadable(path: &str, error: &io::Error) -> Diagnostic {
     let name = wanted.file_name().and_then(|name| name.to_str()).unwrap_or_default();
     let with_ending = format!("{}.ron", name.trim_end_matches(".ron"));
     let file = closest(&with_ending, names.iter().map(String::as_str)).map(|near| wanted.with_file_name(near));
-    match file.or_else(|| closest(path.trim_end_matches(".ron"), outages::names()).map(Into::into)) {
+    match file
+        .or_else(|| closest(path.trim_end_matches(".ron"), built_in.iter().map(|(name, _)| *name)).map(Into::into))
+    {
         Some(near) => missing.help(format!("did you mean {}?", near.display())),
         None if names.is_empty() => missing.help(format!("there is no .ron file in {}", folder.display())),
         None => {
