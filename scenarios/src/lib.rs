@@ -9,6 +9,7 @@ use std::path::Path;
 
 pub mod asked;
 pub mod assemble;
+pub mod built_in;
 pub mod count;
 mod figures;
 pub mod measure;
@@ -24,7 +25,12 @@ mod telemetry;
 pub use language::{DataFiles, Loaded, catalog, inputs, layout, outages, schema, text, validate};
 use text::{Diagnostics, Source};
 
-/// Reads and checks a scenario file.
+/// Hashes of all sources that affect simulation results, one per crate.
+#[doc(hidden)]
+pub const SOURCE_HASHES: &[&str] =
+    &[sim_core::SOURCE_HASH, models::SOURCE_HASH, monitoring::SOURCE_HASH, language::SOURCE_HASH, env!("SOURCE_HASH")];
+
+/// Reads and checks a scenario file, or the [built-in](built_in) scenario of that name.
 ///
 /// `overrides` are "path=value", applied to the file's text in order.
 ///
@@ -76,7 +82,7 @@ pub fn parse(source: &Source, folder: &Path) -> Result<Loaded, Diagnostics> {
 }
 
 fn check(scenario: schema::Scenario, source: &Source, folder: &Path) -> Result<Loaded, Diagnostics> {
-    let loaded = language::check(scenario, source, DataFiles::in_folder(folder))?;
+    let loaded = language::check(scenario, source, built_in::data_files(source.name(), folder))?;
     match figures::expectations(&loaded.scenario) {
         problems if problems.is_empty() => Ok(loaded),
         problems => Err(Diagnostics::locate(&problems, source)),
@@ -102,8 +108,23 @@ pub fn library(folder: &Path) -> Vec<(String, String)> {
 
 /// The famous outages that are built in, by name, and what each is about.
 pub fn famous_outages() -> Vec<(String, String)> {
-    let about = |name, text| language::description(&Source::new(name, text)).expect("the tests read them all");
-    outages::OUTAGES.iter().map(|&(name, text)| (name.to_owned(), about(name, text))).collect()
+    described(outages::OUTAGES)
+}
+
+/// The name and description of each scenario of the built-in library.
+pub fn built_in_library() -> Vec<(String, String)> {
+    described(built_in::SCENARIOS)
+}
+
+fn described(scenarios: &[(&str, &str)]) -> Vec<(String, String)> {
+    // The outline is enough, and much faster than deserializing each scenario.
+    let description = |text: &str| ron::from_str(&text[text::Outline::parse(text).ok()?.span("description")?]).ok();
+    scenarios.iter().map(|&(name, text)| (name.to_owned(), description(text).unwrap_or_default())).collect()
+}
+
+/// Every metric that a run of `scenario` can report, including those that are omitted when zero or not observed.
+pub fn metrics(scenario: &schema::Scenario) -> Vec<sim_core::figure::Metric> {
+    figures::known(&layout::Layout::of(scenario), schema::During::Whole)
 }
 
 /// The study files of `folder`, by name, and what each asks; none if it cannot be read.
@@ -125,7 +146,7 @@ fn files(folder: &Path, about: impl Fn(&str) -> Result<String, String>) -> Vec<(
 }
 
 fn source(path: &str, overrides: &[String]) -> Result<Source, Diagnostics> {
-    let read = Source::read(path)?;
+    let read = built_in::read(path)?;
     Ok(overrides.iter().try_fold(read, |source, text| source.set(text))?)
 }
 

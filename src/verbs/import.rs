@@ -47,7 +47,7 @@ pub(crate) fn import(args: &ImportArgs, console: &Console) -> anyhow::Result<Exi
     );
     anyhow::ensure!(args.into.is_none() || !recordings.files.is_empty(), "nothing to put into it");
     let source = match &args.into {
-        Some(path) => match Source::read(path) {
+        Some(path) => match scenarios::built_in::read(path) {
             Ok(source) => source,
             Err(mistake) => return invalid(mistake.into(), console),
         },

@@ -37,6 +37,7 @@ pub(crate) fn list(args: &ListArgs, console: &Console) -> anyhow::Result<Exit> {
         }
         None => {
             let scenarios = scenarios::library(Path::new(FOLDER));
+            let library = scenarios::built_in_library();
             let outages = scenarios::famous_outages();
             let studies = scenarios::studies(Path::new(STUDIES));
             match args.format {
@@ -47,11 +48,16 @@ pub(crate) fn list(args: &ListArgs, console: &Console) -> anyhow::Result<Exit> {
                     let (scenarios, studies) = (files(&scenarios), files(&studies));
                     let all = json!({
                         "scenarios": scenarios, "outages": files(&outages), "studies": studies,
-                        "strategies": strategies, "schema": schema,
+                        "library": files(&library), "strategies": strategies, "schema": schema,
                     });
                     format!("{all:#}\n")
                 }
-                Format::Human => table(&scenarios, &outages, &studies),
+                Format::Human => table(&[
+                    ("scenarios", &scenarios),
+                    ("built-in scenarios (gameday run NAME, or copy one with gameday new NAME --out FILE)", &library),
+                    ("outages", &outages),
+                    ("studies", &studies),
+                ]),
             }
         }
     };
@@ -101,7 +107,7 @@ fn wrapped(text: &str, width: usize, indent: usize) -> String {
     lines + "\n"
 }
 
-fn table(scenarios: &[(String, String)], outages: &[(String, String)], studies: &[(String, String)]) -> String {
+fn table(sections: &[(&str, &[(String, String)])]) -> String {
     let mut text = String::new();
     let mut section = |heading: &str, rows: Vec<(&str, &str)>| {
         let width = rows.iter().map(|(name, _)| name.chars().count()).max().unwrap_or(0);
@@ -111,7 +117,7 @@ fn table(scenarios: &[(String, String)], outages: &[(String, String)], studies: 
         }
         text.push('\n');
     };
-    for (heading, files) in [("scenarios", scenarios), ("outages", outages), ("studies", studies)] {
+    for (heading, files) in sections {
         if !files.is_empty() {
             section(heading, files.iter().map(|(file, about)| (file.as_str(), about.as_str())).collect());
         }

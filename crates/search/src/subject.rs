@@ -106,7 +106,8 @@ impl Subject {
     /// What is wrong with the file or a goal; or that no fault can be drawn.
     pub fn read(file: &str, overrides: &[String], asked: &[String]) -> Result<Subject, Diagnostics> {
         let folder = Path::new(file).parent().unwrap_or(Path::new("")).to_owned();
-        let mut source = overrides.iter().try_fold(Source::read(file)?, |source, text| source.set(text))?;
+        let mut source =
+            overrides.iter().try_fold(scenarios::built_in::read(file)?, |source, text| source.set(text))?;
         let given = scenarios::parse(&source, &folder)?;
         let scenario = &given.scenario;
         let goals = goals(asked, &source, &folder, scenario)?;

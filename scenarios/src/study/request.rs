@@ -9,6 +9,7 @@ use serde::Deserialize;
 
 use super::factor::{self, Factor, Level};
 use super::schema::{Design, Replications, WarmUp};
+use crate::built_in;
 
 /// A question to many runs: a scenario, what is varied in it, and what is looked at. It is what a study file says,
 /// before its scenario has been looked at.
@@ -93,7 +94,7 @@ impl Request {
     ///
     /// What is wrong with the file, with its place. A scenario is not looked at here.
     pub fn read(path: &str) -> Result<Request, Diagnostics> {
-        let source = Source::read(path)?;
+        let source = built_in::read(path)?;
         let is_study = Outline::parse(source.text()).is_ok_and(|outline| outline.name() == "Study");
         if !is_study {
             return Ok(Request::of_scenario(path));
@@ -114,9 +115,15 @@ impl Request {
         }
         factor::name(&mut study.factors);
         let beside = crate::folder_of(path).join(&study.scenario);
-        // The name of an outage is in no folder.
-        let is_name = !beside.is_file() && crate::outages::text(&study.scenario).is_some();
-        let scenario = if is_name { study.scenario.clone() } else { beside.to_string_lossy().into_owned() };
+        let scenario = match built_in::text(&study.scenario) {
+            // A copy beside the study wins over the built-in scenario.
+            Some(_) => [beside.clone(), beside.with_extension("ron")]
+                .into_iter()
+                .find(|copy| copy.is_file() && copy != Path::new(path))
+                .unwrap_or_else(|| study.scenario.clone().into()),
+            None => beside,
+        };
+        let scenario = scenario.to_string_lossy().into_owned();
         Ok(Request { scenario, margin: MARGIN, source: Some(source), ..study })
     }
 
