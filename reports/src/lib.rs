@@ -13,6 +13,7 @@ pub mod csv;
 pub mod exposition;
 mod figures;
 pub mod finding;
+pub mod format1;
 pub mod html;
 pub mod junit;
 pub mod markdown;

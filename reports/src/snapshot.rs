@@ -6,12 +6,17 @@
 //! files and compares with [`compare`], which knows of tolerances. The digest is stated, but does
 //! not count: figures do.
 
+mod file;
+
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use sim_core::figure::Metric;
 use sim_core::results::Results;
 
 use crate::words;
+use file::Snapshot;
+pub use file::{check_format, file_text};
 
 /// Kinds of subjects that are left out: there are too many of them for a summary.
 const LEFT_OUT: &str = "server";
@@ -40,36 +45,6 @@ fn six_digits(value: f64) -> f64 {
     format!("{value:.5e}").parse().unwrap_or(value)
 }
 
-/// What a text says: settings by name, figures by subject and name in order.
-#[derive(Debug, Default)]
-struct Snapshot<'a> {
-    settings: BTreeMap<&'a str, &'a str>,
-    figures: Vec<(&'a str, &'a str, f64, &'a str)>,
-}
-
-impl<'a> Snapshot<'a> {
-    fn read(text: &'a str) -> Result<Snapshot<'a>, String> {
-        let mut snapshot = Snapshot::default();
-        let mut subject = None;
-        for (number, line) in text.lines().enumerate().filter(|(_, line)| !line.trim().is_empty()) {
-            let odd = || format!("line {} is no line of a snapshot: {line}", number + 1);
-            if let Some(name) = line.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
-                subject = Some(name);
-                continue;
-            }
-            let Some(subject) = subject else {
-                let (name, value) = line.split_once(": ").ok_or_else(odd)?;
-                snapshot.settings.insert(name, value);
-                continue;
-            };
-            let (name, rest) = line.split_once(' ').ok_or_else(odd)?;
-            let (value, unit) = rest.split_once(' ').unwrap_or((rest, ""));
-            snapshot.figures.push((subject, name, value.parse().map_err(|_| odd())?, unit));
-        }
-        Ok(snapshot)
-    }
-}
-
 /// A figure that is not what it was.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Difference {
@@ -96,6 +71,22 @@ pub struct Comparison {
 ///
 /// A line in either that cannot be read.
 pub fn compare(golden: &str, now: &str, tolerance: f64) -> Result<Comparison, String> {
+    compare_across_releases(golden, now, tolerance, &[]).map(|(comparison, _)| comparison)
+}
+
+/// As [`compare`], but also returns the metrics that an upgrade added, which are not differences.
+///
+/// `possible` lists every metric that the scenario can report in this release.
+///
+/// # Errors
+///
+/// A line in either that cannot be read, or a format of a newer release.
+pub fn compare_across_releases(
+    golden: &str,
+    now: &str,
+    tolerance: f64,
+    possible: &[Metric],
+) -> Result<(Comparison, Vec<String>), String> {
     let (golden, now) = (Snapshot::read(golden)?, Snapshot::read(now)?);
     let mut comparison = Comparison { figures: golden.figures.len(), ..Comparison::default() };
     for (name, was) in golden.settings.iter().filter(|(name, _)| **name != "digest") {
@@ -119,10 +110,15 @@ pub fn compare(golden: &str, now: &str, tolerance: f64) -> Result<Comparison, St
             comparison.differences.push(difference(subject, name, unit, Some(was), is));
         }
     }
+    let mut added = Vec::new();
     for &(subject, name, is, unit) in now.figures.iter().filter(|one| rest.contains_key(&(one.0, one.1))) {
-        comparison.differences.push(difference(subject, name, unit, None, Some(is)));
+        if golden.predates(subject, name, possible) {
+            added.push(format!("{subject}: {name}"));
+        } else {
+            comparison.differences.push(difference(subject, name, unit, None, Some(is)));
+        }
     }
-    Ok(comparison)
+    Ok((comparison, added))
 }
 
 impl Comparison {

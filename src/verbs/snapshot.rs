@@ -7,6 +7,8 @@ use std::sync::atomic::AtomicBool;
 
 use anyhow::Context;
 use reports::snapshot;
+use sim_core::figure::Metric;
+use sim_core::format::FormatError;
 
 use super::run::simulate;
 use crate::args::{ProgressStyle, SnapshotArgs};
@@ -42,6 +44,10 @@ fn one(file: &str, args: &SnapshotArgs, console: &Console, stop: &AtomicBool) ->
         Err(error) if error.kind() == ErrorKind::NotFound => None,
         read => Some(read.with_context(|| format!("cannot read {}", place.display()))?),
     };
+    // Also with --update, which must not replace the file of a newer release.
+    if let Some(Err(newer @ FormatError::Newer(_))) = golden.as_deref().map(snapshot::check_format) {
+        return Err(newer).context(place.display().to_string());
+    }
     let run = simulate(&loaded, args.threads, ProgressStyle::Auto, console, stop)?;
     if let Some(overload) = &run.overload {
         anyhow::bail!("{file}: {overload}");
@@ -50,10 +56,11 @@ fn one(file: &str, args: &SnapshotArgs, console: &Console, stop: &AtomicBool) ->
         console.note(&format!("{file}: interrupted, nothing is compared or kept"));
         return Ok(Exit::Interrupted);
     }
-    let now = snapshot::text(&run.results);
+    let possible = scenarios::metrics(&loaded.scenario);
+    let now = snapshot::file_text(&run.results, &possible);
     let (holds, told) = match &golden {
         None => (false, format!("{file}: no golden figures at {}", place.display())),
-        Some(golden) => match told(file, golden, &now, args) {
+        Some(golden) => match told(file, golden, &now, &possible, args) {
             Err(_) if args.update => (false, format!("{file}: the golden figures could not be read")),
             told => told.with_context(|| format!("{} is damaged", place.display()))?,
         },
@@ -69,8 +76,15 @@ fn one(file: &str, args: &SnapshotArgs, console: &Console, stop: &AtomicBool) ->
 }
 
 /// Whether the figures are the golden ones, and what to say.
-fn told(file: &str, golden: &str, now: &str, args: &SnapshotArgs) -> anyhow::Result<(bool, String)> {
-    let comparison = snapshot::compare(golden, now, args.tolerance.fraction()).map_err(anyhow::Error::msg)?;
+fn told(
+    file: &str,
+    golden: &str,
+    now: &str,
+    possible: &[Metric],
+    args: &SnapshotArgs,
+) -> anyhow::Result<(bool, String)> {
+    let (comparison, added) = snapshot::compare_across_releases(golden, now, args.tolerance.fraction(), possible)
+        .map_err(anyhow::Error::msg)?;
     let beyond = comparison.differences.iter().filter(|difference| !difference.tolerated).count();
     let figures = comparison.figures;
     let verdict = match (comparison.holds(), comparison.differences.len()) {
@@ -81,7 +95,14 @@ fn told(file: &str, golden: &str, now: &str, args: &SnapshotArgs) -> anyhow::Res
         (false, _) if !comparison.settings.is_empty() => format!("{file}: another run than the golden one"),
         (false, _) => format!("{file}: {beyond} figures are not the golden ones, which have {figures}"),
     };
-    Ok((comparison.holds(), format!("{verdict}\n{}", comparison.text()).trim_end().to_owned()))
+    let mut text = format!("{verdict}\n{}", comparison.text());
+    if !added.is_empty() {
+        text += &format!(
+            "note: new metrics that the snapshot does not have yet (--update adds them):\n  {}",
+            added.join("\n  ")
+        );
+    }
+    Ok((comparison.holds(), text.trim_end().to_owned()))
 }
 
 /// `snapshots/` beside the scenario, and its name.

@@ -1,0 +1,34 @@
+//! The metrics of the release that wrote format 1.
+//!
+//! Its files omit metrics that were zero or not observed. This list tells those apart from metrics that were added later.
+
+const REQUESTS: &str = "requests ok failed rate ok_share latency.* failed.error failed.queue_full failed.deadline_exceeded \
+    failed.timeout failed.refused failed.reset failed.lost failed.no_backend failed.dependency failed.cancelled";
+
+/// Metric names by kind of subject. A trailing `*` matches any suffix.
+const METRICS: [(&str, &str); 10] = [
+    ("run", REQUESTS),
+    ("workload", REQUESTS),
+    ("region", REQUESTS),
+    ("service", REQUESTS),
+    (
+        "service",
+        "attempts utilisation cpu in_service waiting wait.mean wait.p99 replicas.mean replicas.desired.max \
+         replicas.ready.max replicas.desired.end replica_hours scaled.out scaled.in forecast_error probes.*",
+    ),
+    ("server", "taken working"),
+    (
+        "cluster",
+        "nodes nodes.ready pods.pending pods.running pods.ending cpu.requested cpu.used memory.requested memory.used \
+         node_hours commands unschedulable cost healing.*",
+    ),
+    ("release", "promoted rolled_back took harmed users_harmed detect recover judged"),
+    ("fault", "strikes victims detected detect.mean recover.mean good.before good.during good.after"),
+    ("check", "breaks broken"),
+];
+
+/// Whether that release measured the metric `name` for subjects of `kind`.
+pub fn has_metric(kind: &str, name: &str) -> bool {
+    let mut patterns = METRICS.iter().filter(|(of, _)| *of == kind).flat_map(|(_, names)| names.split(' '));
+    patterns.any(|pattern| pattern.strip_suffix('*').map_or(pattern == name, |prefix| name.starts_with(prefix)))
+}

@@ -1,0 +1,108 @@
+//! Snapshot files in every format, and which metrics their writer knew.
+//!
+//! A metric can be absent because it was zero or not observed (`failed.timeout`), or because the release did not have
+//! it. Its appearance is a regression in the first case and harmless in the second. Format 3 therefore lists the
+//! metrics that it omits.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use sim_core::figure::{Attention, Metric};
+use sim_core::format::{self, FormatError};
+use sim_core::results::Results;
+
+use crate::format1;
+
+/// The content of a snapshot file: the format marker, the omitted metrics by kind of subject, and [`text`](super::text).
+///
+/// `possible` lists every metric that the scenario can report.
+pub fn file_text(results: &Results, possible: &[Metric]) -> String {
+    let reported: BTreeSet<_> =
+        results.figures.iter().map(|figure| (&figure.metric.kind, &figure.metric.name)).collect();
+    let mut omitted: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for metric in possible.iter().filter(|metric| !reported.contains(&(&metric.kind, &metric.name))) {
+        omitted.entry(&metric.kind).or_default().insert(&metric.name);
+    }
+    let lines =
+        omitted.into_iter().map(|(kind, names)| format!("omitted {kind}: {}\n", Vec::from_iter(names).join(" ")));
+    format!("format: {}\n{}{}", format::CURRENT, lines.collect::<String>(), super::text(results))
+}
+
+/// The format marker of a snapshot, if it has one.
+///
+/// # Errors
+///
+/// If this release cannot read that format.
+pub fn check_format(text: &str) -> Result<Option<u32>, FormatError> {
+    lines(text).find_map(|line| line.strip_prefix("format:")).map(format::parse).transpose()
+}
+
+fn lines(text: &str) -> impl Iterator<Item = &str> {
+    text.trim_start_matches('\u{feff}').lines().map(str::trim)
+}
+
+/// A parsed snapshot.
+#[derive(Debug, Default)]
+pub(super) struct Snapshot<'a> {
+    format: u32,
+    pub(super) settings: BTreeMap<&'a str, &'a str>,
+    /// Section, name, value and unit, in the file's order.
+    pub(super) figures: Vec<(&'a str, &'a str, f64, &'a str)>,
+    sections: BTreeSet<&'a str>,
+    /// The kind and name of each metric that the file reports or lists as omitted.
+    mentioned: BTreeSet<(&'a str, &'a str)>,
+}
+
+impl<'a> Snapshot<'a> {
+    pub(super) fn read(text: &'a str) -> Result<Snapshot<'a>, String> {
+        let marker = check_format(text).map_err(|error| error.to_string())?;
+        let mut snapshot = Snapshot::default();
+        let mut section = None;
+        for (number, line) in lines(text).enumerate().filter(|(_, line)| !line.is_empty()) {
+            let invalid = || format!("line {} is not part of a snapshot: {line}", number + 1);
+            if let Some(name) = line.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+                section = Some(name);
+            } else if let Some(section) = section {
+                let (name, rest) = line.split_once(' ').ok_or_else(invalid)?;
+                let (value, unit) = rest.split_once(' ').unwrap_or((rest, ""));
+                snapshot.figures.push((section, name, value.parse().map_err(|_| invalid())?, unit));
+                snapshot.sections.insert(section);
+                snapshot.mentioned.insert((kind_of(section), name));
+            } else {
+                let (key, value) = line.split_once(':').ok_or_else(invalid)?;
+                if let Some(kind) = key.strip_prefix("omitted ") {
+                    snapshot.mentioned.extend(value.split_whitespace().map(|name| (kind, name)));
+                } else if key != "format" {
+                    snapshot.settings.insert(key, value.trim());
+                }
+            }
+        }
+        let has = |name| snapshot.mentioned.contains(&("run", name));
+        snapshot.format = marker.unwrap_or(if has("requests") && !has("good_share") { 1 } else { 2 });
+        Ok(snapshot)
+    }
+
+    /// Whether the release that wrote this snapshot did not have the metric. In doubt the answer is no.
+    pub(super) fn predates(&self, section: &str, name: &str, possible: &[Metric]) -> bool {
+        let kind = kind_of(section);
+        if self.mentioned.contains(&(kind, name)) {
+            return false;
+        }
+        // A new section means that the scenario has a new service, fault or other subject.
+        let metric = possible.iter().find(|metric| metric.kind == kind && metric.name == name);
+        let metric = metric.filter(|_| self.sections.contains(section));
+        match self.format {
+            1 => !format1::has_metric(kind, name),
+            // Format 2 omits a request metric only if it is rare, or if a count that it does report is zero.
+            2 => {
+                ["run", "workload", "region", "service"].contains(&kind)
+                    && metric.is_some_and(|metric| metric.attention != Attention::Rare)
+            }
+            _ => metric.is_some(),
+        }
+    }
+}
+
+/// `service` for the section `service web`.
+fn kind_of(section: &str) -> &str {
+    section.split_once(' ').map_or(section, |(kind, _)| kind)
+}
