@@ -21,7 +21,11 @@ fn sweep(results: &StudyResults) -> String {
     let mut table = header(results, "point", "metric,unit,mean,half_width,n,median,median_low,median_high");
     for (index, point) in results.points.iter().enumerate() {
         for (metric, estimate) in results.metrics.iter().zip(&point.estimates) {
-            let n = estimate.samples.iter().filter(|value| !value.is_nan()).count();
+            let n = match &estimate.samples[..] {
+                // Only the mean was recorded.
+                [] if !estimate.mean.is_nan() => point.replications as usize,
+                samples => samples.iter().filter(|value| !value.is_nan()).count(),
+            };
             let half_width = number(estimate.half_width.unwrap_or(f64::NAN));
             let figures = [metric.label(), metric.unit.clone(), number(estimate.mean), half_width, n.to_string()];
             let median = estimate.median.unwrap_or([f64::NAN; 3]).map(number);

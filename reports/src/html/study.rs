@@ -125,7 +125,11 @@ fn differences(results: &StudyResults) -> Shown {
         Column::numbers("p (Holm)", column(&|one| one.p.map_or_else(missing, p_value))),
         Column::text("verdict", column(&|one| one.verdict.words().to_owned())),
     ];
-    Some((cut("Each pair met the same customers; 95 % intervals", all.len(), "differences.csv"), columns))
+    let caption = match all.iter().any(|one| one.pairs == 0) {
+        true => "Runs that recorded only their means are compared unpaired (Welch's t-test); 95 % intervals",
+        false => "Each pair met the same customers; 95 % intervals",
+    };
+    Some((cut(caption, all.len(), "differences.csv"), columns))
 }
 
 /// A row a point that nobody beats in everything.

@@ -10,10 +10,8 @@ use sim_core::study::{Comparison, Estimate, Factor, Point, StudyResults, Verdict
 use super::execute::Sample;
 use super::factor::Level;
 use super::plan::Plan;
+use super::summary::{LEVEL, Summary, unpaired};
 use crate::figures::{CHANCE, over_replications};
-
-/// Confidence of all intervals and verdicts.
-const LEVEL: f64 = 0.95;
 
 /// A difference between shares that matters, in points of a hundred.
 const SHARE_MARGIN: f64 = 0.1;
@@ -27,9 +25,20 @@ const TRADED: [&[&str]; 3] = [&["$", "h"], &["ms"], &["%"]];
 ///
 /// If there is not a list of samples for each point.
 pub fn analyse(plan: &Plan, samples: &[Vec<Sample>]) -> StudyResults {
+    analyse_with_summaries(plan, samples, &[])
+}
+
+/// As [`analyse`], but the points at the given indices have a [`Summary`] in place of samples.
+///
+/// # Panics
+///
+/// If there is not a list of samples, possibly empty, for each point.
+pub fn analyse_with_summaries(plan: &Plan, samples: &[Vec<Sample>], summaries: &[(usize, Summary)]) -> StudyResults {
     assert_eq!(plan.points.len(), samples.len(), "every point has its samples");
     let factors = factors(plan);
-    let points: Vec<Point> = (0..samples.len()).map(|index| point(plan, &factors, index, &samples[index])).collect();
+    let mut points: Vec<Point> =
+        (0..samples.len()).map(|index| point(plan, &factors, index, &samples[index])).collect();
+    summaries.iter().for_each(|(index, summary)| summary.fill(&mut points[*index]));
     let metrics = plan.metrics.clone();
     let judge = Judge { points: &points, metrics: &metrics, margin: plan.margin };
     let mut comparisons = Vec::new();
@@ -96,9 +105,18 @@ pub fn across(studies: &[(String, StudyResults)], margin: f64) -> Result<StudyRe
             return Err(format!("{name} and {other} have different seeds, so their runs are no pairs"));
         }
     }
-    let has = |study: &StudyResults, metric: &Metric| study.metrics.iter().any(|known| known == metric);
-    let metrics: Vec<Metric> =
+    let has = |study: &StudyResults, metric: &Metric| study.metrics.iter().any(|known| known.measures_same(metric));
+    let mut metrics: Vec<Metric> =
         base.metrics.iter().filter(|metric| studies.iter().all(|(_, study)| has(study, metric))).cloned().collect();
+    if metrics.is_empty() {
+        return Err("the sweeps have no metric in common; run them with the same --metric options".to_owned());
+    }
+    // An earlier release may not have known which direction is better, and could then never show a regression.
+    for metric in metrics.iter_mut().filter(|metric| metric.better == Better::Neither) {
+        let same = studies.iter().flat_map(|(_, study)| &study.metrics).filter(|known| known.measures_same(metric));
+        let direction = same.map(|known| known.better).find(|better| *better != Better::Neither);
+        metric.better = direction.unwrap_or(Better::Neither);
+    }
     let (mut points, mut pairs) = (Vec::new(), Vec::new());
     for (index, (name, study)) in studies.iter().enumerate() {
         for (at, point) in study.points.iter().enumerate() {
@@ -106,7 +124,8 @@ pub fn across(studies: &[(String, StudyResults)], margin: f64) -> Result<StudyRe
             if let Some(baseline) = baseline.filter(|_| index > 0) {
                 pairs.push((baseline, points.len()));
             }
-            let number = |metric| study.metrics.iter().position(|known| known == metric).expect("all have it");
+            let number =
+                |metric| study.metrics.iter().position(|known| known.measures_same(metric)).expect("all have it");
             let estimates = metrics.iter().map(|metric| study.points[at].estimates[number(metric)].clone()).collect();
             let label = if study.points.len() == 1 { name.clone() } else { format!("{name}: {}", point.label) };
             points.push(Point { label, levels: Vec::new(), estimates, ..point.clone() });
@@ -205,6 +224,9 @@ impl Judge<'_> {
     /// One comparison, its p-value not yet corrected; `None` if no replication has both figures.
     fn pair(&self, metric: usize, baseline: usize, other: usize) -> Option<Comparison> {
         let samples = |point: usize| &self.points[point].estimates[metric].samples;
+        if samples(baseline).is_empty() || samples(other).is_empty() {
+            return unpaired(self.points, metric, &self.metrics[metric].unit, baseline, other);
+        }
         let both = samples(baseline).iter().zip(samples(other)).filter(|(a, b)| !a.is_nan() && !b.is_nan());
         let (a, b): (Vec<f64>, Vec<f64>) = both.map(|(a, b)| (*a, *b)).unzip();
         if a.is_empty() {

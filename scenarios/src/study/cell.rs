@@ -93,6 +93,21 @@ impl Cell {
         Cell { figures, digest: run.digest, events: run.events, requests: run.requests, timeline }
     }
 
+    /// Reads a cell in format 1, which has a unit on each line and no timeline. `None` if it is damaged.
+    pub fn parse_format1(text: &str) -> Option<Cell> {
+        let text = text.strip_suffix('\n')?;
+        let (body, end) = text.split_at(text.rfind('\n').map_or(0, |newline| newline + 1));
+        let (end, checksum) = end.rsplit_once('\t')?;
+        if checksum != format!("{:016x}", hash(0, body)) {
+            return None;
+        }
+        let without_unit = |line| {
+            let [kind, subject, name, _, value] = fields(line)?;
+            Some(format!("{kind}\t{subject}\t{name}\t{value}\n"))
+        };
+        Cell::parse(&sealed(body.lines().map(without_unit).collect::<Option<String>>()? + end))
+    }
+
     /// The value of a figure; NaN if it makes no sense in this run.
     pub fn value(&self, Metric { kind, subject, name, .. }: &Metric) -> f64 {
         let found = self.figures.iter().find(|(figure, _)| figure.each_ref() == [kind, subject, name]);

@@ -25,6 +25,7 @@ mod request;
 mod schema;
 mod sobol;
 mod store;
+mod summary;
 mod tune;
 mod variants;
 
@@ -33,7 +34,7 @@ mod tests;
 
 pub use advise::{Advice, Cure, INDIFFERENCE, Standing};
 pub use aims::{Goal, Limit};
-pub use analyse::{across, analyse};
+pub use analyse::{across, analyse, analyse_with_summaries};
 pub use cell::{Cell, CellName, Fingerprint};
 pub use execute::{Finished, Progress, Sample, Share, Work};
 pub use factor::{Factor, Level, split_outside};
@@ -42,5 +43,6 @@ pub use prepare::Prepared;
 pub use request::{MARGIN, Request, Variant};
 pub use schema::{Design, Precision, Replications, WarmUp};
 pub use store::{Claim, Got, Piece, Store, gather, once};
+pub use summary::Summary;
 pub use tune::{Search, Tuned, tune};
 pub use variants::variants;

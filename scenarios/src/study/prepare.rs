@@ -44,7 +44,34 @@ impl Request {
     ///
     /// Everything that is wrong with the study or with the scenario of one of its points.
     pub fn prepare(&self, stop: &AtomicBool) -> Result<Prepared, Diagnostics> {
-        let (points, mut scenarios) = self.points()?;
+        let (points, scenarios) = self.points()?;
+        self.plan(points, scenarios, stop)
+    }
+
+    /// As [`prepare`](Request::prepare), with the scenario of each of the `variants` already loaded.
+    ///
+    /// # Errors
+    ///
+    /// Everything that is wrong with the study.
+    ///
+    /// # Panics
+    ///
+    /// If there are no variants, or not one scenario for each.
+    pub fn prepare_variants(&self, scenarios: Vec<Loaded>, stop: &AtomicBool) -> Result<Prepared, Diagnostics> {
+        assert_eq!(scenarios.len(), self.variants.len(), "every variant has a scenario");
+        self.plan(self.variant_labels(), scenarios, stop)
+    }
+
+    fn variant_labels(&self) -> Vec<Labelled> {
+        self.variants.iter().map(|variant| (variant.label.clone(), Vec::new())).collect()
+    }
+
+    fn plan(
+        &self,
+        points: Vec<Labelled>,
+        mut scenarios: Vec<Loaded>,
+        stop: &AtomicBool,
+    ) -> Result<Prepared, Diagnostics> {
         let first = &scenarios[0];
         let seed = first.scenario.seed;
         if let Some(other) = scenarios.iter().position(|loaded| loaded.scenario.seed != seed) {
@@ -119,8 +146,7 @@ impl Request {
         if !self.variants.is_empty() {
             let load = |variant: &Variant| crate::load(&variant.file, &[&self.set[..], &variant.set].concat());
             let loaded = self.variants.iter().map(load).collect::<Result<_, _>>()?;
-            let labels = self.variants.iter().map(|variant| (variant.label.clone(), Vec::new()));
-            return Ok((labels.collect(), loaded));
+            return Ok((self.variant_labels(), loaded));
         }
         let base = crate::source(&self.scenario, &[])?;
         let base = self.set.iter().try_fold(base, |source, text| source.set(text));
