@@ -102,6 +102,8 @@ pub(crate) enum Verb {
     Mcp(McpArgs),
     /// Print a completion script for a shell
     Completions(CompletionsArgs),
+    /// Write the man pages to a folder
+    Man(ManArgs),
 }
 
 /// Threads that each processor may have to share: more make nothing quicker, and each takes memory.
@@ -349,7 +351,7 @@ fn some_time(text: &str) -> Result<Span, String> {
 
 #[derive(Debug, Args)]
 pub(crate) struct NewArgs {
-    /// Which template, or which outage of `gameday list` to copy
+    /// Template or built-in scenario to copy (see --list and `gameday list`)
     #[arg(default_value = "hello")]
     pub(crate) template: String,
     /// Write to this file, which must not exist, instead of standard output
@@ -389,6 +391,13 @@ pub(crate) struct CompletionsArgs {
     /// The shell
     #[arg(value_name = "SHELL")]
     pub(crate) shell: Shell,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ManArgs {
+    /// Folder for gameday.1 and one page per subcommand
+    #[arg(value_name = "DIR")]
+    pub(crate) folder: PathBuf,
 }
 
 #[cfg(test)]

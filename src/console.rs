@@ -65,6 +65,11 @@ impl Console {
         }
     }
 
+    /// Reports something that changes how the result must be read, even with `--quiet`.
+    pub(crate) fn warning(&self, text: &str) {
+        complain(&format!("warning: {text}"));
+    }
+
     /// Tells a detail, if verbose.
     pub(crate) fn detail(&self, text: &str) {
         if self.verbose {

@@ -18,6 +18,8 @@ use sim_core::rng::hash_name;
 
 use partial::Partial;
 
+use crate::stored::{self, format1};
+
 /// The file that says what a folder holds and which files the program has made in it.
 const MANIFEST: &str = "manifest.json";
 /// What a study is at, among its finished runs: there as soon as it begins.
@@ -100,6 +102,17 @@ impl Folder {
         Ok(())
     }
 
+    /// As [`Folder::write`], unless `name` collides with a file or folder of the results. Returns the stored name.
+    pub(crate) fn write_new(&mut self, name: &str, bytes: &[u8]) -> anyhow::Result<Option<String>> {
+        let name = short(name);
+        let collides = |file: &str| Path::new(file).starts_with(&name) || Path::new(&name).starts_with(file);
+        if collides(MANIFEST) || self.files.iter().any(|file| collides(file)) {
+            return Ok(None);
+        }
+        self.write(&name, bytes)?;
+        Ok(Some(name))
+    }
+
     /// Writes a file that is in its place at once, whole or not at all, and is no part of the results.
     pub(crate) fn write_now(&self, name: &str, bytes: impl AsRef<[u8]>) -> io::Result<()> {
         let (aside, path) = (self.partial.results().join(name), self.place.join(name));
@@ -111,7 +124,8 @@ impl Folder {
     }
 
     /// Puts the folder in its place with `manifest`, to which it adds the files; returns their number.
-    pub(crate) fn finish(mut self, mut manifest: Value) -> anyhow::Result<usize> {
+    pub(crate) fn finish(mut self, manifest: Value) -> anyhow::Result<usize> {
+        let mut manifest = stored::marked(manifest);
         self.files.insert(MANIFEST.to_owned());
         manifest["files"] = json!(self.files);
         self.write(MANIFEST, format!("{manifest:#}\n"))?;
@@ -160,6 +174,7 @@ impl Folder {
 
 /// Refuses to write results of a `kind` to `place` if something else stands there, or no folder can.
 pub(crate) fn check(place: &Path, kind: Kind) -> anyhow::Result<()> {
+    check_format(place)?;
     made_by_us(place, kind)?;
     let shown = place.display();
     let Ok(real) = place.canonicalize() else {
@@ -186,6 +201,12 @@ pub(crate) fn check(place: &Path, kind: Kind) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Fails if a newer release wrote the results at `place`.
+pub(crate) fn check_format(place: &Path) -> anyhow::Result<()> {
+    let check = |path: PathBuf| ours(&path).map_or(Ok(()), |file| stored::check_marker(&file, &path));
+    check(place.join(MANIFEST)).and_then(|()| check(place.join(PLAN)))
+}
+
 /// The manifest of the results at `place`, if there are any.
 pub(crate) fn manifest(place: &Path) -> Option<Value> {
     ours(&place.join(MANIFEST))
@@ -202,6 +223,7 @@ pub(crate) fn kind(place: &Path) -> Option<Kind> {
         Some(manifest) if manifest.get("search").is_some() => Some(Kind::Search),
         Some(manifest) if manifest.get("study").is_none() => Some(Kind::Run),
         Some(_) => Some(Kind::Study),
+        None if format1::plan(place).is_some() => Some(Kind::Study),
         None => plan(place).map(|plan| if plan.get("search").is_some() { Kind::Search } else { Kind::Study }),
     }
 }
@@ -226,7 +248,10 @@ fn made_by_us(place: &Path, wanted: Kind) -> anyhow::Result<BTreeSet<PathBuf>> {
         }
         _ => {}
     }
-    let Some(manifest) = ours(&place.join(MANIFEST)) else { return Ok(BTreeSet::new()) };
+    let Some(manifest) = ours(&place.join(MANIFEST)) else {
+        let unfinished = format1::plan(place).map(|_| [format1::PLAN, format1::BUILD].map(PathBuf::from));
+        return Ok(unfinished.into_iter().flatten().collect());
+    };
     if let Some(files) = manifest["files"].as_array() {
         return Ok(files.iter().filter_map(|file| file.as_str().map(PathBuf::from)).collect());
     }
@@ -251,7 +276,7 @@ fn is_free(place: &Path) -> io::Result<bool> {
 
 /// The manifest or plan at `path`, if there is one and it is this program's.
 fn ours(path: &Path) -> Option<Value> {
-    let value: Value = serde_json::from_slice(&fs::read(path).ok()?).ok()?;
+    let value = stored::parse_json(&fs::read_to_string(path).ok()?).ok()?;
     value["gameday"].is_string().then_some(value)
 }
 

@@ -13,6 +13,7 @@ mod folder;
 mod interrupt;
 mod opener;
 mod progress;
+mod stored;
 mod study;
 mod summary;
 mod verbs;
@@ -47,6 +48,7 @@ fn main() -> ExitCode {
         #[cfg(feature = "mcp")]
         Verb::Mcp(args) => verbs::mcp::mcp(args, &console),
         Verb::Completions(args) => verbs::completions::completions(args, &console),
+        Verb::Man(args) => verbs::man::man(args, &console),
     };
     let exit = result.unwrap_or_else(|error| {
         console.error(&error);

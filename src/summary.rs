@@ -46,7 +46,7 @@ pub(crate) fn object(run: &Run) -> Value {
     if results.figures.iter().any(|figure| figure.metric.kind == "cluster") {
         object["cluster"] = cluster_object(results);
     }
-    object
+    crate::stored::marked(object)
 }
 
 /// When whose requests went badly, and why.

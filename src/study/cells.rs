@@ -4,6 +4,7 @@
 //! program runs it again. A claim is a lock that the operating system holds for a process and drops with it, so
 //! nobody waits for the dead.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -11,10 +12,10 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use scenarios::Loaded;
 use scenarios::run::Run;
-use scenarios::study::{Cell, CellName, Claim, Fingerprint, Got, Piece, Store, gather};
+use scenarios::study::{CellName, Claim, Fingerprint, Got, Piece, Store, gather};
 
-use super::place::Place;
 use crate::folder::Folder;
+use crate::stored::Simulator;
 
 /// The folder of finished runs within a study's folder.
 const FOLDER: &str = "cells";
@@ -22,29 +23,47 @@ const FOLDER: &str = "cells";
 const CELL: &str = "cell";
 /// The ending of claims.
 const LOCK: &str = "lock";
-/// The first line of a cell.
-const MADE_BY: &str = concat!("sources\t", env!("GAMEDAY_SOURCES"), "\n");
 
-impl Place {
-    /// Takes over the cells of another study's folder that are not here yet.
+/// The runs of one simulator in a results folder.
+#[derive(Debug)]
+pub(crate) struct Cells {
+    pub(crate) folder: Folder,
+    pub(crate) simulator: Simulator,
+}
+
+impl Cells {
+    /// Copies the cells of another study's folder that are not here yet.
     pub(crate) fn take_from(&self, other: &Path) -> anyhow::Result<()> {
-        for path in files(other)?.into_iter().filter(|path| is_cell(path)) {
-            let name = path.file_name().unwrap_or_default().to_string_lossy();
-            let name = format!("{FOLDER}/{name}");
+        for (name, path) in cell_files(other)? {
             // Both are the same if they are whole; one that was cut short on its way here is shorter.
-            let length = |path: &Path| read(path).map(|text| text.len());
-            if length(&self.path().join(&name)) < length(&path) {
-                let taken = fs::read(&path).and_then(|text| self.folder.write_now(&name, text));
-                taken.with_context(|| format!("cannot take over {}", path.display()))?;
+            let is_longer = |body: &String| self.load(name).is_none_or(|here| here.len() < body.len());
+            if let Some(body) = self.read(&path).filter(is_longer) {
+                self.write(name, &body).with_context(|| format!("cannot take over {}", path.display()))?;
             }
         }
         Ok(())
+    }
+
+    /// Waits until no other process that shares it writes results, and keeps them from that until the claim is dropped.
+    pub(crate) fn take_turn(&self) -> io::Result<impl Sized + use<>> {
+        let results = CellName { point: Fingerprint(0), replication: 0 };
+        gather(&[results], |name| Ok(self.claim(*name)?.map_or(Got::Claimed, Got::Done)))
+    }
+
+    /// The body of the cell at `path`, if this simulator produced it.
+    fn read(&self, path: &Path) -> Option<String> {
+        let (simulator, body) = Simulator::decode(&fs::read_to_string(path).ok()?).ok()??;
+        (simulator == self.simulator).then_some(body)
+    }
+
+    fn write(&self, name: CellName, body: &str) -> io::Result<()> {
+        self.folder.write_now(&format!("{FOLDER}/{name}.{CELL}"), self.simulator.encode(body))
     }
 }
 
 /// Removes from the study's folder `place` the claims of processes that were killed.
 pub(super) fn tidy(place: &Path) -> anyhow::Result<()> {
-    for path in files(place)?.into_iter().filter(|path| !is_cell(path)) {
+    for (_, path) in files(place)?.into_iter().filter(|(_, path)| !is_cell(path)) {
         // One that can be taken is nobody's, and goes when it is dropped.
         claim(&path).with_context(|| format!("cannot remove {}", path.display()))?;
     }
@@ -56,80 +75,51 @@ pub(crate) fn of_run(loaded: &Loaded, run: &Run) -> impl Iterator<Item = (String
     let point = Fingerprint::of(loaded);
     run.cells.iter().zip(0..).map(move |(cell, replication)| {
         let name = CellName { point, replication };
-        (format!("{FOLDER}/{name}.{CELL}"), [MADE_BY, &cell.text()].concat())
+        (format!("{FOLDER}/{name}.{CELL}"), Simulator::current().encode(&cell.text()))
     })
 }
 
-/// What runs have left in their results folders: it is compared without being run again.
-pub(crate) struct Kept(pub(crate) Vec<PathBuf>);
-
-impl Kept {
-    /// How many replications each of them has at least; `None` if one has none that this program can use.
-    pub(crate) fn replications(&self) -> Option<u32> {
-        let usable = |place: &PathBuf| {
-            files(place).map_or(0, |files| files.iter().filter_map(|path| Cell::parse(&read(path)?)).count())
-        };
-        self.0.iter().map(usable).min().filter(|least| *least > 0).map(|least| least as u32)
-    }
-}
-
-impl Store for Kept {
+impl Store for Cells {
     fn load(&self, name: CellName) -> Option<String> {
-        self.0.iter().find_map(|place| read(&place.join(format!("{FOLDER}/{name}.{CELL}"))))
+        self.read(&self.folder.place().join(format!("{FOLDER}/{name}.{CELL}")))
     }
 
     fn claim(&self, name: CellName) -> io::Result<Option<Claim>> {
-        ().claim(name)
-    }
-
-    fn save(&self, _name: CellName, _piece: &dyn Piece) -> io::Result<()> {
-        Ok(())
-    }
-}
-
-impl Store for Folder {
-    fn load(&self, name: CellName) -> Option<String> {
-        read(&self.place().join(format!("{FOLDER}/{name}.{CELL}")))
-    }
-
-    fn claim(&self, name: CellName) -> io::Result<Option<Claim>> {
+        let folder = self.folder.place().join(FOLDER);
         // Where two folders cannot be exchanged, it is gone for the moment in which another shard replaces it.
-        fs::create_dir_all(self.place().join(FOLDER))?;
-        Ok(claim(&self.place().join(format!("{FOLDER}/{name}.{LOCK}")))?.map(|lock| Box::new(lock) as Claim))
+        fs::create_dir_all(&folder)?;
+        Ok(claim(&folder.join(format!("{name}.{LOCK}")))?.map(|lock| Box::new(lock) as Claim))
     }
 
     fn save(&self, name: CellName, piece: &dyn Piece) -> io::Result<()> {
-        self.write_now(&format!("{FOLDER}/{name}.{CELL}"), [MADE_BY, &piece.text()].concat())
+        self.write(name, &piece.text())
     }
-}
-
-impl Folder {
-    /// Waits until no other process that shares it writes results, and keeps them from that until the claim is dropped.
-    pub(crate) fn take_turn(&self) -> io::Result<impl Sized + use<>> {
-        let results = CellName { point: Fingerprint(0), replication: 0 };
-        gather(&[results], |name| Ok(self.claim(*name)?.map_or(Got::Claimed, Got::Done)))
-    }
-}
-
-/// The text at `path`, if it is of what this program would simulate.
-fn read(path: &Path) -> Option<String> {
-    fs::read_to_string(path).ok()?.strip_prefix(MADE_BY).map(str::to_owned)
 }
 
 fn is_cell(path: &Path) -> bool {
     path.extension().is_some_and(|ending| ending == CELL)
 }
 
+/// The cells in a results folder, in the order of their names.
+pub(crate) fn cell_files(place: &Path) -> anyhow::Result<BTreeMap<CellName, PathBuf>> {
+    Ok(files(place)?.into_iter().filter(|(_, path)| is_cell(path)).collect())
+}
+
 /// The files in a study's folder that are called after a cell: cells, claims, and what is left of either.
-fn files(place: &Path) -> anyhow::Result<Vec<PathBuf>> {
+fn files(place: &Path) -> anyhow::Result<Vec<(CellName, PathBuf)>> {
     let folder = place.join(FOLDER);
-    let entries = fs::read_dir(&folder).with_context(|| format!("cannot read {}", folder.display()))?;
-    let is_ours = |path: &PathBuf| {
-        let name = path.file_name().and_then(|name| name.to_str()).and_then(|name| name.split_once('.'));
-        let parts = name.and_then(|(cell, _)| cell.split_once('-'));
-        parts.is_some_and(|(point, run)| u64::from_str_radix(point, 16).is_ok() && run.parse::<u32>().is_ok())
+    let entries = match fs::read_dir(&folder) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        read => read.with_context(|| format!("cannot read {}", folder.display()))?,
     };
-    Ok(entries.flatten().map(|entry| entry.path()).filter(is_ours).collect())
+    let named = |path: PathBuf| {
+        let (point, run) = path.file_name()?.to_str()?.split_once('.')?.0.split_once('-')?;
+        Some((
+            CellName { point: Fingerprint(u64::from_str_radix(point, 16).ok()?), replication: run.parse().ok()? },
+            path,
+        ))
+    };
+    Ok(entries.flatten().filter_map(|entry| named(entry.path())).collect())
 }
 
 /// Takes the claim at `path`, unless another process has it.

@@ -11,7 +11,7 @@ use std::sync::atomic::AtomicBool;
 use anyhow::Context;
 use rayon::ThreadPool;
 use reports::terminal;
-use scenarios::study::{Finished, Plan, Prepared, Replications, Request, Share, Store, Work, analyse};
+use scenarios::study::{Finished, Plan, Prepared, Replications, Request, Sample, Share, Store, Work, analyse};
 use scenarios::text::Diagnostics;
 use serde_json::json;
 use sim_core::study::{Point, StudyResults};
@@ -22,10 +22,11 @@ use crate::console::Console;
 use crate::exit::Exit;
 use crate::interrupt;
 use crate::progress::StudyReporter;
+use crate::stored::marked;
 
-pub(crate) use cells::{Kept, of_run};
+pub(crate) use cells::{Cells, cell_files, of_run};
 pub(crate) use estimate::describe;
-pub(crate) use place::{Place, plan, results};
+pub(crate) use place::Place;
 
 /// A study on the way.
 pub(crate) struct Session<'a> {
@@ -49,7 +50,13 @@ impl<'a> Session<'a> {
     }
 
     /// Puts the options into the request, which is about `files`, and prepares it.
-    pub(crate) fn prepare(&self, mut request: Request, files: &[String]) -> Result<Prepared, Diagnostics> {
+    pub(crate) fn prepare(&self, request: Request, files: &[String]) -> Result<Prepared, Diagnostics> {
+        let request = self.with_options(request, files);
+        self.threads.install(|| request.prepare(self.stop))
+    }
+
+    /// The request, which is about `files`, with the command-line options applied.
+    pub(crate) fn with_options(&self, mut request: Request, files: &[String]) -> Request {
         request.command = command::command(files);
         if !self.args.metric.is_empty() {
             request.metrics.clone_from(&self.args.metric);
@@ -58,11 +65,22 @@ impl<'a> Session<'a> {
         request.goal = self.args.goal.clone().or(request.goal);
         request.warm_up = self.args.warm_up.or(request.warm_up);
         request.replications = self.args.replications(&request.replications);
-        self.threads.install(|| request.prepare(self.stop))
+        request
     }
 
     /// Runs what is to be run of the plan.
     pub(crate) fn run(&self, prepared: &Prepared, store: &dyn Store, share: Share) -> anyhow::Result<Ended> {
+        self.run_and_analyse(prepared, store, share, |samples| analyse(&prepared.plan, &samples))
+    }
+
+    /// As [`Session::run`], with the caller's own analysis.
+    pub(crate) fn run_and_analyse(
+        &self,
+        prepared: &Prepared,
+        store: &dyn Store,
+        share: Share,
+        analyse: impl FnOnce(Vec<Vec<Sample>>) -> StudyResults,
+    ) -> anyhow::Result<Ended> {
         let reporter = StudyReporter::new(self.args.progress, self.console.is_quiet());
         let work = Work {
             plan: &prepared.plan,
@@ -76,7 +94,7 @@ impl<'a> Session<'a> {
         reporter.finish();
         Ok(match finished.context("the study cannot go on")? {
             Finished::Whole(samples) => {
-                let results = analyse(&prepared.plan, &samples);
+                let results = analyse(samples);
                 self.note_empty(&results);
                 Ended::Results(Box::new(results))
             }
@@ -155,7 +173,7 @@ pub(crate) fn hand_over(
 /// Prints what a study found.
 pub(crate) fn show(results: &StudyResults, format: Format, console: &Console) -> anyhow::Result<()> {
     match format {
-        Format::Json => console.result(&format!("{:#}\n", json!(results))),
+        Format::Json => console.result(&format!("{:#}\n", marked(json!(results)))),
         Format::Human => console.result(&console.fit(|width, color| terminal::study(results, width, color))),
     }
 }

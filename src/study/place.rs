@@ -3,29 +3,25 @@
 //! Plan and runs are in `cells`, where several processes may be at work at once. What an earlier study has found
 //! stays beside them until the new results are whole.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, bail};
+use anyhow::Context;
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use scenarios::study::{Plan, variants};
-use serde_json::{Value, json};
+use serde_json::json;
 use sim_core::digest::Digest;
 use sim_core::study::StudyResults;
 
-use super::cells::tidy;
+use super::cells::{Cells, tidy};
 use crate::console::Console;
-use crate::folder::{Folder, Kind, PLAN};
-
-/// Everything that a study found.
-const STUDY: &str = "study.json";
-/// The sources that simulate and measure; see `build.rs`.
-const SOURCES: &str = env!("GAMEDAY_SOURCES");
+use crate::folder::{self, Folder, Kind, PLAN};
+use crate::stored::sweep::{STUDY, StoredPlan};
+use crate::stored::{Simulator, marked};
 
 /// A study's folder, for one who works in it.
 #[derive(Debug)]
 pub(crate) struct Place {
-    pub(crate) folder: Folder,
+    pub(crate) cells: Cells,
     shared: bool,
 }
 
@@ -34,20 +30,35 @@ impl Place {
     ///
     /// `shared` means that other processes may be at work there.
     pub(crate) fn begin(path: &Path, plan: &Plan, shared: bool, console: &Console) -> anyhow::Result<Place> {
-        let place = Place { folder: Folder::begin(path, Kind::Study)?, shared };
-        if path.join(PLAN).exists() {
-            let (known, sources) = at_work(path)?;
-            if shared && !known.is_same_study(plan) {
-                bail!("{} holds another study; shards that share a folder run the same one", path.display());
-            }
-            if shared {
-                check_sources(path, &sources)?;
-            } else if sources != SOURCES {
-                console.note("the finished runs there are another version's: they are run again");
+        folder::check(path, Kind::Study)?;
+        let simulator = Simulator::current();
+        if let Some(stored) = StoredPlan::find(path)? {
+            // A folder in format 1 has no running shards that this release could disturb.
+            if shared && stored.simulator != Simulator::format1() {
+                stored.check_same(plan, &simulator, path)?;
+            } else if stored.simulator != simulator {
+                console.warning(&format!(
+                    "the finished runs in {} are another version's, whose models differ, so they are simulated again",
+                    path.display()
+                ));
             }
         }
-        let text = json!({ "gameday": env!("CARGO_PKG_VERSION"), "sources": SOURCES, "plan": plan });
-        let written = place.folder.write_now(PLAN, format!("{text:#}\n"));
+        Place::open(path, plan, simulator, shared)
+    }
+
+    /// Makes the folder at `path` ready to receive the recorded runs of `from`.
+    pub(crate) fn for_merge(path: &Path, from: &StoredPlan) -> anyhow::Result<Place> {
+        folder::check(path, Kind::Study)?;
+        if let Some(stored) = StoredPlan::find(path)? {
+            stored.check_same(&from.plan, &from.simulator, path)?;
+        }
+        Place::open(path, &from.plan, from.simulator.clone(), true)
+    }
+
+    fn open(path: &Path, plan: &Plan, simulator: Simulator, shared: bool) -> anyhow::Result<Place> {
+        let text = marked(json!({ "gameday": env!("CARGO_PKG_VERSION"), "sources": simulator.id(), "plan": plan }));
+        let place = Place { cells: Cells { folder: Folder::begin(path, Kind::Study)?, simulator }, shared };
+        let written = place.cells.folder.write_now(PLAN, format!("{text:#}\n"));
         written.with_context(|| format!("cannot write to {}", path.display()))?;
         tidy(path)?;
         Ok(place)
@@ -55,28 +66,29 @@ impl Place {
 
     /// Writes what the study found, and puts it in its place; returns where that is.
     pub(crate) fn finish(mut self, results: &StudyResults, plan: &Plan) -> anyhow::Result<PathBuf> {
-        let _turn = self.shared.then(|| self.folder.take_turn()).transpose()?;
-        let study = format!("{:#}\n", json!(results));
+        let _turn = self.shared.then(|| self.cells.take_turn()).transpose()?;
+        let study = format!("{:#}\n", marked(json!(results)));
         // Of all who share the work, the first that is through writes the results.
-        if self.shared && self.folder.has_already(STUDY, &study) {
+        if self.shared && self.cells.folder.has_already(STUDY, &study) {
             return Ok(self.path().to_owned());
         }
         for (name, text) in reports::csv::study(results) {
-            self.folder.write(&name, text)?;
+            self.cells.folder.write(&name, text)?;
         }
-        let variants = variants(plan, results, &self.folder);
+        let variants = variants(plan, results, &self.cells);
         let plots = reports::study_plots(results, variants.as_ref());
         let images: Vec<Vec<u8>> = plots.par_iter().map(reports::png).collect();
         for (plot, image) in plots.iter().zip(images) {
-            self.folder.write(&format!("plots/{}.svg", plot.name), &plot.svg)?;
-            self.folder.write(&format!("plots/{}.png", plot.name), image)?;
+            self.cells.folder.write(&format!("plots/{}.svg", plot.name), &plot.svg)?;
+            self.cells.folder.write(&format!("plots/{}.png", plot.name), image)?;
         }
-        self.folder
+        self.cells
+            .folder
             .write("report.html", reports::html::study(results, variants.as_ref(), &plan.text, &plan.command))?;
-        self.folder.write(STUDY, study)?;
+        self.cells.folder.write(STUDY, study)?;
         let digest = Digest::combine(results.points.iter().map(|point| point.digest));
         let path = self.path().to_owned();
-        self.folder.finish(json!({
+        self.cells.folder.finish(json!({
             "gameday": env!("CARGO_PKG_VERSION"),
             "study": results.study,
             "scenario": results.scenario,
@@ -92,48 +104,11 @@ impl Place {
 
     /// Whether results of an earlier study are there.
     pub(super) fn has_results(&self) -> bool {
-        self.folder.would_replace_whole()
+        self.cells.folder.would_replace_whole()
     }
 
     /// Where it is.
     pub(crate) fn path(&self) -> &Path {
-        self.folder.place()
+        self.cells.folder.place()
     }
-}
-
-/// The plan of the study at `path`, whose runs this program can put together.
-pub(crate) fn plan(path: &Path) -> anyhow::Result<Plan> {
-    let (plan, sources) = at_work(path)?;
-    check_sources(path, &sources)?;
-    Ok(plan)
-}
-
-/// The plan of the study at `path`, and the sources that simulate it.
-fn at_work(path: &Path) -> anyhow::Result<(Plan, String)> {
-    let file = path.join(PLAN);
-    let Ok(text) = fs::read(&file) else { bail!("{} holds no study: there is no {PLAN}", path.display()) };
-    let read = || {
-        let mut work: Value = serde_json::from_slice(&text)?;
-        let sources = work["sources"].as_str().unwrap_or_default().to_owned();
-        Ok::<_, serde_json::Error>((serde_json::from_value(work["plan"].take())?, sources))
-    };
-    read().with_context(|| format!("{} is no plan", file.display()))
-}
-
-/// Refuses to mix runs that are simulated in different ways.
-fn check_sources(path: &Path, sources: &str) -> anyhow::Result<()> {
-    if sources != SOURCES {
-        bail!("the runs in {} are another version's, which simulates in another way", path.display());
-    }
-    Ok(())
-}
-
-/// What the study kept at `path` has found.
-pub(crate) fn results(path: &Path) -> anyhow::Result<StudyResults> {
-    let path = path.join(STUDY);
-    if !path.exists() {
-        bail!("the study in {} is not finished", path.parent().unwrap_or(&path).display());
-    }
-    let text = fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))?;
-    serde_json::from_str(&text).with_context(|| format!("{} holds no results", path.display()))
 }

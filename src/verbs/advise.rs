@@ -50,7 +50,7 @@ pub(crate) fn advise(args: &AdviseArgs, console: &Console) -> anyhow::Result<Exi
     let work = Work {
         plan: &plan,
         scenarios: &[],
-        store: place.as_ref().map_or(&nowhere as &dyn Store, |place| &place.folder),
+        store: place.as_ref().map_or(&nowhere as &dyn Store, |place| &place.cells),
         progress: &reporter,
         stop: &over,
         share: Share::ALL,

@@ -1,10 +1,13 @@
 //! `gameday compare`: scenarios and variants of them, or what studies have found, pair by pair.
 
-use std::collections::BTreeMap;
+mod recorded;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use anyhow::bail;
-use scenarios::study::{MARGIN, Replications, Request, Share, Variant, across, split_outside};
+use scenarios::study::{MARGIN, Replications, Request, Variant, across, split_outside};
+use sim_core::figure::Metric;
 use sim_core::study::{StudyResults, Verdict};
 
 use crate::args::CompareArgs;
@@ -12,51 +15,56 @@ use crate::command;
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::folder::{self, Kind};
-use crate::study::{self, Ended, Kept, Place, Session, hand_over, show};
-
-/// Replications of each, if nothing else is said.
-const REPLICATIONS: u32 = 10;
+use crate::stored::sweep;
+use crate::study::{Ended, Place, Session, hand_over, show};
+use recorded::Recordings;
 
 pub(crate) fn compare(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
     let places: Vec<PathBuf> = args.files.iter().map(PathBuf::from).collect();
+    places.iter().try_for_each(|path| folder::check_format(path))?;
+    if let Some(search) = places.iter().find(|path| folder::kind(path) == Some(Kind::Search)) {
+        bail!("{} holds a search; compare its finding-N.ron files instead", search.display());
+    }
     let kept = places.iter().filter(|path| folder::kind(path) == Some(Kind::Study)).count();
     if kept == 0 {
-        return simulate(args, console);
+        return compare_runs(args, console);
     }
     if kept < places.len() || !args.set.is_empty() || !args.common.is_empty() {
         bail!("the results of a study are compared with those of another, not with what is still to be run");
     }
-    let studies = places.iter().map(|path| Ok((path.display().to_string(), study::results(path)?)));
+    let studies = places.iter().map(|path| Ok((path.display().to_string(), sweep::results(path)?)));
     let studies: Vec<(String, StudyResults)> = studies.collect::<anyhow::Result<_>>()?;
     let margin = args.fail_on_regression.map_or(MARGIN, |threshold| threshold.fraction());
     let results = across(&studies, margin).map_err(anyhow::Error::msg)?;
+    let is_dropped = |metric: &&Metric| !results.metrics.iter().any(|compared| compared.measures_same(metric));
+    warn_not_compared(studies.iter().flat_map(|(_, study)| &study.metrics).filter(is_dropped), console);
     show(&results, args.study.format, console)?;
     Ok(verdict(args, &results, console))
 }
 
-/// Runs what is to be compared.
-fn simulate(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
-    let variants = variants(args)?;
+fn warn_not_compared<'a>(metrics: impl Iterator<Item = &'a Metric>, console: &Console) {
+    let labels = Vec::from_iter(metrics.map(Metric::label).collect::<BTreeSet<_>>());
+    if !labels.is_empty() {
+        console.warning(&format!("not compared, because not every folder recorded them: {}", labels.join(", ")));
+    }
+}
+
+/// Compares scenario files, which are simulated, and results folders, which are read.
+fn compare_runs(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
+    let mut request = Request::of_scenario(&args.files[0]);
+    request.variants = variants(args)?;
+    request.set.clone_from(&args.common);
+    request.margin = args.fail_on_regression.map_or(MARGIN, |threshold| threshold.fraction());
     args.study.out.iter().try_for_each(|path| folder::check(path, Kind::Study))?;
     let session = Session::begin(&args.study, console)?;
-    let mut request = Request::of_scenario(&args.files[0]);
-    request.set.clone_from(&args.common);
-    let places = args.files.iter().map(PathBuf::from).filter(|path| folder::kind(path) == Some(Kind::Run));
-    let kept = Kept(places.collect());
-    // Finished runs are compared as they are, unless something else is wanted of them. What is surely worse takes several.
-    let as_they_are = kept.0.len() == args.files.len()
-        && args.set.is_empty()
-        && args.common.is_empty()
-        && args.study.warm_up.is_none();
-    let enough = |replications: &u32| as_they_are && (*replications > 1 || args.fail_on_regression.is_none());
-    let finished = kept.replications().filter(enough);
-    if finished == Some(1) && args.study.reps.is_none() {
-        console.note("a single run of each: --reps 10 runs more, and says how sure the difference is");
-    }
-    request.replications = Replications::Constant(finished.unwrap_or(REPLICATIONS));
-    request.margin = args.fail_on_regression.map_or(MARGIN, |threshold| threshold.fraction());
-    request.variants = variants;
-    let prepared = match session.prepare(request, &args.files) {
+    let mut recordings = Recordings::read(args, console)?;
+    let prepared = recordings.load_scenarios(&request).and_then(|scenarios| {
+        request.replications = Replications::Constant(recordings.default_replications());
+        let request = session.with_options(request, &args.files);
+        recordings.choose(&request.replications)?;
+        session.threads.install(|| request.prepare_variants(scenarios, session.stop))
+    });
+    let mut prepared = match prepared {
         Ok(prepared) => prepared,
         Err(diagnostics) => {
             console.diagnostics(&diagnostics);
@@ -64,20 +72,15 @@ fn simulate(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
         }
     };
     session.note_unsettled(&prepared);
-    let place = args.study.out.as_ref().map(|path| Place::begin(path, &prepared.plan, false, console)).transpose()?;
-    if let Some(place) = &place {
-        kept.0.iter().try_for_each(|finished| place.take_from(finished))?;
-    }
-    let ended = match &place {
-        Some(place) => session.run(&prepared, &place.folder, Share::ALL)?,
-        None => session.run(&prepared, &kept, Share::ALL)?,
-    };
-    let results = match ended {
+    warn_not_compared(recordings.adapt(&mut prepared.plan)?.iter(), console);
+    let plan = prepared.plan.clone();
+    let place = args.study.out.as_ref().map(|path| Place::begin(path, &plan, false, console)).transpose()?;
+    let results = match recordings.run(&session, prepared, place.as_ref())? {
         Ended::Results(results) => results,
         Ended::Missing(missing) => bail!("{missing} runs are missing"),
         Ended::Stopped => return Ok(session.stopped(place.as_ref())),
     };
-    hand_over(&results, &prepared.plan, place, console, || show(&results, args.study.format, console))?;
+    hand_over(&results, &plan, place, console, || show(&results, args.study.format, console))?;
     Ok(verdict(args, &results, console))
 }
 

@@ -1,33 +1,56 @@
 //! `gameday merge`: what several shards have run, put together; the same bytes as from one run.
 
+use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
-use anyhow::bail;
+use anyhow::{Context, bail};
 use scenarios::study::{Finished, Share, Work, analyse};
 
 use crate::args::MergeArgs;
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::study::{self, Place, hand_over, show};
+use crate::folder::{self, PLAN};
+use crate::stored::Simulator;
+use crate::stored::sweep::{self, StoredPlan};
+use crate::study::{Place, cell_files, hand_over, show};
 
 pub(crate) fn merge(args: &MergeArgs, console: &Console) -> anyhow::Result<Exit> {
     let first = &args.folders[0];
-    let plan = study::plan(first)?;
+    let stored = read_plan(first)?;
+    let plan = &stored.plan;
     for folder in &args.folders[1..] {
-        if !study::plan(folder)?.is_same_study(&plan) {
+        let other = read_plan(folder)?;
+        if other.simulator == stored.simulator && !other.plan.is_same_study(plan) {
             bail!("{} and {} hold different studies", first.display(), folder.display());
         }
+        other.check_same(plan, &stored.simulator, folder)?;
     }
-    let to = Place::begin(args.out.as_ref().unwrap_or(first), &plan, true, console)?;
-    args.folders.iter().filter(|folder| *folder != to.path()).try_for_each(|folder| to.take_from(folder))?;
+    if stored.simulator != Simulator::current() {
+        console.note("these runs are another version's; merging them as they were recorded");
+    }
+    let to = Place::for_merge(args.out.as_ref().unwrap_or(first), &stored)?;
+    args.folders.iter().filter(|folder| *folder != to.path()).try_for_each(|folder| to.cells.take_from(folder))?;
     let stop = AtomicBool::new(false);
-    let work = Work { plan: &plan, scenarios: &[], store: &to.folder, progress: &(), stop: &stop, share: Share::ALL };
-    let samples = match work.run()? {
-        Finished::Whole(samples) => samples,
-        Finished::Missing(missing) => bail!("{missing} runs are missing: other shards have not finished"),
+    let work = Work { plan, scenarios: &[], store: &to.cells, progress: &(), stop: &stop, share: Share::ALL };
+    let results = match work.run()? {
+        Finished::Whole(samples) => analyse(plan, &samples),
+        // A finished sweep may have been archived without its individual runs.
+        Finished::Missing(_) if cell_files(first)?.is_empty() && first.join(sweep::STUDY).exists() => {
+            console.note(&format!("{} has no individual runs; using its {}", first.display(), sweep::STUDY));
+            sweep::results(first)?
+        }
+        Finished::Missing(missing) => bail!(
+            "{missing} runs are missing: other shards have not finished. Merge their folders too, or finish with: {} --out {}",
+            plan.command,
+            crate::command::quoted(&to.path().to_string_lossy())
+        ),
         Finished::Stopped => bail!("nothing was to be run, and yet it was stopped"),
     };
-    let results = analyse(&plan, &samples);
-    hand_over(&results, &plan, Some(to), console, || show(&results, args.format, console))?;
+    hand_over(&results, plan, Some(to), console, || show(&results, args.format, console))?;
     Ok(Exit::Pass)
+}
+
+fn read_plan(path: &Path) -> anyhow::Result<StoredPlan> {
+    folder::check_format(path)?;
+    StoredPlan::find(path)?.with_context(|| format!("{} holds no study: there is no {PLAN}", path.display()))
 }

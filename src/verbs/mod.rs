@@ -8,6 +8,7 @@ pub(crate) mod durability;
 pub(crate) mod explain;
 pub(crate) mod import;
 pub(crate) mod list;
+pub(crate) mod man;
 #[cfg(feature = "mcp")]
 pub(crate) mod mcp;
 pub(crate) mod merge;

@@ -5,12 +5,13 @@ use std::io::{ErrorKind, Write};
 use std::path::Path;
 
 use anyhow::{Context, bail};
-use scenarios::outages;
+use scenarios::built_in;
 use scenarios::text::did_you_mean;
 
 use crate::args::NewArgs;
 use crate::console::Console;
 use crate::exit::Exit;
+use crate::stored::data;
 
 /// Every template: its name, what it shows, its text.
 const TEMPLATES: &[(&str, &str, &str)] = &[
@@ -29,16 +30,30 @@ pub(crate) fn new(args: &NewArgs, console: &Console) -> anyhow::Result<Exit> {
     if args.list {
         let lines = TEMPLATES.iter().map(|(name, about, _)| format!("{name:10}{about}\n"));
         console.result(&lines.collect::<String>())?;
+        console.note("`gameday new NAME` also copies any built-in scenario of `gameday list`");
         return Ok(Exit::Pass);
     }
     if args.ci {
         return write(WORKFLOW, args.out.as_deref(), "commit it as .github/workflows/gameday.yml", console);
     }
     let template = TEMPLATES.iter().find(|(name, ..)| *name == args.template).map(|(.., text)| *text);
-    let Some(text) = template.or_else(|| outages::text(&args.template)) else {
-        let known = TEMPLATES.iter().map(|(name, ..)| *name).chain(outages::names());
+    // `hello` is a template, so `hello.ron` names the scenario of the library.
+    let Some(text) = template.or_else(|| built_in::text(args.template.trim_end_matches(".ron"))) else {
+        let known = TEMPLATES.iter().map(|(name, ..)| *name).chain(built_in::all().into_iter().map(|(name, _)| name));
         bail!("there is no template `{}`: {}", args.template, did_you_mean(&args.template, known));
     };
+    let data = data::built_in_files(text);
+    match &args.out {
+        // An existing file is reported by `write`, and no data is written for it.
+        Some(path) if path.exists() => {}
+        Some(path) => {
+            for file in data::extract(&data, path)? {
+                console.note(&format!("wrote {}", file.display()));
+            }
+        }
+        None if data.is_empty() => {}
+        None => console.warning("this scenario uses files in data/. Pass --out FILE to copy them too"),
+    }
     let next = args.out.as_ref().map_or(String::new(), |path| format!("try: gameday run {}", path.display()));
     write(text, args.out.as_deref(), &next, console)
 }

@@ -21,6 +21,7 @@ use crate::args::PlayArgs;
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::opener;
+use crate::stored::data;
 
 /// How long is simulated before the page gets an answer.
 const SLICE: Duration = Duration::from_millis(100);
@@ -99,6 +100,12 @@ fn judge(session: &Session, file: &Path) -> Result<String, Diagnostics> {
 
 /// Writes a scenario under a name that no file has, beside the `original`: there it finds the files that it names.
 fn save(text: &str, original: &Path) -> anyhow::Result<PathBuf> {
+    if scenarios::built_in::provides(&original.to_string_lossy()) {
+        // The session used a local data file wherever there was one.
+        let mut missing = data::built_in_files(text);
+        missing.retain(|(name, _)| !original.with_file_name(name).exists());
+        data::extract(&missing, original)?;
+    }
     let (stem, mut number) = (original.file_stem().unwrap_or_default().to_string_lossy(), 1);
     loop {
         let path = original.with_file_name(format!("{stem}-played-{number}.ron"));

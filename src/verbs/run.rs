@@ -14,9 +14,9 @@ use std::time::Instant;
 use anyhow::Context;
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use reports::terminal;
-use scenarios::Loaded;
 use scenarios::run::Run;
 use scenarios::text::Diagnostics;
+use scenarios::{Loaded, built_in};
 use serde_json::json;
 use sim_core::results::{Score, Table, Verdict};
 
@@ -27,7 +27,8 @@ use crate::exit::Exit;
 use crate::export;
 use crate::folder::{Folder, Kind};
 use crate::progress::{Reporter, StudyReporter};
-use crate::{interrupt, opener, study, summary};
+use crate::stored::data::{self, DataFile};
+use crate::{interrupt, opener, stored, study, summary};
 
 pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     let loaded = match load(&args.file, &args.all_overrides()) {
@@ -43,6 +44,9 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     for unmeasured in scenarios::validate::unmeasured(&loaded.inputs) {
         console.note(&unmeasured.message);
     }
+    note_local_files(&args.file, &loaded, console);
+    // Read now, because they may be edited during a long run.
+    let data = data::read(&args.file, &loaded)?;
     let stop = interrupt::listen()?;
     // Before the run, which may take long: what cannot be written then is known now.
     let place = args.out.clone().unwrap_or_else(|| default_place(&args.file));
@@ -64,7 +68,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
         let rows = loaded.guesses.iter().map(|guess| vec![guess.line.to_string(), guess.text.clone()]);
         run.results.tables.push(Table::new("guesses", "line,text", rows.collect()));
     }
-    let written = write_results(folder, args, &loaded, &run, seconds, stop);
+    let written = write_results(folder, args, &loaded, &data, &run, seconds, stop);
     let written_for_ci = write_for_ci(args, &run);
     match args.format {
         Format::Json => console.result(&format!("{}\n", summary::object(&run)))?,
@@ -92,6 +96,17 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     }
     let failed = run.results.checked(Verdict::Fail);
     Ok(if failed > 0 && !args.no_fail { Exit::CheckFailed } else { Exit::Pass })
+}
+
+/// Reports local files that take the place of built-in ones.
+fn note_local_files(name: &str, loaded: &Loaded, console: &Console) {
+    if built_in::provides(name) {
+        let local =
+            built_in::DATA.iter().filter(|(file, _)| loaded.inputs.files.contains(*file) && Path::new(file).exists());
+        local.for_each(|(file, _)| console.note(&format!("using the local {file} instead of the built-in file")));
+    } else if built_in::text(name).is_some() {
+        console.note(&format!("using the local file instead of the built-in scenario {name}"));
+    }
 }
 
 /// Says where the page is, and opens it if asked to.
@@ -198,6 +213,7 @@ fn write_results(
     folder: Folder,
     args: &RunArgs,
     loaded: &Loaded,
+    data: &[DataFile],
     run: &Run,
     seconds: f64,
     stop: &AtomicBool,
@@ -220,7 +236,6 @@ fn write_results(
         folder.write(&format!("plots/{}.png", plot.name), image)?;
     }
     folder.write("report.html", reports::html::report(results, &loaded.text, &scenario, &command(args)))?;
-    folder.write("scenario.ron", scenario)?;
     for (name, cell) in study::of_run(loaded, run) {
         folder.write(&name, cell)?;
     }
@@ -229,6 +244,11 @@ fn write_results(
     }
     let events_per_second = results.events as f64 / seconds;
     folder.write("timing.json", pretty(&json!({ "seconds": seconds, "events_per_second": events_per_second })))?;
+    let scenario = data::copy(data, scenario, |name, content| match name {
+        "scenario.ron" => Ok(None),
+        name => folder.write_new(name, content),
+    })?;
+    folder.write("scenario.ron", stored::marked_scenario(&scenario))?;
     let manifest = json!({
         "gameday": env!("CARGO_PKG_VERSION"),
         "scenario": results.scenario,

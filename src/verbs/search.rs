@@ -5,7 +5,7 @@
 mod told;
 
 use std::fs;
-use std::path::{Component, Path};
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::Context;
@@ -21,7 +21,8 @@ use crate::exit::Exit;
 use crate::folder::{self, Folder, Kind};
 use crate::interrupt;
 use crate::progress::StudyReporter;
-use crate::study::threads;
+use crate::stored::{Simulator, data, marked};
+use crate::study::{Cells, threads};
 use told::{Account, Told};
 
 /// Where neither runs nor time are given, a search ends with whichever of these is over first.
@@ -43,6 +44,7 @@ pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exi
     let place = args.out.clone().unwrap_or_else(|| Path::new("results").join(format!("{stem}-search")));
     let folder = Folder::begin(&place, Kind::Search)?;
     let known = known(&folder, &subject, args)?;
+    let cells = Cells { folder, simulator: Simulator::current_with_verdicts() };
     let (interrupted, threads) = (interrupt::listen()?, threads(args.threads)?);
     let (runs, budget) = match (args.runs, args.budget) {
         (None, None) => (Some(USUAL.0), Some(USUAL.1)),
@@ -52,7 +54,7 @@ pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exi
     reporter.planned(runs.unwrap_or(0) as usize);
     let (over, found) =
         (AtomicBool::new(false), |goal: &Goal| reporter.note(&format!("broken: {}; shrinking", goal.words())));
-    let store: &dyn Store = if args.shard.is_some() { &folder } else { &() };
+    let store: &dyn Store = if args.shard.is_some() { &cells } else { &() };
     let limits = Limits { store, runs: runs.unwrap_or(u64::MAX), stop: &over, progress: &reporter, found: &found };
     let outcome = interrupt::within(budget, &over, || threads.install(|| search::hunt(&mut subject, &known, &limits)));
     reporter.finish();
@@ -60,9 +62,9 @@ pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exi
     let account =
         outcome.finding.as_ref().and_then(|finding| threads.install(|| Account::of(&subject, finding, interrupted)));
     let mut told = Told { subject: &subject, outcome: &outcome, account: account.unwrap_or_default(), file: None };
-    let kept = keep(folder, &mut told, args);
+    let kept = keep(cells, &mut told, args);
     match args.format {
-        Format::Json => console.result(&format!("{:#}\n", told.data()))?,
+        Format::Json => console.result(&format!("{:#}\n", marked(told.data())))?,
         Format::Human => console.result(&console.fit(|width, _| told.text(width)))?,
     }
     kept?;
@@ -89,25 +91,30 @@ fn known(folder: &Folder, subject: &Subject, args: &SearchArgs) -> anyhow::Resul
         let known = folder::manifest(folder.place()).unwrap_or_default();
         json!({ "gameday": env!("CARGO_PKG_VERSION"), "of": of, "search": known["search"] })
     });
-    let written = folder.write_now(folder::PLAN, format!("{plan:#}\n"));
+    let known = remembered(&plan, folder.place())?;
+    let written = folder.write_now(folder::PLAN, format!("{:#}\n", marked(plan)));
     written.with_context(|| format!("cannot write to {}", folder.place().display()))?;
-    Ok(remembered(plan))
+    Ok(known)
 }
 
-/// The schedules that a manifest or a plan remembers.
-fn remembered(mut kept: Value) -> Vec<Vec<Blow>> {
-    serde_json::from_value(kept["search"].take()).unwrap_or_default()
+/// The schedules that a manifest or a plan in `place` remembers.
+fn remembered(kept: &Value, place: &Path) -> anyhow::Result<Vec<Vec<Blow>>> {
+    let schedules = serde_json::from_value(kept["search"].clone()).map(Option::unwrap_or_default);
+    schedules
+        .with_context(|| format!("the fault schedules in {} are damaged; --out names another folder", place.display()))
 }
 
 /// Writes the folder, and the finding into it.
-fn keep(mut folder: Folder, told: &mut Told<'_>, args: &SearchArgs) -> anyhow::Result<()> {
-    let _turn = folder.take_turn()?;
+fn keep(cells: Cells, told: &mut Told<'_>, args: &SearchArgs) -> anyhow::Result<()> {
+    let _turn = cells.take_turn()?;
+    let mut folder = cells.folder;
     let (place, finding) = (folder.place().to_owned(), told.outcome.finding.as_ref());
     // One that missed its goal with no run left to confirm it is not to be looked for again.
     let suspect =
         told.outcome.closest.iter().filter(|(.., measured)| finding.is_none() && measured.is_clearly_missed());
-    let known =
-        suspect.map(|(schedule, ..)| schedule.clone()).chain(remembered(folder::manifest(&place).unwrap_or_default()));
+    let known = suspect
+        .map(|(schedule, ..)| schedule.clone())
+        .chain(remembered(&folder::manifest(&place).unwrap_or_default(), &place)?);
     let mut schedules = Vec::new();
     for schedule in finding.iter().flat_map(|one| [one.schedule.clone(), one.unshrunk.clone()]).chain(known) {
         if !schedules.contains(&schedule) && schedules.len() < KNOWN_MAX {
@@ -115,19 +122,17 @@ fn keep(mut folder: Folder, told: &mut Told<'_>, args: &SearchArgs) -> anyhow::R
         }
     }
     if let Some(finding) = finding {
-        let mut text = scenario(told, finding, args);
-        // A finding names its data as the scenario does, so that it can be put beside that; unless an earlier one has other data there.
-        for file in told.subject.given.inputs.files.iter().filter(|file| is_below(file)) {
-            let path = told.subject.folder().join(file);
-            let data = fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
-            let name = |number| if number == 1 { file.clone() } else { format!("data-{number}/{file}") };
-            let name = add(&folder, name, &data, |there| there == data)?;
-            text = text.replace(&format!("{file:?}"), &format!("{name:?}"));
-        }
+        // An earlier finding may have other data under the same name.
+        let files = data::read(&args.file, &told.subject.given)?;
+        let text = data::copy(&files, scenario(told, finding, args), |name, content| match name {
+            "manifest.json" | "search.json" => Ok(None),
+            name => add(&folder, name, content, |there| there == content),
+        })?;
         let is_same = |there: &[u8]| body(&String::from_utf8_lossy(there)) == body(&text);
-        told.file = Some(add(&folder, |number| format!("finding-{number}.ron"), text.as_bytes(), is_same)?);
+        let mut added = (1..).map(|number| add(&folder, &format!("finding-{number}.ron"), text.as_bytes(), is_same));
+        told.file = added.find_map(Result::transpose).transpose()?;
     }
-    let data = format!("{:#}\n", told.data());
+    let data = format!("{:#}\n", marked(told.data()));
     if !folder.has_already("search.json", &data) {
         folder.write("search.json", data)?;
         folder.finish(json!({ "gameday": env!("CARGO_PKG_VERSION"), "search": schedules }))?;
@@ -135,27 +140,15 @@ fn keep(mut folder: Folder, told: &mut Told<'_>, args: &SearchArgs) -> anyhow::R
     Ok(())
 }
 
-/// Adds a file that no later search replaces, under the first name that is free or has the same already.
-fn add(
-    folder: &Folder,
-    name: impl Fn(u32) -> String,
-    bytes: &[u8],
-    is_same: impl Fn(&[u8]) -> bool,
-) -> anyhow::Result<String> {
-    for name in (1..).map(name) {
-        let path = folder.place().join(&name);
-        if path.symlink_metadata().is_err() {
-            folder.write_now(&name, bytes).with_context(|| format!("cannot write {}", path.display()))?;
-        } else if !fs::read(&path).is_ok_and(|there| is_same(&there)) {
-            continue;
-        }
-        return Ok(name);
+/// Adds a file that no later search replaces, and returns its name. `None` if a different file has that name.
+fn add(folder: &Folder, name: &str, bytes: &[u8], is_same: impl Fn(&[u8]) -> bool) -> anyhow::Result<Option<String>> {
+    let path = folder.place().join(name);
+    if path.symlink_metadata().is_err() {
+        folder.write_now(name, bytes).with_context(|| format!("cannot write {}", path.display()))?;
+    } else if !fs::read(&path).is_ok_and(|there| is_same(&there)) {
+        return Ok(None);
     }
-    unreachable!("some name is free")
-}
-
-fn is_below(file: &str) -> bool {
-    Path::new(file).components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir))
+    Ok(Some(name.to_owned()))
 }
 
 /// A scenario without the comment that it opens with.
@@ -169,10 +162,5 @@ fn scenario(told: &Told<'_>, finding: &Finding, args: &SearchArgs) -> String {
     let opening = format!("Found by: {command}\n\n{}", told.account.text(116));
     let opening: String =
         opening.trim_end().lines().map(|line| format!("// {line}").trim_end().to_owned() + "\n").collect();
-    let elsewhere = told.subject.given.inputs.files.iter().filter(|file| !is_below(file));
-    let whole = |text: String, file: &String| match told.subject.folder().join(file).canonicalize() {
-        Ok(path) => text.replace(&format!("{file:?}"), &format!("{:?}", path.to_string_lossy())),
-        Err(_) => text,
-    };
-    opening + &elsewhere.fold(body(&finding.text), whole)
+    opening + &body(&finding.text)
 }

@@ -38,7 +38,7 @@ pub(crate) fn sweep(args: &SweepArgs, console: &Console) -> anyhow::Result<Exit>
         Some(Shard::Part(share)) => share,
         Some(Shard::Auto) | None => Share::ALL,
     };
-    match session.run(&prepared, &place.folder, share)? {
+    match session.run(&prepared, &place.cells, share)? {
         Ended::Results(results) => {
             let print = || show(&results, args.study.format, console);
             hand_over(&results, &prepared.plan, Some(place), console, print)?;

@@ -35,7 +35,7 @@ pub(crate) fn tune(args: &TuneArgs, console: &Console) -> anyhow::Result<Exit> {
     let work = Work {
         plan: &prepared.plan,
         scenarios: &prepared.scenarios,
-        store: place.as_ref().map_or(&nowhere as &dyn Store, |place| &place.folder),
+        store: place.as_ref().map_or(&nowhere as &dyn Store, |place| &place.cells),
         progress: &reporter,
         stop: session.stop,
         share: Share::ALL,

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::args::Cli;
 
 /// Verbs for a shell, or a browser.
-const NO_TOOLS: [&str; 3] = ["mcp", "completions", "play"];
+const NO_TOOLS: [&str; 4] = ["mcp", "completions", "man", "play"];
 /// Arguments for whoever sits before a screen.
 const NO_ARGUMENTS: [&str; 4] = ["open", "progress", "help", "version"];
 /// Values that are names of files or folders.

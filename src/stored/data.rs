@@ -1,0 +1,105 @@
+//! Copies of a scenario's data files, so that a stored or extracted scenario runs where it is.
+
+use std::fs;
+use std::io::{ErrorKind, Read};
+use std::path::{Component, Path, PathBuf};
+
+use anyhow::{Context, bail};
+use scenarios::{Loaded, built_in};
+
+/// A file that a scenario names.
+pub(crate) struct DataFile {
+    /// The path as the scenario writes it.
+    name: String,
+    content: Vec<u8>,
+}
+
+/// Reads the files that `loaded`, the scenario at `path`, names, and the notices that belong to them.
+pub(crate) fn read(path: &str, loaded: &Loaded) -> anyhow::Result<Vec<DataFile>> {
+    let source = built_in::data_files(path, Path::new(path).parent().unwrap_or(Path::new("")));
+    let mut files = Vec::new();
+    for name in &loaded.inputs.files {
+        let mut content = Vec::new();
+        let read = source.open(name).and_then(|mut file| file.read_to_end(&mut content));
+        read.with_context(|| format!("cannot read {}", source.path(name).display()))?;
+        let notice = built_in::notice(&content);
+        files.push(DataFile { name: name.clone(), content });
+        files.extend(notice.map(|(name, text)| DataFile { name: name.to_owned(), content: text.into() }));
+    }
+    Ok(files)
+}
+
+/// Stores `files` with `store`, and returns the scenario `text` with the paths of the copies.
+///
+/// `store` is offered one path after another, and returns the path that it wrote, or `None` if that one is taken.
+pub(crate) fn copy(
+    files: &[DataFile],
+    mut text: String,
+    mut store: impl FnMut(&str, &[u8]) -> anyhow::Result<Option<String>>,
+) -> anyhow::Result<String> {
+    for file in files {
+        // A copy never takes the name of another data file, whose references would then be ambiguous.
+        let is_free = |path: &String| *path == file.name || files.iter().all(|other| other.name != *path);
+        for path in file.paths().filter(is_free) {
+            if let Some(path) = store(&path, &file.content)? {
+                text = rename(&text, &file.name, &path);
+                break;
+            }
+        }
+    }
+    Ok(text)
+}
+
+impl DataFile {
+    /// Paths for a copy, the preferred one first. None of them leaves the folder or is in `cells/`.
+    fn paths(&self) -> impl Iterator<Item = String> {
+        let parts: Vec<_> = Path::new(&self.name).components().filter(|part| *part != Component::CurDir).collect();
+        let is_inside = parts.iter().all(|part| matches!(part, Component::Normal(_)));
+        let parts: Vec<_> = parts.iter().map(|part| part.as_os_str().to_string_lossy()).collect();
+        let path = match &parts[..] {
+            [first, .., last] if !is_inside || first == "cells" => format!("data/{last}"),
+            _ => parts.join("/"),
+        };
+        (1..).map(move |number| if number == 1 { path.clone() } else { format!("data-{number}/{path}") })
+    }
+}
+
+/// Replaces a path in a scenario's string literals, including those nested in the overrides of a `Set` action.
+fn rename(text: &str, from: &str, to: &str) -> String {
+    let spellings = |path: &str| {
+        let quoted = format!("{path:?}");
+        // RON's writer also escapes single quotes.
+        let escaped = path.escape_debug();
+        [quoted.escape_debug().to_string(), format!("\"{escaped}\""), format!("={escaped}\""), quoted]
+    };
+    spellings(from).iter().zip(spellings(to)).fold(text.to_owned(), |text, (from, to)| text.replace(from, &to))
+}
+
+/// The built-in data files that `text` mentions, also in its suggested overrides, with their notices.
+pub(crate) fn built_in_files(text: &str) -> Vec<(&'static str, &'static str)> {
+    let used = built_in::DATA.iter().filter(|(name, _)| text.contains(name));
+    let mut files: Vec<_> =
+        used.flat_map(|&file| [Some(file), built_in::notice(file.1.as_bytes())]).flatten().collect();
+    files.sort_unstable();
+    files.dedup();
+    files
+}
+
+/// Writes `files` beside `scenario` and returns the new ones. Writes nothing if one exists with other content.
+pub(crate) fn extract(files: &[(&str, &str)], scenario: &Path) -> anyhow::Result<Vec<PathBuf>> {
+    let mut missing = Vec::new();
+    for (name, text) in files {
+        let path = scenario.with_file_name(name);
+        match fs::read(&path) {
+            Ok(content) if content == text.as_bytes() => {}
+            Ok(_) => bail!("{} exists and differs from the built-in file; choose another folder", path.display()),
+            Err(error) if error.kind() == ErrorKind::NotFound => missing.push((path, text)),
+            Err(error) => return Err(error).context(format!("cannot read {}", path.display())),
+        }
+    }
+    for (path, text) in &missing {
+        let written = path.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| fs::write(path, text));
+        written.with_context(|| format!("cannot write {}", path.display()))?;
+    }
+    Ok(missing.into_iter().map(|(path, _)| path).collect())
+}

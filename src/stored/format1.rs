@@ -1,0 +1,56 @@
+//! Migrations of sweep folders in format 1.
+//!
+//! Their plan is `plan.json`, not `cells/plan.json`, and their metrics have fewer fields.
+
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+pub(crate) const PLAN: &str = "plan.json";
+/// The size and date of the binary that ran the sweep.
+pub(crate) const BUILD: &str = "build";
+
+/// The plan of the sweep in `folder` in the current shape, if it has one in format 1.
+pub(crate) fn plan(folder: &Path) -> Option<Value> {
+    let mut plan = super::read_json(&folder.join(PLAN)).ok()?;
+    // Other programs write files of this name too.
+    plan.get("warm_up_found").and(plan.pointer("/points/0/fingerprint"))?;
+    plan["metrics"].as_array_mut()?.iter_mut().for_each(complete_metric);
+    let limits = plan["limits"].as_array_mut()?.iter_mut();
+    limits.filter_map(|limit| limit.get_mut("metric")).for_each(complete_metric);
+    plan.pointer_mut("/goal/metric").into_iter().for_each(complete_metric);
+    Some(plan)
+}
+
+/// Migrates the `study.json` of `folder`, if it is in format 1. Returns false if that needs a plan that is missing.
+///
+/// It names a metric only by a label such as `web.latency.p99`. The plan has the kind and the subject.
+pub(crate) fn migrate_results(results: &mut Value, folder: &Path) -> bool {
+    let Some(metrics) = results["metrics"].as_array_mut() else { return true };
+    if metrics.iter().all(|metric| metric.get("kind").is_some()) {
+        return true;
+    }
+    // Resuming the sweep adds `cells/plan.json`, but keeps this plan until the results are replaced.
+    match plan(folder).map(|mut plan| plan["metrics"].take()) {
+        Some(Value::Array(planned)) if planned.len() == metrics.len() => *metrics = planned,
+        _ => return false,
+    }
+    true
+}
+
+/// Adds the fields that format 1 derived from the metric's name.
+fn complete_metric(metric: &mut Value) {
+    const LOWER_IS_BETTER: &str =
+        "latency failed wait waiting cost node_hours replica_hours pods.pending unschedulable healing";
+    let Some(name) = metric["name"].as_str().map(str::to_owned) else { return };
+    let is_in = |group: &str| name.strip_prefix(group).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'));
+    let better = match name.as_str() {
+        "ok" | "ok_share" => "Higher",
+        name if name.ends_with(".succeeded") => "Higher",
+        _ if LOWER_IS_BETTER.split(' ').any(is_in) => "Lower",
+        _ => "Neither",
+    };
+    metric["better"] = json!(better);
+    metric["counted"] = json!(["requests", "ok", "failed", "attempts"].into_iter().any(is_in));
+    metric["attention"] = json!("Normal");
+}

@@ -1,0 +1,48 @@
+//! Stored data: format markers, and readers for what earlier releases wrote. See docs/compatibility.md.
+
+pub(crate) mod data;
+pub(crate) mod format1;
+pub(crate) mod run;
+mod simulator;
+pub(crate) mod sweep;
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::Context;
+use serde_json::{Value, json};
+use sim_core::format;
+
+pub(crate) use simulator::Simulator;
+
+/// The JSON `object` with the format marker.
+pub(crate) fn marked(mut object: Value) -> Value {
+    object["format"] = json!(format::CURRENT);
+    object
+}
+
+/// The scenario `text`, as `Scenario::written` prints it, with the format marker.
+pub(crate) fn marked_scenario(text: &str) -> String {
+    text.replacen("Scenario(\n", &format!("Scenario(\n    format: {},\n", format::CURRENT), 1)
+}
+
+/// Fails if `object`, read from `path`, has a format that this release cannot read.
+pub(crate) fn check_marker(object: &Value, path: &Path) -> anyhow::Result<()> {
+    if let Some(marker) = object.get("format") {
+        format::parse(&marker.to_string()).with_context(|| path.display().to_string())?;
+    }
+    Ok(())
+}
+
+/// Reads a JSON object that gameday wrote, and checks its marker.
+pub(crate) fn read_json(path: &Path) -> anyhow::Result<Value> {
+    let text = fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
+    let object = parse_json(&text).with_context(|| format!("{} is damaged", path.display()))?;
+    check_marker(&object, path)?;
+    Ok(object)
+}
+
+/// Parses a JSON object, which an editor may have saved with a byte order mark.
+pub(crate) fn parse_json(text: &str) -> serde_json::Result<Value> {
+    serde_json::from_str(text.trim_start_matches('\u{feff}')).map(Value::Object)
+}

@@ -1,0 +1,114 @@
+//! What the results folder of a run recorded, in any format.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+use scenarios::Loaded;
+use scenarios::inputs::Inputs;
+use scenarios::schema::Scenario;
+use scenarios::study::{Cell, CellName, Fingerprint, Piece, Summary};
+use scenarios::text::{Diagnostics, Source};
+use sim_core::figure::{Attention, Metric};
+
+use super::Simulator;
+use crate::study::cell_files;
+
+pub(crate) struct RecordedRun {
+    pub(crate) folder: PathBuf,
+    /// Zero if the run was interrupted.
+    pub(crate) replications: u32,
+    /// One per replication. Empty in format 1, and if any is missing or damaged.
+    pub(crate) cells: Vec<Cell>,
+    /// The simulator and the scenario that produced the cells.
+    origin: Option<(Simulator, Fingerprint)>,
+    pub(crate) is_format1: bool,
+    digest: u64,
+}
+
+impl RecordedRun {
+    pub(crate) fn read(folder: &Path) -> anyhow::Result<RecordedRun> {
+        let path = folder.join("manifest.json");
+        let manifest = super::read_json(&path)?;
+        let replications = manifest["replications"].as_u64().and_then(|count| u32::try_from(count).ok());
+        let digest = manifest["digest"].as_str().and_then(|digest| u64::from_str_radix(digest, 16).ok());
+        let (replications, digest) =
+            replications.zip(digest).with_context(|| format!("{} is damaged", path.display()))?;
+        let mut run = RecordedRun {
+            folder: folder.to_owned(),
+            replications: if manifest["interrupted"] == true { 0 } else { replications },
+            cells: Vec::new(),
+            origin: None,
+            is_format1: manifest.get("files").is_none(),
+            digest,
+        };
+        for (CellName { point, .. }, path) in cell_files(folder)? {
+            let text = fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
+            let decoded = Simulator::decode(&String::from_utf8_lossy(&text));
+            if let Some((simulator, body)) = decoded.with_context(|| path.display().to_string())? {
+                run.cells.extend(Cell::parse(&body));
+                run.origin = Some((simulator, point));
+            }
+        }
+        if sim_core::digest::Digest::combine(run.cells.iter().map(|cell| cell.digest)) != digest {
+            (run.cells, run.origin) = (Vec::new(), None);
+        }
+        Ok(run)
+    }
+
+    /// Whether simulating `loaded` now gives further replications of this very run.
+    pub(crate) fn can_extend(&self, loaded: &Loaded) -> bool {
+        self.origin == Some((Simulator::current(), Fingerprint::of(loaded)))
+    }
+
+    /// The folder's scenario without its data files, if some are missing. Formats 1 and 2 did not store them.
+    ///
+    /// It is enough to list the metrics, but it cannot be simulated.
+    pub(crate) fn scenario_without_data(&self) -> Result<Option<Loaded>, Diagnostics> {
+        let source = Source::read(&self.folder.join("scenario.ron").to_string_lossy())?;
+        let scenario = Scenario::from_source(&source)?;
+        let lacks_data = Inputs::files(&scenario).iter().any(|file| !self.folder.join(file).exists());
+        let text = source.text().to_owned();
+        Ok(lacks_data.then(|| Loaded { scenario, inputs: Inputs::default(), text, guesses: Vec::new() }))
+    }
+
+    /// Whether the release that wrote the folder measured `metric`.
+    pub(crate) fn has(&self, metric: &Metric) -> bool {
+        !self.is_format1 || reports::format1::has_metric(&metric.kind, &metric.name)
+    }
+
+    /// The means and intervals of `metrics`, from `summary.csv`.
+    pub(crate) fn summary(&self, metrics: &[Metric]) -> anyhow::Result<Summary> {
+        let path = self.folder.join("summary.csv");
+        let rows = summary_rows(&path).with_context(|| format!("cannot read {}", path.display()))?;
+        let estimate = |Metric { kind, subject, name, attention, .. }: &Metric| {
+            let omitted = if *attention == Attention::Rare { (0.0, Some(0.0)) } else { (f64::NAN, None) };
+            rows.get(&[kind, subject, name].map(String::clone)).copied().unwrap_or(omitted)
+        };
+        Ok(Summary::new(self.replications, self.digest, metrics.iter().map(estimate).collect()))
+    }
+}
+
+/// The mean and the half-width of its interval, by kind, subject and name.
+type Rows = BTreeMap<[String; 3], (f64, Option<f64>)>;
+
+fn summary_rows(path: &Path) -> anyhow::Result<Rows> {
+    const HEADER: [&str; 7] = ["kind", "subject", "metric", "value", "low", "high", "unit"];
+    let mut reader = csv::ReaderBuilder::new().trim(csv::Trim::All).from_path(path)?;
+    anyhow::ensure!(reader.headers()? == &HEADER[..], "the header is not {}", HEADER.join(","));
+    let mut rows = Rows::new();
+    for row in reader.records() {
+        let row = row?;
+        let number = |column: usize| {
+            let parsed = (!row[column].is_empty()).then(|| row[column].parse::<f64>()).transpose();
+            parsed.with_context(|| format!("{} of {} is {:?}", HEADER[column], &row[2], &row[column]))
+        };
+        let mean = number(3)?.unwrap_or(f64::NAN);
+        // An interval may have been clipped at 0 or 100%, so its wider side counts.
+        let half_width = number(4)?.zip(number(5)?).map(|(low, high)| (high - mean).max(mean - low));
+        rows.insert([0, 1, 2].map(|column| row[column].to_owned()), (mean, half_width));
+    }
+    anyhow::ensure!(rows.keys().any(|[kind, ..]| kind == "run"), "it has no metrics of the run");
+    Ok(rows)
+}

@@ -1,0 +1,62 @@
+//! The plan and the results in a sweep folder, in any format.
+
+use std::path::Path;
+
+use anyhow::{Context, ensure};
+use scenarios::study::Plan;
+use sim_core::study::StudyResults;
+
+use super::{Simulator, format1, read_json};
+use crate::folder::PLAN;
+
+/// The file with the results of a finished sweep.
+pub(crate) const STUDY: &str = "study.json";
+
+pub(crate) struct StoredPlan {
+    pub(crate) plan: Plan,
+    /// The simulator that produced the folder's runs.
+    pub(crate) simulator: Simulator,
+}
+
+impl StoredPlan {
+    pub(crate) fn find(folder: &Path) -> anyhow::Result<Option<StoredPlan>> {
+        let (plan, simulator) = if folder.join(PLAN).exists() {
+            let mut file = read_json(&folder.join(PLAN))?;
+            ensure!(file.get("search").is_none(), "{} holds a search, not a sweep", folder.display());
+            (file["plan"].take(), Simulator::from_id(file["sources"].as_str().unwrap_or_default()))
+        } else {
+            let Some(plan) = format1::plan(folder) else { return Ok(None) };
+            (plan, Simulator::format1())
+        };
+        let plan =
+            serde_json::from_value(plan).with_context(|| format!("the plan in {} is damaged", folder.display()))?;
+        Ok(Some(StoredPlan { plan, simulator }))
+    }
+
+    /// Fails unless the runs of `plan` by `simulator` can join those in `folder`, whose plan this is.
+    pub(crate) fn check_same(&self, plan: &Plan, simulator: &Simulator, folder: &Path) -> anyhow::Result<()> {
+        let folder = folder.display();
+        ensure!(
+            self.simulator == *simulator,
+            "the runs in {folder} are another version's, whose models differ; run all shards with one version of gameday"
+        );
+        ensure!(
+            self.plan.is_same_study(plan),
+            "{folder} holds another study; shards that share a folder run the same one"
+        );
+        Ok(())
+    }
+}
+
+/// The results that the sweep in `folder` recorded.
+pub(crate) fn results(folder: &Path) -> anyhow::Result<StudyResults> {
+    let (path, shown) = (folder.join(STUDY), folder.display());
+    ensure!(path.exists(), "the study in {shown} is not finished; resume it with `gameday sweep`, or merge its shards");
+    let mut results = read_json(&path)?;
+    ensure!(
+        format1::migrate_results(&mut results, folder),
+        "{shown} was written by an earlier release, and its {} is missing or damaged",
+        format1::PLAN
+    );
+    serde_json::from_value(results).with_context(|| format!("{} is damaged", path.display()))
+}

@@ -1,0 +1,196 @@
+//! Results folders in a comparison. Their recorded values are used wherever possible, and any simulation is reported.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::Path;
+
+use anyhow::bail;
+use scenarios::Loaded;
+use scenarios::study::{
+    CellName, Claim, Fingerprint, Piece, Plan, Prepared, Replications, Request, Share, Store, analyse_with_summaries,
+};
+use scenarios::text::Diagnostics;
+use sim_core::figure::Metric;
+use sim_core::rng::hash_name;
+
+use crate::args::CompareArgs;
+use crate::console::Console;
+use crate::folder::{self, Kind};
+use crate::stored::run::RecordedRun;
+use crate::study::{Ended, Place, Session};
+
+/// Replications per variant, unless the options or the folders decide.
+const REPLICATIONS: u32 = 10;
+
+/// The results folders of a comparison. Its methods are called in the order in which they are defined.
+pub(super) struct Recordings<'a> {
+    args: &'a CompareArgs,
+    console: &'a Console,
+    /// The folders whose values are used, by the index of their variant.
+    folders: BTreeMap<usize, Recording>,
+}
+
+struct Recording {
+    run: RecordedRun,
+    /// Whether this build can add replications to the recorded ones.
+    can_extend: bool,
+    /// Why its scenario cannot be simulated, if it cannot.
+    missing_data: Option<Diagnostics>,
+}
+
+impl<'a> Recordings<'a> {
+    pub(super) fn read(args: &'a CompareArgs, console: &'a Console) -> anyhow::Result<Recordings<'a>> {
+        let mut folders = BTreeMap::new();
+        for (index, file) in args.files.iter().enumerate().filter(|(_, file)| Path::new(file).is_dir()) {
+            let is_run = folder::kind(Path::new(file)) == Some(Kind::Run);
+            let reason = match is_run.then(|| RecordedRun::read(Path::new(file))).transpose()? {
+                None => "it has no readable manifest.json",
+                Some(run) if run.replications == 0 => "its run was interrupted",
+                Some(_) if !args.common.is_empty() || args.study.warm_up.is_some() => "the options change its scenario",
+                Some(run) => {
+                    folders.insert(index, Recording { run, can_extend: false, missing_data: None });
+                    continue;
+                }
+            };
+            warn_simulated(file, reason, console);
+        }
+        Ok(Recordings { args, console, folders })
+    }
+
+    /// Loads the scenario of each variant. A folder's data files are needed only if it has to be simulated.
+    pub(super) fn load_scenarios(&mut self, request: &Request) -> Result<Vec<Loaded>, Diagnostics> {
+        let mut scenarios = Vec::new();
+        for (index, variant) in request.variants.iter().enumerate() {
+            let loaded = scenarios::load(&variant.file, &[&request.set[..], &variant.set].concat());
+            scenarios.push(match (loaded, self.folders.get_mut(&index)) {
+                (loaded, None) => loaded?,
+                (Ok(loaded), Some(recording)) => {
+                    recording.can_extend = recording.run.can_extend(&loaded);
+                    loaded
+                }
+                (Err(errors), Some(recording)) => {
+                    let Some(loaded) = recording.run.scenario_without_data()? else { return Err(errors) };
+                    recording.missing_data = Some(errors);
+                    loaded
+                }
+            });
+        }
+        Ok(scenarios)
+    }
+
+    /// The number of replications at which no recording has to be discarded. A regression gate needs at least two.
+    pub(super) fn default_replications(&self) -> u32 {
+        let only_folders = self.folders.len() == self.args.files.len() && self.args.set.is_empty();
+        let limiting = self.folders.values().filter(|recording| only_folders || !recording.can_extend);
+        let counts = limiting.map(|recording| recording.run.replications);
+        counts.filter(|count| *count > 1 || self.args.fail_on_regression.is_none()).min().unwrap_or(REPLICATIONS)
+    }
+
+    /// Decides which recordings can be used for `replications`, and reports what happens with each.
+    pub(super) fn choose(&mut self, replications: &Replications) -> Result<(), Diagnostics> {
+        let (wanted, needed) = match replications {
+            Replications::Constant(count) => (*count, count.to_string()),
+            Replications::Auto(precision) => (precision.cap, format!("up to {}", precision.cap)),
+        };
+        for (index, recording) in std::mem::take(&mut self.folders) {
+            let (file, run) = (&self.args.files[index], &recording.run);
+            let shortage = format!("it recorded {} of the {needed} replications needed", run.replications);
+            if run.replications < wanted && !recording.can_extend {
+                warn_simulated(file, &shortage, self.console);
+                recording.missing_data.map_or(Ok(()), Err)?;
+                continue;
+            } else if run.replications < wanted {
+                self.console.note(&format!("{file}: {shortage}; simulating the rest"));
+            } else if run.cells.is_empty() && run.replications > 1 {
+                let why = if run.is_format1 { "an earlier release wrote it" } else { "cells/ is incomplete" };
+                self.console.warning(&format!(
+                    "{file} has only the recorded means of its replications ({why}). They are compared unpaired, which \
+                     can miss small differences. Pass its scenario.ron to simulate it again"
+                ));
+            } else if run.replications > wanted {
+                self.console.note(&format!("{file}: using {wanted} of its {} recorded replications", run.replications));
+            }
+            self.folders.insert(index, recording);
+        }
+        if wanted == 1 && self.args.study.reps.is_none() {
+            self.console.note("a single run of each: --reps 10 runs more, and gives a confidence interval");
+        }
+        Ok(())
+    }
+
+    /// Points `plan` at the recordings. Removes and returns the default metrics that one of them lacks.
+    pub(super) fn adapt(&self, plan: &mut Plan) -> anyhow::Result<Vec<Metric>> {
+        let mut dropped = Vec::new();
+        for (index, Recording { run, .. }) in self.folders.iter().filter(|(_, recording)| !recording.can_extend) {
+            // Two releases may have recorded different values for one scenario, so the content identifies them.
+            let content: String = run.cells.iter().map(Piece::text).collect();
+            plan.points[*index].fingerprint = Fingerprint(hash_name(&content));
+            for metric in plan.metrics.extract_if(.., |metric| !run.has(metric)) {
+                let is_required = !self.args.study.metric.is_empty()
+                    || plan.goal.iter().any(|goal| goal.metric == metric)
+                    || plan.limits.iter().any(|limit| limit.metric == metric)
+                    || matches!(plan.repeat, scenarios::study::Repeat::Until(..));
+                if is_required {
+                    bail!(
+                        "{} was written by an earlier release, which did not record {}; pass its scenario.ron to simulate it again",
+                        run.folder.display(),
+                        metric.label()
+                    );
+                }
+                dropped.push(metric);
+            }
+        }
+        Ok(dropped)
+    }
+
+    /// Simulates what was not recorded, and analyses all variants.
+    pub(super) fn run(
+        &self,
+        session: &Session<'_>,
+        mut prepared: Prepared,
+        place: Option<&Place>,
+    ) -> anyhow::Result<Ended> {
+        let plan = prepared.plan.clone();
+        let (mut recorded, mut summaries) = (RecordedCells(BTreeMap::new()), Vec::new());
+        for (&index, Recording { run, .. }) in &self.folders {
+            for (cell, replication) in run.cells.iter().zip(0..) {
+                let name = CellName { point: plan.points[index].fingerprint, replication };
+                match place {
+                    Some(place) => place.cells.save(name, cell)?,
+                    None => drop(recorded.0.insert(name, cell.text())),
+                }
+            }
+            if run.cells.is_empty() {
+                prepared.plan.points.remove(index - summaries.len());
+                prepared.scenarios.remove(index - summaries.len());
+                summaries.push((index, run.summary(&plan.metrics)?));
+            }
+        }
+        let store = place.map_or(&recorded as &dyn Store, |place| &place.cells);
+        session.run_and_analyse(&prepared, store, Share::ALL, |mut samples| {
+            summaries.iter().for_each(|(index, _)| samples.insert(*index, Vec::new()));
+            analyse_with_summaries(&plan, &samples, &summaries)
+        })
+    }
+}
+
+fn warn_simulated(folder: &str, reason: &str, console: &Console) {
+    console.warning(&format!("simulating {folder} again, because {reason}. Its recorded values are not used"));
+}
+
+/// Recorded replications in memory. Newly simulated ones are not kept.
+struct RecordedCells(BTreeMap<CellName, String>);
+
+impl Store for RecordedCells {
+    fn load(&self, name: CellName) -> Option<String> {
+        self.0.get(&name).cloned()
+    }
+
+    fn claim(&self, name: CellName) -> io::Result<Option<Claim>> {
+        ().claim(name)
+    }
+
+    fn save(&self, _name: CellName, _piece: &dyn Piece) -> io::Result<()> {
+        Ok(())
+    }
+}
