@@ -55,6 +55,10 @@ impl Balance for NearUnlessFull {
             self.near[usize::from(backends.regions[id.index()].0)].push(id);
         }
     }
+
+    fn duplicate(&self) -> Option<Box<dyn Balance>> {
+        Some(Box::new(self.clone()))
+    }
 }
 
 /// Five minutes of the shoot-out, with every server open to everybody.

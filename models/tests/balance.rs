@@ -92,6 +92,10 @@ impl Balance for Checked {
     fn changed(&mut self, now: Time, backends: &Backends) {
         self.0.changed(now, backends);
     }
+
+    fn duplicate(&self) -> Option<Box<dyn Balance>> {
+        Some(Box::new(self.clone()))
+    }
 }
 
 /// A pool of backends with these weights, over three regions.
@@ -377,6 +381,10 @@ impl Balance for Least {
     }
     fn changed(&mut self, now: Time, backends: &Backends) {
         self.0.changed(now, backends);
+    }
+
+    fn duplicate(&self) -> Option<Box<dyn Balance>> {
+        Some(Box::new(self.clone()))
     }
 }
 

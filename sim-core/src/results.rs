@@ -383,6 +383,11 @@ impl Results {
         self.of_kind(kind).find(|figure| figure.metric.subject == subject && figure.metric.name == name)
     }
 
+    /// An alias of [`Results::figure`].
+    pub fn metric(&self, kind: &str, subject: &str, name: &str) -> Option<&Figure> {
+        self.figure(kind, subject, name)
+    }
+
     /// The figures of all subjects of `kind`.
     pub fn of_kind(&self, kind: &str) -> impl Iterator<Item = &Figure> {
         self.figures.iter().filter(move |figure| figure.metric.kind == kind)

@@ -197,4 +197,8 @@ impl Balance for Scoring {
     fn renewed(&mut self, backend: BackendId) {
         self.own.forget(backend);
     }
+
+    fn duplicate(&self) -> Option<Box<dyn Balance>> {
+        Some(Box::new(self.clone()))
+    }
 }

@@ -140,4 +140,8 @@ impl Balance for Router {
     fn renewed(&mut self, backend: BackendId) {
         self.sent.retain(|(_, _, to), _| *to != backend);
     }
+
+    fn duplicate(&self) -> Option<Box<dyn Balance>> {
+        Some(Box::new(self.clone()))
+    }
 }

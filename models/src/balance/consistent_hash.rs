@@ -157,4 +157,8 @@ impl Balance for Hashing {
     fn changed(&mut self, _: Time, backends: &Backends) {
         self.table.update(backends);
     }
+
+    fn duplicate(&self) -> Option<Box<dyn Balance>> {
+        Some(Box::new(self.clone()))
+    }
 }

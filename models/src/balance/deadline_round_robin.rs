@@ -35,4 +35,8 @@ impl Balance for Schedule {
     fn changed(&mut self, _: Time, backends: &Backends) {
         self.deadlines.changed(backends, |id| f64::from(backends.weights[id.index()]));
     }
+
+    fn duplicate(&self) -> Option<Box<dyn Balance>> {
+        Some(Box::new(self.clone()))
+    }
 }

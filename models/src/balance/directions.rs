@@ -79,6 +79,10 @@ impl Balance for Directions {
             }
         }
     }
+
+    fn duplicate(&self) -> Option<Box<dyn Balance>> {
+        Some(Box::new(self.clone()))
+    }
 }
 
 #[cfg(test)]

@@ -173,4 +173,8 @@ impl Balance for Line {
             self.position = self.length;
         }
     }
+
+    fn duplicate(&self) -> Option<Box<dyn Balance>> {
+        Some(Box::new(self.clone()))
+    }
 }

@@ -165,4 +165,8 @@ impl Balance for ByRegion {
         let tried = choice.tried;
         self.choose(choice.region, choice.draws, backends, |id| backends.is_candidate(id, tried))
     }
+
+    fn duplicate(&self) -> Option<Box<dyn Balance>> {
+        Some(Box::new(self.clone()))
+    }
 }

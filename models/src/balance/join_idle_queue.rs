@@ -43,4 +43,8 @@ impl Balance for IdleFirst {
     fn changed(&mut self, _: Time, backends: &Backends) {
         self.levels.changed(backends);
     }
+
+    fn duplicate(&self) -> Option<Box<dyn Balance>> {
+        Some(Box::new(self.clone()))
+    }
 }

@@ -140,6 +140,10 @@ impl Balance for LeastThenSmooth {
             None => self.credits.changed(backends),
         }
     }
+
+    fn duplicate(&self) -> Option<Box<dyn Balance>> {
+        Some(Box::new(self.clone()))
+    }
 }
 
 #[derive(Clone)]
@@ -182,6 +186,10 @@ impl Balance for LeastThenOldest {
             self.requeue(BackendId(index), backends);
         }
     }
+
+    fn duplicate(&self) -> Option<Box<dyn Balance>> {
+        Some(Box::new(self.clone()))
+    }
 }
 
 #[derive(Clone)]
@@ -208,6 +216,10 @@ impl Balance for LeastThenRandom {
 
     fn changed(&mut self, _: Time, backends: &Backends) {
         self.levels.changed(backends);
+    }
+
+    fn duplicate(&self) -> Option<Box<dyn Balance>> {
+        Some(Box::new(self.clone()))
     }
 }
 

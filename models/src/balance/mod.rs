@@ -32,6 +32,7 @@ mod proxy;
 mod random;
 mod ranks;
 mod round_robin;
+mod shared;
 mod smooth;
 mod tiers;
 mod tree;
@@ -56,10 +57,10 @@ pub use priorities::Priorities;
 pub use proxy::{Checks, Proxy};
 pub use random::Random;
 pub use round_robin::RoundRobin;
+pub(crate) use shared::cloneable;
 pub use smooth::SmoothWeightedRoundRobin;
 pub use tiers::{Split, Tier, Tiers};
 
-use dyn_clone::DynClone;
 use sim_core::{Draws, Ratio, Span, Time, strategies};
 
 use crate::outcome::Outcome;
@@ -84,7 +85,7 @@ impl BackendId {
 /// [`Pool`] keeps the contract's other half: `changed` comes before the first pick and before the
 /// first pick after any change. Who follows calls hears of each pick in a `sent`, and each `sent` meets
 /// exactly one `settled`.
-pub trait Balance: DynClone {
+pub trait Balance {
     /// What it needs to know of calls under way; nobody tells it more.
     fn follows(&self) -> Follows {
         Follows::Calls
@@ -119,9 +120,25 @@ pub trait Balance: DynClone {
     /// A backend came into service, perhaps as another server than it was before: what is remembered
     /// of its calls is of another time.
     fn renewed(&mut self, _backend: BackendId) {}
+
+    /// An independent copy, usually `Some(Box::new(self.clone()))`.
+    ///
+    /// Each shard and each version of a service has its own balancer, and so does a clone of a running world. With the
+    /// default, `None`, they all share this one instance and its state, and a warning is printed when that happens.
+    fn duplicate(&self) -> Option<Box<dyn Balance>> {
+        None
+    }
 }
 
-dyn_clone::clone_trait_object!(Balance);
+/// # Panics
+///
+/// If the balancer does not implement [`Balance::duplicate`].
+impl Clone for Box<dyn Balance> {
+    fn clone(&self) -> Self {
+        self.duplicate()
+            .expect("to clone a boxed balancer, implement Balance::duplicate as Some(Box::new(self.clone()))")
+    }
+}
 
 /// What a call does whose backend is full.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

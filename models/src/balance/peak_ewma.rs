@@ -101,4 +101,8 @@ impl Balance for Soonest {
     fn renewed(&mut self, backend: BackendId) {
         self.costs.forget(backend);
     }
+
+    fn duplicate(&self) -> Option<Box<dyn Balance>> {
+        Some(Box::new(self.clone()))
+    }
 }

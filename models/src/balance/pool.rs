@@ -42,7 +42,7 @@ impl Pool {
         let is_told = balancer.follows() == Follows::Calls;
         Pool {
             backends: Backends::default(),
-            balancer,
+            balancer: super::cloneable(balancer),
             is_told,
             health: health.map(HealthRecords::new),
             outliers: None,
@@ -86,7 +86,7 @@ impl Pool {
             self.told_from = Some(now + Span::from_nanos(1));
         }
         self.is_told = balancer.follows() == Follows::Calls;
-        self.balancer = balancer;
+        self.balancer = super::cloneable(balancer);
         self.changed = true;
     }
 

@@ -87,6 +87,10 @@ impl Balance for Chooser {
             self.schedule.changed(backends, |id| weight_per_call(backends, id));
         }
     }
+
+    fn duplicate(&self) -> Option<Box<dyn Balance>> {
+        Some(Box::new(self.clone()))
+    }
 }
 
 fn weight_per_call(backends: &Backends, id: BackendId) -> f64 {
@@ -154,6 +158,10 @@ impl Balance for Ring {
             self.points.extend((0..points).map(|point| (jenkins(first.wrapping_add(point)), id)));
         }
         self.points.sort_unstable();
+    }
+
+    fn duplicate(&self) -> Option<Box<dyn Balance>> {
+        Some(Box::new(self.clone()))
     }
 }
 

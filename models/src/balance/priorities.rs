@@ -178,4 +178,8 @@ impl Balance for Levels {
     fn panicking(&self) -> &[BackendId] {
         &self.panicking
     }
+
+    fn duplicate(&self) -> Option<Box<dyn Balance>> {
+        Some(Box::new(self.clone()))
+    }
 }

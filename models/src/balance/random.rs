@@ -25,4 +25,8 @@ impl Balance for Random {
     fn pick(&mut self, _: Time, choice: &mut Choice<'_>, backends: &Backends) -> Option<BackendId> {
         backends.draw_weighted(choice)
     }
+
+    fn duplicate(&self) -> Option<Box<dyn Balance>> {
+        Some(Box::new(self.clone()))
+    }
 }

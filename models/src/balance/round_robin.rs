@@ -47,4 +47,8 @@ impl Balance for Turns {
     fn changed(&mut self, _: Time, backends: &Backends) {
         self.position = backends.open_ids().partition_point(|&id| id < self.next);
     }
+
+    fn duplicate(&self) -> Option<Box<dyn Balance>> {
+        Some(Box::new(self.clone()))
+    }
 }

@@ -39,6 +39,10 @@ impl Balance for SmoothTurns {
     fn changed(&mut self, _: Time, backends: &Backends) {
         self.credits.changed(backends);
     }
+
+    fn duplicate(&self) -> Option<Box<dyn Balance>> {
+        Some(Box::new(self.clone()))
+    }
 }
 
 /// The state of smooth weighted round robin; least connections breaks its ties with it.

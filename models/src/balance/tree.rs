@@ -327,4 +327,8 @@ impl Balance for Tree {
             self.panic(now, node);
         }
     }
+
+    fn duplicate(&self) -> Option<Box<dyn Balance>> {
+        Some(Box::new(self.clone()))
+    }
 }

@@ -140,6 +140,7 @@ impl Servers {
 
     /// Another balancer spreads the calls of a service from now on; each of its upstreams has one of its own.
     pub(crate) fn exchange_balancer(&mut self, now: Time, service: ServiceId, balancer: Box<dyn Balance>) {
+        let balancer = crate::balance::cloneable(balancer);
         for upstream in &mut self.services[service].upstreams {
             upstream.pool.set_balancer(now, balancer.clone());
         }
