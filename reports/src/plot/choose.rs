@@ -6,6 +6,7 @@
 
 mod board;
 mod cluster;
+pub(super) mod files;
 mod graph;
 mod heat;
 pub(super) mod overlay;
@@ -77,9 +78,22 @@ const RECIPES: [Recipe; 13] = [
     recipe("regions", "region", "p99", "99th percentile of latency, by the customers' region", 1),
 ];
 
-/// The charts of `results`, the most important first.
+/// The charts for the HTML report, the most important first.
 pub(crate) fn charts(results: &Results) -> Vec<Chart> {
-    let chooser = Chooser { results, windows: windows(results) };
+    let (shown, _) = select(candidates(&Chooser { results, windows: windows(results) }));
+    shown
+}
+
+/// Splits `candidates` into the charts that the report shows and those that are redundant or do not fit.
+fn select(candidates: Vec<Chart>) -> (Vec<Chart>, Vec<Chart>) {
+    let mut seen = Vec::new();
+    let (mut shown, mut rest): (Vec<_>, Vec<_>) =
+        candidates.into_iter().partition(|chart| tells_more(chart, &mut seen));
+    rest.extend(shown.drain(CHARTS.min(shown.len())..));
+    (shown, rest)
+}
+
+fn candidates(chooser: &Chooser<'_>) -> Vec<Chart> {
     let mut charts: Vec<Chart> = chooser.overview().into_iter().collect();
     charts.extend(chooser.by_recipe(&CAUSES));
     charts.extend(chooser.board());
@@ -97,9 +111,6 @@ pub(crate) fn charts(results: &Results) -> Vec<Chart> {
     charts.extend(chooser.unforeseen());
     charts.extend(["workload", "service"].into_iter().filter_map(|kind| chooser.distributions(kind)));
     charts.extend(chooser.comparisons());
-    let mut seen: Vec<Vec<(f64, f64)>> = Vec::new();
-    charts.retain(|chart| tells_more(chart, &mut seen));
-    charts.truncate(CHARTS);
     charts
 }
 
@@ -125,12 +136,7 @@ struct Chooser<'a> {
 impl<'a> Chooser<'a> {
     /// The run at a glance, on one time axis: what was asked for and what failed, how long it took, how many served.
     fn overview(&self) -> Option<Chart> {
-        let series = total_traffic(self.results)?;
-        let group = series.groups.first()?;
-        let looks =
-            [("failed", VERMILION, Look::Filled), ("ok", GREEN, Look::Plain), ("offered", AXIS, Look::Backdrop)];
-        let lines = looks.into_iter().filter_map(|(name, color, look)| line(series, group, name, name, color, look));
-        let mut panels = vec![self.panel(series, "offered", lines.collect(), Scale::Linear)?];
+        let mut panels = vec![self.traffic_panel()?];
         let slowest = self.series("latency", "workload").and_then(|series| {
             let groups = self.busiest(series);
             let name =
@@ -148,14 +154,29 @@ impl<'a> Chooser<'a> {
         self.over_time("overview", "The run at a glance", panels, "")
     }
 
+    /// Offered, successful and failed requests of the whole run.
+    fn traffic_panel(&self) -> Option<Panel> {
+        let series = total_traffic(self.results)?;
+        let group = series.groups.first()?;
+        let looks =
+            [("failed", VERMILION, Look::Filled), ("ok", GREEN, Look::Plain), ("offered", AXIS, Look::Backdrop)];
+        let lines = looks.into_iter().filter_map(|(name, color, look)| line(series, group, name, name, color, look));
+        self.panel(series, "offered", lines.collect(), Scale::Linear)
+    }
+
+    /// The latency percentiles of one workload.
+    fn latency_panel(&self, series: &Series, group: &Group) -> Option<Panel> {
+        let looks = [("p99", VERMILION), ("p95", BLUE), ("p50", SKY)];
+        let line = |(name, color)| line(series, group, name, name, color, Look::Plain);
+        self.panel(series, "p99", looks.into_iter().filter_map(line).collect(), Scale::Fitting)
+    }
+
     /// Median and tail of each workload, one below the other.
     fn latency(&self) -> Option<Chart> {
         let series = self.series("latency", "workload")?;
         let groups = self.busiest(series);
         let panel = |group: &&Group| {
-            let looks = [("p99", VERMILION), ("p95", BLUE), ("p50", SKY)];
-            let line = |(name, color)| line(series, group, name, name, color, Look::Plain);
-            let mut panel = self.panel(series, "p99", looks.into_iter().filter_map(line).collect(), Scale::Fitting)?;
+            let mut panel = self.latency_panel(series, group)?;
             if groups.len() > 1 {
                 panel.label = format!("{}: {}", group.subject, panel.label);
             }

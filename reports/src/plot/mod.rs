@@ -65,7 +65,7 @@ pub(crate) struct PagePlot {
 
 /// The charts that `results` can support, the most important first.
 pub fn plots(results: &Results) -> Vec<Plot> {
-    drawn(&choose::charts(results), &WIDE)
+    drawn(&choose::files::charts(results), &WIDE)
 }
 
 /// A bad day and the same with a `change`, in one small picture; `None` if nobody asked for anything.
