@@ -77,3 +77,14 @@ fn a_replication_does_not_depend_on_how_many_there_are() {
         assert!(series(&alone) == series(&first), "{name}");
     }
 }
+
+#[test]
+fn the_general_request_path_gives_the_results_of_the_fast_path() {
+    for &(name, overrides) in GLIMPSES {
+        let Loaded { scenario, inputs, .. } = support::load(name, overrides);
+        let general = scenarios::run::run_with(&scenario, &inputs, &World::disable_fast_path, &(), &Default::default());
+        let fast = support::run(name, overrides);
+        assert_eq!(general.results.digest, fast.digest, "{name}");
+        assert!(text(&general.results) == text(&fast), "{name}: same events, but different results");
+    }
+}

@@ -98,6 +98,8 @@ pub struct World {
     pub(crate) transits: Vec<Transit>,
     pub(crate) sample_every: Span,
     pub(crate) effects: Option<Sender<Effect>>,
+    /// Whether requests may take the fast path of `requests/task/plain.rs`.
+    pub(crate) fast_path: bool,
 }
 
 impl World {
@@ -118,6 +120,7 @@ impl World {
             transits: Vec::new(),
             sample_every,
             effects: None,
+            fast_path: true,
         }
     }
 
@@ -165,6 +168,11 @@ impl World {
     /// To be called before the world starts.
     pub fn set_balancer(&mut self, service: ServiceId, balancer: Box<dyn Balance>) {
         self.servers.exchange_balancer(Time::ZERO, service, balancer);
+    }
+
+    /// Sends every request through the general path. The results must be the same, which tests verify with this.
+    pub fn disable_fast_path(&mut self) {
+        self.fast_path = false;
     }
 
     /// From now on components tell `listener` where the work of each request takes effect.

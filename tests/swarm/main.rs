@@ -120,9 +120,10 @@ fn run_checked(loaded: &Loaded, promise: Promise) -> (u64, u64) {
     found
 }
 
-/// The same without looking.
+/// The same without the checks, and with every request on the general path.
 fn run(loaded: &Loaded) -> (u64, u64) {
     let mut sim = start(loaded);
+    sim.prime(|world, _| world.disable_fast_path());
     sim.run_until(Time::ZERO + loaded.scenario.duration);
     (sim.digest(), sim.events())
 }
@@ -147,7 +148,11 @@ fn try_all(seeds: u64, write: impl Fn(u64) -> (String, Promise) + Sync) {
             let source = Source::new(format!("swarm seed {seed}"), text.clone());
             let loaded = scenarios::parse(&source, Path::new(".")).unwrap_or_else(|wrong| panic!("{wrong}"));
             let checked = run_checked(&loaded, promise);
-            assert_eq!(checked, run(&loaded), "the same scenario and seed give the same events, watched or not");
+            assert_eq!(
+                checked,
+                run(&loaded),
+                "the same scenario and seed give the same events, watched or not, on either request path"
+            );
             events.fetch_add(checked.1, Ordering::Relaxed);
         }));
         outcome.is_err().then_some((seed, text))

@@ -283,7 +283,7 @@ impl World {
         if !self.requests.calls.get(id).is_some_and(|call| call.awaits(attempt)) {
             return self.forget_attempt(cx.now, id, attempt);
         }
-        if outcome == Outcome::Ok && self.settle_plainly(cx, id) {
+        if outcome == Outcome::Ok && self.fast_path && self.settle_plainly(cx, id) {
             return;
         }
         if outcome == Outcome::Lost {

@@ -178,7 +178,7 @@ impl World {
         let task = &mut self.requests.tasks[id];
         task.reached = cx.now;
         self.servers[task.replica].reached += 1;
-        if !self.begin_plainly(cx, id) {
+        if !(self.fast_path && self.begin_plainly(cx, id)) {
             self.receive(cx, id);
         }
     }
@@ -378,7 +378,7 @@ impl World {
         }
         let task = &mut self.requests.tasks[id];
         task.at += 1;
-        if works && self.end_plainly(cx, id) {
+        if works && self.fast_path && self.end_plainly(cx, id) {
             return;
         }
         let task = &mut self.requests.tasks[id];

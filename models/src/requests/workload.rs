@@ -303,7 +303,7 @@ impl World {
         workload.asked += 1;
         self.requests.begun += 1;
         let CallSite { service, is_plain, .. } = self.requests.plan.sites[call.site];
-        let is_plain = is_plain && !self.chaos.links().are_disturbed();
+        let is_plain = is_plain && self.fast_path && !self.chaos.links().are_disturbed();
         let has_clients = !is_plain && self.requests.workloads[id].clients().is_some();
         let call = if has_clients { Clients::own(call) } else { call };
         let (site, customer, number) = (call.site, Some((id, call.from.region)), call.seed.number());

@@ -417,8 +417,9 @@ impl Replica {
         self.reachability == Reachability::Listening
             && self.condition.is_none()
             && self.settings.defects.is_none()
-            && self.settings.speed == 1.0
-            && self.settings.error_rate == 0.0
+            // Comparing the bits takes fewer instructions than comparing floats.
+            && self.settings.speed.to_bits() == 1_f64.to_bits()
+            && self.settings.error_rate.to_bits() == 0
             && self.held_max == u32::MAX
             && matches!(self.processor, Processor::PerWorker)
     }

@@ -79,7 +79,9 @@ fn no_two_charts_share_a_file() {
 
 #[test]
 fn charts_are_chosen_by_what_the_results_hold() {
-    let names = |results: &Results| plots(results).into_iter().map(|plot| plot.name).collect::<Vec<_>>().join("\n");
+    let names = |results: &Results| {
+        choose::charts(results).iter().map(|chart| chart.caption().name.clone()).collect::<Vec<_>>().join("\n")
+    };
     insta::assert_snapshot!(names(&sample::outage()), @"
     overview
     replicas-shop
