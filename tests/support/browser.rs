@@ -3,7 +3,6 @@
 //! Input goes the way that a user's does, so what covers a button or swallows a key is noticed. Nothing sleeps: each
 //! input is followed by the frame that shows it. The protocol is a request of JSON a command; a client library would
 //! bring an asynchronous runtime for that.
-#![allow(dead_code, reason = "each test uses a part of it")]
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;

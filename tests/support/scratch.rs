@@ -1,5 +1,4 @@
 //! A folder of its own for a test of the command line, removed at its end.
-#![allow(dead_code, reason = "each test uses a part of it")]
 
 use std::fs;
 use std::path::PathBuf;

@@ -1,0 +1,310 @@
+//! Components held against closed forms, and against what follows when somebody dies.
+
+use sim_core::results::Results;
+
+use crate::support::{near, value};
+
+/// A shop of so many servers, a store behind it, and a component between them.
+fn run(component: &str, servers: u32, rate: &str, steps: &str, more: &str) -> Results {
+    let text = format!(
+        r#"Scenario(
+            name: "components", duration: "2h", warm_up: "5min", sample_every: "10s",
+            components: {{ "it": {component} }},
+            services: {{
+                "shop": (replicas: {servers}, workers: None, endpoints: {{ "ask": [{steps}] }}),
+                "store": (replicas: 1, workers: 1, endpoints: {{ "get": [Work(Exponential(mean: "100ms"))] }}),
+            }},
+            workloads: {{ "crowd": (to: "shop/ask", rate: "{rate}", keys: Uniform(keys: 100)) }},
+            {more}
+        )"#
+    );
+    crate::support::run(text)
+}
+
+const FETCH: &str = r#"Use(of: "it", steps: [Sleep("1ms")])"#;
+
+#[test]
+fn a_cache_hits_as_often_as_its_room_and_its_time_allow() {
+    let ratio = |cache: &str, servers| value(&run(cache, servers, "100/s", FETCH, ""), "component", "it", "hit_ratio");
+    // Each key is asked for once a second: an entry serves what comes in the nine seconds after the miss that fetched it.
+    near(ratio(r#"Cache(entries: 1000, ttl: "9s")"#, 1), 90.0, 0.005);
+    // With three servers, each sees a third of that.
+    near(ratio(r#"Cache(entries: 1000, ttl: "9s")"#, 3), 75.0, 0.01);
+    near(ratio(r#"Cache(entries: 1000, ttl: "9s", shared: true)"#, 3), 90.0, 0.005);
+    // Room for 30 of 100 keys that are all asked for alike.
+    near(ratio("Cache(entries: 30)", 1), 30.0, 0.01);
+}
+
+#[test]
+fn a_cache_is_empty_after_its_program_or_a_flush() {
+    let misses = |cache: &str, fault: &str| {
+        let faults = format!(r#"faults: [(what: {fault}, when: At("1h"))]"#);
+        let results = run(cache, 1, "100/s", FETCH, &faults);
+        let ended = value(&results, "service", "shop", "ok");
+        (ended * (1.0 - value(&results, "component", "it", "hit_ratio") / 100.0)).round()
+    };
+    // After the warm-up nothing is missed, but once each key that was lost.
+    assert_eq!(misses("Cache(entries: 100)", r#"Flush("it")"#), 100.0);
+    assert_eq!(misses("Cache(entries: 100)", "Crash()"), 100.0);
+    assert_eq!(misses("Cache(entries: 100, shared: true)", "Crash()"), 0.0);
+    assert_eq!(misses("Cache(entries: 100, warm: 100)", "Crash()"), 0.0);
+    assert_eq!(misses("Cache(entries: 100, warm: 60)", r#"Flush("it")"#), 40.0);
+}
+
+#[test]
+fn what_one_fetches_others_wait_for_or_have_the_old_one_meanwhile() {
+    // Each key is asked for once a second, is good for nine, and takes one to fetch.
+    let shares = |cache: &str| {
+        let steps = r#"Use(of: "it", steps: [Sleep("1s")])"#;
+        let results = run(&format!(r#"Cache(entries: 100, ttl: "9s", {cache})"#), 1, "100/s", steps, "");
+        let share =
+            |name| 100.0 * value(&results, "component", "it", name) / value(&results, "workload", "crowd", "requests");
+        (
+            value(&results, "component", "it", "hit_ratio"),
+            share("coalesced"),
+            share("stale"),
+            value(&results, "workload", "crowd", "latency.p99"),
+        )
+    };
+    // Of eleven, one fetches, one waits, nine find it.
+    let (hits, coalesced, stale, _) = shares("coalesce: Collapse");
+    near(hits, 100.0 * 9.0 / 11.0, 0.005);
+    near(coalesced, 100.0 / 11.0, 0.03);
+    assert_eq!(stale, 0.0);
+    // That is only for what was never there; these have expired.
+    assert_eq!(shares("coalesce: Lock()").1, 0.0);
+    // The first who comes after it has expired, and one while it is fetched, have the old one: nobody waits.
+    let (hits, _, stale, latency) = shares(r#"stale_while_revalidate: "1h""#);
+    near(stale, 100.0 * 2.0 / 11.0, 0.03);
+    assert_eq!((hits, latency), (100.0, 0.0));
+    // If the first has to fetch it, only the other does.
+    near(shares(r#"stale_while_revalidate: "1h", background_update: false"#).2, 100.0 / 11.0, 0.03);
+}
+
+#[test]
+fn an_old_answer_is_better_than_none() {
+    let failed = |cache: &str| {
+        let fetch = r#"Use(of: "it", steps: [Call(to: "store/get")])"#;
+        let outage = r#"faults: [(what: Errors("100%"), target: (service: "store"), when: At("1h"), lasts: "10min")]"#;
+        let results = run(&format!("Cache(entries: 100, ttl: \"1min\", {cache})"), 1, "5/s", fetch, outage);
+        (value(&results, "workload", "crowd", "failed"), value(&results, "service", "store", "failed"))
+    };
+    let (without, asked) = failed("");
+    assert!(without > 2_000.0, "{without} failed");
+    let with = failed(r#"stale_if_error: "1h""#).0;
+    assert!(with < 30.0, "{with} failed");
+    // Who remembers a failure asks less often, and fails those who come after it is over.
+    let (longer, asked_less) = failed(r#"negative_ttl: "5min""#);
+    assert!(longer > 1.1 * without && asked_less < 0.2 * asked, "{longer} failed, {asked_less} asked");
+}
+
+#[test]
+fn a_write_that_is_passed_on_later_is_lost_with_its_program() {
+    let write = r#"Use(of: "it", to: "write", steps: [Call(to: "store/get")])"#;
+    let crashes = r#"faults: [(what: Crash(), target: (service: "shop"), when: Every(interval: "10min"))]"#;
+    let through = run("Cache(entries: 100)", 3, "5/s", write, crashes);
+    assert!(value(&through, "workload", "crowd", "latency.p50") > 50.0);
+    let behind = run(r#"Cache(entries: 100, write_behind: "2s")"#, 3, "5/s", write, crashes);
+    assert_eq!(value(&behind, "workload", "crowd", "latency.p99"), 0.0, "who writes does not wait");
+    let (answered, lost) = (value(&behind, "workload", "crowd", "ok"), value(&behind, "component", "it", "lost"));
+    assert!((5.0..=200.0).contains(&lost), "{lost} are lost in eleven crashes");
+    // Those of the same key within two seconds are one.
+    let written = value(&behind, "service", "store", "ok");
+    assert!(written < answered - lost && written > 0.93 * answered, "{answered} were answered, {written} written");
+}
+
+#[test]
+fn a_lock_is_a_line_before_its_holders() {
+    let hold = r#"Use(of: "it", steps: [Sleep(Exponential(mean: "100ms"))])"#;
+    // M/M/1 and M/M/2: half of the time in use.
+    let one = run("Lock()", 3, "5/s", hold, "");
+    near(value(&one, "component", "it", "wait.mean"), 100.0, 0.1);
+    near(value(&one, "component", "it", "waiting"), 0.5, 0.1);
+    near(value(&one, "workload", "crowd", "latency.mean"), 200.0, 0.05);
+    let two = run("Lock(holders: 2)", 3, "10/s", hold, "");
+    near(value(&two, "workload", "crowd", "latency.mean"), 133.3, 0.03);
+}
+
+#[test]
+fn who_waits_too_long_for_a_lock_fails_and_who_dies_gives_it_back() {
+    let hold = r#"Use(of: "it", steps: [Sleep("100ms")])"#;
+    let late = run(r#"Lock(timeout: "50ms")"#, 3, "20/s", hold, "");
+    let (gave_up, failed) = (value(&late, "component", "it", "gave_up"), value(&late, "workload", "crowd", "failed"));
+    assert!(gave_up > 1_000.0 && (gave_up - failed).abs() < 3.0, "{gave_up} {failed}");
+    // Ten in a second get through, whoever waits.
+    near(value(&late, "workload", "crowd", "ok") / (115.0 * 60.0), 9.0, 0.1);
+    // Holders and waiting ones die every minute, and no lock is lost.
+    let crashes = r#"faults: [(what: Crash(), when: Every(interval: "1min")), (what: Pause(), when: Every(interval: "7min"), lasts: "5s")]"#;
+    let crashed = run("Lock(holders: 2)", 3, "15/s", hold, crashes);
+    assert!(value(&crashed, "workload", "crowd", "latency.p50") < 200.0, "the line is short again after each crash");
+    assert!(value(&crashed, "component", "it", "waiting") < 5.0);
+}
+
+#[test]
+fn messages_wait_for_free_consumers_and_none_is_lost() {
+    let publish = r#"Use(of: "it")"#;
+    // M/M/1, half of the time at work: twice the work from being published to being done.
+    let results = run(r#"Queue(to: "store/get")"#, 3, "5/s", publish, "");
+    near(value(&results, "component", "it", "delay.mean"), 200.0, 0.1);
+    near(value(&results, "component", "it", "waiting"), 0.5, 0.1);
+    assert_eq!(value(&results, "workload", "crowd", "latency.p99"), 0.0, "who publishes does not wait");
+    // The consumer dies seven times, with up to five messages in hand; after ten minutes it starts again at once.
+    let crashes = r#"faults: [(what: Crash(), target: (service: "store"), when: Every(interval: "15min"))]"#;
+    let crashed = run(r#"Queue(to: "store/get", prefetch: 5)"#, 3, "5/s", publish, crashes);
+    let count = |name| value(&crashed, "component", "it", name);
+    let done = value(&crashed, "service", "store", "ok");
+    assert!((count("published") - done).abs() < 20.0, "{} published, {done} done", count("published"));
+    let again = count("delivered") - done;
+    assert!((1.0..=35.0).contains(&again), "{again} were delivered again");
+}
+
+#[test]
+fn a_stream_is_read_one_by_one_and_again_from_where_a_dead_reader_was() {
+    let publish = r#"Use(of: "it")"#;
+    // Four partitions take turns at one worker: M/M/1, half of the time at work.
+    let results = run(r#"Stream(to: "store/get", partitions: 4)"#, 3, "5/s", publish, "");
+    near(value(&results, "component", "it", "delay.mean"), 200.0, 0.1);
+    near(value(&results, "component", "it", "lag"), 1.0, 0.1);
+    // The reader dies every 15 minutes, and saves its position every minute.
+    let crashes = r#"faults: [(what: Crash(), target: (service: "store"), when: Every(interval: "901s"))]"#;
+    let crashed = |commit: &str| {
+        let stream = format!(r#"Stream(to: "store/get", partitions: 4, session_timeout: "10s", commit: {commit})"#);
+        let results = run(&stream, 3, "5/s", publish, crashes);
+        ["published", "handled", "handled_again", "skipped"].map(|name| value(&results, "component", "it", name))
+    };
+    let [published, handled, again, skipped] = crashed(r#"Every("1min")"#);
+    assert!(
+        again > 50.0 && skipped == 0.0 && (published + again - handled).abs() < 20.0,
+        "{handled} of {published}, {again} twice"
+    );
+    let [published, handled, again, skipped] = crashed("Before");
+    assert!(
+        again == 0.0 && (published - handled - skipped).abs() < 20.0,
+        "{handled} of {published}, {skipped} skipped"
+    );
+}
+
+#[test]
+fn a_reader_that_is_too_slow_for_its_batch_does_it_again_for_ever() {
+    // Orders for twenty seconds of work at most, then for fifty: the reader has thirty.
+    let [in_time, too_late] = [200, 500].map(|records| {
+        let stream =
+            format!(r#"Stream(to: "store/get", partitions: 4, max_poll_records: {records}, max_poll_interval: "30s")"#);
+        let results = run(&stream, 3, "20/s", r#"Use(of: "it")"#, "");
+        ["handled", "handled_again", "expelled"].map(|name| value(&results, "component", "it", name))
+    });
+    assert_eq!(in_time[1..], [0.0, 0.0]);
+    let [handled, again, expelled] = too_late;
+    assert!(expelled > 50.0 && again > 0.9 * handled, "{handled}, {again} of them again, {expelled} times expelled");
+}
+
+#[test]
+fn a_queue_gives_up_what_its_limits_say() {
+    let publish = r#"Use(of: "it")"#;
+    // Twice as much as the consumer can do.
+    let count = |limits: &str, names: [&str; 2]| {
+        let results = run(&format!(r#"Queue(to: "store/get", {limits})"#), 3, "20/s", publish, "");
+        let failed = value(&results, "workload", "crowd", "failed");
+        (names.map(|name| value(&results, "component", "it", name) / (115.0 * 60.0)), failed / (115.0 * 60.0))
+    };
+    let ([dropped, waiting], failed) = count("max_length: 100", ["dropped", "waiting"]);
+    near(dropped, 10.0, 0.05);
+    near(waiting * (115.0 * 60.0), 100.0, 0.05);
+    assert_eq!(failed, 0.0);
+    let ([refused, published], failed) = count("max_length: 100, overflow: RejectPublish", ["refused", "published"]);
+    near(refused, 10.0, 0.05);
+    near(published, 10.0, 0.05);
+    near(failed, refused, 0.01);
+    near(count(r#"message_ttl: "30s""#, ["expired", "published"]).0[0], 10.0, 0.05);
+}
+
+#[test]
+fn a_store_commits_each_write_once_and_keeps_its_promises() {
+    let steps = r#"Use(of: "it", to: "put"), Use(of: "it", to: "get")"#;
+    let mishaps = r#"regions: { "here": (city: "frankfurt", zones: 3) }, faults: [
+        (what: LoseMembers, target: (component: "it"), when: Every(interval: "1min"), lasts: "40s"),
+        (what: Partition, target: (component: "it", count: 1), when: Every(interval: "97s"), lasts: "20s"),
+        (what: DiskStress(50.0), target: (component: "it", count: 2), when: Every(interval: "5min"), lasts: "1min"),
+        (what: ClockSkew(offset: "3s", drift: "20%"), target: (component: "it", count: 1), when: Every(interval: "7min"), lasts: "2min"),
+        (what: Crash(), when: Every(interval: "11min")),
+        (name: "disk", what: LoseMembers(disk: Empty), target: (component: "it"), when: Every(interval: "13min")),
+    ], actions: [(do: Replace, target: (component: "it"), when: On(fact: Begins("disk"), times: 100))]"#;
+    for store in ["group: (members: 5)", "group: (members: 5), at_follower: Refuse"] {
+        let results = run(&format!("Store({store}, check: true, timeout: \"20s\")"), 3, "20/s", steps, mishaps);
+        let told = |name| value(&results, "component", "it", name);
+        assert_eq!((told("violations"), told("stale")), (0.0, 0.0), "{store}");
+        assert!(told("leader_changes") > 100.0 && told("gave_up") < 100.0, "{store}: {}", told("gave_up"));
+        // Who crashes or gives up may have written all the same.
+        let answered = value(&results, "service", "shop", "ok");
+        assert!(answered > 135_000.0 && (told("committed") - answered).abs() < 300.0, "{store}");
+    }
+}
+
+#[test]
+fn a_leased_lock_is_held_by_one_unless_a_holder_stands_still_for_too_long() {
+    let hold = r#"Use(of: "it", to: "lock", steps: [Sleep("20ms")])"#;
+    let overrun = |lasts: &str| {
+        let pause = format!(
+            r#"faults: [(what: Pause, target: (count: 1), when: Every(interval: "1min"), lasts: "{lasts}"), (what: Crash(), when: Every(interval: "7min"))]"#
+        );
+        let results = run(r#"Store(lease: "10s")"#, 3, "20/s", hold, &pause);
+        let told = |name| value(&results, "component", "it", name);
+        (told("expired") > 0.0, told("overrun") > 0.0)
+    };
+    // Who dies inside leaves a lease that runs out; who comes back in time has lost nothing.
+    assert_eq!(overrun("5s"), (true, false));
+    assert_eq!(overrun("20s"), (true, true));
+}
+
+#[test]
+fn a_pool_is_a_line_before_its_connections() {
+    let call = r#"Use(of: "it", steps: [Call(to: "store/get")])"#;
+    // M/M/1, half of the time in use, whoever waits: at the pool or at the store.
+    let one = run(r#"Pool(to: "store", max: 1, shared: true)"#, 3, "5/s", call, "");
+    near(value(&one, "component", "it", "wait.mean"), 100.0, 0.1);
+    near(value(&one, "component", "it", "active"), 0.5, 0.05);
+    near(value(&one, "workload", "crowd", "latency.mean"), 200.0, 0.05);
+    let many = run(r#"Pool(to: "store")"#, 3, "5/s", call, "");
+    assert!(value(&many, "component", "it", "wait.mean") < 0.1);
+    near(value(&many, "workload", "crowd", "latency.mean"), 200.0, 0.05);
+}
+
+/// A shop that asks a store in another city once a minute.
+fn far(pool: &str, store: &str, more: &str) -> Results {
+    crate::support::run(format!(
+        r#"Scenario(
+            name: "far", duration: "2h", warm_up: "5min",
+            regions: {{ "here": (city: "paris", zones: 1), "there": (city: "new-york", zones: 1) }},
+            components: {{ "it": {pool} }},
+            services: {{
+                "shop": (groups: [(replicas: 1, region: "here")], endpoints: {{ "ask": [Use(of: "it", steps: [Call(to: "store/get")])] }}),
+                "store": (groups: [(replicas: 1, region: "there")], {store} endpoints: {{ "get": [Work("1ms")], "login": [Work("50ms")] }}),
+            }},
+            workloads: {{ "crowd": (from: "here", to: "shop/ask", rate: "1/min", arrivals: Deterministic) }},
+            {more}
+        )"#
+    ))
+}
+
+#[test]
+fn who_opens_a_connection_pays_for_it() {
+    let latency = |pool: &str| value(&far(pool, "", ""), "workload", "crowd", "latency.mean");
+    let trip = latency(r#"Pool(to: "store")"#) - 1.0;
+    assert!(trip > 50.0, "an ocean lies between them: {trip}");
+    // Each finds that the last connection is too old.
+    near(latency(r#"Pool(to: "store", min: 0, lifetime: "30s")"#), 1.0 + 5.0 * trip, 0.02);
+    near(latency(r#"Pool(to: "store", min: 0, lifetime: "30s", round_trips: 1)"#), 1.0 + 2.0 * trip, 0.02);
+    let login = latency(r#"Pool(to: "store", min: 0, lifetime: "30s", round_trips: 1, connect: "store/login")"#);
+    near(login, 51.0 + 3.0 * trip, 0.02);
+}
+
+#[test]
+fn a_server_has_only_so_many_connections() {
+    let open = |pool: &str, store: &str| {
+        let results = far(pool, store, "");
+        let levels = ["active", "idle"].map(|level| value(&results, "component", "it", level));
+        levels[0] + levels[1]
+    };
+    near(open(r#"Pool(to: "store", max: 30)"#, ""), 30.0, 0.001);
+    near(open(r#"Pool(to: "store", max: 30)"#, "connections: 12,"), 12.0, 0.001);
+}

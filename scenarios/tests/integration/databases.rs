@@ -1,0 +1,183 @@
+//! Databases in the world: what a read misses, a failover loses and two regions disagree about, where theory says how much.
+
+use sim_core::results::Results;
+
+use crate::support::{near, value};
+
+/// A database in these groups of servers, with two regions that are 50 ms apart one way, and these customers.
+fn run(duration: &str, database: &str, groups: &str, workloads: &str, more: &str) -> Results {
+    crate::support::run(format!(
+        r#"Scenario(
+            name: "data", duration: "{duration}", regions: {{ "here": (zones: 3), "there": (zones: 3) }},
+            network: (same_node: "0s", same_zone: "0s", same_region: "0s", jitter: "0%", loss: "0%",
+                      wan: [(between: ("here", "there"), latency: "50ms")]),
+            components: {{ "rows": Database({database}) }},
+            services: {{
+                "data": (
+                    groups: [{groups}], workers: None,
+                    endpoints: {{ "read": [Use(of: "rows")], "write": [Use(of: "rows", to: "write")] }},
+                ),
+                "bank": (
+                    regions: ["here"], workers: None,
+                    endpoints: {{
+                        "pay": [Use(of: "rows", to: "transaction", steps: [
+                            Call(to: "data/write"), Call(to: "data/write", key: Another(Uniform(keys: 1000000))), Sleep("100ms"),
+                        ])],
+                    }},
+                ),
+            }},
+            workloads: {{ {workloads} }}, {more}
+        )"#
+    ))
+}
+
+const FAR: &str = r#"(region: "here", replicas: 1), (region: "there", replicas: 2)"#;
+
+fn of_rows(results: &Results, name: &str) -> f64 {
+    value(results, "component", "rows", name)
+}
+
+#[test]
+fn each_key_has_its_shard_and_writes_its_leader() {
+    let groups = r#"(region: "here", replicas: 12)"#;
+    let database = "sharding: Modulo(shards: 4), replication: Leader(reads: Any)";
+    let taken = |workload: &str| {
+        let results = run("5min", database, groups, &format!(r#""crowd": ({workload})"#), "");
+        (0..12).map(|at| value(&results, "server", &format!("data[{at}]"), "taken")).collect::<Vec<_>>()
+    };
+    // A quarter of the keys each, spread over three replicas.
+    taken(r#"to: "data/read", rate: "400/s""#).iter().for_each(|taken| near(*taken, 10_000.0, 0.05));
+    let mut writes = taken(r#"to: "data/write", rate: "400/s""#);
+    writes.sort_by(f64::total_cmp);
+    assert_eq!(writes[..8], [0.0; 8]);
+    writes[8..].iter().for_each(|taken| near(*taken, 30_000.0, 0.05));
+    let hot = taken(r#"to: "data/read", rate: "400/s", keys: Uniform(keys: 1)"#);
+    assert_eq!(hot.iter().filter(|taken| **taken > 0.0).count(), 3, "{hot:?}");
+}
+
+#[test]
+fn every_shard_has_a_copy_in_each_zone() {
+    // Where three shards were dealt to three zones in turn, each would be in one.
+    for shards in [3, 4, 6] {
+        let groups = format!(r#"(region: "here", replicas: {})"#, 3 * shards);
+        let database = format!("sharding: Modulo(shards: {shards}), replication: Leader(reads: Any)");
+        let faults =
+            r#"faults: [(what: LoseNodes, target: (region: "here", zone: 1), when: At("10s"), lasts: "1min")]"#;
+        let reads = r#""crowd": (to: "data/read", rate: "500/s", policies: [Retry(attempts: 5, first: "0s", elsewhere: true), Timeout("100ms")])"#;
+        let results = run("1min", &database, &groups, reads, faults);
+        assert_eq!(value(&results, "workload", "crowd", "failed"), 0.0, "{shards} shards");
+    }
+}
+
+#[test]
+fn who_reads_a_copy_misses_what_is_on_its_way() {
+    // 100 writes a second to 100 keys, each of which is on its way for 50 ms: one read of those copies in 20 misses one.
+    let workloads = r#""writers": (to: "data/write", rate: "100/s", keys: Uniform(keys: 100)),
+                       "readers": (to: "data/read", rate: "1000/s", keys: Uniform(keys: 100))"#;
+    let stale = |reads: &str| {
+        let results = run("5min", &format!("replication: Leader(reads: {reads})"), FAR, workloads, "");
+        of_rows(&results, "stale") / value(&results, "workload", "readers", "requests")
+    };
+    assert_eq!(stale("Leader"), 0.0);
+    near(stale("Any"), 2.0 / 3.0 * (1.0 - libm::exp(-0.05)), 0.05);
+    // Who was up to date when the request set out may not be when it arrives.
+    assert!(stale(r#"Within("0s")"#) < 0.001);
+}
+
+#[test]
+fn a_leader_that_was_cut_off_loses_what_it_has_taken_meanwhile() {
+    let writers =
+        r#""writers": (to: "data/write", rate: "100/s", arrivals: Deterministic(), policies: [Timeout("10s")])"#;
+    let cut = r#"faults: [(what: Partition, from: (region: "there"), target: (region: "here"), when: At("60s"), lasts: "1min")]"#;
+    let run = |settings: &str| {
+        let results = run("5min", &format!("replication: Leader({settings})"), FAR, writers, cut);
+        (of_rows(&results, "lost"), value(&results, "workload", "writers", "failed"))
+    };
+    // Its customers are where it is, and so know of nobody else; for 20 s it is in charge, and the last writes were on their way.
+    near(run(r#"failover: After("20s")"#).0, 2_005.0, 0.001);
+    assert_eq!(run("failover: Manual()").0, 0.0);
+    let (lost, failed) = run(r#"synchronous: Any(1), failover: After("20s")"#);
+    assert!(lost == 0.0 && failed > 2_000.0, "{lost} lost, {failed} failed");
+}
+
+#[test]
+fn what_was_sent_before_a_leader_died_is_not_lost() {
+    let writers = r#""writers": (to: "data/write", rate: "100/s", arrivals: Deterministic())"#;
+    let faults =
+        r#"faults: [(what: LoseNodes, target: (region: "here", service: "data"), when: At("1min"), lasts: "1min")]"#;
+    let lost = |settings: &str| of_rows(&run("3min", settings, FAR, writers, faults), "lost");
+    assert_eq!(lost("replication: Leader()"), 0.0);
+    // Half of a tenth of a second on average.
+    let lost = lost("replication: Leader(commit: Off)");
+    assert!((0.0..=20.0).contains(&lost), "{lost}");
+}
+
+#[test]
+fn one_at_a_time_writes_a_row() {
+    let writers = r#""writers": (to: "data/write", users: (count: 10, think: "0s"), keys: Uniform(keys: 1))"#;
+    let results = run("1min", "replication: Leader(synchronous: Any(1))", FAR, writers, "");
+    // A commit takes there and back.
+    near(value(&results, "workload", "writers", "requests"), 600.0, 0.02);
+    near(value(&results, "workload", "writers", "latency.p50"), 1_000.0, 0.02);
+}
+
+#[test]
+fn rows_of_a_transaction_wait_for_their_coordinator() {
+    let workloads = r#""payers": (to: "bank/pay", rate: "20/s", keys: Uniform(keys: 10)),
+                       "writers": (to: "data/write", rate: "20/s", keys: Uniform(keys: 10), policies: [Timeout("2s")])"#;
+    let crash = r#"faults: [(what: Crash, target: (service: "bank"), when: At("1min"))]"#;
+    let database = "sharding: Modulo(shards: 2)";
+    let groups = r#"(region: "here", replicas: 6)"#;
+    let calm = run("2min", database, groups, workloads, "");
+    assert_eq!((value(&calm, "workload", "writers", "failed"), of_rows(&calm, "aborted")), (0.0, 0.0));
+    // A tenth of a second each, two a second: who comes then waits for half of it, and perhaps for others.
+    near(value(&calm, "workload", "writers", "latency.p99"), 200.0, 0.5);
+    let results = run("2min", database, groups, workloads, crash);
+    assert!(of_rows(&results, "aborted") > 0.0);
+}
+
+#[test]
+fn a_redis_cluster_replaces_a_master_in_the_time_that_was_measured() {
+    let writers =
+        r#""writers": (to: "data/write", rate: "1000/s", arrivals: Deterministic(), policies: [Timeout("100ms")])"#;
+    let faults = r#"faults: [(what: LoseNodes, target: (service: "data", pod: 0), when: At("30s"), lasts: "1min")]"#;
+    let groups = r#"(region: "here", replicas: 6)"#;
+    let failed = |coverage: bool| {
+        let failover = format!(r#"RedisCluster(node_timeout: "1s", require_full_coverage: {coverage})"#);
+        let database = format!("sharding: Slots(shards: 3), replication: Leader(failover: {failover})");
+        let results = run("2min", &database, groups, writers, faults);
+        value(&results, "workload", "writers", "failed")
+    };
+    // A third of the slots for 2.0 to 2.7 s; from the time on at which all agree, nobody is served.
+    assert!((1.7..3.2).contains(&(failed(false) * 3.0 / 1e3)), "{}", failed(false));
+    assert!(failed(true) > 1.3 * failed(false), "{} and {}", failed(true), failed(false));
+}
+
+#[test]
+fn two_regions_that_both_write_disagree_as_often_as_messages_cross() {
+    let groups = r#"(region: "here", replicas: 1), (region: "there", replicas: 1)"#;
+    let workloads = r#""ours": (from: "here", to: "data/write", rate: "50/s", keys: Uniform(keys: 50)),
+                       "theirs": (from: "there", to: "data/write", rate: "50/s", keys: Uniform(keys: 50))"#;
+    let run = |conflicts: &str| {
+        let database = format!("replication: Quorum(write: 1, read: 1, local: true, conflicts: {conflicts})");
+        let results = crate::support::run(format!(
+            r#"Scenario(
+                name: "both", duration: "20min", regions: {{ "here": (zones: 1), "there": (zones: 1) }},
+                network: (same_node: "0s", same_zone: "0s", same_region: "0s", jitter: "0%", loss: "0%",
+                          wan: [(between: ("here", "there"), latency: "50ms")]),
+                components: {{ "rows": Database({database}) }},
+                services: {{ "data": (groups: [{groups}], workers: None, balancer: Geographic(),
+                                      endpoints: {{ "write": [Use(of: "rows", to: "write")] }}) }},
+                workloads: {{ {workloads} }}
+            )"#
+        ));
+        let writes = value(&results, "run", "", "requests");
+        near(of_rows(&results, "convergence.mean"), 50.0, 0.01);
+        (of_rows(&results, "conflicts") / writes, of_rows(&results, "lost") / writes)
+    };
+    // One a second writes the same key on the other side; within the last 50 ms one has done so in 5 % of all cases.
+    let (conflicts, lost) = run("LastWriterWins()");
+    near(conflicts, 1.0 - libm::exp(-0.05), 0.07);
+    near(lost, conflicts, 0.1);
+    assert_eq!(run("Merge").1, 0.0);
+}

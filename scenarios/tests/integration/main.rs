@@ -1,0 +1,17 @@
+//! Small scenarios whose results are known from theory or by construction.
+
+mod answers;
+mod checks;
+mod components;
+mod databases;
+mod model_servers;
+mod outages;
+mod probes;
+mod proxies;
+mod recordings;
+mod releases;
+mod requests;
+mod scorecard;
+mod support;
+mod triggers;
+mod why;

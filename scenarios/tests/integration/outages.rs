@@ -1,0 +1,83 @@
+//! What is lost at once, and how long that lasts: by who tells customers of regions, and by what programs need to start.
+
+use sim_core::results::Results;
+
+/// 100 Europeans a second ask the nearest of two regions, and theirs is lost for six minutes.
+fn region_lost(balancer: &str) -> Results {
+    crate::support::run(format!(
+        r#"Scenario(
+            name: "region", duration: "12min",
+            regions: {{ "us-east": (city: "new-york"), "europe": (city: "frankfurt") }},
+            services: {{ "shop": (
+                groups: [(region: "us-east", replicas: 4), (region: "europe", replicas: 4)],
+                balancer: {balancer}, endpoints: {{ "buy": [Work("5ms")] }},
+            ) }},
+            workloads: {{ "europeans": (from: "europe", to: "shop/buy", rate: "100/s", policies: [Timeout("1s")]) }},
+            faults: [(what: LoseRegion, target: (region: "europe"), when: At("2min"), lasts: "6min")],
+        )"#
+    ))
+}
+
+#[test]
+fn customers_are_lost_with_their_region_for_as_long_as_they_are_sent_there() {
+    for (balancer, seconds) in [
+        ("Anycast()", 10.0),
+        // Nodes are missed when they are looked at 45 s later; balancers hear of it after another second.
+        ("Geographic()", 46.0),
+        // 84.6 s for the checks, then half of what answers are kept for: 60 s, or 300 s by 9 %.
+        ("GeoDns()", 125.4),
+        ("GeoDns(request_interval: \"10s\", extended: \"0%\")", 58.2),
+    ] {
+        let failed = crate::support::value(&region_lost(balancer), "workload", "europeans", "failed");
+        crate::support::near(failed, 100.0 * seconds, 0.06);
+    }
+}
+
+/// All lose their power, which is back at 1 min 30 s.
+const POWER_CUT: &str = r#"(what: LoseNodes, target: (count: 12), when: At("1min"), lasts: "30s")"#;
+
+/// Seconds from 1 min 30 s until everybody is served: by a web server that needs an API that needs a database.
+fn back_after(needs: impl Fn(&str) -> String, faults: &str) -> f64 {
+    let (web, api) = (needs("api"), needs("db"));
+    let results = crate::support::run(format!(
+        r#"Scenario(
+            name: "power", duration: "10min", sample_every: "1s",
+            services: {{
+                "web": (replicas: 5, pod: (startup: "4s", {web}), endpoints: {{ "get": [Call(to: "api")] }}),
+                "api": (replicas: 5, pod: (startup: "5s", {api}), endpoints: {{ "ask": [Call(to: "db")] }}),
+                "db": (replicas: 2, pod: (startup: "1min"), endpoints: {{ "read": [Work("1ms")] }}),
+            }},
+            workloads: {{ "crowd": (to: "web", rate: "100/s") }},
+            faults: [{faults}],
+        )"#
+    ));
+    let traffic = results.series.iter().find(|series| series.name == "traffic").expect("traffic is a series");
+    let crowd = traffic.groups.iter().find(|group| group.subject == "crowd").expect("the crowd has a group");
+    let failed = traffic.columns.iter().position(|column| column.name == "failed").expect("failures are a column");
+    let last = crowd.t_s.iter().zip(&crowd.values[failed]).rfind(|(_, failed)| **failed > 0.0);
+    last.expect("nobody is served without power").0 - 90.0
+}
+
+#[test]
+fn after_an_outage_of_all_who_needs_others_is_back_long_after_them() {
+    // The database takes a minute.
+    crate::support::near(back_after(|_| String::new(), POWER_CUT), 60.0, 0.05);
+    // The API exits after 5, 20 and 45 s, waits for 40 s, and finds the database after 90 s. The web has exited once
+    // more at 86 s, and waits for 80 s.
+    crate::support::near(back_after(|of| format!("needs: [\"{of}\"]"), POWER_CUT), 170.0, 0.05);
+    // Who waits is there as soon as can be.
+    crate::support::near(back_after(|of| format!("needs: [\"{of}\"], waits: true"), POWER_CUT), 71.0, 0.05);
+    // A circle never ends.
+    let circle = |of: &str| format!("needs: [\"{}\"]", if of == "db" { "web" } else { of });
+    crate::support::near(back_after(circle, POWER_CUT), 510.0, 0.01);
+}
+
+#[test]
+fn who_is_cut_off_from_what_it_needs_cannot_start() {
+    // The web crashes after 60 s, and exits after 64, 78 and 102 s; the next start, at 142 s, finds the link mended.
+    let cut = r#"
+        (what: Partition, from: (service: "web"), target: (service: "api"), when: At("50s"), lasts: "70s"),
+        (what: Crash, target: (service: "web", count: 5), when: At("1min")),
+    "#;
+    crate::support::near(back_after(|of| format!("needs: [\"{of}\"]"), cut), 56.0, 0.05);
+}

@@ -1,0 +1,97 @@
+//! Advice as a user meets it: what helps is found, and the same runs give the same bytes.
+
+use serde_json::Value;
+
+use crate::support::scratch::Scratch;
+
+/// The shop of the README for a minute, with ten seconds of too many customers.
+const SHOP: &str = r#"Scenario(
+    name: "shop", duration: "1min",
+    services: {
+        "shop": (replicas: 4, workers: None, balancer: PowerOfChoices(choices: 2), endpoints: {
+            "buy": [Work(LogNormal(mean: "20ms", cv: 0.8)), Call(to: "stock/reserve", policies: [Retry(attempts: 3), Timeout("250ms")])],
+        }),
+        "stock": (replicas: 2, workers: 4, endpoints: { "reserve": [Work(Exponential(mean: "5ms"))] }),
+    },
+    workloads: { "crowd": (to: "shop/buy", rate: Steps([("0s", "700/s"), ("10s", "1900/s"), ("20s", "700/s")])) },
+)"#;
+
+#[test]
+fn what_helps_is_found_on_any_number_of_threads() {
+    let scratch = Scratch::new("advise", "shop.ron", SHOP);
+    let ask = |more: &[&str]| {
+        let output = scratch.run(&[&["advise", "shop.ron", "--runs", "60", "-q"], more].concat());
+        assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stderr));
+        String::from_utf8(output.stdout).unwrap()
+    };
+    let told = ask(&["--threads", "1"]);
+    assert_eq!(told, ask(&["--threads", "2"]));
+    assert!(told.contains("without change") && told.contains("free"), "{told}");
+    assert!(told.contains("--set services.stock.queue=20"), "{told}");
+    assert!(told.contains("--set services.stock.discipline=Lifo"), "{told}");
+    assert!(
+        told.contains("Served badly: no good answer within 1s.\n") && told.contains("the cheaper change"),
+        "{told}"
+    );
+    assert!(told.contains(" changes and a pair of the best tried in "), "{told}");
+    let data: Value = serde_json::from_str(&ask(&["--format", "json"])).unwrap();
+    let cures = data["cures"].as_array().unwrap();
+    assert!(data["runs"].as_u64().unwrap() <= 60 && (2..=5).contains(&cures.len()), "{data:#}");
+    // What it says holds when it is tried.
+    let set = cures[0]["set"][0].as_str().unwrap();
+    let (code, text) = scratch.say(&["advise", "shop.ron", "--runs", "10", "--set", set, "--format", "json", "-q"]);
+    let cured: Value = serde_json::from_str(&text).unwrap();
+    assert_eq!((code, cured["without_change"].as_f64().unwrap() > 90.0), (0, true), "{text}");
+}
+
+/// What the file's comment says helps. There is a single server, so nothing is said of another one.
+#[test]
+fn a_retry_storm_ends_without_retries() {
+    let scratch = Scratch::new("advise-storm", "storm.ron", include_str!("../../scenarios/retry-storm.ron"));
+    let (code, text) = scratch.say(&["advise", "storm.ron", "--runs", "200", "-q"]);
+    assert!(code == 0 && text.contains("--set 'workloads.clients.policies[0].attempts=1'"), "{text}");
+    assert!(text.contains("Failed: no good answer, however late.") && !text.contains("another server"), "{text}");
+}
+
+#[test]
+fn where_hardly_anybody_is_served_badly_it_goes_by_the_wait() {
+    let scratch = Scratch::new("advise-mild", "shop.ron", SHOP);
+    let limit = r#"expect=[(slo: "crowd", good: "99%", within: "250ms")]"#;
+    let busy = ["--set", "workloads.crowd.rate=1400/s", "--set", limit];
+    let (code, text) = scratch.say(&[&["advise", "shop.ron", "--runs", "60", "-q"], &busy[..]].concat());
+    assert!(code == 0 && text.contains("Hardly anybody was served badly (no good answer within 250ms)"), "{text}");
+    assert!(text.contains("99 % wait less than") && text.contains(" ms "), "{text}");
+}
+
+#[test]
+fn own_changes_limits_and_healthy_systems() {
+    let scratch = Scratch::new("advise-own", "shop.ron", SHOP);
+    let own = ["--vary", "services.stock.queue=30", "--subject-to", "latency.p99 < 1ms"];
+    let (code, text) = scratch.say(&[&["advise", "shop.ron", "--runs", "40", "-q"], &own[..]].concat());
+    assert!(code == 0 && text.contains("Nothing that was tried helps"), "{text}");
+    let calm = ["advise", "shop.ron", "--set", "workloads.crowd.rate=100/s", "--set", "duration=10s", "-q"];
+    let (code, text) = scratch.say(&calm);
+    assert!(code == 0 && text.contains("All is well: nothing to cure"), "{text}");
+    for (arguments, code, expected) in [
+        (&["advise", "shop.ron", "--goal", "good_share"][..], 3, "no goal"),
+        (&["advise", "shop.ron", "--vary", "services.stock.queue"], 3, "no factor"),
+        (&["advise", "shop.ron", "--budget", "0s"], 2, "more than no time"),
+    ] {
+        let (got, text) = scratch.say(arguments);
+        assert!(got == code && text.contains(expected), "{arguments:?}: {got}\n{text}");
+    }
+}
+
+/// Six services that nobody needs stand before the one that is too small, and there are runs for a few changes only.
+#[test]
+fn the_levers_of_the_cause_come_first() {
+    let idle: String =
+        (0..6).map(|number| format!(r#""idle {number}": (endpoints: {{ "x": [Work("1ms")] }}),"#)).collect();
+    let scratch =
+        Scratch::new("advise-cause", "shop.ron", &SHOP.replace("services: {", &format!("services: {{ {idle}")));
+    let (code, told) = scratch.say(&["advise", "shop.ron", "--runs", "20", "-q"]);
+    assert!(
+        code == 0 && told.contains("the cause, that stock is full.") && told.contains("--set services.s"),
+        "{told}"
+    );
+}

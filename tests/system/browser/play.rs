@@ -1,0 +1,285 @@
+//! The control room: played in a browser, knocked at by strangers, and held to its promise that the past stays.
+
+use std::fs;
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::TcpStream;
+use std::process::{Child, Stdio};
+
+use scenarios::play::Session;
+use serde_json::{Value, json};
+
+use super::CONTRAST;
+use crate::support::browser::Pointer::Mouse;
+use crate::support::browser::{Browser, DESK, PHONE, key};
+use crate::support::scratch::Scratch;
+
+/// With a warm-up, replications, a slope, a monkey, and people who act on an alert: all that a session could get wrong.
+const SHOP: &str = r#"// A comment that stays.
+Scenario(
+    name: "A <shop>", duration: "6min", warm_up: "10s", replications: 2,
+    regions: { "europe": (city: "frankfurt", zones: 3) },
+    services: {
+        "shop": (replicas: 6, workers: 4, balancer: Random, endpoints: { "buy": [Work(Exponential(mean: "40ms")), Call(to: "stock/look")] }),
+        "stock": (replicas: 3, endpoints: { "look": [Work(Exponential(mean: "5ms"))] }),
+    },
+    workloads: { "crowd": (to: "shop/buy", rate: Ramp([("0s", "80/s"), ("6min", "120/s")]), policies: [Timeout("1s")]) },
+    faults: [(name: "monkey", what: Crash, target: (service: "shop", count: 1), when: At("20s"))],
+    actions: [(do: Scale(service: "shop", to: 7), when: On(fact: Alert("Up")))],
+    monitoring: (rules: ["rules.yaml"]) // no comma
+)"#;
+const RULES: &str = "groups: [{ name: all, rules: [{ alert: Up, expr: 'sum(up) > 0' }] }]";
+
+fn shop(test: &str) -> Scratch {
+    let scratch = Scratch::new(&format!("play-{test}"), "shop.ron", SHOP);
+    scratch.write("rules.yaml", RULES);
+    scratch
+}
+
+/// `gameday play`, until this is dropped.
+struct Room {
+    program: Child,
+    address: String,
+}
+
+impl Room {
+    fn start(scratch: &Scratch) -> Room {
+        Room::of(scratch, "shop.ron")
+    }
+
+    fn of(scratch: &Scratch, scenario: &str) -> Room {
+        let mut command = scratch.command(&["play", scenario, "--no-open", "--quiet"]);
+        let mut room = Room { program: command.stdout(Stdio::piped()).spawn().unwrap(), address: String::new() };
+        room.address = BufReader::new(room.program.stdout.as_mut().unwrap()).lines().next().unwrap().unwrap();
+        room
+    }
+
+    fn enter(&self) -> Option<Browser> {
+        let browser = Browser::start()?;
+        browser.open(&self.address);
+        settle(&browser);
+        Some(browser)
+    }
+}
+
+impl Drop for Room {
+    fn drop(&mut self) {
+        let _ = self.program.kill();
+        let _ = self.program.wait();
+    }
+}
+
+/// Waits until the page has its answers, none of which may be a refusal.
+fn settle(browser: &Browser) {
+    browser.eval("room.queue.then(() => room.queue)");
+    assert_eq!(browser.texts("#reason"), [""; 0]);
+}
+
+fn click(browser: &Browser, selector: &str) {
+    browser.click(Mouse, selector);
+    settle(browser);
+}
+
+fn type_in(browser: &Browser, selector: &str, keys: &str) {
+    browser.eval(&format!("document.querySelector({selector:?}).focus()"));
+    browser.press(&keys.chars().collect::<Vec<_>>());
+    settle(browser);
+}
+
+fn drag(browser: &Browser, from: (&str, f64), to: (&str, f64)) {
+    browser.drag(Mouse, &[from, to].map(|(selector, share)| browser.spot(selector, share)));
+    settle(browser);
+}
+
+#[test]
+fn a_session_is_saved_as_a_scenario_with_the_same_digest() {
+    let scratch = shop("digest");
+    scratch.write("shop-played-1.ron", "mine");
+    let room = Room::start(&scratch);
+    let Some(browser) = room.enter() else { return };
+    type_in(&browser, "#speed", "60");
+    click(&browser, "#step");
+    drag(&browser, ("#load-0", 0.38), ("#load-0", 0.79));
+    (0..2).for_each(|_| click(&browser, "#step"));
+    type_in(&browser, "[data-path='places.europe zone 1']", &String::from_iter([key::ENTER, key::TAB, key::ENTER]));
+    click(&browser, "#step");
+    assert_eq!(browser.texts(".zone[data-health='bad']"), ["zone 1lost"]);
+    click(&browser, "#back-far");
+    assert_eq!(browser.texts("#now, .zone[data-health='bad']"), ["0:02:00"]);
+    click(&browser, "[data-path='services.shop']");
+    type_in(&browser, "#balancer", &format!("LeastC{}{}", key::TAB, key::ENTER));
+    assert_eq!(browser.texts("#compared"), ["against B: Load crowd to 300%"]);
+    type_in(&browser, "#speed", "Max");
+    click(&browser, "#play");
+    browser.eval("(async () => { while (room.isTicking) await new Promise(requestAnimationFrame); })()");
+    assert_eq!(browser.texts(".chart:first-child .curve").len(), 2);
+    click(&browser, "#save");
+
+    let read = |file: &str| fs::read_to_string(scratch.0.join(file)).unwrap();
+    assert_eq!([read("shop.ron"), read("shop-played-1.ron")], [SHOP, "mine"]);
+    let saved = read("shop-played-2.ron");
+    for part in ["// A comment", r#""300%"), when: At("1min")"#, r#"zone: 1), when: At("3min")"#, "=LeastConnections"] {
+        assert!(saved.contains(part), "{part}: {saved}");
+    }
+    let run = scratch.run(&["run", "shop-played-2.ron", "--format", "json", "--out", "out", "--threads", "1"]);
+    let run: Value = serde_json::from_slice(&run.stdout).unwrap();
+    assert_eq!(browser.texts("#hint"), [format!("The end. Digest {}", run["digest"].as_str().unwrap())]);
+    assert!(browser.texts("#journal")[0].contains("Scale shop to 7"), "the alert has reached the world");
+
+    for (screen, scheme) in [(DESK, "dark"), ((PHONE.1, PHONE.0), "light")] {
+        browser.screen(screen);
+        browser.media("screen", scheme);
+        let found = browser.eval(&format!("({})({CONTRAST})", include_str!("../../support/probe.js")));
+        assert_eq!([&found["pale"], &found["unreachable"]], [&json!([]); 2], "{scheme}");
+        assert!(found["needed"].as_u64() <= found["width"].as_u64(), "{found}");
+    }
+    assert_eq!(browser.console(), [""; 0]);
+}
+
+#[test]
+fn parts_are_added_wired_and_removed_and_the_text_is_checked() {
+    let scratch = shop("build");
+    let room = Room::start(&scratch);
+    let Some(browser) = room.enter() else { return };
+    click(&browser, "#step");
+    click(&browser, "#show-build");
+    type_in(&browser, "#service", &format!("bank{}", key::ENTER));
+    drag(&browser, ("[data-path='services.shop'] .port", 0.5), ("[data-path='services.bank']", 0.5));
+    assert_eq!(browser.texts("[data-path='services.shop>services.bank'][data-health='good']").len(), 1);
+    click(&browser, "[data-path='services.stock']");
+    click(&browser, "#remove");
+    assert_eq!(browser.texts(".service .name"), ["shop", "bank"]);
+
+    click(&browser, "#show-editor");
+    browser.eval("$('text').value = $('text').value.replace('workers', 'wokers'); room.editor.check()");
+    settle(&browser);
+    assert!(browser.texts("#messages")[0].contains("`workers`"), "{:?}", browser.texts("#messages"));
+    click(&browser, "#discard");
+    assert_eq!(browser.console(), [""; 0]);
+}
+
+#[test]
+fn strangers_are_refused() {
+    let scratch = shop("strangers");
+    let room = Room::start(&scratch);
+    let [_, _, host, token, _] = room.address.split('/').collect::<Vec<_>>()[..] else { panic!("{}", room.address) };
+    assert!(host.starts_with("127.0.0.1:"));
+    let save = |token: &str, named: &str, origin: &str| {
+        let (mut stream, mut answer) = (TcpStream::connect(host).unwrap(), String::new());
+        let origin = if origin.is_empty() { String::new() } else { format!("Origin: http://{origin}\r\n") };
+        let head = format!("POST /{token}/session HTTP/1.0\r\nHost: {named}\r\n{origin}Content-Length: 18\r\n\r\n");
+        stream.write_all((head + r#"{"command":"save"}"#).as_bytes()).unwrap();
+        stream.read_to_string(&mut answer).unwrap();
+        assert!(answer.contains("frame-ancestors 'none'"), "{answer}");
+        (answer.contains("403 Forbidden"), scratch.0.join("shop-played-1.ron").exists())
+    };
+    let (guess, rebound) = ("0".repeat(token.len()), "localhost.evil.example");
+    for token in ["", &token[..31], &guess] {
+        assert_eq!(save(token, host, host), (true, false), "{token}");
+    }
+    for (named, origin) in [(host, "evil.example"), (host, "127.0.0.1:1"), (host, ""), (rebound, rebound)] {
+        assert_eq!(save(token, named, origin), (true, false), "{named} {origin}");
+    }
+    assert_eq!(save(token, host, host), (false, true));
+}
+
+fn session(scratch: &Scratch) -> Session {
+    Session::open(scratch.0.join("shop.ron").to_str().unwrap(), &[]).unwrap()
+}
+
+/// The view after a command, which is interrupted as often as it can be.
+fn obey(session: &mut Session, mut command: Value) -> Value {
+    loop {
+        session.obey(serde_json::from_value(command).unwrap(), &|| true).unwrap();
+        let view = session.view(&Value::Null);
+        if view["behind"] == false {
+            return view;
+        }
+        command = json!({ "advance": 0 });
+    }
+}
+
+fn act(session: &mut Session, list: &str, fields: &str) {
+    obey(session, json!({ "act": { "list": list, "name": "monkey", "fields": fields } }));
+}
+
+#[test]
+fn what_is_done_changes_the_future_and_leaves_the_past() {
+    let scratch = shop("past");
+    for (list, fields) in [
+        ("actions", r#"do: Load(workload: "crowd", to: "250%")"#),
+        ("actions", r#"do: Set(values: ["services.shop.balancer=RoundRobin"])"#),
+        ("faults", r#"what: Slow(9.0), target: (service: "shop", count: 1)"#),
+        ("faults", "what: LoseZone, target: (zone: 1)"),
+        ("faults", r#"what: Partition, from: (service: "shop"), target: (service: "stock")"#),
+        ("releases", r#"service: "shop", version: (name: "v2", latency: 3.0), rollout: BlueGreen()"#),
+    ] {
+        let mut session = session(&scratch);
+        let before = obey(&mut session, json!({ "go_to": 40.4 }));
+        obey(&mut session, json!({ "go_to": 40.5 }));
+        act(&mut session, list, fields);
+        let after = obey(&mut session, json!({ "go_to": 60 }));
+        let [new, old] = [0, 1].map(|future| after["charts"][future].as_array().unwrap());
+        assert_eq!(new[..40], old[..40], "{fields}");
+        assert_ne!(new[40..60], old[40..60], "{fields}");
+        assert_eq!(obey(&mut session, json!({ "go_to": 40.4 }))["moment"], before["moment"], "{fields}");
+    }
+}
+
+#[test]
+fn a_load_is_a_share_of_the_course_and_leaves_the_same_customers_behind() {
+    let scratch = shop("load");
+    for (to, share) in [("0%", 0.0), ("50%", 0.5), ("250%", 2.5)] {
+        let mut session = session(&scratch);
+        act(&mut session, "actions", &format!(r#"do: Load(workload: "crowd", to: "{to}"), lasts: "1min""#));
+        let view = obey(&mut session, json!({ "go_to": 70 }));
+        let offered = |future: usize, step: usize| view["charts"][future][step]["offered"].as_f64().unwrap();
+        let [new, old] = [0, 1].map(|future| (1..60).map(|step| offered(future, step)).sum::<f64>());
+        // Five thousand lots: a standard deviation is 0.007.
+        assert!((new / old - share).abs() < 0.03, "{to}: {new} of {old}");
+        assert!((61..70).all(|step| offered(0, step) == offered(1, step)), "{to}");
+    }
+}
+
+#[test]
+fn customers_who_wait_in_vain_are_shown_before_they_fail() {
+    let scratch = shop("overdue");
+    let mut session = session(&scratch);
+    let changes = json!([{ "remove": "workloads.crowd.policies" }, { "remove": "actions" }]);
+    obey(&mut session, json!({ "rewrite": { "name": "", "changes": changes } }));
+    act(&mut session, "faults", r#"what: Pause, target: (service: "shop"), lasts: "1min""#);
+    let view = obey(&mut session, json!({ "go_to": 5 }));
+    let overdue = view["moment"]["overdue"].as_array().unwrap().iter().map(|one| one["count"].as_f64().unwrap());
+    let asked = (0..4).map(|step| view["charts"][0][step]["offered"].as_f64().unwrap());
+    assert_eq!(overdue.sum::<f64>(), asked.sum::<f64>(), "all who asked more than a second ago");
+}
+
+#[test]
+fn an_edit_reads_no_file_that_the_scenario_did_not_name() {
+    let scratch = shop("files");
+    scratch.write("secret", "password");
+    let mut session = session(&scratch);
+    for setting in [
+        r#"monitoring.rules=["secret"]"#,
+        r#"monitoring.alertmanager="../secret""#,
+        r#"workloads.crowd.arrivals=Counts(file: "secret")"#,
+    ] {
+        let command = json!({ "rewrite": { "name": "", "changes": [{ "set": setting }] } });
+        let said = session.obey(serde_json::from_value(command).unwrap(), &|| false).unwrap_err().render(false);
+        assert!(said.contains("is not read") && !said.contains("password"), "{said}");
+        assert!(!session.text().contains("secret"));
+    }
+}
+
+#[test]
+fn an_outage_is_mended_in_the_room() {
+    let scratch = shop("task");
+    assert_eq!(scratch.code(&["new", "github-2018", "--out", "mine.ron"]), 0);
+    let copy = fs::read_to_string(scratch.0.join("mine.ron")).unwrap();
+    scratch.write("mine.ron", &copy.replace(r#"After("30s")"#, "Manual()"));
+    for (scenario, verdict) in [("github-2018", "Not mended: "), ("mine.ron", "Mended: ")] {
+        let room = Room::of(&scratch, scenario);
+        let Some(browser) = room.enter() else { return };
+        click(&browser, "#judge");
+        assert!(browser.texts("body")[0].contains(verdict), "{scenario}");
+    }
+}

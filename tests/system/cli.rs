@@ -1,0 +1,323 @@
+//! The command line as a user meets it: exit codes, what goes where, files written.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+
+use crate::support::scratch::Scratch;
+
+/// A folder with the scenario that `gameday new` gives.
+fn with_hello(test: &str) -> Scratch {
+    let scratch = Scratch::new(&format!("cli-{test}"), "notes.txt", "");
+    assert_eq!(scratch.code(&["new", "--out", "hello.ron"]), 0);
+    scratch
+}
+
+fn text(bytes: &[u8]) -> &str {
+    std::str::from_utf8(bytes).unwrap()
+}
+
+#[test]
+fn exit_codes_tell_what_happened() {
+    let scratch = with_hello("exit_codes");
+    assert_eq!(scratch.code(&["run", "hello.ron", "--duration", "2min"]), 0);
+    assert_eq!(scratch.code(&["check", "hello.ron"]), 0);
+    assert_eq!(scratch.code(&["frobnicate"]), 2);
+    assert_eq!(scratch.code(&["run", "hello.ron", "--duration", "5"]), 2);
+    assert_eq!(scratch.code(&["run", "hello.ron", "--reps", "0"]), 2);
+    assert_eq!(scratch.code(&["run", "missing.ron"]), 3);
+    assert_eq!(scratch.code(&["run", "hello.ron", "--set", "services.shop.replica=3"]), 3);
+    assert_eq!(scratch.code(&["check", "hello.ron", "missing.ron"]), 3);
+    assert_eq!(scratch.code(&["new", "helo"]), 1);
+    let (code, told) = scratch.say(&["new", "--out", "hello.ron"]);
+    assert!(code == 1 && told.contains("hello.ron exists and is left as it is"), "{told}");
+}
+
+#[test]
+fn results_and_messages_go_separate_ways() {
+    let scratch = with_hello("separate_ways");
+    let output = scratch.run(&["run", "hello.ron", "--format", "json", "--seed", "7", "--duration", "2min"]);
+    let object: serde_json::Value = serde_json::from_slice(&output.stdout).expect("one object and nothing else");
+    assert_eq!(object["seed"], 7);
+    assert_eq!(object["simulated_seconds"], 120.0);
+    assert_eq!(object["digest"].as_str().unwrap().len(), 16);
+    for figure in ["requests", "ok", "p50_ms", "p95_ms", "p99_ms", "p999_ms", "utilisation"] {
+        assert!(object["services"]["shop"][figure].is_number(), "{figure} in {object:#}");
+    }
+    assert!(object["services"]["shop"]["failed"].is_object());
+    assert!(text(&output.stderr).ends_with("open results/hello/report.html\n"));
+    assert!(scratch.run(&["run", "hello.ron", "--quiet", "--duration", "2min"]).stderr.is_empty());
+
+    let broken = scratch.run(&["run", "hello.ron", "--set", "durations=5s", "--color", "always"]);
+    assert!(broken.stdout.is_empty());
+    assert!(text(&broken.stderr).contains("did you mean `duration`?"));
+    assert!(text(&broken.stderr).contains("\u{1b}["));
+    assert!(!text(&scratch.run(&["run", "nope.ron"]).stderr).contains("\u{1b}["), "no colours without a terminal");
+
+    let check = scratch.run(&["check", "hello.ron", "nope.ron", "--format", "json"]);
+    let checked: serde_json::Value = serde_json::from_slice(&check.stdout).unwrap();
+    assert_eq!((&checked[0]["ok"], &checked[1]["ok"]), (&true.into(), &false.into()));
+    assert_eq!(checked[1]["diagnostics"][0]["code"], "E012");
+}
+
+#[test]
+fn the_same_file_and_seed_give_the_same_folder() {
+    let scratch = with_hello("same_folder");
+    let run = |threads, out| {
+        let arguments = ["run", "hello.ron", "--duration", "3min", "--reps", "3", "--threads", threads, "--out", out];
+        assert_eq!(scratch.code(&arguments), 0);
+        scratch.files(out)
+    };
+    let one = run("1", "one");
+    assert_eq!(one, run("2", "two"));
+    assert_eq!(one, run("2", "one"), "earlier results make way");
+    assert!(!scratch.0.join("one.partial").exists());
+
+    // The resolved scenario is a scenario: it gives the same results; only the page names another command.
+    fs::copy(scratch.0.join("one/scenario.ron"), scratch.0.join("again.ron")).unwrap();
+    assert_eq!(scratch.code(&["run", "again.ron", "--out", "again"]), 0);
+    let without_page = |mut files: Vec<(PathBuf, Vec<u8>)>| {
+        files.retain(|(name, _)| name != Path::new("report.html"));
+        files
+    };
+    assert_eq!(without_page(one), without_page(scratch.files("again")));
+}
+
+#[test]
+fn a_folder_of_others_is_left_alone() {
+    let scratch = with_hello("left_alone");
+    fs::create_dir(scratch.0.join("thesis")).unwrap();
+    fs::write(scratch.0.join("thesis/chapter.txt"), "years of work").unwrap();
+    let output = scratch.run(&["run", "hello.ron", "--out", "thesis"]);
+    assert_eq!(output.status.code(), Some(1));
+    assert!(text(&output.stderr).contains("thesis holds other files"), "{}", text(&output.stderr));
+    assert_eq!(scratch.code(&["run", "hello.ron", "--out", "hello.ron"]), 1);
+    assert_eq!(fs::read(scratch.0.join("thesis/chapter.txt")).unwrap(), b"years of work");
+}
+
+#[test]
+fn a_reader_that_goes_away_is_no_failure() {
+    let scratch = with_hello("reader_gone");
+    for arguments in [["list"].as_slice(), &["new"], &["completions", "bash"], &["explain", "hello.ron"]] {
+        // The reading end is closed before the program writes its first byte.
+        let (reader, writer) = std::io::pipe().unwrap();
+        drop(reader);
+        let output = scratch.command(arguments).stdout(writer).stderr(Stdio::piped()).output().unwrap();
+        assert_eq!((output.status.code(), text(&output.stderr)), (Some(0), ""), "{arguments:?}");
+    }
+}
+
+#[test]
+fn every_template_runs() {
+    let scratch = with_hello("templates");
+    let list = scratch.run(&["new", "--list"]);
+    let names: Vec<&str> = text(&list.stdout).lines().filter_map(|line| line.split_whitespace().next()).collect();
+    assert!(names.len() >= 2);
+    for name in names {
+        let file = format!("{name}-template.ron");
+        assert_eq!(scratch.code(&["new", name, "--out", &file]), 0);
+        assert_eq!(scratch.code(&["run", &file]), 0, "{name}");
+    }
+}
+
+/// The summary of a run of a template.
+fn told(scratch: &Scratch, template: &str) -> serde_json::Value {
+    let file = format!("{template}.ron");
+    assert_eq!(scratch.code(&["new", template, "--out", &file]), 0);
+    let output = scratch.run(&["run", &file, "--format", "json"]);
+    assert_eq!(output.status.code(), Some(0), "{}", text(&output.stderr));
+    serde_json::from_slice(&output.stdout).expect("an object")
+}
+
+#[test]
+fn a_bad_version_goes_back() {
+    let scratch = with_hello("release_template");
+    told(&scratch, "release");
+    let releases = fs::read_to_string(scratch.0.join("results/release/releases.csv")).unwrap();
+    let last = releases.lines().last().unwrap();
+    assert!(last.contains(",rolled_back,0,") && last.ends_with(",error_rate"), "{releases}");
+    assert!(!releases.contains(",paused,20,"), "found out at 5 %: {releases}");
+}
+
+#[test]
+fn a_lost_zone_is_noticed_and_got_over() {
+    let scratch = with_hello("chaos_template");
+    let told = told(&scratch, "chaos");
+    let failed = told["services"]["shop"]["failed"].as_object().expect("failures by what they were");
+    assert!(failed.values().all(|count| count == 0), "retries hide it: {told:#}");
+    let faults = fs::read_to_string(scratch.0.join("results/chaos/faults.csv")).unwrap();
+    let strikes: Vec<Vec<&str>> = faults.lines().skip(1).map(|line| line.split(',').collect()).collect();
+    let [zone, stock] = &strikes[..] else { panic!("{faults}") };
+    // Begun, ended, victims: four of twelve machines, then the three replicas of the other service.
+    assert_eq!((&zone[2..5], &stock[2..5]), (&["120", "240", "4"][..], &["360", "420", "3"][..]));
+    let seconds = |cell: &str| cell.parse::<f64>().unwrap_or(f64::INFINITY);
+    assert!(seconds(zone[6]) < 10.0 && seconds(zone[7]) < 30.0, "noticed, and over before its end: {faults}");
+    assert_eq!((stock[6], stock[7]), ("", ""), "nobody notices: {faults}");
+}
+
+#[test]
+fn what_would_be_run_can_be_checked() {
+    let scratch = with_hello("check_set");
+    assert_eq!(scratch.code(&["check", "hello.ron", "--set", "services.shop.replicas=3"]), 0);
+    let output = scratch.run(&["check", "hello.ron", "--set", "services.shop.replicas=0"]);
+    assert_eq!(output.status.code(), Some(3));
+    assert!(text(&output.stderr).contains("zero replicas serve nobody"), "{}", text(&output.stderr));
+    let study = r#"Study(name: "n", scenario: "hello.ron", factors: { "services.shop.workers": [1, 2] })"#;
+    fs::write(scratch.0.join("study.ron"), study).unwrap();
+    assert_eq!(scratch.code(&["check", "study.ron", "--set", "workloads.customers.rate=5/s"]), 0);
+    assert_eq!(scratch.code(&["check", "study.ron", "--set", "workloads.customers.rates=5/s"]), 3);
+}
+
+#[test]
+fn who_is_asked_for_too_much_is_warned_of() {
+    let scratch = with_hello("overload");
+    let arguments = ["check", "hello.ron", "--set", "workloads.customers.rate=50000/s"];
+    let (code, told) = scratch.say(&arguments);
+    assert!(code == 0 && told.contains("hello.ron: ok, 1 warning") && told.contains("is asked 50000/s"), "{told}");
+    let output = scratch.run(&[&arguments[..], &["--format", "json"]].concat());
+    let checked: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!((&checked[0]["ok"], &checked[0]["diagnostics"][0]["severity"]), (&true.into(), &"warning".into()));
+}
+
+#[test]
+fn what_a_file_can_say_is_listed() {
+    let scratch = with_hello("list");
+    let (code, told) = scratch.say(&["list", "PowerOfChoices"]);
+    assert!(
+        code == 0 && told.contains("choices: 2 ") && told.contains("balancer: PowerOfChoices(choices: 2"),
+        "{told}"
+    );
+    let (code, told) = scratch.say(&["list", "Hap"]);
+    assert!(code == 1 && told.contains("did you mean `Hpa`?"), "{told}");
+    let all: serde_json::Value = serde_json::from_slice(&scratch.run(&["list", "--format", "json"]).stdout).unwrap();
+    assert!(all["schema"]["properties"]["services"].is_object() && all["strategies"][0]["settings"].is_array());
+}
+
+#[test]
+fn the_page_can_be_opened() {
+    let scratch = with_hello("open");
+    let run = ["run", "hello.ron", "--duration", "2min", "--open"];
+    let output = scratch.command(&run).env("PATH", "").output().unwrap();
+    assert_eq!(output.status.code(), Some(0));
+    let told = text(&output.stderr);
+    assert!(told.contains("cannot open results/hello/report.html: there is no"), "{told}");
+}
+
+#[test]
+fn what_a_build_lacks_is_said_with_how_to_get_it() {
+    let scratch = with_hello("parquet");
+    let (code, told) = scratch.say(&["run", "hello.ron", "--duration", "2min", "--export", "parquet"]);
+    assert_eq!(code == 0, cfg!(feature = "parquet"), "{told}");
+    assert!(code == 0 || told.contains("--features parquet"), "{told}");
+}
+
+#[test]
+fn what_would_fill_the_machine_ends_with_a_message() {
+    let scratch = with_hello("too_much");
+    let retry = r#"Retry(attempts: 1000, first: "0s")"#;
+    let policies = format!("workloads.customers.policies=[{retry}, {retry}, {retry}]");
+    let output = scratch.run(&["run", "hello.ron", "--set", "services.shop.down=true", "--set", &policies]);
+    assert_eq!(output.status.code(), Some(1), "{}", text(&output.stderr));
+    assert!(text(&output.stderr).contains("too much at once"), "{}", text(&output.stderr));
+    assert!(scratch.0.join("results/hello/summary.json").exists());
+    assert_eq!(scratch.code(&["run", "hello.ron", "--threads", "1000000"]), 2);
+}
+
+#[test]
+fn explain_shows_what_was_left_out() {
+    let scratch = with_hello("explain");
+    let output = scratch.run(&["explain", "hello.ron", "--set", "workloads.customers.rate=5/s"]);
+    let explained = text(&output.stdout);
+    assert!(explained.contains("rate: Constant(\"5/s\"),\n"), "{explained}");
+    assert!(explained.contains("seed: 1, // default\n"), "{explained}");
+    fs::write(scratch.0.join("explained.ron"), explained).unwrap();
+    assert_eq!(scratch.code(&["check", "explained.ron"]), 0);
+}
+
+#[test]
+fn copies_and_backups_promise_what_theory_says() {
+    let scratch = Scratch::new("cli-durability", "notes.txt", "");
+    let human = |arguments: &str| {
+        let arguments: Vec<&str> = ["durability"].into_iter().chain(arguments.split(' ')).collect();
+        let output = scratch.run(&arguments);
+        assert!(output.status.success(), "{}", text(&output.stderr));
+        text(&output.stdout).to_owned()
+    };
+    let two = human("--copies 2 --failures 5%/year --repair 12h");
+    assert!(two.contains("lost within a year      1 in 150 thousand: 5 nines"), "{two}");
+    assert!(two.contains("out of reach            less than 1s a year"), "{two}");
+    let many = human("--failures 2%/year --repair 1h");
+    assert!(many.contains("less than 1 in 1 billion") && many.contains("fail independently"), "{many}");
+    let backups = human("--backup-every 6h --backup-takes 30min --format json");
+    let backups: serde_json::Value = serde_json::from_str(&backups).expect("one object");
+    assert_eq!(backups["lost_seconds_worst"], 6.5 * 3600.0);
+
+    assert_eq!(scratch.code(&["durability", "--copies", "3"]), 2);
+    assert_eq!(scratch.code(&["durability", "--failures", "2", "--repair", "1h"]), 2);
+    assert_eq!(scratch.code(&["durability", "--needed", "4", "--failures", "2%/year", "--repair", "1h"]), 2);
+}
+
+#[test]
+fn manifests_become_a_scenario_that_runs() {
+    let scratch =
+        Scratch::new("cli-import", "broken.yaml", "kind: Deployment\napiVersion: apps/v1\nspec:\n  replicas: three\n");
+    let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/imports");
+    let sample = |name: &str| samples.join(name).to_str().unwrap().to_owned();
+    let (code, told) = scratch.say(&["import", &sample("k8s"), "--out", "shop.ron"]);
+    assert!(code == 0 && told.contains("5 of its lines end in `guess`"), "{told}");
+    let text = fs::read_to_string(scratch.0.join("shop.ron")).unwrap();
+    assert!(text.contains("// Is not scaled: the autoscaler shop scales stock."), "{text}");
+    assert_eq!(scratch.code(&["import", &sample("k8s"), "--out", "shop.ron"]), 1, "it is there already");
+
+    let (code, told) = scratch.say(&["check", "shop.ron"]);
+    assert!(code == 0 && told.contains("rests on 5 figures that nobody has given"), "{told}");
+    let run = scratch.run(&["run", "shop.ron", "--duration", "1min", "--set", "workloads.customers.rate=50/s"]);
+    let summary = self::text(&run.stdout).split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(summary.contains("It rests on 4 figures that nobody has given."), "{summary}");
+    let guesses = fs::read_to_string(scratch.0.join("results/shop/guesses.csv")).unwrap();
+    assert_eq!(guesses.lines().count(), 5, "{guesses}");
+
+    let compose = scratch.run(&["import", &sample("compose.yaml"), &sample("nginx.conf")]);
+    fs::write(scratch.0.join("compose.ron"), compose.stdout).unwrap();
+    assert_eq!(scratch.code(&["run", "compose.ron", "--duration", "10s"]), 0);
+
+    let exported = ["run", "shop.ron", "--duration", "1min", "--export", "access-log,trace", "--out", "seen"];
+    assert_eq!(scratch.code(&exported), 0);
+    let files = ["import", "seen/access.jsonl", "seen/trace.json", "--into", "shop.ron", "--out", "measured.ron"];
+    let (code, told) = scratch.say(&files);
+    assert!(code == 0 && told.contains("It agrees") && told.contains("Try: gameday run measured.ron"), "{told}");
+    assert_eq!(scratch.code(&["check", "measured.ron"]), 0);
+
+    let (code, told) = scratch.say(&["import", "broken.yaml"]);
+    assert!(code == 1 && told.contains("broken.yaml:4: expected a whole number, found \"three\""), "{told}");
+}
+
+#[test]
+fn an_outage_is_found_by_its_name_unless_a_file_has_it() {
+    let scratch = with_hello("outage_names");
+    assert!(scratch.say(&["list"]).1.contains("\n  slack-2021  "));
+    assert!(scratch.say(&["explain", "slack-2021"]).1.contains("4 January 2021"));
+    assert!(scratch.say(&["run", "slak-2021"]).1.contains("did you mean slack-2021?"));
+    scratch.write(
+        "my/study.ron",
+        r#"Study(name: "x", scenario: "slack-2021", factors: { "services.web.queue": [1, 2] })"#,
+    );
+    assert_eq!(scratch.code(&["check", "my/study.ron"]), 0);
+    assert_eq!(scratch.code(&["new", "--out", "slack-2021"]), 0);
+    let (code, told) = scratch.say(&["explain", "slack-2021"]);
+    assert!(code == 0 && !told.contains("4 January 2021"), "{told}");
+}
+
+#[test]
+fn a_task_is_mended_by_overrides_or_in_a_copy() {
+    let scratch = with_hello("task");
+    let judged = |arguments: &[&str]| scratch.code(&[&["run", "--task"], arguments].concat());
+    assert_eq!(judged(&["kinesis-2020"]), 99);
+    assert_eq!(judged(&["kinesis-2020", "--set", "components.fleet.threads=50"]), 0);
+    assert_eq!(judged(&["kinesis-2020", "--seed", "7"]), 2);
+    assert_eq!(judged(&["hello.ron"]), 3);
+    let (_, copy) = scratch.say(&["new", "kinesis-2020"]);
+    scratch.write("mended.ron", &copy.replace("threads: 42", "threads: 50"));
+    scratch.write("easier.ron", &copy.replace("to: 44", "to: 43"));
+    assert_eq!((judged(&["mended.ron"]), judged(&["easier.ron"])), (0, 3));
+}

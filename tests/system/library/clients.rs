@@ -1,0 +1,94 @@
+//! Clients who stay connected: where they are, and what becomes of them when servers come and go.
+
+use std::path::Path;
+
+use models::world::World;
+use scenarios::assemble::assemble;
+use scenarios::text::Source;
+use sim_core::results::Results;
+use sim_core::{Seed, Sim, Time};
+
+use super::figures::{assert_between, at, points, value};
+use crate::support;
+
+#[test]
+fn who_comes_back_at_once_drowns_the_login_and_who_backs_off_does_not() {
+    let run = |experiment: &[&str]| support::run("reconnect-storm", experiment);
+    let connected = |results: &Results, time| at(&points(results, "connected", "phones", "connected"), time);
+    let storm = run(&[]);
+    assert_eq!([connected(&storm, 120.0), value(&storm, "phones", "cut")], [100_000.0; 2]);
+    assert_between(connected(&storm, 240.0), 15_000.0, 25_000.0);
+    assert_eq!(connected(&storm, 240.0), connected(&storm, 480.0), "nobody gets in any more");
+
+    let patient =
+        r#"workloads.phones.policies=[Retry(attempts: 20, first: "5s", max: "2min", jitter: Full), Timeout("10s")]"#;
+    let patient = run(&[patient]);
+    assert_eq!([connected(&patient, 480.0), value(&patient, "phones", "failed")], [100_000.0, 0.0]);
+    let short = run(&["services.login.queue=400"]);
+    assert_eq!(connected(&short, 300.0), 100_000.0, "who waits is still there when it is their turn");
+
+    // One server of twenty is no storm, and the others keep those who came.
+    let one = run(&["faults[0].what=Crash", "faults[0].target.count=1"]);
+    assert_eq!([value(&one, "phones", "cut"), value(&one, "phones", "failed")], [5_000.0, 0.0]);
+    assert_eq!(connected(&one, 140.0), 100_000.0);
+}
+
+/// Whatever ends a server, clients, servers and balancers agree on who is connected where.
+#[test]
+fn connections_are_counted_alike_on_both_sides() {
+    let text = r#"Scenario(
+        name: "Comings and goings",
+        duration: "10min",
+        regions: { "here": (city: "paris", zones: 2) },
+        services: { "gateway": (
+            replicas: 6, workers: Some(2), connections: 120, balancer: LeastConnections,
+            pod: (startup: "5s"), endpoints: { "connect": [Work("5ms")] },
+        ) },
+        workloads: {
+            "phones": (to: "gateway/connect", clients: (count: 400), policies: [Timeout("2s")]),
+            "agents": (to: "gateway/connect", clients: (count: 200, wait: Uniform(low: "0s", high: "9s"), heartbeat: "10s"), policies: [Timeout("5s")]),
+        },
+        faults: [
+            (what: Crash, target: (service: "gateway", count: 2), when: At("1min")),
+            (what: LoseZone, when: At("2min"), lasts: "1min"),
+            (what: Disconnect, target: (service: "gateway", count: 3), when: At("5min")),
+        ],
+        releases: [(service: "gateway", version: (name: "v2"), when: At("7min"))],
+    )"#;
+    let loaded = scenarios::parse(&Source::new("phones.ron", text), Path::new(""));
+    let loaded = loaded.unwrap_or_else(|wrong| panic!("{}", wrong.render(false)));
+    let mut sim = Sim::new(assemble(&loaded.scenario, &loaded.inputs, Seed::new(1)), ());
+    sim.prime(World::start);
+    for second in 1..=600 {
+        sim.run_until(Time::from_nanos(second * 1_000_000_000));
+        sim.world().check();
+    }
+    assert_eq!(sim.world().clients_away(sim.now()).count(), 0, "all are back in the end");
+}
+
+/// A signing key is changed: sessions are worth nothing, and whoever comes back has to log in.
+#[test]
+fn who_is_known_need_not_log_in_again_until_the_key_changes() {
+    let logins = |faults: &str| {
+        let text = format!(
+            r#"Scenario(
+                name: "Sessions",
+                duration: "3min",
+                components: {{ "sessions": Cache(entries: 500, shared: true) }},
+                services: {{
+                    "gateway": (replicas: 2, endpoints: {{ "connect": [Use(of: "sessions", steps: [Call(to: "login/check")])] }}),
+                    "login": (endpoints: {{ "check": [Work("1ms")] }}),
+                }},
+                workloads: {{ "phones": (to: "gateway/connect", clients: (count: 500)) }},
+                faults: [{faults} (what: Disconnect, target: (service: "gateway"), when: Every(interval: "1min", from: "1min", until: "150s"))],
+            )"#
+        );
+        let loaded = scenarios::parse(&Source::new("sessions.ron", text), Path::new(""));
+        let loaded = loaded.unwrap_or_else(|wrong| panic!("{}", wrong.render(false)));
+        let results = scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results;
+        assert_eq!(value(&results, "phones", "cut"), 1_000.0);
+        results.figure("service", "login", "attempts").expect("it is there").value
+    };
+    assert_eq!(logins(""), 500.0);
+    assert_eq!(logins(r#"(what: Flush("sessions"), when: At("90s")),"#), 1_000.0);
+}

@@ -1,0 +1,93 @@
+//! Scenarios about data: what is stale, lost or in the wrong place, and what each way out costs.
+
+use super::figures::{assert_between, value};
+use crate::support;
+
+#[test]
+fn copies_that_fall_behind_show_people_what_was_there_before() {
+    let run = |more: &[&str]| {
+        let results = support::run("replica-lag", more);
+        (value(&results, "profiles", "stale"), value(&results, "", "failed"))
+    };
+    let (stale, failed) = run(&[]);
+    assert_between(stale, 8_500.0, 9_600.0);
+    assert_eq!(failed, 0.0);
+    assert_eq!(run(&["components.profiles.replication.apply=1ms"]), (0.0, 0.0));
+    let (stale, failed) = run(&["components.profiles.replication.reads=Leader"]);
+    assert!(stale == 0.0 && failed > 10_000.0, "the leader alone has no time for all");
+}
+
+#[test]
+fn a_failover_loses_what_nobody_else_had() {
+    let run = |replication: &str| {
+        let results = support::run("failover-loses-writes", &[&format!("components.orders.replication={replication}")]);
+        (value(&results, "orders", "lost"), value(&results, "buyers", "failed"))
+    };
+    let (lost, failed) = run(r#"Leader(reads: Any, failover: After("30s"))"#);
+    assert_between(lost, 5_800.0, 6_200.0);
+    assert_eq!(failed, 0.0);
+    let (lost, failed) = run("Leader(synchronous: Any(1))");
+    assert!(lost == 0.0 && failed > 5_500.0);
+    let (lost, failed) = run("Leader(synchronous: Majority, failover: Raft())");
+    assert!(lost == 0.0 && failed < 600.0, "{lost} lost, {failed} failed");
+}
+
+#[test]
+fn more_shards_do_not_cool_a_hot_key() {
+    let failed = |more: &[&str]| value(&support::run("hot-key", more), "fans", "failed");
+    let hot = failed(&[]);
+    assert_between(hot, 40_000.0, 44_000.0);
+    let shards = ["components.stock.sharding=Modulo(shards: 24, hashed: true)", "services.database.replicas=72"];
+    assert!(failed(&shards) > 0.6 * hot);
+    assert_eq!(failed(&["workloads.fans.to=shop/glance"]), 0.0);
+}
+
+#[test]
+fn regions_that_do_not_hear_of_each_other_overwrite_each_other() {
+    let lost = |more: &[&str]| value(&support::run("active-active", more), "baskets", "lost");
+    assert_between(lost(&[]), 4_800.0, 5_400.0);
+    assert!(lost(&["faults=[]"]) < 60.0);
+    assert_eq!(lost(&["components.baskets.replication.conflicts=Merge"]), 0.0);
+}
+
+#[test]
+fn disks_that_fail_lose_as_much_as_theory_says() {
+    let destroyed =
+        |more: &str| value(&support::run("durability", &["replications=20", more]), "archive", "destroyed") / 1e6;
+    // 8.4 shards of a hundred a year; twenty years have a standard error of 0.6.
+    assert_between(destroyed("seed=1"), 6.5, 10.3);
+    let fires = r#"faults[0]=(what: LoseNodes, target: (service: "storage", count: 20), when: Random(mean: "219h"))"#;
+    assert!(destroyed(fires) > 30.0, "failures that come together are another matter");
+}
+
+#[test]
+fn copies_make_every_mistake_and_a_backup_is_from_before() {
+    let run = |more: &[&str]| {
+        let results = support::run("restore-drill", more);
+        let [lost, rpo, rto] = ["lost", "rpo.mean", "rto.mean"].map(|metric| value(&results, "orders", metric));
+        (lost, rpo / 60e3, rto / 60e3)
+    };
+    let (lost, rpo, rto) = run(&[]);
+    assert_between(lost, 295_000.0, 305_000.0);
+    // From two o'clock; ten minutes of people and 95 GiB at 50 MiB a second.
+    assert!(rpo == 1_100.0 && (rto - 42.55).abs() < 0.05, "{rpo}, {rto}");
+    assert_eq!(run(&["services.database.replicas=9"]), (lost, rpo, rto));
+    assert_between(run(&["components.orders.backup.verify=15min"]).2, 57.5, 57.6);
+    let (lost, rpo, _) = run(&["components.orders.backup.log_every=5min"]);
+    assert_eq!((lost, rpo), (0.0, 0.0));
+    let broken = "components.orders.backup.broken=100%";
+    assert_eq!(value(&support::run("restore-drill", &[broken]), "orders", "destroyed"), 50e6);
+    // A drill of 33 minutes at six, and a backup after that.
+    assert_between(run(&[broken, "components.orders.backup.drill_every=6h"]).1, 825.0, 829.0);
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "ten million requests take minutes without optimisation")]
+fn the_newest_shard_is_split_in_time() {
+    let run = |more: &[&str]| support::run("ten-million-users", more);
+    let results = run(&[]);
+    assert!(value(&results, "", "failed") < 1_000.0);
+    // It begins with a million users, and has half of them and those who have come since.
+    assert_between(value(&results, "users[9]", "records"), 600_000.0, 900_000.0);
+    assert!(value(&run(&["actions=[]"]), "", "failed") > 50_000.0);
+}

@@ -1,0 +1,204 @@
+//! What holds of every scenario.
+
+use std::fmt::Write as _;
+
+use models::world::{Fact, World};
+use scenarios::schema::{Probes, Service};
+use sim_core::figure::Figure;
+use sim_core::results::Results;
+use sim_core::sim::{self, Observer, Sim};
+use sim_core::{Seed, Time};
+
+use super::figures::{assert_between, value};
+use crate::support::{self, GLIMPSES};
+
+/// The comment that opens a scenario.
+fn lesson(name: &str) -> String {
+    let text = std::fs::read_to_string(support::folder().join(format!("{name}.ron"))).expect("a readable file");
+    text.lines().take_while(|line| line.starts_with("//")).map(|line| format!("{line}\n")).collect()
+}
+
+/// The overrides in a line of a lesson: `--set path=value`, quoted or not.
+fn overrides(line: &str) -> Vec<String> {
+    let after_set = line.split("--set ").skip(1);
+    let argument = |text: &str| match text.strip_prefix('\'') {
+        Some(quoted) => quoted.split('\'').next().map(str::to_owned),
+        None => text.split([' ', ',', ')', ':', ';']).next().map(|word| word.trim_end_matches('.').to_owned()),
+    };
+    after_set.filter_map(argument).collect()
+}
+
+#[test]
+fn every_file_is_in_the_list() {
+    let files =
+        std::fs::read_dir(support::folder()).expect("the library's folder").map(|entry| entry.expect("an entry"));
+    let mut names: Vec<String> =
+        files.filter_map(|file| Some(file.file_name().to_str()?.strip_suffix(".ron")?.to_owned())).collect();
+    names.sort();
+    assert_eq!(names, GLIMPSES.iter().map(|(name, _)| *name).collect::<Vec<_>>());
+}
+
+#[test]
+fn every_file_opens_with_a_lesson_whose_experiments_can_be_run() {
+    for &(name, _) in GLIMPSES {
+        let lesson = lesson(name);
+        assert!(
+            lesson.contains("// Look at") && lesson.contains("// Try"),
+            "{name} does not say what to look at and try"
+        );
+        let experiments: Vec<Vec<String>> = lesson.lines().map(overrides).filter(|list| !list.is_empty()).collect();
+        assert!(experiments.len() >= 3, "{name} has {} experiments", experiments.len());
+        for experiment in &experiments {
+            let experiment: Vec<&str> = experiment.iter().map(String::as_str).collect();
+            let changed = support::load(name, &experiment);
+            assert_ne!(changed.scenario, support::load(name, &[]).scenario, "{name}: {experiment:?} changes nothing");
+        }
+    }
+}
+
+/// Four digits of a number, as short as they can be written.
+fn four_digits(value: f64) -> String {
+    let rounded: f64 = format!("{value:.3e}").parse().expect("a number as written");
+    format!("{rounded}")
+}
+
+/// A few lines that change whenever anything does, and show what.
+fn summary(results: &Results) -> String {
+    let Results { scenario, seed, replications, digest, events, requests, .. } = results;
+    let mut text =
+        format!("{scenario}: seed {seed}, {replications} replications, {requests} requests, {events} events\n");
+    writeln!(text, "digest {digest:016x}").expect("strings take all text");
+    let mut subject = None;
+    for figure in results.figures.iter().filter(|figure| figure.metric.kind != "server" && figure.metric.kind != "run")
+    {
+        if subject.replace((&figure.metric.kind, &figure.metric.subject))
+            != Some((&figure.metric.kind, &figure.metric.subject))
+        {
+            write!(text, "\n{} {}\n", figure.metric.kind, figure.metric.subject).expect("strings take all text");
+        }
+        let ends = figure.low.zip(figure.high);
+        let wider = ends.map(|(low, high)| (high - figure.value).max(figure.value - low));
+        let width = wider.map_or(String::new(), |wider| format!(" +-{}", four_digits(wider)));
+        writeln!(text, "  {:24} {}{width} {}", figure.metric.name, four_digits(figure.value), figure.metric.unit)
+            .expect("as above");
+    }
+    text
+}
+
+#[test]
+fn every_glimpse_is_as_recorded() {
+    let mut snapshots = insta::Settings::clone_current();
+    snapshots.set_snapshot_path("../snapshots");
+    snapshots.set_prepend_module_to_snapshot(false);
+    for &(name, overrides) in GLIMPSES {
+        let recorded = format!("library__{name}");
+        let results = support::run(name, overrides);
+        snapshots.bind(|| insta::assert_snapshot!(recorded, summary(&results)));
+        let page = reports::html::report(&results, &support::load(name, overrides).text, "", "");
+        assert!(page.len() <= 2_000_000, "the page of {name} has {} bytes", page.len());
+    }
+}
+
+/// Whether probes are calls too.
+fn is_probed_by_requests(service: &Service) -> bool {
+    let Probes { startup, liveness, readiness, deep } = &service.probes;
+    [startup, liveness, readiness, deep].into_iter().flatten().any(|probe| probe.endpoint.is_some())
+}
+
+#[derive(Default)]
+struct Count {
+    arrived: u64,
+    answered: u64,
+    failed: u64,
+}
+
+impl Observer<World> for Count {
+    fn fact(&mut self, _now: Time, fact: &<World as sim::World>::Fact) {
+        match fact {
+            Fact::Called { customer: Some(_), .. } => self.arrived += 1,
+            Fact::Returned { customer: Some(_), outcome, .. } => {
+                self.answered += 1;
+                self.failed += u64::from(!outcome.is_ok());
+            }
+            _ => {}
+        }
+    }
+}
+
+#[test]
+fn no_request_is_lost_or_counted_twice() {
+    for &(name, overrides) in GLIMPSES {
+        let overrides = [overrides, &["warm_up=0s", "replications=1"]].concat();
+        let loaded = support::load(name, &overrides);
+        let scenario = &loaded.scenario;
+        let world = scenarios::assemble::assemble(scenario, &loaded.inputs, Seed::new(scenario.seed).replication(0));
+        let mut sim = Sim::new(world, Count::default());
+        sim.prime(World::start);
+        sim.run_until(Time::ZERO + scenario.duration);
+        let digest = sim.digest();
+        let (world, count) = sim.into_parts();
+        let waiting = count.arrived - count.answered;
+        let one_hop = scenario.services.len() == 1 && !scenario.services.values().any(is_probed_by_requests);
+        let in_flight = world.calls_in_flight() as u64;
+        assert!(if one_hop { waiting == in_flight } else { waiting <= in_flight }, "{name}: {waiting}, {in_flight}");
+
+        // The figures say the same, and watching has changed nothing.
+        let results = support::run(name, &overrides);
+        let figure = |name| value(&results, "", name) as u64;
+        assert_eq!((figure("requests"), figure("ok") + figure("failed")), (count.arrived, count.answered), "{name}");
+        assert_eq!((figure("failed"), results.requests), (count.failed, world.requests()), "{name}");
+        assert_eq!(
+            results.digest,
+            sim_core::digest::Digest::combine(std::iter::once(digest)),
+            "{name}: an observer changed the run"
+        );
+    }
+}
+
+#[test]
+fn counts_add_up_and_no_interval_holds_the_impossible() {
+    for &(name, overrides) in GLIMPSES {
+        let results = support::run(name, &[overrides, &["warm_up=2s"]].concat());
+        for all in results.figures.iter().filter(|figure| figure.metric.name == "requests") {
+            let same = |figure: &&Figure| {
+                (&figure.metric.kind, &figure.metric.subject) == (&all.metric.kind, &all.metric.subject)
+            };
+            let of_name = |wanted: &dyn Fn(&str) -> bool| -> f64 {
+                results
+                    .figures
+                    .iter()
+                    .filter(same)
+                    .filter(|figure| wanted(&figure.metric.name))
+                    .map(|one| one.value)
+                    .sum()
+            };
+            let failed = of_name(&|name| name == "failed");
+            let by_reason = of_name(&|name| name.starts_with("failed."));
+            let ended = of_name(&|name| ["ok", "failed", "unfinished"].contains(&name));
+            let whom = format!("{name}: {} {}", all.metric.kind, all.metric.subject);
+            assert!((by_reason - failed).abs() < 1e-6, "{whom}: {by_reason} failed for a reason, {failed} in all");
+            assert!((ended - all.value).abs() < 1e-6, "{whom}: {ended} of {} requests", all.value);
+        }
+        for figure in &results.figures {
+            let most = if figure.metric.unit == "%" && figure.value <= 100.0 { 100.0 } else { f64::INFINITY };
+            let ends = figure.low.unwrap_or(0.0) >= 0.0 && figure.high.unwrap_or(0.0) <= most;
+            assert!(ends, "{name}: {figure:?}");
+        }
+    }
+}
+
+#[test]
+fn no_figure_includes_the_warm_up() {
+    // Every attempt is taken up by one of the servers; those that waited at either end differ.
+    let results =
+        support::run("balancers", &["duration=20s", "warm_up=15s", "services.web.balancer=LeastConnections()"]);
+    let taken: f64 = (0..10).map(|server| value(&results, &format!("web[{server}]"), "taken")).sum();
+    assert_between(taken / value(&results, "web", "attempts"), 0.99, 1.01);
+    assert_between(value(&results, "customers", "requests"), 1_750.0 * 4.9, 1_750.0 * 5.1);
+    let working: f64 = (0..10).map(|server| value(&results, &format!("web[{server}]"), "working")).sum();
+    assert_between(
+        working / 40.0,
+        0.99 * value(&results, "web", "cpu") / 100.0,
+        1.01 * value(&results, "web", "cpu") / 100.0,
+    );
+}

@@ -1,0 +1,142 @@
+//! The famous outages take their published course, for the published reason, and the change that each names mends it.
+
+use scenarios::task::{Attempt, SEEDS};
+use scenarios::{Loaded, outages};
+use sim_core::results::{Results, Verdict};
+
+use super::figures::{assert_between, at, points, share_ok, value};
+use crate::support;
+
+fn load(name: &str, overrides: &[&str]) -> Loaded {
+    support::load(&format!("outages/{name}"), overrides)
+}
+
+fn simulate(loaded: &Loaded) -> Results {
+    scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
+}
+
+fn run(name: &str, overrides: &[&str]) -> Results {
+    simulate(&load(name, overrides))
+}
+
+#[test]
+fn every_file_is_built_in_and_is_its_own_task() {
+    assert_eq!(std::fs::read_dir(support::folder().join("outages")).unwrap().count(), outages::names().count());
+    for name in outages::names() {
+        assert_eq!(scenarios::load(name, &[]).unwrap().scenario.task.unwrap().of, name);
+    }
+}
+
+#[test]
+fn each_takes_its_published_course_and_fails_its_task() {
+    for name in outages::names() {
+        let attempt = Attempt::new(load(name, &[]), name).unwrap();
+        for seed in SEEDS {
+            let results = simulate(&attempt.on(seed));
+            let wrong: Vec<_> = results.checks.iter().filter(|check| check.verdict != Verdict::Pass).collect();
+            assert!(results.checks.len() >= 3 && wrong.is_empty(), "{name}, seed {seed}: {wrong:?}");
+            assert!(!attempt.score(&results).served, "{name}, seed {seed}");
+        }
+    }
+}
+
+#[test]
+fn the_change_in_its_comment_mends_each() {
+    for name in outages::names() {
+        let (_, set) = outages::remedy(&load(name, &[]).text).expect("it names a change");
+        let set: Vec<&str> = set.iter().map(String::as_str).collect();
+        let attempt = Attempt::new(load(name, &set), name).unwrap();
+        for seed in SEEDS {
+            let score = attempt.score(&simulate(&attempt.on(seed)));
+            assert!(score.is_mended(), "{name}: {score:?}");
+        }
+    }
+}
+
+#[test]
+fn none_comes_without_its_trigger_and_none_ends_without_people() {
+    for (name, no_trigger, nobody) in [
+        ("dynamodb-2015", "faults=[]", "actions=[]"),
+        ("github-2018", "faults[0].lasts=20s", "actions=[]"),
+        ("cloudflare-2019", "releases[0].version.latency=1.0", "releases[1].version.latency=11.0"),
+        ("kinesis-2020", "actions[1].do.to=43", "releases=[]"),
+        ("slack-2021", r#"workloads.people.rate=Ramp([("0s", "2/s"), ("56min", "5/s")])"#, "faults[0].lasts=None"),
+        ("aws-2021", "workloads.clients.clients.count=5", "actions=[]"),
+        ("slack-2022", r#"faults[2].when=At("50min")"#, "actions=[]"),
+        ("openai-2024", "faults[0].what.own_node=true", "actions=[]"),
+        ("spotify-2025", "faults=[]", "actions=[]"),
+        ("google-2025", "releases=[]", "actions=[]"),
+    ] {
+        let good = value(&run(name, &[no_trigger]), "", "good_share");
+        assert!(good > 99.0, "{name}: {good}");
+        assert_eq!(run(name, &[nobody]).troubles[0].to_s, None, "{name}");
+    }
+}
+
+#[test]
+fn the_run_tells_why() {
+    for (name, why) in [
+        ("dynamodb-2015", "overload at metadata < cold cache at membership"),
+        ("cloudflare-2019", "overload at edge < slow server at edge"),
+        ("kinesis-2020", "rejected at fleet"),
+        ("slack-2021", "network at backend"),
+        ("aws-2021", "network at other-network"),
+        ("github-2018", "distance at mysql"),
+        ("slack-2022", "overload at vitess < cold cache at channels"),
+        ("openai-2024", "name not resolved at models"),
+        ("spotify-2025", "no backend at edge-america"),
+        ("google-2025", "overload at control-large < overload at spanner-large"),
+    ] {
+        let results = run(name, &[]);
+        let chain = results.troubles[0].why.chain.iter().map(|cause| format!("{} at {}", cause.kind, cause.at));
+        assert_eq!(chain.collect::<Vec<_>>().join(" < "), why, "{name}");
+    }
+}
+
+#[test]
+fn slacks_autoscaler_takes_servers_away_in_the_outage() {
+    let ready = points(&run("slack-2021", &[]), "replicas", "web", "ready");
+    assert!(at(&ready, 3_600.0) >= 10.0 && at(&ready, 4_500.0) == 3.0, "{ready:?}");
+}
+
+#[test]
+fn a_mesh_that_shrinks_in_time_spares_who_had_not_heard() {
+    // Too large from 5:11, for half of the hour in which the news spreads.
+    let results = run("kinesis-2020", &[r#"actions[2].when=At("5h41min")"#]);
+    assert_between(share_ok(&results, "producers", 7.0 * 3_600.0, 9.0 * 3_600.0), 0.3, 0.7);
+}
+
+#[test]
+fn another_day_is_no_mending() {
+    for (set, told) in [
+        ("faults=[]", "of faults does"),
+        ("faults[2].what=DeletePods", "of faults[2].what does"),
+        ("actions=[]", "of actions does"),
+        ("guard=true", "of guard does"),
+        ("duration=70h", "of duration does"),
+        ("warm_up=1h", "of warm_up does"),
+        ("task.servers=100", "of task.servers does"),
+        ("task.of=aws-2021", "mending aws-2021"),
+        ("task=None", "has no task"),
+        ("workloads.clients.rate=1/s", "of workloads.clients.rate does"),
+        (r#"services.vitess.endpoints.read[0]=Work("1ms")"#, "of services.vitess.endpoints.read[0] does"),
+        ("services.vitess.workers=None", "vitess more cores"),
+        ("components.channels.shared=true", "of components.channels.shared does"),
+        ("components.rows.sharding.shards=2", "of components.rows.sharding.shards does"),
+        ("components.channels=Ledger()", "of components.channels does"),
+    ] {
+        let refused = Attempt::new(load("slack-2022", &[set]), "mine.ron").map(|_| ()).expect_err(set);
+        assert!(refused.0[0].message.contains(told), "{set}: {refused:?}");
+    }
+}
+
+#[test]
+fn neither_more_servers_nor_a_laxer_objective_pass() {
+    let score = |name, set| {
+        let attempt = Attempt::new(load(name, &[set]), name).unwrap();
+        let score = attempt.score(&simulate(&attempt.on(1)));
+        (score.served, score.within_budget)
+    };
+    assert_eq!(score("slack-2022", "services.memcached.replicas=6"), (true, false));
+    assert_eq!(score("github-2018", "expect=[]"), (false, true));
+}

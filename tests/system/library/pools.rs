@@ -1,0 +1,107 @@
+//! Pools of connections in the world: what they cost, whom they run out for, and where connections stay.
+
+use std::path::Path;
+
+use models::service::ServiceId;
+use models::world::World;
+use scenarios::assemble::assemble;
+use scenarios::text::Source;
+use sim_core::{Seed, Sim, Time};
+
+use super::figures::{assert_between, value};
+use crate::support;
+
+#[test]
+fn who_waits_long_for_a_connection_keeps_others_from_what_they_need() {
+    let served = |more: &[&str]| {
+        let results = support::run("pool-exhaustion", more);
+        for trouble in &results.troubles {
+            assert_eq!(trouble.trigger.as_deref(), Some("the fault Slow database"), "{trouble:?}");
+        }
+        ["browsers", "buyers"].map(|who| value(&results, who, "good_share"))
+    };
+    let [browsers, buyers] = served(&[]);
+    assert_between(browsers, 65.0, 75.0);
+    assert_between(buyers, 62.0, 72.0);
+    let [browsers, buyers] = served(&[r#"components.connections.timeout="250ms""#]);
+    assert!(browsers > 99.9);
+    assert_between(buyers, 76.0, 86.0);
+    assert!(served(&["components.connections.max=20"])[0] < 75.0, "more connections do not make a database faster");
+}
+
+type Day = Sim<World, ()>;
+
+/// A shop of two servers and a database of two, with a pool between them and whatever else the day brings.
+fn day(pool: &str, database: &str, more: &str) -> Day {
+    let text = format!(
+        r#"Scenario(
+            name: "Pools", duration: "20min",
+            regions: {{ "here": (city: "paris", zones: 2) }},
+            components: {{ "pool": {pool} }},
+            services: {{
+                "shop": (replicas: 2, pod: (startup: "5s"), endpoints: {{ "buy": [Use(of: "pool", steps: [Call(to: "database/write", policies: [Timeout("1s")])])] }}),
+                "database": (replicas: 2, {database} pod: (startup: "5s"), endpoints: {{ "write": [Work("20ms")], "login": [Work("50ms")] }}),
+            }},
+            workloads: {{ "buyers": (to: "shop/buy", rate: "100/s", policies: [Timeout("5s")]) }},
+            {more}
+        )"#
+    );
+    let loaded = scenarios::parse(&Source::new("pools.ron", &text), Path::new(""));
+    let loaded = loaded.unwrap_or_else(|wrong| panic!("{}", wrong.render(false)));
+    let mut sim = Sim::new(assemble(&loaded.scenario, &loaded.inputs, Seed::new(1)), ());
+    sim.prime(World::start);
+    sim
+}
+
+/// Goes on until then, and holds the world to its promises on the way.
+fn go_on(day: &mut Day, until: u64) {
+    for second in day.now().since(Time::ZERO).as_secs_f64() as u64 + 1..=until {
+        day.run_until(Time::from_nanos(second * 1_000_000_000));
+        day.world().check();
+    }
+}
+
+/// How many requests each server of the database has had.
+fn served(day: &Day) -> Vec<u64> {
+    day.world().replicas_of(ServiceId(1), day.now()).map(|(taken, _)| taken).collect()
+}
+
+/// Connections stay where they are: a server that was added has nothing to do before they are opened anew.
+#[test]
+fn a_new_server_gets_nothing_until_connections_expire() {
+    let grows = r#"actions: [(do: Scale(service: "database", to: 4), when: At("2min"))],"#;
+    let mut day = day(r#"Pool(to: "database", max: 5, lifetime: "5min")"#, "", grows);
+    go_on(&mut day, 280);
+    let before = served(&day);
+    assert!(before.len() == 4 && before[..2].iter().all(|served| *served > 1_000), "{before:?}");
+    assert_eq!(before[2..], [0, 0]);
+    go_on(&mut day, 420);
+    assert!(served(&day).iter().all(|served| *served > 500), "{:?}", served(&day));
+}
+
+/// Whatever ends whom, pools, servers and balancers agree on who is connected where, and all goes on.
+#[test]
+fn pools_and_servers_agree_on_their_connections() {
+    let mishaps = r#"faults: [
+        (what: Crash, target: (service: "database", count: 1), when: At("1min")),
+        (what: Crash, target: (service: "shop", count: 1), when: At("2min")),
+        (what: Disconnect, target: (service: "database"), when: At("3min")),
+        (what: LoseZone, when: At("4min"), lasts: "1min"),
+        (what: Slow(20.0), target: (service: "database"), when: At("10min"), lasts: "30s"),
+        (what: Partition, target: (service: "database", count: 1), from: (service: "shop"), when: At("12min"), lasts: "30s"),
+    ],
+    releases: [(service: "database", version: (name: "v2"), when: At("14min")), (service: "shop", version: (name: "v2"), when: At("16min"))],"#;
+    for pool in [
+        r#"Pool(to: "database", max: 5)"#,
+        r#"Pool(to: "database", max: 8, min: 2, idle_timeout: "10s", lifetime: "30s", connect: "database/login")"#,
+        r#"PgBouncer(to: "database", max: 12, min: 3, lifetime: "1min", timeout: "2s")"#,
+        r#"PgBouncer(to: "database", max: 4, shared: false, clients: 20, reserve: (size: 2, after: "1s"), connect: "database/login")"#,
+    ] {
+        let mut day = day(pool, "connections: 12,", mishaps);
+        go_on(&mut day, 1_140);
+        let before: u64 = served(&day).iter().sum();
+        go_on(&mut day, 1_200);
+        let last: u64 = served(&day).iter().sum::<u64>() - before;
+        assert!((5_500..6_600).contains(&last), "{pool}: {last} of some 6,000 in the last minute");
+    }
+}

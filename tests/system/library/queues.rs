@@ -1,0 +1,43 @@
+//! Streams in the world: what it costs when consumers come, go and die, and that they can be scaled by what waits.
+
+use super::figures::{assert_between, most, points, value};
+use crate::support;
+
+/// The most orders that wait during the release, and after the crash.
+fn lags(more: &[&str]) -> [f64; 2] {
+    let results = support::run("consumer-lag", more);
+    let lag = points(&results, "lag", "orders", "lag");
+    // The group has formed by the second minute.
+    let (before, after): (Vec<_>, Vec<_>) = lag.into_iter().filter(|(t, _)| *t > 60.0).partition(|(t, _)| *t < 600.0);
+    [most(&before), most(&after)]
+}
+
+#[test]
+fn a_consumer_that_dies_stops_all_unless_they_cooperate() {
+    let [released, crashed] = lags(&[]);
+    assert_between(released, 300.0, 700.0);
+    assert_between(crashed, 7_000.0, 9_000.0);
+    let [released, crashed] = lags(&["components.orders.assignor=CooperativeSticky"]);
+    assert!(released < 250.0 && crashed < 2_500.0, "{released} {crashed}");
+    assert!(lags(&[r#"components.orders.session_timeout="10s""#])[1] < 1_500.0);
+}
+
+#[test]
+fn a_consumer_that_stands_still_loses_its_orders_to_the_others_and_bills_some_again() {
+    let pause = |lasts: &str| {
+        let results = support::run("consumer-lag", &["faults[0].what=Pause", &format!("faults[0].lasts={lasts}")]);
+        ["expelled", "handled_again"].map(|name| value(&results, "orders", name))
+    };
+    let [expelled, again] = pause("30s");
+    assert_eq!([expelled, again], [0.0, 0.0], "nobody has missed it");
+    let [expelled, again] = pause("3min");
+    // At most five seconds of a sixth of 200 orders a second, and the one that it was at.
+    assert!(expelled == 1.0 && (1.0..=170.0).contains(&again), "{expelled} expelled, {again} billed again");
+}
+
+#[test]
+fn consumers_are_scaled_by_what_waits_for_them() {
+    let scaler = r#"services.billing.autoscaler=QueueLength(min: 6, max: 24, average: 100, queue: "orders")"#;
+    let results = support::run("consumer-lag", &[scaler]);
+    assert!(value(&results, "billing", "replicas.desired.max") > 12.0);
+}

@@ -1,0 +1,211 @@
+//! The stories of requests: queues, balancers, retries, regions.
+
+use sim_core::results::Results;
+
+use super::figures::{assert_between, assert_in_interval, figure, mean_between, points, value};
+use crate::support;
+
+#[test]
+fn hello_agrees_with_theory() {
+    let results = support::run("hello", &[]);
+    assert_in_interval(figure(&results, "server", "latency.mean"), 100.0);
+    assert_in_interval(figure(&results, "server", "latency.p99"), 460.5);
+    assert_in_interval(figure(&results, "server", "utilisation"), 90.0);
+    // The line holds rho^2 / (1 - rho) customers.
+    assert_in_interval(figure(&results, "server", "waiting"), 8.1);
+    let mean = |experiment| value(&support::run("hello", &["duration=20min", experiment]), "server", "latency.mean");
+    assert_between(mean("workloads.customers.rate=80/s"), 48.5, 51.5);
+    assert_between(mean("services.server.workers=2"), 12.4, 12.7);
+    assert_between(mean(r#"services.server.endpoints.ask[0]=Work(Constant("10ms"))"#), 53.0, 57.0);
+}
+
+#[test]
+fn balancers_differ_in_what_they_send_to_the_slow_server() {
+    let run = |balancer: &str, more: &[&str]| {
+        let balancer = format!("services.web.balancer={balancer}");
+        support::run("balancers", &[&["duration=50s", "replications=2", balancer.as_str()], more].concat())
+    };
+    let taken = |results: &Results, server: u32| value(results, &format!("web[{server}]"), "taken");
+    let share_of_slow =
+        |results: &Results| taken(results, 9) / (0..10).map(|server| taken(results, server)).sum::<f64>();
+    let blind = [run("RoundRobin()", &[]), run("Random()", &[])];
+    for results in &blind {
+        assert_between(value(results, "", "ok_share"), 94.5, 97.0);
+        assert_between(value(results, "", "latency.p99"), 1_000.0, 1_250.0);
+        assert_between(value(results, "web[9]", "working"), 3.99, 4.0);
+        assert_between(value(results, "web[0]", "working"), 1.6, 1.9);
+    }
+    // Chance alone makes random splits worse than even ones.
+    assert!(value(&blind[0], "", "latency.mean") < value(&blind[1], "", "latency.mean"));
+
+    let weights = ["services.web.groups[0].weight=4", "services.web.groups[1].weight=2"];
+    let least = run("LeastConnections()", &[]);
+    let two = run("PowerOfChoices()", &[]);
+    let peak = run("PeakEwma()", &[]);
+    let weighted = run("SmoothWeightedRoundRobin()", &weights);
+    for results in [&least, &two, &peak, &weighted] {
+        assert_eq!(value(results, "", "failed"), 0.0);
+        assert_between(value(results, "", "latency.p99"), 80.0, 110.0);
+        assert!(share_of_slow(results) < 0.075);
+        // All balancers face the very same customers.
+        assert_eq!(results.requests, blind[0].requests);
+    }
+    assert!(value(&least, "", "latency.mean") < value(&two, "", "latency.mean"));
+    assert!(value(&peak, "", "latency.p99") < value(&two, "", "latency.p99"));
+    assert!(share_of_slow(&peak) < share_of_slow(&least));
+    // The weights are the capacities: 1 in 25.
+    assert_between(share_of_slow(&weighted), 0.039, 0.041);
+}
+
+#[test]
+fn a_flushed_cache_costs_as_long_as_the_database_needs_to_fill_it() {
+    let failed = |experiment: &str| {
+        let results = support::run("cold-cache", &[experiment]);
+        (value(&results, "readers", "failed"), value(&results, "pages", "hit_ratio"))
+    };
+    let (flushed, _) = failed("seed=1");
+    assert_between(flushed, 20_000.0, 30_000.0);
+    let (never, hits) = failed("faults=[]");
+    assert_eq!(never, 0.0);
+    assert_between(hits, 80.0, 84.0);
+    assert!(failed("services.database.replicas=2").0 < flushed / 10.0);
+    assert!(failed("components.pages.warm=20000").0 < flushed / 20.0);
+    assert_between(failed("components.local.stale_if_error=10min").0, 0.4 * flushed, 0.6 * flushed);
+    assert_between(failed("components.pages.coalesce=Collapse").0, 0.9 * flushed, flushed);
+    assert!(failed("components.connections.holders=100").0 > 0.9 * flushed, "more connections do not read faster");
+}
+
+/// Share of the requests after the spike that are answered, attempts a request over the whole run.
+fn after_the_spike(name: &str, experiment: &str) -> (f64, f64) {
+    let whole = support::run(name, &[experiment]);
+    let after = support::run(name, &[experiment, "warm_up=60s"]);
+    // Of those that ended: a tenth of what is asked in twenty seconds is still under way after them.
+    let share = value(&after, "clients", "ok_share") / 100.0;
+    (share, value(&whole, "server", "attempts") / value(&whole, "clients", "requests"))
+}
+
+#[test]
+fn a_retry_storm_outlasts_its_cause_unless_clients_wait() {
+    let (storm, attempts) = after_the_spike("retry-storm", "seed=7");
+    // The published program: 15 of 20 runs collapse, here 35 of 50.
+    assert_between(storm, 0.1, 0.45);
+    assert_between(attempts, 1.6, 2.1);
+    assert_between(after_the_spike("retry-storm", "workloads.clients.rate.hold=7s").0, 0.0, 0.03);
+    assert_between(after_the_spike("retry-storm", "workloads.clients.rate.hold=3s").0, 0.9, 1.02);
+    assert_between(after_the_spike("retry-storm", "workloads.clients.policies[0].attempts=1").0, 0.97, 1.03);
+
+    let (survived, attempts) = after_the_spike("retry-storm-survives", "seed=7");
+    assert_between(survived, 0.97, 1.03);
+    assert_between(attempts, 1.02, 1.08);
+    assert_between(after_the_spike("retry-storm-survives", "workloads.clients.policies[0].first=1s").0, 0.1, 0.6);
+    assert_between(after_the_spike("retry-storm-survives", "workloads.clients.rate.hold=10s").0, 0.0, 0.15);
+    // Some of the last wait for longer than any who was answered, and count as badly served.
+    assert_between(after_the_spike("retry-storm-survives", "workloads.clients.policies[0].jitter=None").0, 0.95, 1.0);
+}
+
+#[test]
+fn the_run_that_is_shown_is_the_one_that_is_told() {
+    // Series and plots are of the first replication.
+    let served = |name| {
+        let points = points(&support::run(name, &["replications=1"]), "traffic", "clients", "ok");
+        (mean_between(&points, 5.0, 20.0), mean_between(&points, 50.0, 80.0))
+    };
+    let ((before, after), (calm, recovered)) = (served("retry-storm"), served("retry-storm-survives"));
+    assert_between(before, 36.0, 44.0);
+    assert_eq!((before, after), (calm, 0.0));
+    assert_between(recovered, 37.0, 46.0);
+}
+
+#[test]
+fn many_leaves_make_the_rare_common() {
+    let results = support::run("fan-out", &[]);
+    let slow = |workload: &str| {
+        let found = results.distributions.iter().find(|found| found.kind == "workload" && found.subject == workload);
+        let histogram = &found.expect("a distribution").histogram;
+        let share = histogram.fraction_above(1_000_000_000);
+        (share, (share * (1.0 - share) / histogram.count() as f64).sqrt())
+    };
+    let (all, error) = slow("all 100");
+    assert_between(all, 0.634 - 3.0 * error, 0.634 + 3.0 * error);
+    let (one, error) = slow("one leaf");
+    assert_between(one, 0.01 - 3.0 * error, 0.01 + 3.0 * error);
+    assert!(slow("any 95").0 < 0.002);
+    assert_between(value(&results, "all 100", "latency.p50"), 1_000.0, 1_500.0);
+    assert_between(value(&results, "one leaf", "latency.p95"), 30.0, 34.0);
+    assert_between(value(&results, "any 95", "latency.p99"), 44.0, 52.0);
+    let rarer = ["services.leaf.endpoints.look[0][0][0]=999", r#"workloads."all 100".policies=[Timeout("1s")]"#];
+    let ok_share = value(&support::run("fan-out", &rarer), "all 100", "ok_share");
+    assert_between(ok_share, 89.5, 91.5);
+}
+
+#[test]
+fn a_request_from_india_survives_any_single_failure_at_a_price() {
+    let lost = |what: &str| format!(r#"faults=[(what: LoseNodes, target: ({what}), when: At("90s"))]"#);
+    // Mean and p99 of reads, then of writes, in ms, as the lesson says.
+    for (experiment, expected) in [
+        ("seed=1".to_owned(), [7.1, 68.0, 81.0, 102.0]),
+        (lost(r#"service: "proxy", region: "mumbai""#), [39.0, 192.0, 233.0, 1_223.0]),
+        (lost(r#"service: "redis", pod: 0"#), [7.4, 69.0, 81.0, 102.0]),
+        (lost(r#"service: "database", region: "mumbai""#), [9.2, 123.0, 225.0, 264.0]),
+        (lost(r#"service: "database", region: "singapore""#), [7.1, 68.0, 135.0, 163.0]),
+    ] {
+        let results = support::run("request-from-india", &[&experiment]);
+        assert_eq!(value(&results, "", "failed"), 0.0, "{experiment}");
+        let measured = [("reads", "mean"), ("reads", "p99"), ("writes", "mean"), ("writes", "p99")]
+            .map(|(workload, name)| value(&results, workload, &format!("latency.{name}")));
+        for (measured, expected) in measured.into_iter().zip(expected) {
+            assert!((measured / expected - 1.0).abs() < 0.1, "{experiment}: {measured}, not {expected}");
+        }
+    }
+    // Who comes back for a page has it from the edge in the same city.
+    assert_between(value(&support::run("request-from-india", &[]), "reads", "latency.p50"), 4.5, 5.3);
+}
+
+#[test]
+fn a_full_europe_is_the_only_region_that_suffers() {
+    let peak = |experiment| {
+        let from = "workloads.visitors.arrivals.from=45h40min";
+        support::run("worldcup98", &[from, "duration=3min", "warm_up=1min", "sample_every=10s", experiment])
+    };
+    let results = peak("seed=1");
+    assert_between(value(&results, "europe", "ok_share"), 87.0, 94.0);
+    assert_between(value(&results, "europe", "latency.p99"), 700.0, 850.0);
+    for region in ["americas", "asia"] {
+        assert_eq!(value(&results, region, "failed"), 0.0);
+        assert_between(value(&results, region, "latency.p99"), 140.0, 165.0);
+    }
+    for (region, servers, busy) in
+        [("europe", 0..12, 3.98..=4.0), ("americas", 12..24, 2.9..=3.4), ("asia", 24..30, 2.3..=3.0)]
+    {
+        for server in servers {
+            let working = value(&results, &format!("site[{server}]"), "working");
+            assert!(busy.contains(&working), "site[{server}] in {region}: {working} of 4 at work");
+        }
+    }
+    let more = peak("services.site.groups[0].replicas=14");
+    assert_eq!(value(&more, "europe", "failed"), 0.0);
+    let everywhere = peak("services.site.balancer=PowerOfChoices()");
+    assert_eq!(value(&everywhere, "europe", "failed"), 0.0);
+    assert!(value(&everywhere, "americas", "latency.mean") > 3.0 * value(&results, "americas", "latency.mean"));
+    assert!(value(&peak("services.site.queue=200"), "europe", "ok_share") < 30.0);
+    let shut_out = peak(r#"services.site.health=(max_fails: 1, fail_timeout: "1s", counts: Any)"#);
+    assert!(value(&shut_out, "americas", "ok_share") < 95.0);
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "45 million requests take minutes without optimisation")]
+fn the_world_cup_is_replayed_request_by_request() {
+    let results = support::run("worldcup98", &[]);
+    assert_eq!(results.requests, 45_548_487);
+    // Nobody was refused before 21:26, or after 21:52; the run begins at 15:57.
+    let clock = |hour: f64, minute: f64| ((hour - 15.0) * 60.0 + minute - 57.0) * 60.0;
+    let failed = points(&results, "regions", "europe", "failed");
+    assert!(failed.iter().all(|(t, rate)| *rate == 0.0 || (clock(21.0, 26.0)..=clock(21.0, 52.0)).contains(t)));
+    let worst = failed.iter().fold((0.0, 0.0), |worst, point| if point.1 > worst.1 { *point } else { worst });
+    assert_between(worst.0, clock(21.0, 40.0), clock(21.0, 46.0));
+    assert_between(worst.1, 180.0, 220.0);
+    let p99 = points(&results, "region_latency", "europe", "p99");
+    assert_between(mean_between(&p99, 0.0, clock(21.0, 0.0)), 145.0, 160.0);
+    assert_between(mean_between(&p99, clock(21.0, 35.0), clock(21.0, 45.0)), 740.0, 780.0);
+    assert_between(value(&results, "visitors", "ok_share"), 99.5, 99.8);
+}

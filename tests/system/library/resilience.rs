@@ -1,0 +1,120 @@
+//! What surrounds calls, and whom it saves.
+
+use sim_core::results::Results;
+
+use super::figures::{assert_between, value};
+use crate::support;
+
+#[test]
+fn a_breaker_keeps_those_alive_who_do_not_need_what_is_broken() {
+    let run = |experiment: &[&str]| support::run("cascading-failure", experiment);
+    let instead = |policies: &str| run(&[&format!("services.shop.endpoints.browse[1].policies={policies}")]);
+    let failed = |results: &Results, who: &str| 100.0 - value(results, who, "ok_share");
+    let with = run(&[]);
+    assert!(failed(&with, "buyers") < 0.2, "{}", failed(&with, "buyers"));
+    let without = instead(r#"[Timeout("2s")]"#);
+    assert_between(failed(&without, "buyers"), 20.0, 30.0);
+    // Nobody has recommendations either way.
+    assert_between(failed(&with, "browsers"), 31.0, 35.0);
+    assert_between(failed(&without, "browsers"), 31.0, 35.0);
+    // Of each server's fifty workers twelve at most wait for recommendations, and the others sell.
+    assert!(failed(&instead(r#"[Bulkhead(at_once: 12), Timeout("2s")]"#), "buyers") < 0.1);
+    // A timeout that fits what it is for needs no breaker.
+    assert_eq!(failed(&instead(r#"[Timeout("100ms")]"#), "buyers"), 0.0);
+}
+
+#[test]
+fn without_a_budget_a_retry_storm_goes_on_and_with_one_it_ends() {
+    let answered = |budget: &str| {
+        let experiment = format!("workloads.clients.policies[0].budget={budget}");
+        let results = support::run("retry-storm", &[&experiment, "replications=10"]);
+        value(&results, "clients", "ok_share")
+    };
+    assert!(answered("None") < 60.0);
+    for budget in [
+        r#"Tokens(per_call: "10%", size: 10)"#,
+        r#"Throttle(per_success: "10%", size: 10)"#,
+        r#"Share("20%")"#,
+        r#"Failures("10%")"#,
+    ] {
+        assert!(answered(budget) > 85.0, "{budget}");
+    }
+}
+
+#[test]
+fn a_slow_database_is_asked_only_as_much_as_it_can_answer() {
+    let run = |more: &[&str]| {
+        let results = support::run("slow-dependency", more);
+        (value(&results, "visitors", "good_share"), value(&results, "visitors", "degraded_share"))
+    };
+    let with = |policies: &str| run(&[&format!("services.shop.endpoints.look[1].of[0].policies={policies}")]);
+    let (served, degraded) = run(&[]);
+    assert!(served > 99.9);
+    assert_between(degraded, 8.0, 12.0);
+    assert!(run(&["faults=[]"]).1 < 1.0, "on a good day a limit costs little");
+    assert!(with(r#"[Timeout("1s")]"#).0 < 40.0);
+    assert!(with(r#"[Bulkhead(at_once: 8), Timeout("1s")]"#).0 > 99.9);
+    let (served, degraded) = with(r#"[CircuitBreaker(), Timeout("1s")]"#);
+    assert!(served > 98.0 && degraded > 25.0, "a breaker asks all or nothing: {served}, {degraded}");
+    // What goes by the calls just before takes slow for normal.
+    assert!(with("[AdaptiveTimeout()]").0 < 40.0);
+    assert!(with(r#"[AdaptiveConcurrency(by: Gradient2(min: 4)), Timeout("1s")]"#).0 < 40.0);
+    assert!(with(r#"[AdaptiveConcurrency(by: Gradient2(min: 4), window: "1s"), Timeout("1s")]"#).0 > 99.9);
+}
+
+#[test]
+fn a_bulkhead_leaves_workers_to_sell_while_others_wait_for_letters() {
+    let sold = |more: &[&str]| value(&support::run("bulkhead-saves-checkout", more), "buyers", "good_share");
+    assert!(sold(&[]) > 99.9);
+    assert_between(sold(&[r#"services.shop.endpoints.newsletter[1].policies=[Timeout("10s")]"#]), 60.0, 72.0);
+}
+
+#[test]
+fn who_is_turned_away_in_an_overload_decides_how_many_are_served() {
+    let served = |more: &[&str]| {
+        let results = support::run("overload-shedding", more);
+        ["members", "guests"].map(|who| value(&results, who, "good_share"))
+    };
+    let [members, guests] = served(&[]);
+    assert!(members > 99.9);
+    assert_between(guests, 75.0, 82.0);
+    let [members, guests] = served(&["services.tickets.shedding=None"]);
+    assert!(members > 99.9);
+    assert_between(guests, 33.0, 42.0);
+    let [members, guests] = served(&["services.tickets.shedding=None", "services.tickets.discipline=Fifo"]);
+    assert!(members < 60.0 && guests < 42.0, "{members}, {guests}");
+}
+
+#[test]
+fn a_second_question_at_the_right_time_hides_a_slow_server() {
+    let p99 = |more: &[&str]| value(&support::run("tail-hedging", more), "readers", "latency.p99");
+    assert_between(p99(&[]), 30.0, 37.0);
+    assert_between(p99(&["services.pages.endpoints.show[0].policies=[]"]), 880.0, 960.0);
+}
+
+#[test]
+fn each_layer_of_a_stack_has_its_moment() {
+    let run = |more: &[&str]| support::run("resilience-stack", more);
+    let served = |results: &Results| ["buyers", "visitors"].map(|who| value(results, who, "good_share"));
+    let layers = [
+        "Bulkhead(at_once: 30)",
+        r#"CircuitBreaker(window: Calls(50), minimum_calls: 20, wait: "10s", trials: 5)"#,
+        r#"Retry(attempts: 3, budget: Share("20%"))"#,
+        r#"Timeout("2s")"#,
+    ];
+    let with = |layers: &[&str]| {
+        served(&run(&[&format!("services.shop.endpoints.pay[1].of[0].policies=[{}]", layers.join(", "))]))
+    };
+    let whole = run(&[]);
+    let [buyers, visitors] = served(&whole);
+    assert!(buyers > 98.0 && visitors > 99.9, "{buyers}, {visitors}");
+    assert!(with(&layers[1..])[1] < 99.8, "without a bulkhead those wait who only look");
+    assert!(with(&[layers[0], layers[2], layers[3]])[0] < buyers - 1.5, "without a breaker each tries the dead first");
+    assert!(with(&[layers[0], layers[1], layers[3]])[0] < buyers - 0.3, "without retries the slower one is asked more");
+    assert!(with(&layers[3..]).into_iter().all(|served| served < 90.0));
+    // Whoever asks again for a payment that was made does not pay twice.
+    let asked_again = value(&whole, "charges", "avoided");
+    assert_between(value(&whole, "money", "done_again"), 400.0, 650.0);
+    assert!(asked_again > 4_000.0 && value(&whole, "charges", "done_again") == 0.0);
+    assert!(value(&run(&["components.charges.once=false"]), "charges", "done_again") > 4_000.0);
+}

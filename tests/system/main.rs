@@ -1,0 +1,19 @@
+//! Tests of the whole product. They share one executable, so that it is linked once and baseline runs are reused.
+
+#[path = "../support/mod.rs"]
+mod support;
+
+mod advise;
+mod browser;
+mod ci;
+mod cli;
+mod determinism;
+mod library;
+#[cfg(feature = "mcp")]
+mod mcp;
+mod readme;
+mod relations;
+mod results_folder;
+mod search;
+mod studies;
+mod swarm;

@@ -1,0 +1,118 @@
+//! An assistant's way through `gameday mcp`: shake hands, see the tools, write a scenario, run it.
+
+use std::fs;
+use std::io::{BufRead, BufReader, Write};
+use std::process::{Child, ChildStdin, ChildStdout, Stdio};
+
+use serde_json::{Value, json};
+
+use crate::support::scratch::Scratch;
+
+const SHOP: &str = r#"Scenario(
+    name: "A shop",
+    duration: "2min",
+    services: { "shop": (endpoints: { "buy": [Work("10ms")] }) },
+    workloads: { "crowd": (to: "shop/buy", rate: "20/s") }, // guess
+)
+"#;
+
+/// An assistant that has shaken hands.
+struct Assistant {
+    server: Child,
+    to: Option<ChildStdin>,
+    from: BufReader<ChildStdout>,
+    asked: u64,
+}
+
+impl Assistant {
+    fn new(scratch: &Scratch) -> Assistant {
+        let mut command = scratch.command(&["mcp", "shop"]);
+        let mut server = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        let (to, from) = (server.stdin.take(), BufReader::new(server.stdout.take().unwrap()));
+        let mut assistant = Assistant { server, to, from, asked: 0 };
+        let client = json!({ "name": "test", "version": "1" });
+        let hello = json!({ "protocolVersion": "2025-06-18", "capabilities": {}, "clientInfo": client });
+        assert_eq!(assistant.ask("initialize", hello)["serverInfo"]["name"], "gameday");
+        assistant.send(&json!({ "jsonrpc": "2.0", "method": "notifications/initialized" }));
+        assistant
+    }
+
+    fn send(&mut self, message: &Value) {
+        writeln!(self.to.as_mut().unwrap(), "{message}").unwrap();
+    }
+
+    fn ask(&mut self, method: &str, params: Value) -> Value {
+        self.asked += 1;
+        self.send(&json!({ "jsonrpc": "2.0", "id": self.asked, "method": method, "params": params }));
+        let mut line = String::new();
+        self.from.read_line(&mut line).unwrap();
+        let answer: Value = serde_json::from_str(&line).unwrap();
+        assert_eq!(answer["id"], self.asked, "{answer:#}");
+        answer["result"].clone()
+    }
+
+    /// What a tool says, and whether it failed.
+    fn call(&mut self, tool: &str, arguments: Value) -> (String, bool) {
+        let result = self.ask("tools/call", json!({ "name": tool, "arguments": arguments }));
+        (result["content"][0]["text"].as_str().unwrap().to_owned(), result["isError"] == true)
+    }
+}
+
+impl Drop for Assistant {
+    fn drop(&mut self) {
+        // It ends when nobody talks to it any more.
+        self.to = None;
+        let _ = self.server.wait();
+    }
+}
+
+#[test]
+fn an_assistant_writes_a_scenario_and_runs_it() {
+    let scratch = Scratch::new("mcp-way", "shop/notes.txt", "");
+    let mut assistant = Assistant::new(&scratch);
+    let tools = assistant.ask("tools/list", json!({}));
+    let names: Vec<&str> =
+        tools["tools"].as_array().unwrap().iter().map(|tool| tool["name"].as_str().unwrap()).collect();
+    for name in ["run", "compare", "check", "explain", "list", "advise", "search", "import", "write"] {
+        assert!(names.contains(&name), "{name} in {names:?}");
+    }
+    assert!(!names.contains(&"mcp") && !names.contains(&"play"));
+
+    let (told, failed) = assistant.call("write", json!({ "file": "shop.ron", "text": SHOP }));
+    assert!(!failed && told.starts_with("shop.ron: ok, 1 warning\n") && told.contains("nobody has given"), "{told}");
+    let (told, failed) =
+        assistant.call("run", json!({ "file": "shop.ron", "set": ["services.shop.workers=2"], "reps": 2 }));
+    assert!(!failed && told.contains("1 figure") && told.contains("open results/shop/report.html"), "{told}");
+    assert!(scratch.0.join("shop/results/shop/report.html").exists());
+    let (told, failed) = assistant.call("run", json!({ "file": "shop.ron", "set": ["services.shop.worker=2"] }));
+    assert!(failed && told.contains("did you mean `workers`?"), "{told}");
+    let (told, failed) = assistant.call("run", json!({ "file": "shop.ron", "repetitions": 2 }));
+    assert!(failed && told.contains("run has no repetitions; it has file, seed, reps"), "{told}");
+}
+
+#[test]
+fn nothing_outside_of_the_folder_is_touched() {
+    let scratch = Scratch::new("mcp-walls", "shop/shop.ron", SHOP);
+    scratch.write("mine.ron", "mine");
+    let mut assistant = Assistant::new(&scratch);
+    let outside = scratch.0.join("mine.ron");
+    for file in ["../mine.ron", "new/../../mine.ron", outside.to_str().unwrap()] {
+        let (told, failed) = assistant.call("write", json!({ "file": file, "text": SHOP }));
+        assert!(failed && told.contains("is outside of"), "{file}: {told}");
+    }
+    let (told, failed) = assistant.call("run", json!({ "file": "shop.ron", "out": "../results" }));
+    assert!(failed && told.contains("is outside of"), "{told}");
+    // An option that comes as a name is a name.
+    let (told, failed) = assistant.call("run", json!({ "file": "--out=../results" }));
+    assert!(failed && told.contains("--out=../results"), "{told}");
+    #[cfg(target_os = "linux")]
+    {
+        fs::create_dir(scratch.0.join("theirs")).unwrap();
+        std::os::unix::fs::symlink("../theirs", scratch.0.join("shop/results")).unwrap();
+        let (told, failed) = assistant.call("run", json!({ "file": "shop.ron" }));
+        assert!(failed && told.contains("ermission denied"), "{told}");
+    }
+    assert_eq!(fs::read_to_string(&outside).unwrap(), "mine");
+    assert_eq!(fs::read_dir(&scratch.0).unwrap().count(), 2 + usize::from(cfg!(target_os = "linux")));
+    assert!(fs::read_dir(scratch.0.join("theirs")).map_or(0, Iterator::count) == 0);
+}

@@ -1,0 +1,268 @@
+//! Relations between runs: what must not change when something else does, and what must change with it.
+//!
+//! Nobody knows the right figure of a whole system, but everybody knows that a service which nobody calls
+//! moves no figure of another (metamorphic testing; Chen, Cheung, Yiu 1998).
+
+use std::collections::BTreeMap;
+
+use scenarios::Loaded;
+use scenarios::schema::ControlPlane;
+use sim_core::figure::Figure;
+use sim_core::results::Results;
+
+use crate::support::{self, GLIMPSES};
+
+/// Faults that are over at once.
+const AT_ONCE: [&str; 3] = ["Crash", "DeletePods", "Reclaim(\"0s\")"];
+
+/// What else can happen to a service alone; whole places and what machines can be had there concern others.
+const LASTING: [&str; 19] = [
+    "Pause",
+    "Slow(4.0)",
+    "Errors(\"30%\")",
+    "Script(answers: [Fail, Pass])",
+    "CpuStress(\"70%\")",
+    "MemoryStress(\"200MiB\")",
+    "DiskStress(5.0)",
+    "ClockSkew(offset: \"3s\")",
+    "BrownOut",
+    "LoseNodes",
+    "Drain",
+    "Latency(delay: Exponential(mean: \"200ms\"))",
+    "Loss(share: \"30%\")",
+    "Duplication(\"50%\")",
+    "Reordering(share: \"50%\", gap: \"1s\")",
+    "Partition",
+    "Bandwidth(per_second: \"50kB\", buffer: \"200kB\")",
+    "DnsFailure(share: \"50%\")",
+    "ExpiredCertificate",
+];
+
+fn parse(text: &str) -> Loaded {
+    let loaded = scenarios::load_from(&mut text.as_bytes(), "a small scenario", &[]);
+    loaded.unwrap_or_else(|diagnostics| panic!("{}\n{text}", diagnostics.render(false)))
+}
+
+fn run(loaded: &Loaded) -> Results {
+    scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
+}
+
+fn glimpse(name: &str, overrides: &[&str]) -> Loaded {
+    support::load(name, &[overrides, &["replications=1"]].concat())
+}
+
+/// The figures of everybody. Not those of all machines together; nor those of servers, which stand under
+/// another heading as soon as there are faults; nor whom faults hit and which check noticed them.
+fn figures(results: &Results) -> BTreeMap<String, f64> {
+    let of_all = |figure: &&Figure| ["cluster", "server", "fault"].contains(&figure.metric.kind.as_str());
+    let own = results.figures.iter().filter(|figure| !of_all(figure));
+    own.map(|one| (format!("{} {} {}", one.metric.kind, one.metric.subject, one.metric.name), one.value)).collect()
+}
+
+/// Panics if `after` lacks a figure of `before`, or has another value for it.
+#[track_caller]
+fn assert_unmoved(before: &Results, after: &Results, what: &str) {
+    let after = figures(after);
+    let moved = |(name, value): (&String, &f64)| {
+        let now = after.get(name);
+        (now != Some(value)).then(|| format!("{name}: {value}, now {now:?}\n"))
+    };
+    let moved: String = figures(before).iter().filter_map(moved).collect();
+    assert!(moved.is_empty(), "{what} moves\n{moved}");
+}
+
+#[test]
+fn what_nobody_uses_changes_nothing_for_the_others() {
+    let fault =
+        |what: &str, lasts: &str| format!("(what: {what}, target: (service: \"idle\"), when: At(\"1s\"){lasts}), ");
+    let faults: String = AT_ONCE.iter().map(|what| fault(what, "")).collect();
+    let faults = LASTING.iter().fold(faults, |all, what| all + &fault(what, ", lasts: \"2s\""));
+    for &(name, overrides) in GLIMPSES {
+        let mut before = glimpse(name, overrides);
+        if before.scenario.raft_group().is_some() {
+            // Members agree on one log: whoever else decides anything moves the time of the next election.
+            before.scenario.cluster.get_or_insert_default().control_plane = ControlPlane::Instant;
+        }
+        let service = "(memory: (base: \"64MiB\", per_request: \"1MiB\", limit: \"512MiB\"), \
+             endpoints: { \"rest\": [Work(Constant(\"1ms\"))] })";
+        let mut idle = parse(&format!(
+            "Scenario(name: \"idle\", duration: \"5s\", services: {{ \"idle\": {service}, \"quiet\": {service} }},
+             workloads: {{ \"nobody\": (to: \"idle/rest\", rate: \"0/s\") }},
+             faults: [{faults}], steady_state: {{ \"calm\": (service: \"quiet\", ready: 1) }})"
+        ));
+        if !before.scenario.nodes.is_empty() {
+            // On nodes that others use, its pods would be in their way.
+            idle.scenario.services.values_mut().for_each(|service| service.replicas = Some(0));
+        }
+        let mut after = before.clone();
+        let middle = after.scenario.services.len() / 2;
+        after.scenario.services.shift_insert(middle, "quiet".to_owned(), idle.scenario.services["quiet"].clone());
+        after.scenario.services.shift_insert(0, "idle".to_owned(), idle.scenario.services["idle"].clone());
+        let before = run(&before);
+        assert_unmoved(&before, &run(&after), &format!("{name}: a service that nobody calls"));
+        after.scenario.faults.splice(0..0, idle.scenario.faults);
+        after.scenario.steady_state.shift_insert(0, "calm".to_owned(), idle.scenario.steady_state["calm"].clone());
+        assert_unmoved(&before, &run(&after), &format!("{name}: a fault or a check of a service that nobody calls"));
+    }
+}
+
+#[test]
+fn a_pool_that_nobody_may_use_changes_no_fault_of_another() {
+    let gpu = "\"gpu\": (count: 3, cpu: \"4\", memory: \"8GiB\", taints: [(key: \"gpu\", effect: NoSchedule)]), ";
+    let with = |pool: &str, seed: u32| {
+        run(&parse(&format!(
+            "Scenario(name: \"pools\", duration: \"1min\", seed: {seed},
+                nodes: {{ {pool}\"plain\": (count: 5, cpu: \"2\", memory: \"8GiB\") }},
+                services: {{ \"web\": (replicas: 9, pod: (cpu: \"1\"), endpoints: {{ \"get\": [Work(\"5ms\")] }}) }},
+                workloads: {{ \"crowd\": (to: \"web/get\", rate: \"100/s\", policies: [Timeout(\"100ms\")]) }},
+                faults: [(what: LoseNodes, target: (pool: \"plain\", count: 2), when: At(\"20s\"), lasts: \"20s\")],
+            )"
+        )))
+    };
+    (1..5).for_each(|seed| assert_unmoved(&with("", seed), &with(gpu, seed), "an unused pool"));
+}
+
+#[test]
+fn the_order_of_names_means_nothing() {
+    for &(name, overrides) in GLIMPSES {
+        let before = glimpse(name, overrides);
+        let mut after = before.clone();
+        let scenario = &mut after.scenario;
+        scenario.services.values_mut().for_each(|service| service.endpoints.reverse());
+        // Pods that share nodes are placed in this order.
+        if scenario.nodes.is_empty() {
+            scenario.services.reverse();
+        }
+        scenario.regions.reverse();
+        for workload in scenario.workloads.values_mut() {
+            workload.origins.reverse();
+            workload.mix.reverse();
+        }
+        scenario.workloads.reverse();
+        scenario.steady_state.reverse();
+        assert_unmoved(&run(&before), &run(&after), &format!("{name}: another order"));
+    }
+}
+
+/// A shop with a stock behind it that fails now and then; times in units of so many milliseconds.
+fn shop(unit: u64) -> Loaded {
+    let ms = |units: u64| format!("\"{}ms\"", units * unit);
+    let policies = format!("[Retry(attempts: 3, first: {}, max: {}), Timeout({})]", ms(10), ms(80), ms(100));
+    parse(&format!(
+        "Scenario(name: \"shop\", duration: {}, replications: 4,
+            services: {{
+                \"shop\": (replicas: 4, workers: 2, endpoints: {{
+                    \"buy\": [Work(LogNormal(mean: {}, cv: 1.0)), Call(to: \"stock/reserve\", policies: {policies})],
+                }}),
+                \"stock\": (replicas: 3, error_rate: \"5%\", endpoints: {{ \"reserve\": [Work(Exponential(mean: {}))] }}),
+            }},
+            workloads: {{ \"crowd\": (to: \"shop/buy\", rate: \"{}/s\") }},
+        )",
+        ms(60_000),
+        ms(20),
+        ms(10),
+        150.0 / unit as f64,
+    ))
+}
+
+fn latency(results: &Results) -> &Figure {
+    results.figure("run", "", "latency.mean").expect("requests were answered")
+}
+
+/// Asserts that one mean latency is not above the other, as far as both are known.
+#[track_caller]
+fn assert_not_longer(one: &Results, other: &Results, what: &str) {
+    let (one, other) = (latency(one), latency(other));
+    assert!(one.low <= other.high, "{what}: {one:?} is longer than {other:?}");
+}
+
+#[test]
+fn ten_times_slower_takes_ten_times_as_long() {
+    let (fast, slow) = (run(&shop(1)), run(&shop(10)));
+    assert_eq!(fast.requests, slow.requests);
+    for name in ["latency.mean", "latency.p50", "latency.p99"] {
+        let value = |results: &Results| results.figure("run", "", name).expect("requests were answered").value;
+        let ratio = value(&slow) / value(&fast);
+        // Percentiles are known to a percent.
+        assert!((ratio - 10.0).abs() < 0.1, "{name}: {ratio}");
+    }
+}
+
+#[test]
+fn twice_the_servers_make_nobody_wait_longer() {
+    let balancers = ["Random", "RoundRobin", "LeastConnections", "JoinIdleQueue", "PowerOfChoices", "PeakEwma"];
+    for balancer in balancers.into_iter().chain(["SmoothWeightedRoundRobin", "Adaptive", "ConsistentHash"]) {
+        let with = |replicas: u32| {
+            run(&parse(&format!(
+                "Scenario(name: \"servers\", duration: \"1min\", replications: 4,
+                    services: {{ \"web\": (replicas: {replicas}, balancer: {balancer}, endpoints: {{
+                        \"get\": [Work(Exponential(mean: \"20ms\"))],
+                    }}) }},
+                    workloads: {{ \"crowd\": (to: \"web/get\", rate: \"150/s\") }},
+                )"
+            )))
+        };
+        assert_not_longer(&with(8), &with(4), balancer);
+    }
+}
+
+#[test]
+fn a_crowd_in_two_parts_is_the_same_crowd() {
+    let whole = shop(1);
+    let mut parts = whole.clone();
+    let workloads = &mut parts.scenario.workloads;
+    workloads.clear();
+    for name in ["one half", "the other"] {
+        let half = parse(
+            "Scenario(name: \"half\", duration: \"1s\", services: { \"shop\": (endpoints: { \"buy\": [] }) },
+             workloads: { \"half\": (to: \"shop/buy\", rate: \"75/s\") })",
+        );
+        workloads.insert(name.to_owned(), half.scenario.workloads["half"].clone());
+    }
+    let (whole, parts) = (run(&whole), run(&parts));
+    assert_not_longer(&whole, &parts, "the whole");
+    assert_not_longer(&parts, &whole, "its parts");
+    let (a, b) = (whole.requests as f64, parts.requests as f64);
+    assert!((a - b).abs() < 4.0 * (a + b).sqrt(), "{a} and {b} are no two counts of one rate");
+}
+
+#[test]
+fn a_policy_that_never_acts_changes_nothing() {
+    let plain = shop(1);
+    let mut more = plain.clone();
+    more.scenario.workloads["crowd"].policies = parse(
+        "Scenario(name: \"patient\", duration: \"1s\", services: { \"shop\": (endpoints: { \"buy\": [] }) },
+         workloads: { \"patient\": (to: \"shop/buy\", rate: \"1/s\", policies: [Retry(on: [Lost]), Timeout(\"1h\")]) })",
+    )
+    .scenario
+    .workloads["patient"]
+        .policies
+        .clone();
+    assert_unmoved(&run(&plain), &run(&more), "patience that is never needed");
+}
+
+#[test]
+fn a_shorter_run_is_the_beginning_of_a_longer_one() {
+    for &(name, overrides) in GLIMPSES {
+        let mut short = glimpse(name, overrides);
+        // Both are read at the same times.
+        let step = short.scenario.step();
+        let long = support::run(name, &[overrides, &["replications=1", &format!("sample_every={step}")]].concat());
+        short.scenario.sample_every = Some(step);
+        short.scenario.duration = short.scenario.duration / 2;
+        let short = run(&short);
+        // Which causes are the most frequent, and who is never answered, is known only at the end.
+        let [short, long] = [&short, &long].map(|run| run.series.iter().filter(|series| series.name != "causes"));
+        for (short, long) in short.zip(long) {
+            for (short, long) in short.groups.iter().zip(&long.groups) {
+                // The last reading of a run may come between two steps.
+                let rows = short.t_s.len().saturating_sub(1);
+                assert_eq!(short.t_s[..rows], long.t_s[..rows], "{name}");
+                for (short, long) in short.values.iter().zip(&long.values) {
+                    let text = |values: &[f64]| format!("{:?}", &values[..rows]);
+                    assert_eq!(text(short), text(long), "{name}: {}", long.len());
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,160 @@
+//! A search as a user meets it: a weakness that was built in is found, shrunk and repeated; a cure holds.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use crate::support::scratch::Scratch;
+
+/// It asks again after 250 ms, and the bank, which takes 100 ms, knows no keys.
+const SHOP: &str = r#"Scenario(
+    name: "shop", duration: "100s",
+    components: { "money": Ledger(once: false) },
+    services: {
+        "shop": (replicas: 8, workers: None, endpoints: { "pay": [Call(to: "bank", policies: [Retry(attempts: 2), Timeout("250ms")])] }),
+        "bank": (workers: None, endpoints: { "charge": [Use(of: "money", steps: [Work(Constant("100ms"))])] }),
+    },
+    workloads: { "buyers": (to: "shop/pay", rate: "20/s") },
+    search: (faults: ["Slow", "Crash"], lasts: "20s"),
+)"#;
+const TWICE: [&str; 2] = ["--expect", "nobody charged twice"];
+
+fn search(scratch: &Scratch, more: &[&str]) -> (i32, Value) {
+    let output = scratch.run(&[&["search", "shop.ron", "--runs", "120", "--format", "json", "-q"], more].concat());
+    let said = String::from_utf8_lossy(&output.stderr);
+    (output.status.code().unwrap(), serde_json::from_slice(&output.stdout).expect(&said))
+}
+
+fn repeat(scratch: &Scratch, more: &[&str]) -> i32 {
+    scratch.code(&[&["run", "results/shop-search/finding-1.ron", "-q"], more].concat())
+}
+
+#[test]
+fn a_finding_is_the_least_that_breaks_it_and_a_test_of_its_cure() {
+    let scratch = Scratch::new("search-finding", "shop.ron", SHOP);
+    let (code, told) = search(&scratch, &TWICE);
+    let finding = &told["finding"];
+    // Twice as slow is still in time.
+    let least = r#"(what: Slow(3.0), target: (service: "bank"), when: At("10s"), lasts: "1s")"#;
+    assert_eq!((code, &finding["faults"]), (99, &json!([least])));
+    assert_eq!(finding["reduced"], json!(["duration=30s", "services.shop.replicas=2"]));
+    let steps = finding["request"].to_string();
+    for step in ["timeout of 250ms", "attempt 2", "money: done on", "money: done AGAIN", "is told: dependency"] {
+        assert!(steps.contains(step), "{step}: {steps}");
+    }
+    let cure = ["--set", "components.money.once=true"];
+    assert_eq!((repeat(&scratch, &[]), repeat(&scratch, &cure)), (99, 0));
+
+    let (code, held) = search(&scratch, &[TWICE, cure].concat());
+    assert_eq!((code, &held["tried_from_before"], &held["runs"]), (0, &json!(2), &json!(120)));
+    assert_eq!(held["tried"].as_object().unwrap().keys().collect::<Vec<_>>(), ["1", "2", "3"]);
+    let (_, again) = search(&scratch, &TWICE);
+    assert_eq!((&again["tried"], &again["finding"]["file"]), (&json!({ "1": 1 }), &json!("finding-1.ron")));
+
+    let file = scratch.0.join("results/shop-search/finding-1.ron");
+    fs::write(&file, "mine now").unwrap();
+    assert_eq!(search(&scratch, &TWICE).1["finding"]["file"], "finding-2.ron");
+    assert_eq!(fs::read_to_string(file).unwrap(), "mine now");
+}
+
+#[test]
+fn a_search_that_had_no_run_left_is_continued() {
+    let scratch = Scratch::new("search-continued", "shop.ron", SHOP);
+    let only = r#"search=(faults: ["Slow"], targets: ["bank"])"#;
+    let (code, said) = scratch.say(&[&["search", "shop.ron", "--runs", "4", "--set", only][..], &TWICE].concat());
+    assert!(code == 1 && said.contains("Nothing confirmed"), "{said}");
+    assert_eq!(search(&scratch, &[TWICE, ["--set", only]].concat()).1["finding"]["is_known"], true);
+}
+
+#[test]
+fn who_gets_no_answer_does_not_keep_a_goal_of_latency() {
+    let scratch = Scratch::new("search-latency", "shop.ron", SHOP);
+    let (code, told) = search(&scratch, &["--expect", "buyers.latency.p99 < 10s"]);
+    assert_eq!((code, &told["finding"]["goal"]), (99, &json!("buyers.ok_share > 99%")));
+}
+
+#[test]
+fn what_both_ways_need_is_a_single_point_of_failure() {
+    let scratch = Scratch::new("search-single", "shop.ron", SHOP);
+    let other = r#"services.other=(endpoints: { "pay": [Call(to: "bank")] })"#;
+    let either = r#"services.shop.endpoints.pay=[Fallback(of: [(to: "bank"), (to: "other")])]"#;
+    let (_, told) = search(&scratch, &["--expect", "ok_share > 1%", "--set", other, "--set", either]);
+    assert_eq!(told["single_points_of_failure"], json!(["shop", "bank"]));
+}
+
+#[test]
+fn threads_change_no_byte() {
+    let scratch = Scratch::new("search-threads", "shop.ron", SHOP);
+    for goal in ["ok_share > 80%", "good again within 5s"] {
+        let on = |threads| {
+            (search(&scratch, &["--expect", goal, "--threads", threads, "--out", threads]), scratch.files(threads))
+        };
+        assert!(on("1") == on("3"), "{goal}");
+    }
+}
+
+#[test]
+fn what_is_missed_without_faults_is_not_put_down_to_them() {
+    let scratch = Scratch::new("search-calm", "shop.ron", SHOP);
+    let (code, told) = search(&scratch, &["--expect", "ok_share > 99.9%", "--set", "services.shop.error_rate=2%"]);
+    assert_eq!((code, &told["finding"]["goal"]), (99, &told["missed_without_faults"][0]["eased"]));
+    assert_eq!((repeat(&scratch, &[]), repeat(&scratch, &["--set", "faults=[]"])), (99, 0));
+}
+
+#[test]
+fn a_storm_of_retries_outlasts_its_fault() {
+    let scratch = Scratch::new("search-recovery", "shop.ron", SHOP);
+    let goal = ["--expect", "good again within 30 seconds after the last fault"];
+    assert_eq!(search(&scratch, &goal).0, 0);
+    // Enough for all, but not for all twice; and its arrivals are read from a file, which the finding needs too.
+    let times: String = (0..4_000).map(|request| format!("{}\n", 50 * request)).collect();
+    scratch.write("data/times.csv", &format!("t_ms\n{times}"));
+    scratch.write(
+        "shop.ron",
+        &SHOP.replace(r#"rate: "20/s""#, r#"arrivals: Times(file: "data/times.csv", column: "t_ms")"#),
+    );
+    let (code, told) = search(&scratch, &[goal, ["--set", "services.bank.workers=3"]].concat());
+    assert!(told["finding"]["timeline"].to_string().contains("still served badly"), "{told:#}");
+    scratch.write("data/times.csv", "t_ms\n0\n");
+    search(&scratch, &goal);
+    assert_eq!((code, repeat(&scratch, &[])), (99, 99), "a later search leaves it its data");
+}
+
+#[test]
+fn a_lost_write_and_a_stale_read_are_followed() {
+    let database = r#"Scenario(
+        name: "rows", duration: "1min",
+        components: { "rows": Database(replication: Leader(reads: Any, failover: After("3s"))) },
+        services: {
+            "shop": (workers: None, endpoints: { "edit": [Call(to: "db/write"), Sleep("200ms"), Call(to: "db/read")] }),
+            "db": (replicas: 3, endpoints: { "read": [Use(of: "rows")], "write": [Use(of: "rows", to: "write")] }),
+        },
+        workloads: { "editors": (to: "shop/edit", rate: "20/s", keys: Uniform(keys: 1000000)) },
+        search: (faults: ["Partition"]),
+    )"#;
+    let scratch = Scratch::new("search-data", "shop.ron", database);
+    for (goal, step) in [("no acknowledged write lost", "is LOST"), ("own writes read", "read MISSES")] {
+        let steps = search(&scratch, &["--expect", goal]).1["finding"]["request"].to_string();
+        assert!(steps.contains("rows: written") && steps.contains(step), "{goal}: {steps}");
+    }
+}
+
+#[test]
+fn what_cannot_be_searched_is_refused() {
+    let scratch = Scratch::new("search-refused", "shop.ron", SHOP);
+    let mistakes = [
+        ("--expect", "nobody charged twise", "did you mean"),
+        ("--expect", "own writes read", "takes a Database"),
+        ("--expect", "buyers.ok_shar > 99%", "buyers.ok_share"),
+        ("--expect", "p99 < 5%", "does not fit"),
+        ("--set", "search.at_most=0", "from 1 to 20"),
+        ("--set", r#"search.faults=["Deploy"]"#, "does not draw Deploy"),
+        ("--set", r#"search=(faults: ["Crash", "Pause"], targets: ["bank"])"#, "single point of failure"),
+    ];
+    for (option, value, why) in mistakes {
+        let (code, said) = scratch.say(&["search", "shop.ron", option, value]);
+        assert!(code == 3 && said.contains(why), "{value}: {said}");
+    }
+    let (code, said) = scratch.say(&["search", "shop.ron", "--runs", "2"]);
+    assert!(code == 1 && !said.contains("Held"), "{said}");
+}

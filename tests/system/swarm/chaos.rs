@@ -1,0 +1,308 @@
+//! Random chaos: every fault, schedule and selector, checks and the guard.
+
+use sim_core::Draw;
+
+use super::cluster::{Cluster, Promise};
+
+/// What a fault is about, which decides what it can be pointed at.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum About {
+    Pods,
+    Nodes,
+    Places,
+    Messages,
+    Calls,
+}
+
+/// Faults that are healed, by what they are about.
+const LASTING: [(&str, About); 22] = [
+    ("Pause", About::Pods),
+    ("Slow(4.0)", About::Pods),
+    ("Errors(\"30%\")", About::Pods),
+    ("Script(answers: [Fail, Pass, Fail], repeat: true)", About::Pods),
+    ("CpuStress(\"70%\")", About::Pods),
+    ("MemoryStress(\"200MiB\")", About::Pods),
+    ("DiskStress(5.0)", About::Pods),
+    ("ClockSkew(offset: \"3s\", drift: \"1%\")", About::Pods),
+    ("ClockSkew(offset: \"3s\", behind: true)", About::Pods),
+    ("BrownOut", About::Pods),
+    ("LoseNodes", About::Nodes),
+    ("CapacityLoss", About::Nodes),
+    ("Drain", About::Nodes),
+    ("LoseZone", About::Places),
+    ("LoseRegion", About::Places),
+    ("Latency(delay: Exponential(mean: \"200ms\"), both_ways: true)", About::Messages),
+    ("Loss(share: \"30%\", both_ways: true)", About::Messages),
+    ("Duplication(\"50%\")", About::Messages),
+    ("Reordering(share: \"50%\", gap: \"1s\")", About::Messages),
+    ("Partition(one_way: true)", About::Messages),
+    ("Bandwidth(per_second: \"50kB\", buffer: \"200kB\", both_ways: true)", About::Messages),
+    ("DnsFailure(share: \"50%\")", About::Calls),
+];
+
+/// More of those, and what is over at once.
+const MORE: [(&str, About, bool); 6] = [
+    ("Partition", About::Messages, true),
+    ("ExpiredCertificate", About::Messages, true),
+    ("Crash", About::Pods, false),
+    ("DeletePods", About::Pods, false),
+    ("Reclaim(\"0s\")", About::Nodes, false),
+    ("Reclaim(\"40s\")", About::Nodes, false),
+];
+
+impl Cluster {
+    /// Faults and checks of a scenario with so many workloads.
+    pub(crate) fn chaos(&mut self, workloads: usize) -> String {
+        let count = self.below(7);
+        let faults: String = (0..count).map(|number| self.fault(number, workloads)).collect();
+        let guard = self.pick(&["", "", "", "guard: true, "]);
+        let own = self.silent_members() + &self.greedy_agents() + &self.troubled_store();
+        let faults = faults + &self.deploys() + &own + &self.dropped_tables();
+        let guard = if faults.is_empty() { "" } else { guard };
+        let window = self.pick(&["10s", "1s", "1min"]);
+        let checks = format!(
+            "steady_state: {{ \"served\": (workload: \"w0\", good: \"80%\", within: \"2s\", window: \"{window}\"), \
+             \"enough\": (service: \"s0\", ready: 1) }}, "
+        );
+        format!("faults: [{faults}], {checks}{guard}{}", self.actions())
+    }
+
+    /// What people do about it.
+    fn actions(&mut self) -> String {
+        if self.promise != Promise::None {
+            return String::new();
+        }
+        let count = self.below(4);
+        let actions: String = (0..count).map(|_| self.action()).collect();
+        if actions.is_empty() { actions } else { format!("actions: [{actions}], ") }
+    }
+
+    fn action(&mut self) -> String {
+        let alike = self.uniform.first().map(|index| format!("s{index}"));
+        let number = self.below(12);
+        let (deed, lasting) = match (self.below(12), alike) {
+            (0, Some(service)) => (format!("Scale(service: \"{service}\", to: {number})"), false),
+            (1, _) => (format!("Throttle(workload: \"w0\", to: \"{}/s\")", 1 + number), true),
+            (2, _) => (format!("Set(values: [\"services.s0.queue={number}\"])"), true),
+            (3, _) => {
+                let set = "Set(values: [\"services.s0.workers=3\"], stages: [\"20%\", \"60%\"], every: \"9s\")";
+                (set.to_owned(), true)
+            }
+            (4, _) => ("Set(values: [\"services.s0.balancer=LeastConnections\"])".to_owned(), true),
+            (5 | 6, _) if !self.changes.is_empty() => {
+                let change = self.below(self.changes.len());
+                let change = &self.changes[change];
+                // There is one autoscaler for all servers.
+                let stages = if change.contains("policies") { ", stages: [\"30%\"], every: \"20s\"" } else { "" };
+                (format!("Set(values: [\"{change}\"]{stages})"), true)
+            }
+            (10, _) if self.author.data.as_ref().is_some_and(|data| data.has_shards) => {
+                ("Reshard(\"rows\")".to_owned(), false)
+            }
+            (11, _) if self.has_backups() => ("Restore(\"rows\")".to_owned(), false),
+            (7, _) if self.nodes => ("Drain".to_owned(), true),
+            (8, _) if self.author.components => ("Stop, target: (component: \"store\")".to_owned(), true),
+            (9, _) if self.author.store_has_several => {
+                ("Replace(boot: \"9s\"), target: (component: \"store\")".to_owned(), false)
+            }
+            _ => ("DeletePods".to_owned(), false),
+        };
+        let lasts = if lasting {
+            self.pick(&["", "lasts: \"40s\", ", "until: Holds(\"served\"), ", "lasts: \"2min\", until: NodeLost, "])
+        } else {
+            ""
+        };
+        let when = self.pick(&[
+            "At(\"70s\")",
+            "Every(interval: \"100s\", from: \"20s\", until: \"8min\")",
+            "On(fact: Breaks(\"served\"), times: 3)",
+        ]);
+        let takes = self.pick(&["", "takes: \"25s\", ", "takes: Exponential(mean: \"1min\"), "]);
+        format!("(do: {deed}, {lasts}{takes}when: {when}),\n")
+    }
+
+    fn has_backups(&self) -> bool {
+        self.author.data.as_ref().is_some_and(|data| data.has_backups)
+    }
+
+    /// Somebody drops the tables of a database, which stays empty unless people restore it.
+    fn dropped_tables(&mut self) -> String {
+        if self.promise != Promise::None || !self.has_backups() {
+            return String::new();
+        }
+        let at = 10 + self.below(300);
+        format!("(name: \"dropped\", what: Flush(\"rows\"), when: At(\"{at}s\")),\n")
+    }
+
+    /// Faults that begin the releases which nobody else begins.
+    fn deploys(&mut self) -> String {
+        let deployed = std::mem::take(&mut self.deployed);
+        let deploy = |(number, release): (usize, String)| {
+            let when = match self.below(3) {
+                0 => "On(fact: Breaks(\"served\"))".to_owned(),
+                1 => "On(fact: ReadyAbove(\"s0\", 2))".to_owned(),
+                _ => format!("At(\"{}s\")", 5 + self.below(400)),
+            };
+            format!("(name: \"d{number}\", what: Deploy(\"{release}\"), when: {when}),\n")
+        };
+        deployed.into_iter().enumerate().map(deploy).collect()
+    }
+
+    /// Faults that take the leader of the control plane, where one is elected.
+    fn silent_members(&mut self) -> String {
+        if !self.members || self.promise == Promise::Calm {
+            return String::new();
+        }
+        self.maybe(0.5, |it| {
+            let when = it.pick(&[
+                "At(\"45s\")",
+                "Every(interval: \"50s\", from: \"20s\", until: \"8min\")",
+                "On(fact: Scaled(\"s0\"), times: 3)",
+            ]);
+            let lasts = it.pick(&["10s", "70s", "3min"]);
+            format!("(name: \"members\", what: LoseMembers, lasts: \"{lasts}\", when: {when}),\n")
+        })
+    }
+
+    /// Programs on all nodes that drown the API, where it can be drowned.
+    fn greedy_agents(&mut self) -> String {
+        if !self.api {
+            return String::new();
+        }
+        self.maybe(0.7, |it| {
+            let what =
+                it.pick(&["", "(every: \"5s\", level: System)", "(every: \"1s\", own_node: true, level: Nodes)"]);
+            let lasts = it.pick(&["", "lasts: \"30s\", ", "lasts: \"3min\", "]);
+            format!("(name: \"agents\", what: GreedyAgents{what}, {lasts}when: At(\"50s\")),\n")
+        })
+    }
+
+    /// Faults about the members of a store, where there is one.
+    fn troubled_store(&mut self) -> String {
+        if !self.author.components || self.promise == Promise::Calm {
+            return String::new();
+        }
+        let disk = self.pick(&[
+            "",
+            "",
+            "(what: LoseMembers(disk: Empty), target: (component: \"store\"), when: At(\"80s\")),\n",
+        ]);
+        disk.to_owned()
+            + &self.maybe(0.5, |it| {
+                let what = it.pick(&[
+                    "LoseMembers",
+                    "LoseMembers(disk: Torn)",
+                    "Partition",
+                    "DiskStress(20.0)",
+                    "ClockSkew(offset: \"2s\", drift: \"10%\")",
+                ]);
+                let lasts = it.pick(&["3s", "40s"]);
+                let when = it.pick(&["At(\"50s\")", "Every(interval: \"45s\", from: \"15s\", until: \"8min\")"]);
+                let target = "target: (component: \"store\", count: 1)";
+                format!("(name: \"store\", what: {what}, {target}, lasts: \"{lasts}\", when: {when}),\n")
+            })
+    }
+
+    fn fault(&mut self, number: usize, workloads: usize) -> String {
+        let (what, about, heals) = match self.below(LASTING.len() + MORE.len()) {
+            _ if self.promise == Promise::Calm => ("Drain", About::Nodes, true),
+            index if index < LASTING.len() => (LASTING[index].0, LASTING[index].1, true),
+            index => MORE[index - LASTING.len()],
+        };
+        // Without regions there are no whole places.
+        let (what, about) = match about {
+            About::Places if self.author.regions == 0 => ("LoseNodes", About::Nodes),
+            about => (what, about),
+        };
+        let lasts = match self.promise {
+            _ if !heals => "",
+            Promise::Recovers => self.pick(&["lasts: \"10s\", ", "lasts: \"2min\", "]),
+            _ => self.pick(&["", "lasts: \"5s\", ", "lasts: \"1min\", ", "lasts: \"3min\", "]),
+        };
+        let (when, monkey) = self.when(number, about);
+        let drawn = if monkey { "" } else { self.pick(&["", "count: 1, ", "count: 3, ", "percent: \"50%\", "]) };
+        let target = self.target(about, drawn, workloads);
+        let from = match about {
+            // No service calls itself.
+            About::Messages | About::Calls if target.contains("service: \"s0\"") => "",
+            About::Messages | About::Calls => {
+                self.pick(&["", "from: (workload: \"w0\"), ", "from: (service: \"s0\"), "])
+            }
+            _ => "",
+        };
+        format!("(name: \"f{number}\", what: {what}, target: ({target}), {from}{lasts}when: {when}),\n")
+    }
+
+    /// A schedule, and whether it draws its victims by itself.
+    fn when(&mut self, number: usize, about: About) -> (String, bool) {
+        let at = 10 + self.below(420);
+        let messages = matches!(about, About::Messages | About::Calls);
+        let earlier = number.checked_sub(1).map(|last| format!("f{last}"));
+        if !self.released.is_empty() && self.author.rng.chance(0.2) {
+            let (release, phase) = (self.a_release(), self.pick(&["Progressing", "Paused", "Promoted", "RolledBack"]));
+            let fact = match self.below(2) {
+                0 => format!("Share(\"{release}\", \"{}\")", self.pick(&["1%", "50%", "100%"])),
+                _ => format!("Phase(\"{release}\", {phase})"),
+            };
+            return (format!("On(fact: {fact}, times: 2)"), false);
+        }
+        let when = match self.below(10) {
+            _ if self.promise == Promise::Calm => format!("At(\"{at}s\")"),
+            0 => format!("Times([\"{at}s\", \"{}s\"])", at + 60),
+            1 => format!("Every(interval: \"90s\", from: \"{at}s\", until: \"8min\")"),
+            2 => "Random(mean: \"2min\", until: \"8min\")".to_owned(),
+            // It goes on for as long as it is watched.
+            3 if self.promise != Promise::Recovers => "BusinessHours(mean: \"3min\", day: Friday, hour: 14)".to_owned(),
+            4 if !messages => return ("Monkey(level: 0.05, every: \"30s\", until: \"8min\")".to_owned(), true),
+            5 => "On(fact: ReadyBelow(\"s0\", 1), after: \"1s\", times: 2)".to_owned(),
+            6 => "On(fact: Breaks(\"served\"))".to_owned(),
+            7 if earlier.is_some() => {
+                let fact = self.pick(&["Begins", "Ends"]);
+                format!("On(fact: {fact}(\"{}\"), after: \"5s\", times: 3)", earlier.unwrap_or_default())
+            }
+            8 => self
+                .pick(&["On(fact: NodeLost, times: 2)", "On(fact: Scaled(\"s0\"))", "On(fact: Holds(\"served\"))"])
+                .to_owned(),
+            _ => format!("At(\"{at}s\")"),
+        };
+        (when, false)
+    }
+
+    /// One of the releases, by its name.
+    fn a_release(&mut self) -> String {
+        let index = self.below(self.released.len());
+        self.released[index].clone()
+    }
+
+    fn target(&mut self, about: About, drawn: &str, workloads: usize) -> String {
+        let services = self.author.services;
+        if about == About::Calls {
+            return format!("service: \"s{}\"", self.below(services));
+        }
+        if about == About::Messages && self.author.rng.chance(0.15) {
+            return format!("workload: \"w{}\"", self.below(workloads));
+        }
+        let places = about == About::Places;
+        if !places && !self.released.is_empty() && self.author.rng.chance(0.2) {
+            let release = self.a_release();
+            let (service, version) = release.split_once(' ').expect("a service and its version");
+            return format!("service: \"{service}\", version: \"{version}\", {drawn}");
+        }
+        let service = self.maybe(0.4, |it| match it.below(4) {
+            _ if places => String::new(),
+            0 => format!("labels: {{ \"app\": \"s{}\" }}, ", it.below(services)),
+            1 => format!("service: \"s{}\", pod: 0, ", it.below(services)),
+            _ => format!("service: \"s{}\", ", it.below(services)),
+        });
+        let region = match self.author.regions {
+            0 => String::new(),
+            regions => self.maybe(0.5, |it| {
+                let zone = it.pick(&["", "zone: 0, "]);
+                format!("region: \"r{}\", {zone}", it.below(regions))
+            }),
+        };
+        let node = if places { "" } else { self.pick(&["", "", "", "node: 0, "]) };
+        let pool = if self.nodes && !places { self.pick(&["", "", "pool: \"p0\", "]) } else { "" };
+        format!("{service}{region}{node}{pool}{drawn}")
+    }
+}

@@ -1,0 +1,100 @@
+//! No file is too strange: it is refused with its place, or it runs. It never panics, hangs or fills the machine.
+//!
+//! Mutants of the library's scenarios and of the swarm's, one a number, are read, checked and, if they are
+//! accepted, run for some tens of thousands of events. What was found so is kept in `tests/mistakes/`, whose
+//! files say in their first line how they end.
+
+use std::fs;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+use rayon::prelude::*;
+use scenarios::run::{Progress, Run, run};
+use scenarios::text::Source;
+
+use super::author::Author;
+use super::cluster::Cluster;
+use super::mutant::{Pieces, mutant};
+use super::seeds;
+
+const MUTANTS: u64 = 3_000;
+/// Of the swarm's scenarios, those with everything that a file can have.
+const AUTHORS: u64 = 60;
+
+/// Ends a run the first time that it tells how far it is.
+#[derive(Default)]
+struct Glance(AtomicBool);
+
+impl Progress for Glance {
+    fn advanced(&self, _replication: u32, _share: f64, _events: u64) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
+fn library() -> PathBuf {
+    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios")
+}
+
+/// What becomes of a file: the beginning of its run, or the messages with which it is refused.
+fn attempt(text: &str) -> Result<Run, String> {
+    let source = Source::new("file.ron", text);
+    let mut loaded = scenarios::parse(&source, &library()).map_err(|refused| {
+        let placed = refused.0.iter().all(|one| one.line.is_some() && one.column.is_some());
+        assert!(placed && !refused.0.is_empty(), "refused without a place: {refused}");
+        refused.render(false)
+    })?;
+    loaded.scenario.replications = 1;
+    let glance = Glance::default();
+    let run = run(&loaded.scenario, &loaded.inputs, &glance, &glance.0);
+    for figure in &run.results.figures {
+        assert!(!figure.value.is_infinite(), "{} {} is {}", figure.metric.subject, figure.metric.name, figure.value);
+    }
+    Ok(run)
+}
+
+/// Valid files, each as it is written and as `explain` prints it.
+fn valid_files() -> Vec<Pieces> {
+    let library = scenarios::library(&library()).into_iter().map(|(file, _)| fs::read_to_string(file).expect("a file"));
+    let swarm = (0..AUTHORS).flat_map(|seed| [Author::new(seed).scenario(), Cluster::new(seed).scenario()]);
+    let both = |text: String| {
+        let source = Source::new("file.ron", text);
+        let loaded = scenarios::parse(&source, &self::library()).expect("a valid scenario");
+        let resolved = loaded.scenario.written();
+        [Pieces::new(source.text()), Pieces::new(&resolved)]
+    };
+    library.chain(swarm).flat_map(both).collect()
+}
+
+#[test]
+fn mutants_are_refused_with_a_place_or_run() {
+    let files = valid_files();
+    let range = seeds(MUTANTS);
+    let ran = AtomicU64::new(0);
+    let failed = range.clone().into_par_iter().find_map_first(|number| {
+        let text = mutant(number, &files);
+        let outcome = catch_unwind(AssertUnwindSafe(|| attempt(&text)));
+        ran.fetch_add(u64::from(matches!(outcome, Ok(Ok(_)))), Ordering::Relaxed);
+        outcome.is_err().then_some((number, text))
+    });
+    if let Some((number, text)) = failed {
+        panic!("mutant {number} fails:\n{text}");
+    }
+    let (ran, all) = (ran.into_inner(), range.end - range.start);
+    assert!(ran * 10 > all, "too strange to show anything: {ran} of {all} mutants are accepted");
+}
+
+#[test]
+fn what_was_found_stays_cured() {
+    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/mistakes");
+    for (path, _) in scenarios::library(&folder) {
+        let text = fs::read_to_string(&path).expect("a file");
+        let expected = text.lines().next().and_then(|line| line.strip_prefix("// ")).expect("a first line that tells");
+        let found = match attempt(&text) {
+            Err(refused) => refused,
+            Ok(Run { overload: Some(overload), .. }) => overload,
+            Ok(_) => "runs".to_owned(),
+        };
+        assert!(found.contains(expected), "{path}: {found}");
+    }
+}
