@@ -2,7 +2,7 @@
 //!
 //! Runs itself under valgrind, each world for two lengths: the difference is what the requests between them took,
 //! without start and end. After a change that is meant to cost more, or that saves something, write the new numbers
-//! here: `cargo test --release --test instructions`. Without valgrind it says so.
+//! here: `cargo test --release --test instructions`.
 
 #![expect(clippy::print_stdout, reason = "a report of its own")]
 
@@ -13,6 +13,8 @@ use sim_core::Span;
 
 #[path = "../scenarios/benches/paths/mod.rs"]
 mod paths;
+#[path = "support/skip.rs"]
+mod skip;
 
 /// A world, two lengths in milliseconds, and the instructions that a request took when this was last changed.
 const RECORDED: [(&str, [u64; 2], u64); 4] = [
@@ -58,7 +60,7 @@ fn main() -> ExitCode {
         return ExitCode::SUCCESS;
     }
     if Command::new("valgrind").arg("--version").output().is_err() {
-        println!("there is no valgrind here: nothing is measured");
+        skip::report("instructions", "valgrind is not installed").unwrap();
         return ExitCode::SUCCESS;
     }
     let mut has_risen = false;

@@ -13,6 +13,7 @@ use serde_json::Value;
 use sim_core::{Span, Time};
 
 use crate::case::Case;
+use crate::inputs;
 use crate::json::{Plain, read};
 
 /// Points that a score may be off.
@@ -81,7 +82,7 @@ pub(crate) fn anomaly(file: &str, folder: &Path) -> Vec<Case> {
     all.extend(detectors.iter().map(|detector| {
         let scores: Option<Vec<Score>> = series.iter().map(|series| series.judge(detector)).collect();
         match scores.map(|scores| Score::percentage(&scores)) {
-            None => Case::left_out(detector.name(), "the series are not there"),
+            None => inputs::missing(detector.name(), "a series"),
             Some(worth) if worth > weakest => Case::new(detector.name(), || Ok(())),
             Some(worth) => {
                 Case::new(detector.name(), || Err(format!("worth {worth:.1}, the weakest known {weakest:.1}")))
@@ -96,7 +97,7 @@ impl Labelled {
         let windows: Vec<(usize, usize)> = read(&case.expected["windows"])?;
         let file: String = read(&case.input["file"])?;
         let value = |line: &str| line.split_once(',')?.1.parse().ok();
-        let text = std::fs::read_to_string(folder.join(file)).ok();
+        let text = inputs::find(folder, "open-anomaly", &file).and_then(|path| std::fs::read_to_string(path).ok());
         Ok(Labelled {
             values: text.and_then(|text| text.lines().skip(1).map(value).collect()),
             windows: windows.into_iter().map(|(first, last)| first..=last).collect(),

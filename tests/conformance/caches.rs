@@ -1,7 +1,4 @@
 //! Caches: who has to go, against libCacheSim and formulas; who waits and who gets an old answer, against Varnish and nginx.
-//!
-//! Recorded keys are others' data: they are read from the folder `cache-traces` beside the case files, and without it the cases that
-//! need them are left out.
 
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -15,6 +12,7 @@ use sim_core::{Draw, Keys, Rng, Seed, Span, Time};
 
 use crate::case::Case;
 use crate::estimate::Estimate;
+use crate::inputs;
 use crate::table::Row;
 
 /// A cache as a scenario file says it.
@@ -24,7 +22,7 @@ pub(crate) fn cache(settings: serde_json::Value) -> Cache {
 
 /// The lines of a recording, or `None` if it is not there.
 fn recording(folder: &Path, name: &str) -> Option<Result<String, String>> {
-    let packed = std::fs::read(folder.join("cache-traces").join(name)).ok()?;
+    let packed = std::fs::read(inputs::find(&folder.join("cache-traces"), "cache-traces", name)?).ok()?;
     let mut text = String::new();
     Some(GzDecoder::new(&packed[..]).read_to_string(&mut text).map(|_| text).map_err(|error| error.to_string()))
 }
@@ -53,7 +51,7 @@ fn recorded(
         };
         let read = || recording(folder, &file_name).map(|text| text.and_then(|text| requests(&text)));
         match recordings.entry(file_name.clone()).or_insert_with(read) {
-            None => Case::left_out(name, format!("there is no {file_name}")),
+            None => inputs::missing(name, &file_name),
             Some(requests) => Case::new(name, || run(row, requests.as_ref().map_err(Clone::clone)?)),
         }
     };

@@ -22,7 +22,7 @@ use crate::json::{Plain, read};
 pub(crate) fn experiments(file: &str) -> Vec<Case> {
     let name = |Plain { id, kind, .. }: &Plain| format!("{id} {kind}");
     let unsayable = |Plain { kind, .. }: &Plain| {
-        (kind == "routing-published").then_some("it does not say how good the two models are")
+        (kind == "routing-published").then_some("the source does not give the accuracy of the two models")
     };
     each_sayable(file, name, unsayable, |Plain { kind, input, expected, .. }| {
         // The relative tolerance, and half a unit of the last place where numbers have few.

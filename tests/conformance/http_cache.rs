@@ -56,7 +56,7 @@ pub(crate) fn http_cache(file: &str) -> Vec<Case> {
     };
     let case = |recorded: Recorded| {
         if recorded.kind != "timeline" {
-            return Case::left_out(recorded.id, "scenarios say how long an entry is good, not in which header");
+            return Case::left_out(recorded.id, "HTTP caching headers are not modelled");
         }
         Case::new(recorded.id, || {
             let input = serde_json::from_value(recorded.input).map_err(|error| error.to_string())?;

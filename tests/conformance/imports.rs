@@ -5,7 +5,7 @@
 //! they are compared one by one, whatever the order. Warnings are compared by what they mean, in the comments of the
 //! scenario.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use import::{File, Route, System};
 use scenarios::text::Source;
@@ -13,6 +13,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use crate::case::Case;
+use crate::inputs;
 use crate::json;
 
 #[derive(Deserialize)]
@@ -39,18 +40,12 @@ pub(crate) fn imports(file: &str, folder: &Path) -> Vec<Case> {
             Ok(input) => input,
             Err(error) => return Case::new(case.id, || Err(error)),
         };
-        match place(folder, &input.folder) {
-            None => Case::left_out(case.id, format!("there is no folder {}", input.folder)),
+        match inputs::find(folder, "open-imports", &input.folder) {
+            None => inputs::missing(case.id, &input.folder),
             Some(place) => Case::new(case.id, || run(&place, &input, &case.kind, &case.expected)),
         }
     };
     cases.into_iter().map(case).collect()
-}
-
-/// Where the files of a case are, if they are there.
-fn place(folder: &Path, name: &str) -> Option<PathBuf> {
-    let shared = Path::new(env!("CARGO_MANIFEST_DIR")).join("../shared/cases/open-imports");
-    [folder.join(name), shared.join(name)].into_iter().find(|place| place.is_dir())
 }
 
 fn run(place: &Path, input: &Input, kind: &str, expected: &Value) -> Result<(), String> {

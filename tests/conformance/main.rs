@@ -33,6 +33,7 @@ mod hashing;
 mod hpa;
 mod http_cache;
 mod imports;
+mod inputs;
 mod json;
 mod limits;
 mod llm_serving;
@@ -53,6 +54,8 @@ mod rollouts;
 mod routing;
 mod scheduling;
 mod sharding;
+#[path = "../support/skip.rs"]
+mod skip;
 mod slo_burn;
 mod table;
 mod traces;
@@ -190,6 +193,9 @@ fn files(folder: &Path) -> Result<Vec<File>, String> {
             paths.push((name, path));
         }
     }
+    if paths.is_empty() {
+        return Err(format!("{} has no case files", folder.display()));
+    }
     paths.sort();
     let read = |(name, path): (String, PathBuf)| {
         let stem = name.rsplit_once('.').map_or(name.as_str(), |(stem, _)| stem);
@@ -218,6 +224,7 @@ fn main() -> ExitCode {
     let mut planned_by = Vec::new();
     for File { family: name, text, folder } in &files {
         let cases = cases.entry(name).or_default();
+        let before = cases.len() + plans.len();
         match (text, family(name)) {
             (Err(error), _) => cases.extend(Case::unreadable(error)),
             (Ok(_), None) => cases.extend(Case::unreadable("nobody knows this family")),
@@ -228,18 +235,22 @@ fn main() -> ExitCode {
                 planned_by.resize(plans.len(), name.as_str());
             }
         }
+        if cases.len() + plans.len() == before {
+            cases.extend(Case::unreadable("it has no cases"));
+        }
     }
     for (name, case) in planned_by.into_iter().zip(plan::carry_out(&plans)) {
         cases.entry(name).or_default().push(case);
     }
-    let (mut passed, mut failed) = (0, 0);
+    let (mut passed, mut failed, mut skipped) = (0, 0, 0);
     for (family, cases) in cases {
         let (mut ok, mut not) = (0, 0);
-        for Case { name, verdict, left_out } in &cases {
-            match (left_out, verdict) {
-                (Some(why), _) => print(format!("  {family}, {name}: left out, {why}")),
-                (None, Ok(())) => ok += 1,
-                (None, Err(error)) => {
+        for Case { name, verdict, left_out } in cases {
+            let verdict = left_out.as_ref().map_or(verdict, |why| skip::report(&format!("{family}, {name}"), why));
+            match verdict {
+                Ok(()) if left_out.is_some() => skipped += 1,
+                Ok(()) => ok += 1,
+                Err(error) => {
                     not += 1;
                     print(format!("  {family}, {name}: {error}"));
                 }
@@ -249,6 +260,6 @@ fn main() -> ExitCode {
         passed += ok;
         failed += not;
     }
-    print(format!("{passed} passed, {failed} failed"));
-    if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    print(format!("{passed} passed, {failed} failed, {skipped} skipped"));
+    if failed == 0 && passed > 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

@@ -140,7 +140,7 @@ impl Row {
     /// Why no scenario can say what this system does, if none can.
     fn unsayable(&self) -> Option<&'static str> {
         if self.scenario.is_none() {
-            return Some("no scenario can say what it does");
+            return Some("the recorded system has no scenario");
         }
         None
     }

@@ -47,8 +47,7 @@ impl Browser {
         let mut command = Command::new("chromedriver");
         command.arg("--port=0").stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
         let Ok(mut driver) = command.spawn() else {
-            let missing = "chromedriver is missing, and pages are not tested: apt-get install chromium-driver\n";
-            std::io::stderr().write_all(missing.as_bytes()).unwrap();
+            super::skip("chromedriver is not installed (Debian: chromium-driver)");
             return None;
         };
         let port = |line: String| line.split_once("successfully on port ")?.1.trim_end_matches('.').parse().ok();
@@ -60,6 +59,7 @@ impl Browser {
             "--disable-gpu",
             "--disable-dev-shm-usage",
             "--disable-component-update",
+            "--disable-background-networking",
         ];
         let wanted = json!({ "goog:chromeOptions": { "args": arguments }, "goog:loggingPrefs": { "browser": "ALL" } });
         let session = browser.post("", json!({ "capabilities": { "alwaysMatch": wanted } }));

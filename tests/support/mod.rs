@@ -3,6 +3,7 @@
 pub(crate) mod browser;
 mod glimpses;
 pub(crate) mod scratch;
+mod skip;
 
 use std::path::PathBuf;
 
@@ -10,6 +11,11 @@ use scenarios::Loaded;
 use sim_core::results::Results;
 
 pub(crate) use glimpses::GLIMPSES;
+
+/// Reports that the current test, or the rest of it, does not run. Panics under `CI` unless the reason is allowed.
+pub(crate) fn skip(reason: &str) {
+    skip::report(std::thread::current().name().unwrap_or("a test"), reason).unwrap();
+}
 
 /// The folder of the library.
 pub(crate) fn folder() -> PathBuf {

@@ -268,9 +268,7 @@ fn monitoring_sees_what_the_summary_says() {
     assert!(over_time.ends_with("# EOF\n"));
 
     let Ok(promtool) = Command::new("promtool").arg("--version").output() else {
-        let missing = "promtool is missing, and what it says is not tested: apt-get install prometheus";
-        writeln!(std::io::stderr(), "{missing}").unwrap();
-        return;
+        return crate::support::skip("promtool is not installed (Debian: prometheus)");
     };
     assert!(promtool.status.success());
     let mut lint = Command::new("promtool")

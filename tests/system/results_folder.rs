@@ -364,8 +364,7 @@ fn a_disk_among_the_results_is_left_alone() {
     fs::create_dir(&disk).unwrap();
     let mount = Command::new("mount").args(["-t", "tmpfs", "-o", "size=200k", "tmpfs"]).arg(&disk).output();
     if !mount.is_ok_and(|output| output.status.success()) {
-        // Only root mounts.
-        return;
+        return crate::support::skip("mounting a file system is not permitted");
     }
     scratch.write("x/backup/file", "the only copy");
     let (code, told) = scratch.say(&run);

@@ -2,7 +2,7 @@
 
 use sim_core::results::Results;
 
-use super::figures::{OPTIMISED, assert_between, at, most, points, rows, value};
+use super::figures::{assert_between, at, most, points, rows, value};
 use crate::support;
 
 /// The only strike that there was, as faults.csv tells it.
@@ -91,10 +91,8 @@ fn a_latency_monkey_makes_failures_of_what_is_only_late_where_timeouts_are_short
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "takes minutes without optimisation")]
 fn a_game_day_ends_with_a_release_that_a_canary_gives_back() {
-    if !OPTIMISED {
-        return;
-    }
     let run = |experiment: &[&str]| support::run("gameday", &[&["duration=15min"], experiment].concat());
     let results = run(&[]);
     // The crowd comes, the fleet follows it past 800 servers, and just then somebody releases.

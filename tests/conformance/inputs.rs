@@ -1,0 +1,22 @@
+//! The input files of cases. Third-party ones are not in the repository, and are read from `../shared/cases`.
+
+use std::path::{Path, PathBuf};
+
+use crate::case::Case;
+
+fn shared() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../shared/cases")
+}
+
+/// Finds `name` in `folder`, or else in `subfolder` of the third-party data.
+pub(crate) fn find(folder: &Path, subfolder: &str, name: &str) -> Option<PathBuf> {
+    [folder.join(name), shared().join(subfolder).join(name)].into_iter().find(|path| path.exists())
+}
+
+/// A case without its input. It is skipped if the third-party data is not installed, and fails otherwise.
+pub(crate) fn missing(case: impl Into<String>, input: &str) -> Case {
+    match shared().is_dir() {
+        true => Case::new(case, || Err(format!("{input} is missing or unreadable"))),
+        false => Case::left_out(case, "the third-party data in ../shared/cases is not installed"),
+    }
+}

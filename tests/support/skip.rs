@@ -1,0 +1,23 @@
+//! Skipped tests. Each skip is counted and printed. Under `CI`, it fails unless `tests/allowed-skips.txt` lists it.
+
+use std::io::Write;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+const ALLOWED: &str = include_str!("../allowed-skips.txt");
+
+/// Reports that `test` did not run.
+///
+/// # Errors
+///
+/// Under `CI`, if `reason` is not an allowed one.
+pub(crate) fn report(test: &str, reason: &str) -> Result<(), String> {
+    static SKIPPED: AtomicU32 = AtomicU32::new(0);
+    let is_ci = std::env::var("CI").is_ok_and(|value| !["", "0", "false"].contains(&value.as_str()));
+    if is_ci && !ALLOWED.lines().any(|line| line == reason) {
+        return Err(format!("not run, and CI does not allow this skip: {reason}"));
+    }
+    let count = SKIPPED.fetch_add(1, Ordering::Relaxed) + 1;
+    // The test harness would capture `eprintln!`.
+    let line = format!("SKIPPED ({count} so far) {test}: {reason}\n");
+    std::io::stderr().write_all(line.as_bytes()).map_err(|error| error.to_string())
+}
