@@ -11,6 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use dyn_deserialize::Dynamic;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_saphyr::Spanned;
@@ -173,7 +174,8 @@ impl Rules {
     ///
     /// Everything that is wrong with it, or not read here.
     pub fn parse(text: &str, settings: Settings) -> Result<Rules, Vec<Problem>> {
-        let file: File = serde_saphyr::from_str(text).map_err(|error| vec![Problem::from(&error)])?;
+        let Dynamic::<File> { value: file, .. } =
+            serde_saphyr::from_str(text).map_err(|error| vec![Problem::from(&error)])?;
         let mut problems = Vec::new();
         let mut names = BTreeSet::new();
         let mut groups = Vec::new();

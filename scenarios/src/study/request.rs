@@ -99,8 +99,7 @@ impl Request {
         if !is_study {
             return Ok(Request::of_scenario(path));
         }
-        #[expect(clippy::disallowed_methods, reason = "a study is small, and only this crate defines and reads it")]
-        let mut study: Request = text::parse(&source)?;
+        let mut study: Request = text::deserialize(&source)?;
         let mut problems = Vec::new();
         for (path, text) in &study.varied {
             match Factor::read(path, text) {

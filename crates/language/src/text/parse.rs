@@ -1,5 +1,8 @@
 //! Text to typed values: the ron reader, with the paths of serde_path_to_error and our repairs.
 
+use std::cell::Cell;
+
+use dyn_deserialize::RonError;
 use ron::error::Position;
 use ron::extensions::Extensions;
 use ron::{Deserializer, Error, Options};
@@ -33,27 +36,41 @@ pub(crate) struct Failure {
 ///
 /// The first mistake: in the text's form, or in its fit to the type.
 pub fn parse<T: DeserializeOwned>(source: &Source) -> Result<T, Diagnostic> {
-    deserialize(source)
+    parse_with(source, |reader| serde_path_to_error::deserialize(reader))
 }
 
-/// [`parse`] for use inside this crate. Clippy bans `parse`, so that no other crate compiles the schema's deserializer.
-pub(crate) fn deserialize<T: DeserializeOwned>(source: &Source) -> Result<T, Diagnostic> {
+/// [`parse`] for gameday's own types. It compiles to much less code, within the limits of `dyn_deserialize`.
+#[doc(hidden)]
+pub fn deserialize<T: DeserializeOwned>(source: &Source) -> Result<T, Diagnostic> {
+    parse_with(source, dyn_deserialize::from_ron)
+}
+
+/// Reads one value and keeps it.
+type Reader<'a> = &'a dyn Fn(&mut Deserializer<'_>) -> Result<(), RonError>;
+
+fn parse_with<T>(source: &Source, read: fn(&mut Deserializer<'_>) -> Result<T, RonError>) -> Result<T, Diagnostic> {
+    let value = Cell::new(None);
+    repair_and_read(source, &|reader| read(reader).map(|read| value.set(Some(read))))?;
+    Ok(value.into_inner().expect("the last reading succeeded"))
+}
+
+fn repair_and_read(source: &Source, typed: Reader<'_>) -> Result<(), Diagnostic> {
     let outline = Outline::parse(source.text()).map_err(|wrong| Diagnostic::locate(&wrong, source, None))?;
     let marker = marker::find(&outline).map_err(|wrong| Diagnostic::locate(&wrong, source, Some(&outline)))?;
     if let Some(marker) = marker {
-        return deserialize(&source.blanked(marker));
+        return repair_and_read(&source.blanked(marker), typed);
     }
     let mut repairs = Repairs::new(source, outline);
     loop {
-        let mut failure = match read::<T>(&repairs.text()) {
-            Ok(value) => return Ok(value),
+        let mut failure = match read(typed, &repairs.text()) {
+            Ok(()) => return Ok(()),
             Err(failure) => failure,
         };
         failure.at = repairs.original(failure.at);
         if !repairs.extend(&failure) {
-            let problem = explain(&repairs, &failure, variants_at::<T>(&repairs, &failure));
+            let problem = explain(&repairs, &failure, variants_at(typed, &repairs, &failure));
             let diagnostic = Diagnostic::locate(&problem, source, None);
-            return Err(match fitting::<T>(&repairs, &failure).or_else(|| range::<T>(&repairs, &failure)) {
+            return Err(match fitting(typed, &repairs, &failure).or_else(|| range(typed, &repairs, &failure)) {
                 Some(help) => diagnostic.help(help),
                 None => diagnostic,
             });
@@ -62,7 +79,7 @@ pub(crate) fn deserialize<T: DeserializeOwned>(source: &Source) -> Result<T, Dia
 }
 
 /// One run of the reader over `text`.
-fn read<T: DeserializeOwned>(text: &str) -> Result<T, Failure> {
+fn read(typed: Reader<'_>, text: &str) -> Result<(), Failure> {
     let options = Options::default()
         .with_default_extension(Extensions::IMPLICIT_SOME | Extensions::UNWRAP_VARIANT_NEWTYPES)
         .with_recursion_limit(RECURSION_MAX);
@@ -72,9 +89,9 @@ fn read<T: DeserializeOwned>(text: &str) -> Result<T, Failure> {
         path,
     };
     let mut reader = Deserializer::from_str_with_options(text, &options).map_err(|error| locate(error, Vec::new()))?;
-    match serde_path_to_error::deserialize(&mut reader) {
-        Ok(value) => match reader.end() {
-            Ok(()) => Ok(value),
+    match typed(&mut reader) {
+        Ok(()) => match reader.end() {
+            Ok(()) => Ok(()),
             Err(error) => Err(locate(reader.span_error(error), Vec::new())),
         },
         Err(error) => {
@@ -113,7 +130,7 @@ pub(crate) type Variants = (&'static [&'static str], Option<String>);
 /// The variants that the reader would have taken where it met something that is no name at all.
 ///
 /// It does not tell; so it is asked once more, with a name there that no enum has.
-fn variants_at<T: DeserializeOwned>(repairs: &Repairs<'_>, failure: &Failure) -> Option<Variants> {
+fn variants_at(typed: Reader<'_>, repairs: &Repairs<'_>, failure: &Failure) -> Option<Variants> {
     let (hit, _) = repairs.outline.follow(&failure.path);
     let bracketed = matches!(hit.node.kind, Kind::Group(_));
     if !is_no_name(&failure.error) || failure.at != hit.node.span.start || !bracketed {
@@ -123,7 +140,7 @@ fn variants_at<T: DeserializeOwned>(repairs: &Repairs<'_>, failure: &Failure) ->
     // Repairs before this value have moved it; brackets themselves are never repaired.
     let moved = repairs.added_before(hit.node.span.start);
     text.replace_range(hit.node.span.start + moved..hit.node.span.start + moved, "__ ");
-    match read::<T>(&text) {
+    match read(typed, &text) {
         Err(Failure { error: Error::NoSuchEnumVariant { expected, outer, .. }, .. }) => Some((expected, outer)),
         _ => None,
     }
@@ -132,7 +149,7 @@ fn variants_at<T: DeserializeOwned>(repairs: &Repairs<'_>, failure: &Failure) ->
 /// What to write where a variant is unknown and only one of the known ones takes the value in its
 /// parentheses: `Delay("100ms")` for `Constant("100ms")`. Nothing and named fields tell too little: many a
 /// variant takes them that means something else.
-fn fitting<T: DeserializeOwned>(repairs: &Repairs<'_>, failure: &Failure) -> Option<String> {
+fn fitting(typed: Reader<'_>, repairs: &Repairs<'_>, failure: &Failure) -> Option<String> {
     let Error::NoSuchEnumVariant { expected, found, .. } = &failure.error else { return None };
     let path = match failure.path.split_last() {
         Some((Segment::Variant(_), before)) => before,
@@ -158,7 +175,7 @@ fn fitting<T: DeserializeOwned>(repairs: &Repairs<'_>, failure: &Failure) -> Opt
         // What else is wrong, elsewhere, does not matter; what takes no value leaves one behind, and the
         // reader stumbles over that where it reads on.
         let is_elsewhere = |later: Failure| !later.path.starts_with(path) && !path.starts_with(&later.path);
-        read::<T>(&text).err().is_none_or(is_elsewhere)
+        read(typed, &text).err().is_none_or(is_elsewhere)
     };
     let mut fitting = expected.iter().filter(fits);
     let (only, None) = (fitting.next()?, fitting.next()) else { return None };
@@ -171,7 +188,7 @@ fn fitting<T: DeserializeOwned>(repairs: &Repairs<'_>, failure: &Failure) -> Opt
 
 /// The whole numbers that the reader would have taken where it met one out of range. It does not tell; so it is asked
 /// with the limits of all types that there are.
-fn range<T: DeserializeOwned>(repairs: &Repairs<'_>, failure: &Failure) -> Option<String> {
+fn range(typed: Reader<'_>, repairs: &Repairs<'_>, failure: &Failure) -> Option<String> {
     const LOWEST: [i64; 5] = [i64::MIN, i32::MIN as i64, i16::MIN as i64, i8::MIN as i64, 0];
     const HIGHEST: [u64; 8] = [
         u64::MAX,
@@ -191,7 +208,7 @@ fn range<T: DeserializeOwned>(repairs: &Repairs<'_>, failure: &Failure) -> Optio
     let fits = |number: &String| {
         let mut text = repairs.text();
         text.replace_range(at..at + node.span.len(), number);
-        !matches!(read::<T>(&text), Err(Failure { error: Error::IntegerOutOfBounds, path, .. }) if path == failure.path)
+        !matches!(read(typed, &text), Err(Failure { error: Error::IntegerOutOfBounds, path, .. }) if path == failure.path)
     };
     let low = LOWEST.iter().map(i64::to_string).find(fits)?;
     let high = HIGHEST.iter().map(u64::to_string).find(fits)?;

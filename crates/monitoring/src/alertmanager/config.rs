@@ -9,6 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
+use dyn_deserialize::Dynamic;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_saphyr::Spanned;
@@ -66,7 +67,8 @@ impl FromStr for Config {
     type Err = Problem;
 
     fn from_str(text: &str) -> Result<Config, Problem> {
-        let file: File = serde_saphyr::from_str(text).map_err(|error| Problem::from(&error))?;
+        let Dynamic::<File> { value: file, .. } =
+            serde_saphyr::from_str(text).map_err(|error| Problem::from(&error))?;
         let mut config = Config {
             left_out: Vec::new(),
             resolve_timeout: file.global.unwrap_or_default().resolve_timeout.0,
