@@ -4,6 +4,7 @@
 //! and results without a cluster yield nothing here.
 
 use sim_core::figure::Figure;
+use sim_core::order::Order;
 use sim_core::results::{Results, Table};
 
 use crate::figures;
@@ -113,7 +114,7 @@ pub(crate) fn healed(results: &Results) -> Vec<Healed> {
         }
     }
     all.retain(|one| one.tried() > 0.0);
-    all.sort_by(|a, b| b.tried().total_cmp(&a.tried()));
+    all.order_by(|a, b| b.tried().total_cmp(&a.tried()));
     all
 }
 

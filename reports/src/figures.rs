@@ -4,6 +4,7 @@
 //! the busiest subjects all need the same few of them; they are looked up here and nowhere else.
 
 use sim_core::figure::{Figure, Metric};
+use sim_core::order::Order;
 use sim_core::results::Results;
 
 use crate::words;
@@ -86,7 +87,7 @@ pub(crate) fn rows<'a>(results: &'a Results, kind: &str) -> Vec<Row<'a>> {
 }
 
 fn finished<'a>(mut row: Row<'a>, [ok, failed]: [Option<f64>; 2]) -> Row<'a> {
-    row.failed.sort_by(|a, b| b.1.total_cmp(&a.1));
+    row.failed.order_by(|a, b| b.1.total_cmp(&a.1));
     if let (Some(ok), Some(failed)) = (ok, failed) {
         row.ended = Some(ok + failed);
         if row.ok.is_none() && ok + failed > 0.0 {

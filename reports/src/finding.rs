@@ -1,5 +1,6 @@
 //! What a search tells of the run that it has found: why in words, and what happened when.
 
+use sim_core::order::Order;
 use sim_core::results::Results;
 
 use crate::story::story;
@@ -45,6 +46,6 @@ pub fn timeline(results: &Results) -> Vec<(String, String)> {
             None => (results.simulated_seconds, format!("{who}: still served badly when the run ends")),
         });
     }
-    lines.sort_by(|a, b| a.0.total_cmp(&b.0));
+    lines.order_by(|a, b| a.0.total_cmp(&b.0));
     lines.into_iter().map(|(at, line)| (words::clock(at), line)).collect()
 }

@@ -18,6 +18,7 @@ mod table;
 use std::fmt::Write as _;
 
 use sim_core::figure::Figure;
+use sim_core::order::Order;
 use sim_core::results::Results;
 
 use crate::figures::{self, LOADS, PERCENTILES, Row};
@@ -107,7 +108,7 @@ fn key_figures(page: &mut String, results: &Results) {
         let all = rows.len();
         if all > SUBJECTS_MAX {
             let traffic = |row: &Row<'_>| figures::traffic(results, kind, row.subject);
-            rows.sort_by(|a, b| traffic(b).total_cmp(&traffic(a)));
+            rows.order_by(|a, b| traffic(b).total_cmp(&traffic(a)));
             rows.truncate(SUBJECTS_MAX);
         }
         let caption = match all > SUBJECTS_MAX {

@@ -2,6 +2,7 @@
 //!
 //! The terminal, the page and the charts share these, so that they cannot disagree.
 
+use sim_core::order::Order;
 use sim_core::results::possible;
 use sim_core::stats::Interval;
 use sim_core::study::{Comparison, Estimate, StudyResults, Verdict, Winner};
@@ -37,7 +38,7 @@ fn tally(results: &StudyResults, winners: &[Winner]) -> String {
             None => names.push((name, 1)),
         }
     }
-    names.sort_by_key(|(_, times)| std::cmp::Reverse(*times));
+    names.order_by_key(|(_, times)| std::cmp::Reverse(*times));
     let n = winners.len();
     let shared = results.factors.iter().zip(&winners[0].shared).filter(|(_, shared)| shared.is_some());
     let shared: Vec<&str> = shared.map(|(factor, _)| factor.name.as_str()).collect();
@@ -236,7 +237,7 @@ pub(crate) fn closing(results: &StudyResults) -> String {
     }
     let pairs = results.comparisons.iter().chain(results.winners.iter().flat_map(|winner| &winner.comparisons));
     let mut gains: Vec<f64> = pairs.filter_map(|one| one.gain).collect();
-    gains.sort_by(f64::total_cmp);
+    gains.order_by(f64::total_cmp);
     if let Some(middle) = gains.get(gains.len() / 2) {
         text.push_str(" · the same customers everywhere");
         if *middle >= GAIN_TOLD {

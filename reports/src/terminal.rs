@@ -13,6 +13,7 @@ mod study;
 mod table;
 
 use sim_core::figure::Figure;
+use sim_core::order::Order;
 use sim_core::results::{Results, Verdict};
 
 use crate::figures::{self, LOADS, PERCENTILES, Row};
@@ -107,7 +108,7 @@ fn table(results: &Results, kind: &str, width: usize, pen: Pen) -> Vec<String> {
     if all > ROWS_MAX {
         // Stable: of equals the earlier stay, and the scenario's order is kept among those shown.
         let mut by_traffic: Vec<f64> = rows.iter().map(|row| figures::traffic(results, kind, row.subject)).collect();
-        by_traffic.sort_by(|a, b| b.total_cmp(a));
+        by_traffic.order_by(|a, b| b.total_cmp(a));
         let least = by_traffic[ROWS_MAX - 1];
         rows.retain(|row| figures::traffic(results, kind, row.subject) >= least);
         rows.truncate(ROWS_MAX);

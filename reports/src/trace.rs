@@ -9,6 +9,7 @@
 //! microseconds.
 
 use serde_json::{Value, json};
+use sim_core::order::Order;
 use sim_core::results::{Trace, TracedCall};
 use sim_core::rng::hash_words;
 
@@ -81,7 +82,7 @@ fn tracks(calls: &[TracedCall]) -> Vec<usize> {
     let mut tracks = vec![0; calls.len()];
     let mut order: Vec<usize> = (0..calls.len()).collect();
     // Stable: a caller comes before what it calls at once.
-    order.sort_by_key(|&call| calls[call].from_ns);
+    order.order_by_key(|&call| calls[call].from_ns);
     for call in order {
         for stack in &mut stacks {
             while stack

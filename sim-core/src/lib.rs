@@ -7,6 +7,8 @@ pub mod dist;
 pub mod figure;
 pub mod format;
 pub mod keys;
+#[doc(hidden)]
+pub mod order;
 pub mod queue;
 pub mod results;
 pub mod rng;

@@ -366,7 +366,7 @@ mod tests {
             ("pin", b"t_s\n-12\n", "12"),
         ] {
             let said = read(name, content, |folder, file| {
-                let scenario = folder.join(format!("{file}-scenario"));
+                let scenario = folder.path(&format!("{file}-scenario"));
                 fs::create_dir_all(&scenario).unwrap();
                 let result = read_spans(DataFiles::in_folder(&scenario), &format!("../{file}"), None);
                 fs::remove_dir_all(scenario).unwrap();

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use models::component::Component;
 use scenarios::schema::{Scenario, Search, Step, walk};
 use serde::{Deserialize, Serialize};
+use sim_core::order::Order;
 use sim_core::search::{Space, fewer};
 use sim_core::{Draw, Draws, Span, Time};
 
@@ -363,7 +364,7 @@ impl Space for Faults {
         // Few faults at once are what happens most, and what one wants to know of first.
         let more = draws.below(self.bounds.at_most as usize).min(draws.below(self.bounds.at_most as usize));
         schedule.extend((0..more).map(|_| self.blow(&kinds, after, draws)));
-        schedule.sort_by_key(|blow| blow.at);
+        schedule.order_by_key(|blow| blow.at);
         schedule
     }
 
@@ -379,7 +380,7 @@ impl Space for Faults {
             schedule.truncate(self.bounds.at_most as usize - 1);
             schedule.push(self.blow(&self.kinds(), Some(moment.as_secs_f64() as u64), draws));
         }
-        schedule.sort_by_key(|blow| blow.at);
+        schedule.order_by_key(|blow| blow.at);
         schedule
     }
 }

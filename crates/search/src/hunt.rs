@@ -8,6 +8,7 @@ use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use scenarios::study::{Got, Progress, Store, gather};
+use sim_core::order::Order;
 use sim_core::rng::hash_name;
 use sim_core::search::{Coverage, Explorer, shrink};
 use sim_core::stats::Interval;
@@ -267,7 +268,7 @@ impl Hunt<'_> {
             }
             self.explorer.learn(schedule, &coverage);
         }
-        suspects.sort_by(|a, b| b.0.total_cmp(&a.0));
+        suspects.order_by(|a, b| b.0.total_cmp(&a.0));
         suspects.into_iter().find_map(|(_, index, goal)| {
             let proof = self.confirm(&cases[index], goal, &|_| true);
             self.outcome.open += u64::from(proof.is_none() && (self.is_spent || self.subject.goals[goal].is_never()));

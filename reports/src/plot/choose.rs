@@ -16,6 +16,7 @@ mod spread;
 mod tail;
 
 use plotters::style::RGBColor;
+use sim_core::order::Order;
 use sim_core::results::{Distribution, Group, Results, Series};
 
 use super::axis::Axis;
@@ -239,7 +240,7 @@ impl<'a> Chooser<'a> {
     fn distributions(&self, kind: &str) -> Option<Chart> {
         let of_kind = |one: &&Distribution| one.kind == kind && one.name == "latency" && one.histogram.count() > 0;
         let mut all: Vec<&Distribution> = self.results.distributions.iter().filter(of_kind).collect();
-        all.sort_by_key(|one| std::cmp::Reverse(one.histogram.count()));
+        all.order_by_key(|one| std::cmp::Reverse(one.histogram.count()));
         let shown = &all[..all.len().min(LINES.len())];
         let n = shown.first()?.histogram.count();
         let lines: Vec<Line> = shown.iter().zip(LINES).map(|(one, color)| percentiles(one, color)).collect();
@@ -279,10 +280,10 @@ impl<'a> Chooser<'a> {
             return None;
         }
         let traffic = |subject: &str| figures::traffic(self.results, kind, subject);
-        found.sort_by(|a, b| traffic(&b.metric.subject).total_cmp(&traffic(&a.metric.subject)));
+        found.order_by(|a, b| traffic(&b.metric.subject).total_cmp(&traffic(&a.metric.subject)));
         let notes = busiest_of(found.len(), BARS, kind);
         found.truncate(BARS);
-        found.sort_by(|a, b| b.value.total_cmp(&a.value));
+        found.order_by(|a, b| b.value.total_cmp(&a.value));
         let bar = |figure: &&sim_core::figure::Figure| Bar {
             label: figure.metric.subject.clone(),
             value: figure.value,
@@ -310,7 +311,7 @@ impl<'a> Chooser<'a> {
     fn busiest(&self, series: &'a Series) -> Vec<&'a Group> {
         let mut groups: Vec<&Group> = series.groups.iter().collect();
         let traffic = |group: &Group| figures::traffic(self.results, &series.kind, &group.subject);
-        groups.sort_by(|a, b| traffic(b).total_cmp(&traffic(a)));
+        groups.order_by(|a, b| traffic(b).total_cmp(&traffic(a)));
         groups
     }
 

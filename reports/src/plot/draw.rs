@@ -3,6 +3,8 @@
 //! Everything is measured before anything is drawn, so that nothing is cut off or written over:
 //! margins follow from the labels, the height from the lines of the header and the rows of lanes.
 
+use sim_core::order::Order;
+
 use super::axis::{Axis, Tick, clock_unit};
 use super::chart::{Across, Chart, Line, LineChart, Look, Panel};
 use super::downsample::{allotted, need, steps, strokes};
@@ -208,7 +210,7 @@ impl<'a> Layout<'a> {
             let Some(last) = line.points.iter().rev().find(|point| point.1.is_finite()) else { continue };
             ends.push((area.y(&panel.axis, last.1), area.x(&self.across, last.0), line));
         }
-        ends.sort_by(|a, b| a.0.total_cmp(&b.0));
+        ends.order_by(|a, b| a.0.total_cmp(&b.0));
         let wishes: Vec<f64> = ends.iter().map(|end| end.0).collect();
         let places = spread(&wishes, 1.45 * face.size, area.top + 0.5 * face.size, area.bottom - 0.3 * face.size);
         let swatch = area.right + LEADER;

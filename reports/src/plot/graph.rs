@@ -4,6 +4,8 @@
 //! their neighbours are (the barycentre rule of Sugiyama, Tagawa and Toda 1981), which leaves few crossings. The
 //! same graph gives the same picture; lines of several layers pass between the boxes on their way.
 
+use sim_core::order::Order;
+
 use super::chart::{GraphChart, GraphEdge, GraphNode};
 use super::frame::{Header, small};
 use super::paint::{Area, Sheet, svg as sheet};
@@ -98,7 +100,7 @@ impl Plan {
         self.depth.iter().enumerate().for_each(|(node, depth)| layers[*depth].push(node));
         let weight = |node: usize| chart.nodes.get(node).map_or(0.0, |node| node.weight);
         for layer in &mut layers {
-            layer.sort_by(|a: &usize, b: &usize| weight(*b).total_cmp(&weight(*a)).then(a.cmp(b)));
+            layer.order_by(|a: &usize, b: &usize| weight(*b).total_cmp(&weight(*a)).then(a.cmp(b)));
         }
         for sweep in 0..SWEEPS {
             let mut place = vec![0.0; self.depth.len()];
@@ -111,7 +113,7 @@ impl Plan {
                     let sum: f64 = around.iter().map(|other| place[*other]).sum();
                     if around.is_empty() { place[*node] } else { sum / around.len() as f64 }
                 };
-                layer.sort_by(|a, b| middle(a).total_cmp(&middle(b)));
+                layer.order_by(|a, b| middle(a).total_cmp(&middle(b)));
             }
         }
         layers.retain(|layer| !layer.is_empty());

@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use sim_core::order::Order;
+
 use super::axis::Axis;
 use super::chart::{Across, LineChart};
 use super::style::Type;
@@ -66,14 +68,14 @@ pub(crate) fn lanes(chart: &LineChart, across: &Axis, plot: (f64, f64), face: Ty
     let lanes = lanes.into_iter().filter(seen).map(|one| lane(&one.name, one.from_s, one.to_s, Look::Tinted));
     let mut all = joined(ticks.collect());
     all.extend(lanes);
-    all.sort_by(|a, b| a.left.total_cmp(&b.left));
+    all.order_by(|a, b| a.left.total_cmp(&b.left));
     let warm_up = (chart.warm_up_s > across.from).then(|| lane("warm-up", 0.0, chart.warm_up_s, Look::Pale));
     named(warm_up.into_iter().chain(all), plot, face)
 }
 
 /// Neighbours as one tick.
 fn joined(mut ticks: Vec<Lane>) -> Vec<Lane> {
-    ticks.sort_by(|a, b| a.left.total_cmp(&b.left));
+    ticks.order_by(|a, b| a.left.total_cmp(&b.left));
     let mut close = CLOSE;
     loop {
         let mut groups: Vec<Lane> = Vec::new();

@@ -1,5 +1,7 @@
 //! Points by two quantities: those that nothing beats, and behind them the others.
 
+use sim_core::order::Order;
+
 use super::axis::Axis;
 use super::chart::{Mark, ScatterChart};
 use super::frame::{Header, below, levels, small};
@@ -56,7 +58,7 @@ fn paint_axes(sheet: &Sheet<'_>, chart: &ScatterChart, area: Area, canvas: &Canv
 /// From each of the first to the next, as by stairs: what lies between is no choice.
 fn paint_front(sheet: &Sheet<'_>, first: &[&Mark], spot: &dyn Fn(&Mark) -> (f64, f64)) {
     let mut spots: Vec<(f64, f64)> = first.iter().map(|mark| spot(mark)).collect();
-    spots.sort_by(|a, b| a.0.total_cmp(&b.0));
+    spots.order_by(|a, b| a.0.total_cmp(&b.0));
     let mut stairs: Vec<(f64, f64)> = Vec::new();
     for (x, y) in spots {
         if let Some((_, before)) = stairs.last().copied() {

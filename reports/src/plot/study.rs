@@ -10,6 +10,7 @@ mod frontier;
 mod grid;
 
 use sim_core::figure::Metric;
+use sim_core::order::Order;
 use sim_core::results::Series;
 use sim_core::study::{Factor, StudyResults};
 
@@ -61,7 +62,7 @@ impl Chooser<'_> {
     fn metrics(&self) -> Vec<usize> {
         let deciding = self.results.winners.first().map_or(0, |winner| winner.metric);
         let mut metrics: Vec<usize> = (0..self.results.metrics.len()).collect();
-        metrics.sort_by_key(|metric| *metric != deciding);
+        metrics.order_by_key(|metric| *metric != deciding);
         metrics.retain(|metric| {
             let mut means = self.results.points.iter().map(|point| point.estimates[*metric].mean);
             let first = means.find(|mean| mean.is_finite());

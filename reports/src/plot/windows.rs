@@ -3,6 +3,7 @@
 //! A fault that was healed lasts until then, one that never was until the run ends. What is over as soon as
 //! it has struck ends when it begins: a killed process stays killed, there is nothing to heal.
 
+use sim_core::order::Order;
 use sim_core::results::Results;
 
 /// A stretch of time worth marking in every chart over time.
@@ -43,7 +44,7 @@ pub(crate) fn windows(results: &Results) -> Vec<Window> {
         all.extend(spans.into_iter().map(|(from_s, to_s)| Window { from_s, to_s, ..release.clone() }));
     }
     all.extend(alerts(results));
-    all.sort_by(|one, other| one.from_s.total_cmp(&other.from_s));
+    all.order_by(|one, other| one.from_s.total_cmp(&other.from_s));
     all
 }
 

@@ -1,5 +1,6 @@
 //! Why customers were served badly, in words: each cause with what was measured of it.
 
+use sim_core::order::Order;
 use sim_core::results::Results;
 use sim_core::why::{Cause, Evidence, Metastable, Why};
 
@@ -49,7 +50,7 @@ pub(super) fn scattered(results: &Results) -> Option<String> {
             None => causes.push((name, count)),
         }
     }
-    causes.sort_by(|a, b| b.1.total_cmp(&a.1));
+    causes.order_by(|a, b| b.1.total_cmp(&a.1));
     let all: f64 = causes.iter().map(|(_, count)| count).sum();
     let told = causes.iter().take(3).filter(|(_, count)| *count >= 0.05 * all);
     let told: Vec<String> = told.map(|(name, count)| format!("{name} ({})", percent(count / all))).collect();

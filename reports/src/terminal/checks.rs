@@ -1,5 +1,6 @@
 //! Checks as a table: what was expected, what came out, the verdict.
 
+use sim_core::order::Order;
 use sim_core::results::{Results, Verdict};
 
 use super::table::{Column, Table};
@@ -17,7 +18,7 @@ pub(super) fn paragraph(results: &Results, width: usize, pen: Pen) -> Vec<String
     let mut shown: Vec<_> = results.checks.iter().collect();
     if shown.len() > ROWS_MAX {
         // Stable: those alike keep the scenario's order.
-        shown.sort_by_key(|check| check.verdict == Verdict::Pass);
+        shown.order_by_key(|check| check.verdict == Verdict::Pass);
         shown.truncate(ROWS_MAX);
     }
     let names: Vec<&str> = shown.iter().map(|check| check.figure.as_str()).collect();

@@ -3,6 +3,7 @@
 use language::layout::Layout;
 use models::incident::Affected;
 use sim_core::figure::Figure;
+use sim_core::order::Order;
 use sim_core::results::Table;
 use sim_core::{Span, Time};
 
@@ -199,7 +200,7 @@ pub(crate) fn journal(layout: &Layout<'_>, measure: &Measure) -> Table {
         let of = &layout.pods[usize::from(scaling.replica_set.0)].name;
         note(*time, 5, "scaled", of, format!("{} to {}", scaling.from, scaling.to));
     }
-    entries.sort_by_key(|(time, order, _)| (*time, *order));
+    entries.order_by_key(|(time, order, _)| (*time, *order));
     let row = |(time, _, [what, of, more]): (Time, u8, [String; 3])| vec![seconds(time), what, of, more];
     Table::new("journal", "t_s,what,of,how", entries.into_iter().map(row).collect())
 }

@@ -16,6 +16,7 @@ use models::component::ComponentId;
 use models::council::CouncilId;
 use models::reading::Kind;
 use sim_core::figure::Better;
+use sim_core::order::Order;
 use sim_core::results::Table;
 use sim_core::{Span, Time};
 
@@ -142,7 +143,7 @@ impl Board<'_> {
 
 /// All that was found in a step, the worst first.
 fn together(mut found: Vec<Finding>) -> Finding {
-    found.sort_by(|a, b| b.0.cmp(&a.0).then(b.1.total_cmp(&a.1)));
+    found.order_by(|a, b| b.0.cmp(&a.0).then(b.1.total_cmp(&a.1)));
     let (state, weight) = found.first().map_or((State::Up, 0.0), |(state, weight, _)| (*state, *weight));
     (state, weight, found.into_iter().map(|(.., evidence)| evidence).collect::<Vec<_>>().join("; "))
 }
@@ -225,7 +226,7 @@ fn usual_of(values: &[f64]) -> f64 {
 /// The value in the middle, the lower one of two; infinite if there is none.
 fn median(values: &[f64]) -> f64 {
     let mut values = values.to_vec();
-    values.sort_by(f64::total_cmp);
+    values.order_by(f64::total_cmp);
     values.get(values.len().saturating_sub(1) / 2).copied().unwrap_or(f64::INFINITY)
 }
 

@@ -12,6 +12,7 @@ use models::cluster::ReleaseId;
 use models::pipeline::PipelineId;
 use sim_core::Time;
 use sim_core::figure::Figure;
+use sim_core::order::Order;
 use sim_core::results::Table;
 
 use super::{Replication, mean};
@@ -31,7 +32,7 @@ fn one(layout: &Layout<'_>, replication: &Replication, index: usize, name: &str,
     let deployed: Vec<&&Push> = pushes.iter().filter(|push| push.deploying.is_some()).collect();
     let failed = deployed.iter().filter(|push| push.failed.is_some()).count() as f64;
     let mut leads: Vec<f64> = pushes.iter().filter_map(|push| seconds(Some(push.at), push.delivered)).collect();
-    leads.sort_by(f64::total_cmp);
+    leads.order_by(f64::total_cmp);
     let days = replication.end.as_secs_f64() / 86_400.0;
     let changes = pipeline.teams.values().flat_map(|team| team.changes.keys());
     let changes: BTreeSet<usize> =

@@ -1,6 +1,7 @@
 //! How replications differ over time: at each step the median of all of them, and where the middle half and
 //! all but one in twenty lie.
 
+use sim_core::order::Order;
 use sim_core::results::{Group, Series};
 
 use super::Replication;
@@ -37,7 +38,7 @@ pub(crate) fn series(replications: &[Replication]) -> Option<Series> {
 /// The numbers among `values`, from small to large.
 fn sorted(mut values: Vec<f64>) -> Vec<f64> {
     values.retain(|value| !value.is_nan());
-    values.sort_by(f64::total_cmp);
+    values.order_by(f64::total_cmp);
     values
 }
 

@@ -11,6 +11,7 @@ use language::text::key;
 use models::chaos::{FaultId, Hits, Named};
 use models::incident::Affected;
 use models::requests::setback::Part;
+use sim_core::order::Order;
 use sim_core::results::Trouble;
 use sim_core::{Span, Time};
 
@@ -205,7 +206,7 @@ impl<'a> Parts<'a> {
         // Those who have lost their connections come back; that is no crowd.
         let all_stay = layout.scenario.workloads.values().all(|workload| workload.clients.is_some());
         events.extend(if all_stay { None } else { rise(&steps, since, from) });
-        events.sort_by(|a, b| a.0.total_cmp(&b.0).then(a.1.cmp(&b.1)));
+        events.order_by(|a, b| a.0.total_cmp(&b.0).then(a.1.cmp(&b.1)));
         // Who repairs comes late, and is not to blame for what was broken.
         let is_deed = |(_, order, _): &(f64, u8, String)| *order == DEED;
         let last = events
@@ -293,7 +294,7 @@ fn rise(steps: &[Served], since: f64, from: f64) -> Option<(f64, u8, String)> {
     // What grows for hours is not what happened just before.
     let shortly = since - (from - since);
     let mut before: Vec<f64> = steps.iter().filter(|step| step.to <= since && step.to > shortly).map(rate).collect();
-    before.sort_by(f64::total_cmp);
+    before.order_by(f64::total_cmp);
     let usual = *before.get(before.len() / 2)?;
     let length = steps[0].to - steps[0].from;
     let near = || steps.iter().filter(|step| step.to > since && step.from < from + 3.0 * length);
@@ -305,7 +306,7 @@ fn rise(steps: &[Served], since: f64, from: f64) -> Option<(f64, u8, String)> {
     let risen = near().find(|step| rate(step) > usual + (most - usual) / 4.0)?;
     // The greatest is chance: what is usual since then.
     let mut since: Vec<f64> = near().map(rate).filter(|rate| *rate > (usual + most) / 2.0).collect();
-    since.sort_by(f64::total_cmp);
+    since.order_by(f64::total_cmp);
     let most = since[since.len() / 2];
     // As exact as such a figure is.
     let [usual, most] = [usual, most].map(|rate| {

@@ -11,6 +11,7 @@
 use language::layout::Layout;
 use language::schema::LIMIT_DEFAULT;
 use sim_core::Span;
+use sim_core::order::Order;
 use sim_core::results::{Notice, Trouble};
 
 use super::{Replication, alerts};
@@ -76,7 +77,7 @@ pub(crate) fn troubles(layout: &Layout<'_>, replication: &Replication) -> Vec<Tr
         }
     }
     // Stable: of equals a workload comes before a region.
-    found.sort_by(|a, b| b.0.total_cmp(&a.0));
+    found.order_by(|a, b| b.0.total_cmp(&a.0));
     let mut told: Vec<Trouble> = Vec::new();
     for (_, trouble) in found {
         // Customers belong to a workload and to a region: what met them is told once, of whom it says more.

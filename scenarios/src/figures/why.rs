@@ -16,6 +16,7 @@ use language::layout::{Caller, Layout};
 use models::chaos::Named;
 use models::requests::plan::SiteId;
 use models::requests::setback::{Held, Holder, Kind, Part, Setback};
+use sim_core::order::Order;
 use sim_core::results::{Group, Series, Table, Trouble};
 use sim_core::why::Why;
 
@@ -84,7 +85,7 @@ fn ranked<K: Ord>(counts: impl IntoIterator<Item = (K, f64)>) -> Vec<(K, f64)> {
     let mut sums: BTreeMap<K, f64> = BTreeMap::new();
     counts.into_iter().for_each(|(key, count)| *sums.entry(key).or_default() += count);
     let mut sums: Vec<(K, f64)> = sums.into_iter().filter(|(_, sum)| *sum > 0.0).collect();
-    sums.sort_by(|a, b| b.1.total_cmp(&a.1));
+    sums.order_by(|a, b| b.1.total_cmp(&a.1));
     sums
 }
 
@@ -291,7 +292,7 @@ pub(super) fn table(layout: &Layout<'_>, measure: &Measure) -> Table {
         }
     }
     let mut rows: Vec<_> = rows.into_iter().collect();
-    rows.sort_by(|(_, (a, ..)), (_, (b, ..))| b.all().total_cmp(&a.all()));
+    rows.order_by(|(_, (a, ..)), (_, (b, ..))| b.all().total_cmp(&a.all()));
     let rows = rows.into_iter().map(|(key, (bad, from, to))| {
         [key, [bad.failed.to_string(), bad.late.to_string(), format!("{from:.3}"), format!("{to:.3}")]].concat()
     });

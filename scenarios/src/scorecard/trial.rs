@@ -9,6 +9,7 @@ use models::chaos::{At, Disruption, ExpiredCertificate, Flush, LoseMembers, Lose
 use models::component::Component;
 use models::service::ServiceId;
 use sim_core::Span;
+use sim_core::order::Order;
 
 use super::watch::{LASTS, Seen, WATCHED, Watch};
 
@@ -137,7 +138,7 @@ impl Blow {
     /// befall them.
     pub(super) fn all(scenario: &Scenario, attempts: &[u64], most: usize) -> Vec<Blow> {
         let mut busiest: Vec<usize> = (0..attempts.len()).filter(|service| attempts[*service] > 0).collect();
-        busiest.sort_by_key(|service| std::cmp::Reverse(attempts[*service]));
+        busiest.order_by_key(|service| std::cmp::Reverse(attempts[*service]));
         busiest.truncate(most);
         let mut blows = vec![Blow::Flood];
         if scenario.regions.values().map(|region| region.zones).sum::<u16>() > 1 {

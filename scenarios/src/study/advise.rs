@@ -20,6 +20,7 @@ use language::schema::{LIMIT_DEFAULT, Scenario};
 use language::text::Diagnostics;
 use sim_core::Span;
 use sim_core::figure::{Attention, Figure, Metric};
+use sim_core::order::Order;
 use sim_core::results::Trouble;
 use sim_core::strategy::Lever;
 use sim_core::study::{Comparison, StudyResults};
@@ -243,7 +244,7 @@ fn by_cause(plan: &Plan, trouble: Option<&Trouble>) -> Vec<usize> {
     // A lever's words end with where it is: "a queue of 20 at stock", "no retries from shop to stock".
     let endings: Vec<_> = causes.map(|part| ["at", "to", "for"].map(|word| format!(" {word} {part}"))).collect();
     let mut order: Vec<usize> = (1..plan.points.len()).collect();
-    order.sort_by_key(|point| {
+    order.order_by_key(|point| {
         let Level { label, settings } = &plan.points[*point].levels[0];
         (!settings.contains(label)).then(|| {
             endings
@@ -334,7 +335,7 @@ impl Trial<'_> {
     /// The best first; who was never run is left out.
     fn sort(&self, points: &mut Vec<usize>) {
         points.retain(|&point| !self.race.samples[point].is_empty());
-        points.sort_by(|a, b| self.race.rank(*a).total_cmp(&self.race.rank(*b)).then(a.cmp(b)));
+        points.order_by(|a, b| self.race.rank(*a).total_cmp(&self.race.rank(*b)).then(a.cmp(b)));
     }
 
     fn helps(&self, point: usize) -> bool {
@@ -432,7 +433,7 @@ impl Trial<'_> {
                 effect,
             })
             .collect();
-        cures.sort_by(|a, b| gain(&b.effect).total_cmp(&gain(&a.effect)));
+        cures.order_by(|a, b| gain(&b.effect).total_cmp(&gain(&a.effect)));
         let matters = INDIFFERENCE * cures.first().map_or(0.0, |best| gain(&best.effect));
         // A pair is worth its second change only where it does better than either alone.
         let singles: Vec<Cure> = cures.iter().filter(|cure| cure.set.len() == 1).cloned().collect();

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use sim_core::digest::Digest;
 use sim_core::figure::{Better, Metric};
+use sim_core::order::Order;
 use sim_core::stats::{Interval, Welford, holm, student_p_value};
 use sim_core::study::{Comparison, Estimate, Factor, Point, StudyResults, Verdict, Winner};
 
@@ -157,7 +158,7 @@ fn factors(plan: &Plan) -> Vec<Factor> {
         let mut seen = BTreeSet::new();
         levels.extend(plan.points.iter().map(|point| &point.levels[factor]).filter(|level| seen.insert(&level.label)));
         if levels.iter().all(|level| level.magnitude().is_some()) {
-            levels.sort_by(|a, b| a.magnitude().unwrap_or(0.0).total_cmp(&b.magnitude().unwrap_or(0.0)));
+            levels.order_by(|a, b| a.magnitude().unwrap_or(0.0).total_cmp(&b.magnitude().unwrap_or(0.0)));
         }
         levels.into_iter().map(Level::data).collect()
     };

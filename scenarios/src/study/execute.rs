@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::sync::atomic::AtomicBool;
 
+use sim_core::order::Order;
 use sim_core::rng::{hash_name, mix};
 
 use super::cell::{Cell, CellName, Fingerprint, sealed, unsealed};
@@ -148,7 +149,7 @@ impl Work<'_> {
         let is_fixed = matches!(self.plan.repeat, Repeat::Times(_));
         if is_fixed {
             // Replication by replication, so that shards get a part of every point.
-            wanted.sort_by_key(|(_, replication)| *replication);
+            wanted.order_by_key(|(_, replication)| *replication);
         }
         self.progress.planned(wanted.len());
         let size = if is_fixed { wanted.len().div_ceil(FILES_MAX).next_power_of_two() } else { 1 };

@@ -9,6 +9,7 @@
 
 use std::io;
 
+use sim_core::order::Order;
 use sim_core::stats::Selection;
 use sim_core::study::StudyResults;
 
@@ -77,7 +78,7 @@ pub fn tune(work: &Work<'_>, search: &Search) -> io::Result<Option<Tuned>> {
             return Ok(None);
         }
         rounds.push((candidates.len(), replications));
-        candidates.sort_by(|a, b| race.rank(*a).total_cmp(&race.rank(*b)).then(a.cmp(b)));
+        candidates.order_by(|a, b| race.rank(*a).total_cmp(&race.rank(*b)).then(a.cmp(b)));
         if candidates.len() <= search.finalists {
             break;
         }

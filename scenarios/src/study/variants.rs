@@ -1,6 +1,7 @@
 //! The points of a study over time, to be laid over each other: the first replication of each, in which all met the
 //! same customers. They are read from finished cells; nothing is run.
 
+use sim_core::order::Order;
 use sim_core::results::Series;
 use sim_core::study::StudyResults;
 
@@ -18,7 +19,7 @@ pub fn variants(plan: &Plan, results: &StudyResults, store: &dyn Store) -> Optio
         if !results.factors.is_empty() {
             return None;
         }
-        points.sort_by_key(|&at| at > 0 && results.winners.iter().all(|winner| winner.best != at));
+        points.order_by_key(|&at| at > 0 && results.winners.iter().all(|winner| winner.best != at));
     }
     let timelines = points.into_iter().filter_map(|at| {
         let planned = plan.points.iter().find(|planned| planned.label == results.points[at].label)?;

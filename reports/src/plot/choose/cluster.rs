@@ -4,6 +4,7 @@
 //! These are read together: load, replicas, processor, latency and failures over one time axis say
 //! whether the replicas came in time, and what it cost those who asked before.
 
+use sim_core::order::Order;
 use sim_core::results::{Group, Series};
 
 use super::{AXIS, BLUE, Chooser, GREEN, Line, Look, OWN_CHARTS, Panel, SKY, Scale, VERMILION, line};
@@ -30,7 +31,7 @@ impl Chooser<'_> {
         changed.retain(|group| self.is_released(group) || group.values.iter().any(|column| changes(column)));
         // Those that somebody scaled before those that only lost some.
         let desired = series.columns.iter().position(|column| column.name == "desired");
-        changed.sort_by_key(|group| !desired.is_some_and(|at| changes(&group.values[at])));
+        changed.order_by_key(|group| !desired.is_some_and(|at| changes(&group.values[at])));
         let notes = super::busiest_of(changed.len(), OWN_CHARTS, "service");
         let followed = |group: &&Group| {
             let service = group.subject.as_str();

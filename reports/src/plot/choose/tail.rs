@@ -3,6 +3,7 @@
 //! The upper panel shows the usual request, the lower one the unlucky: a straight line there is a tail as heavy
 //! as a power law, a bend downwards one that ends.
 
+use sim_core::order::Order;
 use sim_core::results::Distribution;
 
 use super::{Chooser, busiest_of};
@@ -24,7 +25,7 @@ impl Chooser<'_> {
         let of_kind =
             |one: &&Distribution| one.kind == "workload" && one.name == "latency" && one.histogram.count() > 1;
         let mut all: Vec<&Distribution> = self.results.distributions.iter().filter(of_kind).collect();
-        all.sort_by_key(|one| std::cmp::Reverse(one.histogram.count()));
+        all.order_by_key(|one| std::cmp::Reverse(one.histogram.count()));
         let shown = &all[..all.len().min(LINES.len())];
         let n = shown.first()?.histogram.count();
         let rarest = (1.0 / n as f64).clamp(RAREST, 0.1);

@@ -4,6 +4,7 @@
 //! each dot is that one point. Where points are scattered over the whole space, settings hardly occur twice:
 //! then every point is shown by each quantity.
 
+use sim_core::order::Order;
 use sim_core::results::possible;
 
 use super::{Chooser, TICKS, along, fitting, is_numeric, with_unit};
@@ -42,7 +43,7 @@ impl Chooser<'_> {
             groups.push((max - min, DotGroup { name: factor.name.clone(), rows }));
         }
         groups.retain(|(_, group)| !group.rows.is_empty());
-        groups.sort_by(|a, b| b.0.total_cmp(&a.0));
+        groups.order_by(|a, b| b.0.total_cmp(&a.0));
         let groups: Vec<DotGroup> = groups.into_iter().map(|(_, group)| group).collect();
         let all: Vec<usize> = (0..results.points.len()).collect();
         let (reference, _) = study::together(results, metric, &all)?;

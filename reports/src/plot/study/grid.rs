@@ -5,6 +5,7 @@
 
 use plotters::style::RGBColor;
 use sim_core::figure::Better;
+use sim_core::order::Order;
 use sim_core::results::possible;
 use sim_core::study::Factor;
 
@@ -48,7 +49,7 @@ impl Chooser<'_> {
             })
         });
         let rank = |pair: &(usize, Option<usize>)| (pair.1 != compared, !is_numeric(&factors[pair.0]));
-        pairs.sort_by_key(rank);
+        pairs.order_by_key(rank);
         pairs.into_iter().take(PAIRS_MAX).filter_map(|(across, lines)| self.response(metric, across, lines)).collect()
     }
 
@@ -125,7 +126,7 @@ impl Chooser<'_> {
         let mut varied: Vec<usize> = (0..factors.len()).filter(|at| factors[*at].levels.len() > 1).collect();
         // Who is compared has the rows; of the others that with the most settings has the columns.
         let compared = self.compared();
-        varied.sort_by_key(|at| (Some(*at) != compared, std::cmp::Reverse(factors[*at].levels.len())));
+        varied.order_by_key(|at| (Some(*at) != compared, std::cmp::Reverse(factors[*at].levels.len())));
         let (&rows, &columns) = (varied.first()?, varied.get(1)?);
         if !self.is_grid() || factors[rows].levels.len() > ROWS_MAX || factors[columns].levels.len() > SETTINGS_MAX {
             return None;

@@ -12,6 +12,7 @@ use models::requests::setback::{Kind, Part, Repeat, Setback};
 use models::service::ServiceId;
 use models::world::Gauge;
 use sim_core::Time;
+use sim_core::order::Order;
 use sim_core::why::Metastable;
 
 use super::{Inquiry, ranked, subject};
@@ -54,7 +55,7 @@ impl Inquiry<'_> {
     pub(super) fn before(&self, figure: impl Fn(&Range<usize>) -> f64) -> f64 {
         let mut each: Vec<f64> = (0..self.onset).map(|step| figure(&(step..step + 1))).collect();
         each.retain(|value| value.is_finite());
-        each.sort_by(f64::total_cmp);
+        each.order_by(f64::total_cmp);
         if each.len() < SMOOTHED || self.seconds(&(0..self.onset)) < SETTLED { f64::NAN } else { each[each.len() / 2] }
     }
 
