@@ -139,10 +139,21 @@ pub(crate) fn requests_in_system(scenario: &Scenario, inputs: &Inputs, stop: &At
 /// it has seen, or nothing if a stop request came before the end.
 ///
 /// It is the very same replication, event by event: observers change nothing.
-pub fn observe<O: Observer<World>>(scenario: &Scenario, inputs: &Inputs, observer: O, stop: &AtomicBool) -> Option<O> {
+pub fn observe<O: Observer<World>>(
+    scenario: &Scenario,
+    inputs: &Inputs,
+    mut observer: O,
+    stop: &AtomicBool,
+) -> Option<O> {
+    observe_dyn(scenario, inputs, &mut observer, stop).then_some(observer)
+}
+
+/// Not generic, so that the event loop is compiled here, once and optimised.
+#[inline(never)]
+fn observe_dyn(scenario: &Scenario, inputs: &Inputs, observer: &mut dyn Observer<World>, stop: &AtomicBool) -> bool {
     let mut sim = Sim::new(assemble(scenario, inputs, Seed::new(scenario.seed).replication(0)), observer);
     sim.prime(World::start);
-    run_until(&mut sim, Time::ZERO + scenario.duration, stop, &|_| {}).then(|| sim.into_parts().1)
+    run_until(&mut sim, Time::ZERO + scenario.duration, stop, &|_| {})
 }
 
 /// Runs until `end`, and lets `report` say now and then how far it is; false if `stop` or the world itself

@@ -46,7 +46,7 @@ pub use steps::{Call, Key, Short, Step, Usage, Way, walk};
 pub use task::Task;
 
 /// A system, its traffic and how long to watch it.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Scenario {
     /// What it is called in reports.
@@ -120,6 +120,35 @@ pub struct Scenario {
     /// What it takes to have mended it, if it is a famous outage or a copy of one. Default it is no task.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub task: Option<Task>,
+}
+
+// A derived `clone` is `#[inline]`, so every calling crate would compile and optimise it for the whole schema.
+impl Clone for Scenario {
+    #[inline(never)]
+    fn clone(&self) -> Scenario {
+        Scenario {
+            name: self.name.clone(),
+            description: self.description.clone(),
+            regions: self.regions.clone(),
+            network: self.network.clone(),
+            cluster: self.cluster.clone(),
+            nodes: self.nodes.clone(),
+            services: self.services.clone(),
+            components: self.components.clone(),
+            bundles: self.bundles.clone(),
+            workloads: self.workloads.clone(),
+            faults: self.faults.clone(),
+            actions: self.actions.clone(),
+            expect: self.expect.clone(),
+            releases: self.releases.clone(),
+            pipelines: self.pipelines.clone(),
+            steady_state: self.steady_state.clone(),
+            monitoring: self.monitoring.clone(),
+            search: self.search.clone(),
+            task: self.task.clone(),
+            ..*self
+        }
+    }
 }
 
 /// The default of what is said in ones.
