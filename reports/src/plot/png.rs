@@ -1,6 +1,6 @@
 //! SVG to PNG, at twice the size, with the embedded font and no other.
 
-use png::{ColorType, Compression, Encoder};
+use png::{ColorType, Compression, Encoder, Filter};
 use resvg::tiny_skia::{Pixmap, Transform};
 use resvg::usvg::{Options, Tree};
 
@@ -20,13 +20,14 @@ pub fn png(plot: &Plot) -> Vec<u8> {
     let (width, height) = ((tree.size().width() * ZOOM).round() as u32, (tree.size().height() * ZOOM).round() as u32);
     let mut pixmap = Pixmap::new(width, height).expect("a chart has a size");
     resvg::render(&tree, Transform::from_scale(ZOOM, ZOOM), &mut pixmap.as_mut());
-    // A chart covers its whole ground, so nothing shows through.
-    let pixels: Vec<u8> = pixmap.data().chunks_exact(4).flat_map(|pixel| [pixel[0], pixel[1], pixel[2]]).collect();
     let mut file = Vec::new();
     let mut encoder = Encoder::new(&mut file, width, height);
-    encoder.set_color(ColorType::Rgb);
+    // A chart is opaque, so its premultiplied pixels need no conversion.
+    encoder.set_color(ColorType::Rgba);
     encoder.set_compression(Compression::Fast);
-    let written = encoder.write_header().and_then(|mut writer| writer.write_image_data(&pixels));
+    // Most rows of a chart repeat the one above. Trying every filter on each row would double the time.
+    encoder.set_filter(Filter::Up);
+    let written = encoder.write_header().and_then(|mut writer| writer.write_image_data(pixmap.data()));
     written.expect("memory takes everything");
     file
 }
