@@ -96,7 +96,7 @@ type Rows = BTreeMap<[String; 3], (f64, Option<f64>)>;
 fn summary_rows(path: &Path) -> anyhow::Result<Rows> {
     const HEADER: [&str; 7] = ["kind", "subject", "metric", "value", "low", "high", "unit"];
     let mut reader = csv::ReaderBuilder::new().trim(csv::Trim::All).from_path(path)?;
-    anyhow::ensure!(reader.headers()? == &HEADER[..], "the header is not {}", HEADER.join(","));
+    anyhow::ensure!(reader.headers()?.iter().eq(HEADER), "the header is not {}", HEADER.join(","));
     let mut rows = Rows::new();
     for row in reader.records() {
         let row = row?;

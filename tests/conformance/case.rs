@@ -1,5 +1,12 @@
 //! One case of a family, after it was run.
 
+use crate::sample;
+
+/// Whether the statistical case `name` runs. In a folder that was asked for by name, every case does.
+pub(crate) fn is_in_sample(name: &str) -> bool {
+    std::env::var_os("GAMEDAY_CASES").is_some() || sample::includes("conformance", name)
+}
+
 /// A case and whether the models agree with it.
 pub(crate) struct Case {
     /// What tells it from the other cases of its family.
@@ -14,6 +21,12 @@ impl Case {
     /// The case that the file's entry `name` describes, run by `run`.
     pub(crate) fn new(name: impl Into<String>, run: impl FnOnce() -> Result<(), String>) -> Case {
         Case { name: name.into(), verdict: run(), left_out: None }
+    }
+
+    /// As [`Case::new`], for a long statistical case, which runs only if it is in the sample.
+    pub(crate) fn sampled(name: impl Into<String>, run: impl FnOnce() -> Result<(), String>) -> Case {
+        let name = name.into();
+        if is_in_sample(&name) { Case::new(name, run) } else { Case::left_out(name, sample::REASON) }
     }
 
     /// A case that was not run.

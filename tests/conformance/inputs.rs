@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::case::Case;
 
 fn shared() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../shared/cases")
+    PathBuf::from("../shared/cases")
 }
 
 /// Finds `name` in `folder`, or else in `subfolder` of the third-party data.

@@ -8,6 +8,8 @@
 //! A family with data of its own is a folder of that name; the JSON file that is called as the family, or results.json, names the
 //! files in it.
 //!
+//! Statistical families run a seeded sample, unless GAMEDAY_CASES or GAMEDAY_FULL is set.
+//!
 //! With the argument `reality-table` it prints the table of docs/reality.md instead, from the folder of that family.
 
 mod alertmanager;
@@ -52,6 +54,8 @@ mod replication;
 mod retries;
 mod rollouts;
 mod routing;
+#[path = "../support/sample.rs"]
+mod sample;
 mod scheduling;
 mod sharding;
 #[path = "../support/skip.rs"]
@@ -207,8 +211,9 @@ fn files(folder: &Path) -> Result<Vec<File>, String> {
 }
 
 fn main() -> ExitCode {
-    let folder = std::env::var_os("GAMEDAY_CASES")
-        .map_or_else(|| Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cases"), PathBuf::from);
+    // Relative paths start at the checkout, not at this package.
+    std::env::set_current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")).expect("the checkout exists");
+    let folder = PathBuf::from(std::env::var_os("GAMEDAY_CASES").unwrap_or("tests/cases".into()));
     let mut out = std::io::stdout().lock();
     let mut print = |line: String| writeln!(out, "{line}").expect("standard output takes lines");
     let files = files(&folder)

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 
-use crate::case::Case;
+use crate::case::{Case, is_in_sample};
 use crate::check::{Check, examine};
 use crate::experiment::Experiment;
 use crate::table::Row;
@@ -60,7 +60,7 @@ struct Asked<'a> {
 /// Runs everything that is planned.
 pub(crate) fn carry_out(plans: &[Plan]) -> Vec<Case> {
     let mut experiments: BTreeMap<String, Asked<'_>> = BTreeMap::new();
-    for (index, plan) in plans.iter().enumerate() {
+    for (index, plan) in plans.iter().enumerate().filter(|(_, plan)| is_in_sample(&plan.name)) {
         for (experiment, checks) in plan.parts.iter().flatten() {
             let key = format!("{experiment:?}");
             let asked = || Asked { experiment, checks: Vec::new(), plans: Vec::new() };
@@ -85,8 +85,11 @@ pub(crate) fn carry_out(plans: &[Plan]) -> Vec<Case> {
     }
     let case = |(plan, mut complaints): (&Plan, Vec<String>)| {
         complaints.dedup();
-        let verdict = if complaints.is_empty() { Ok(()) } else { Err(complaints.join("; ")) };
-        Case::new(plan.name.clone(), || verdict)
+        // A case that cannot be set up fails even if it is not in the sample.
+        match complaints.is_empty() {
+            true => Case::sampled(&plan.name, || Ok(())),
+            false => Case::new(&plan.name, || Err(complaints.join("; "))),
+        }
     };
     plans.iter().zip(complaints).map(case).collect()
 }

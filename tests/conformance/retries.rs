@@ -122,7 +122,7 @@ pub(crate) fn strategies(file: &str) -> Vec<Case> {
     };
     let name =
         |row: &Row| format!("{} at {}", row.text("strategy").unwrap_or("?"), row.text("failure_rate").unwrap_or("?"));
-    rows.par_iter().map(|row| Case::new(name(row), || strategy(row))).collect()
+    rows.par_iter().map(|row| Case::sampled(name(row), || strategy(row))).collect()
 }
 
 fn strategy(row: &Row) -> Result<(), String> {

@@ -2,10 +2,13 @@
 
 pub(crate) mod browser;
 mod glimpses;
+mod sample;
 pub(crate) mod scratch;
 mod skip;
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::Mutex;
 
 use scenarios::Loaded;
 use sim_core::results::Results;
@@ -14,7 +17,31 @@ pub(crate) use glimpses::GLIMPSES;
 
 /// Reports that the current test, or the rest of it, does not run. Panics under `CI` unless the reason is allowed.
 pub(crate) fn skip(reason: &str) {
-    skip::report(std::thread::current().name().unwrap_or("a test"), reason).unwrap();
+    skip::report(&test_name(), reason).unwrap();
+}
+
+/// Whether the current test, which simulates long scenarios, is outside the sample. If so, that is reported.
+pub(crate) fn skip_long() -> bool {
+    let is_skipped = !sample::includes("scenarios", &test_name());
+    if is_skipped {
+        skip(sample::REASON);
+    }
+    is_skipped
+}
+
+/// The `cases` of the current test that are in the sample of `suite`. The others are reported.
+pub(crate) fn sampled<T>(suite: &str, cases: impl IntoIterator<Item = T>) -> Vec<T> {
+    let cases = cases.into_iter().enumerate();
+    let (run, rest): (Vec<_>, Vec<_>) = cases.partition(|(index, _)| sample::includes(suite, &index.to_string()));
+    if !rest.is_empty() {
+        skip::report(&format!("{}, {} of {} cases", test_name(), rest.len(), run.len() + rest.len()), sample::REASON)
+            .unwrap();
+    }
+    run.into_iter().map(|(_, case)| case).collect()
+}
+
+fn test_name() -> String {
+    std::thread::current().name().expect("the test harness names its threads").to_owned()
 }
 
 /// The folder of the library.
@@ -30,8 +57,25 @@ pub(crate) fn load(name: &str, overrides: &[&str]) -> Loaded {
     loaded.unwrap_or_else(|diagnostics| panic!("{}", diagnostics.render(false)))
 }
 
-/// Runs a scenario of the library with overrides, on the current threads.
+/// The results of a scenario of the library with overrides. Tests that need the same run share it.
 pub(crate) fn run(name: &str, overrides: &[&str]) -> Results {
-    let loaded = load(name, overrides);
+    run_shared(&load(name, overrides))
+}
+
+/// The results of a scenario whose data files are those of the library, simulated only if no test has done so yet.
+pub(crate) fn run_shared(loaded: &Loaded) -> Results {
+    static RUNS: Mutex<BTreeMap<String, Results>> = Mutex::new(BTreeMap::new());
+    let key = loaded.scenario.written();
+    if let Some(results) = RUNS.lock().unwrap().get(&key) {
+        return results.clone();
+    }
+    // The lock is not held here: a rayon thread that waited for another's run could deadlock.
+    let results = simulate(loaded);
+    RUNS.lock().unwrap().insert(key, results.clone());
+    results
+}
+
+/// Simulates a scenario on the current threads.
+pub(crate) fn simulate(loaded: &Loaded) -> Results {
     scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
 }

@@ -23,6 +23,25 @@ impl Scratch {
         fs::write(path, text).unwrap();
     }
 
+    pub(crate) fn read(&self, file: &str) -> String {
+        fs::read_to_string(self.0.join(file)).unwrap_or_else(|error| panic!("{file}: {error}"))
+    }
+
+    /// Edits a file, which must contain `from`.
+    pub(crate) fn replace(&self, file: &str, from: &str, to: &str) {
+        let text = self.read(file);
+        assert!(text.contains(from), "{file} does not contain {from}");
+        self.write(file, &text.replace(from, to));
+    }
+
+    /// Runs space-separated arguments, checks the exit code and returns the output of both streams.
+    #[track_caller]
+    pub(crate) fn expect(&self, code: i32, arguments: &str) -> String {
+        let (actual, said) = self.say(&arguments.split(' ').collect::<Vec<_>>());
+        assert_eq!(actual, code, "gameday {arguments} in {}:\n{said}", self.0.display());
+        said
+    }
+
     pub(crate) fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_gameday"));
         command.current_dir(&self.0).args(arguments).env_remove("NO_COLOR").stdin(Stdio::null());

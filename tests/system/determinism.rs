@@ -15,7 +15,7 @@ use crate::support::{self, GLIMPSES};
 
 fn on_threads(threads: usize, name: &str, overrides: &[&str]) -> Results {
     let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).build().expect("a thread pool");
-    pool.install(|| support::run(name, overrides))
+    pool.install(|| support::simulate(&support::load(name, overrides)))
 }
 
 /// Everything in the results; figures that make no sense are NaN, which never equals itself.
@@ -30,7 +30,7 @@ fn neither_threads_nor_repetition_nor_the_build_change_a_result() {
         let first = on_threads(1, name, overrides);
         assert!(first.replications >= 2, "{name}: threads need more than one replication to differ");
         assert!(text(&first) == text(&on_threads(2, name, overrides)), "{name} on two threads");
-        assert!(text(&first) == text(&on_threads(2, name, overrides)), "{name} once more");
+        assert!(text(&first) == text(&support::run(name, overrides)), "{name} once more");
         digests += &format!("{name}: {:016x}\n", first.digest);
     }
     insta::assert_snapshot!("digests", digests);

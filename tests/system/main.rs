@@ -5,15 +5,18 @@ mod support;
 
 mod advise;
 mod browser;
+mod built_in;
 mod ci;
 mod cli;
 mod determinism;
 mod library;
 #[cfg(feature = "mcp")]
 mod mcp;
+mod programs;
 mod readme;
 mod relations;
 mod results_folder;
 mod search;
 mod studies;
 mod swarm;
+mod upgrade;

@@ -98,7 +98,7 @@ fn what_nobody_uses_changes_nothing_for_the_others() {
         let middle = after.scenario.services.len() / 2;
         after.scenario.services.shift_insert(middle, "quiet".to_owned(), idle.scenario.services["quiet"].clone());
         after.scenario.services.shift_insert(0, "idle".to_owned(), idle.scenario.services["idle"].clone());
-        let before = run(&before);
+        let before = support::run_shared(&before);
         assert_unmoved(&before, &run(&after), &format!("{name}: a service that nobody calls"));
         after.scenario.faults.splice(0..0, idle.scenario.faults);
         after.scenario.steady_state.shift_insert(0, "calm".to_owned(), idle.scenario.steady_state["calm"].clone());
@@ -140,7 +140,7 @@ fn the_order_of_names_means_nothing() {
         }
         scenario.workloads.reverse();
         scenario.steady_state.reverse();
-        assert_unmoved(&run(&before), &run(&after), &format!("{name}: another order"));
+        assert_unmoved(&support::run_shared(&before), &run(&after), &format!("{name}: another order"));
     }
 }
 

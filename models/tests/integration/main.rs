@@ -3,5 +3,6 @@
 mod balance;
 mod chaos;
 mod control_plane;
+mod layers;
 mod mishaps;
 mod world;

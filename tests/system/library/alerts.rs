@@ -43,6 +43,9 @@ fn who_is_told_when_depends_on_whose_rules_they_are() {
 
 #[test]
 fn under_load_a_collector_forgets_what_it_would_keep() {
+    if support::skip_long() {
+        return;
+    }
     let left = |more: &[&str]| {
         let results = support::run("no-trace-of-it", more);
         let figure = |of: &str, name: &str| results.figure("telemetry", of, name).map_or(0.0, |figure| figure.value);
@@ -62,6 +65,9 @@ fn under_load_a_collector_forgets_what_it_would_keep() {
 
 #[test]
 fn one_lost_zone_is_one_message_or_one_for_each_server() {
+    if support::skip_long() {
+        return;
+    }
     let messages = |file: &str| {
         let results = support::run("noisy-pager", &[&format!("monitoring.alertmanager=data/alerts/{file}.yaml")]);
         results.figure("pager", "", "messages").expect("there is a pager").value

@@ -6,6 +6,9 @@ use crate::support;
 #[test]
 #[cfg_attr(debug_assertions, ignore = "hundreds of runs take minutes without optimisation")]
 fn whoever_looks_too_often_finds_what_is_not_there() {
+    if support::skip_long() {
+        return;
+    }
     let promoted = |more: &[&str]| value(&support::run("ab-test", more), "shop v2", "promoted");
     assert_between(promoted(&[]), 0.75, 0.88);
     let no_gain = "releases[0].version.latency=1";
@@ -64,6 +67,9 @@ fn models_that_err_together_are_worth_little_more_together() {
 
 #[test]
 fn a_small_model_spares_the_large_one_most_questions() {
+    if support::skip_long() {
+        return;
+    }
     let run = |to: &str, large: u32| {
         let more = [
             format!("workloads.people.to=router/{to}"),

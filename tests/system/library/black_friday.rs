@@ -29,6 +29,9 @@ fn assert_nothing_happens_behind_the_shop(results: &Results) {
 
 #[test]
 fn an_autoscaler_follows_the_crowd_from_100_servers_to_1000_and_back() {
+    if support::skip_long() {
+        return;
+    }
     let results = black_friday(&[]);
     let [desired, ready] = ["desired", "ready"].map(|column| points(&results, "replicas", "shop", column));
     for replicas in [&desired, &ready] {
@@ -56,6 +59,9 @@ fn an_autoscaler_follows_the_crowd_from_100_servers_to_1000_and_back() {
 
 #[test]
 fn black_friday_drowns_a_fixed_fleet_and_spares_what_is_behind_it() {
+    if support::skip_long() {
+        return;
+    }
     let results = black_friday(&[FIXED]);
     let cpu = points(&results, "utilisation", "shop", "cpu");
     assert_between(mean_between(&cpu, 0.0, 300.0), 47.0, 53.0);
@@ -76,6 +82,9 @@ fn black_friday_drowns_a_fixed_fleet_and_spares_what_is_behind_it() {
 
 #[test]
 fn longer_queues_sell_less_and_reloading_sells_nothing() {
+    if support::skip_long() {
+        return;
+    }
     let ok = |experiment| value(&black_friday(&[FIXED, experiment]), "crowd", "ok");
     let sold = ok("seed=1");
     assert!(ok("services.shop.queue=100") < 0.3 * sold);
@@ -84,6 +93,9 @@ fn longer_queues_sell_less_and_reloading_sells_nothing() {
 
 #[test]
 fn a_thousand_servers_are_seventy_percent_busy_at_the_peak() {
+    if support::skip_long() {
+        return;
+    }
     let fleet = if OPTIMISED { "services.shop.replicas=1000" } else { "services.shop.replicas=100" };
     let results = black_friday(&[FIXED, fleet]);
     let cpu = points(&results, "utilisation", "shop", "cpu");
@@ -93,6 +105,9 @@ fn a_thousand_servers_are_seventy_percent_busy_at_the_peak() {
 
 #[test]
 fn an_autoscaler_is_as_good_as_what_it_looks_at() {
+    if support::skip_long() {
+        return;
+    }
     let (min, max) = (100.0 * SIZE, 1_000.0 * SIZE);
     let ok_share = |autoscaler: &str, more: &str| {
         let autoscaler = format!("services.shop.autoscaler={autoscaler}(min: {min}, max: {max}{more})");
@@ -152,6 +167,9 @@ fn last_years_opening_saves_the_first_two_minutes_of_this_one() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "seven million requests take minutes without optimisation")]
 fn a_hundredfold_crowd_in_full() {
+    if support::skip_long() {
+        return;
+    }
     let results = support::run("black-friday-100x", &[]);
     assert_eq!(results.requests, 7_479_495);
     assert_between(value(&results, "crowd", "ok"), 1_480_000.0, 1_520_000.0);

@@ -93,6 +93,9 @@ fn a_latency_monkey_makes_failures_of_what_is_only_late_where_timeouts_are_short
 #[test]
 #[cfg_attr(debug_assertions, ignore = "takes minutes without optimisation")]
 fn a_game_day_ends_with_a_release_that_a_canary_gives_back() {
+    if support::skip_long() {
+        return;
+    }
     let run = |experiment: &[&str]| support::run("gameday", &[&["duration=15min"], experiment].concat());
     let results = run(&[]);
     // The crowd comes, the fleet follows it past 800 servers, and just then somebody releases.

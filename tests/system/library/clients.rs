@@ -13,6 +13,9 @@ use crate::support;
 
 #[test]
 fn who_comes_back_at_once_drowns_the_login_and_who_backs_off_does_not() {
+    if support::skip_long() {
+        return;
+    }
     let run = |experiment: &[&str]| support::run("reconnect-storm", experiment);
     let connected = |results: &Results, time| at(&points(results, "connected", "phones", "connected"), time);
     let storm = run(&[]);

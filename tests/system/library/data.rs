@@ -5,6 +5,9 @@ use crate::support;
 
 #[test]
 fn copies_that_fall_behind_show_people_what_was_there_before() {
+    if support::skip_long() {
+        return;
+    }
     let run = |more: &[&str]| {
         let results = support::run("replica-lag", more);
         (value(&results, "profiles", "stale"), value(&results, "", "failed"))
@@ -34,6 +37,9 @@ fn a_failover_loses_what_nobody_else_had() {
 
 #[test]
 fn more_shards_do_not_cool_a_hot_key() {
+    if support::skip_long() {
+        return;
+    }
     let failed = |more: &[&str]| value(&support::run("hot-key", more), "fans", "failed");
     let hot = failed(&[]);
     assert_between(hot, 40_000.0, 44_000.0);
@@ -44,6 +50,9 @@ fn more_shards_do_not_cool_a_hot_key() {
 
 #[test]
 fn regions_that_do_not_hear_of_each_other_overwrite_each_other() {
+    if support::skip_long() {
+        return;
+    }
     let lost = |more: &[&str]| value(&support::run("active-active", more), "baskets", "lost");
     assert_between(lost(&[]), 4_800.0, 5_400.0);
     assert!(lost(&["faults=[]"]) < 60.0);
@@ -52,6 +61,9 @@ fn regions_that_do_not_hear_of_each_other_overwrite_each_other() {
 
 #[test]
 fn disks_that_fail_lose_as_much_as_theory_says() {
+    if support::skip_long() {
+        return;
+    }
     let destroyed =
         |more: &str| value(&support::run("durability", &["replications=20", more]), "archive", "destroyed") / 1e6;
     // 8.4 shards of a hundred a year; twenty years have a standard error of 0.6.
@@ -62,6 +74,9 @@ fn disks_that_fail_lose_as_much_as_theory_says() {
 
 #[test]
 fn copies_make_every_mistake_and_a_backup_is_from_before() {
+    if support::skip_long() {
+        return;
+    }
     let run = |more: &[&str]| {
         let results = support::run("restore-drill", more);
         let [lost, rpo, rto] = ["lost", "rpo.mean", "rto.mean"].map(|metric| value(&results, "orders", metric));
@@ -84,6 +99,9 @@ fn copies_make_every_mistake_and_a_backup_is_from_before() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "ten million requests take minutes without optimisation")]
 fn the_newest_shard_is_split_in_time() {
+    if support::skip_long() {
+        return;
+    }
     let run = |more: &[&str]| support::run("ten-million-users", more);
     let results = run(&[]);
     assert!(value(&results, "", "failed") < 1_000.0);

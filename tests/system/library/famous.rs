@@ -29,6 +29,9 @@ fn every_file_is_built_in_and_is_its_own_task() {
 
 #[test]
 fn each_takes_its_published_course_and_fails_its_task() {
+    if support::skip_long() {
+        return;
+    }
     for name in outages::names() {
         let attempt = Attempt::new(load(name, &[]), name).unwrap();
         for seed in SEEDS {
@@ -42,6 +45,9 @@ fn each_takes_its_published_course_and_fails_its_task() {
 
 #[test]
 fn the_change_in_its_comment_mends_each() {
+    if support::skip_long() {
+        return;
+    }
     for name in outages::names() {
         let (_, set) = outages::remedy(&load(name, &[]).text).expect("it names a change");
         let set: Vec<&str> = set.iter().map(String::as_str).collect();
@@ -55,6 +61,9 @@ fn the_change_in_its_comment_mends_each() {
 
 #[test]
 fn none_comes_without_its_trigger_and_none_ends_without_people() {
+    if support::skip_long() {
+        return;
+    }
     for (name, no_trigger, nobody) in [
         ("dynamodb-2015", "faults=[]", "actions=[]"),
         ("github-2018", "faults[0].lasts=20s", "actions=[]"),

@@ -108,21 +108,33 @@ fn assert_offered(lessons: &[Lesson]) {
 
 #[test]
 fn what_helps_control_planes_and_stores_is_offered() {
+    if support::skip_long() {
+        return;
+    }
     assert_offered(CONTROL);
 }
 
 #[test]
 fn what_helps_around_calls_is_offered() {
+    if support::skip_long() {
+        return;
+    }
     assert_offered(RESILIENCE);
 }
 
 #[test]
 fn what_saves_data_is_offered() {
+    if support::skip_long() {
+        return;
+    }
     assert_offered(DATA);
 }
 
 #[test]
 fn what_helps_models_and_releases_is_offered() {
+    if support::skip_long() {
+        return;
+    }
     assert_offered(MODELS_AND_DELIVERY);
 }
 

@@ -131,6 +131,9 @@ fn who_has_lost_its_disk_is_away_until_it_is_replaced() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "ten years take long without optimisation")]
 fn five_members_are_there_for_five_nines() {
+    if support::skip_long() {
+        return;
+    }
     let leaderless = |experiment: &[&str]| value(&support::run("five-nines", experiment), "config", "leaderless");
     assert_between(leaderless(&[]), 5.0, 30.0);
     assert!(leaderless(&["components.config.group.members=3"]) > 315.0);

@@ -122,6 +122,9 @@ fn a_lost_zone_is_bridged_given_up_and_not_filled_again() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "30 million events take long without optimisation")]
 fn what_bridges_an_outage_can_make_one() {
+    if support::skip_long() {
+        return;
+    }
     let failed = |experiment: &[&str]| value(&support::run("zone-outage", experiment), "customers", "failed");
     let small = "services.shop.replicas=18";
     assert!(failed(&[small]) > 500_000.0);
@@ -147,6 +150,9 @@ fn regions(experiment: &[&str]) -> Results {
 
 #[test]
 fn the_next_region_carries_a_lost_one_if_it_has_room() {
+    if support::skip_long() {
+        return;
+    }
     let results = regions(&[]);
     let share_failed = |results: &Results| 1.0 - value(results, "", "ok_share") / 100.0;
     assert!(share_failed(&results) < 1e-4);
@@ -174,6 +180,9 @@ fn the_next_region_carries_a_lost_one_if_it_has_room() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "60 million events take long without optimisation")]
 fn room_can_be_kept_or_made_and_queues_are_none() {
+    if support::skip_long() {
+        return;
+    }
     let failed = |experiment: &str| value(&regions(&["faults[0].target.region=us-east", experiment]), "", "failed");
     assert!(failed("services.shop.groups[1].replicas=45") < 2_000.0);
     let scaled = failed(r#"services.shop.groups[1].autoscaler=Hpa(min: 30, max: 80, cpu: "70%")"#);
@@ -239,6 +248,9 @@ fn a_zone_with_most_of_the_control_plane_takes_the_autoscaler_along() {
 
 #[test]
 fn an_api_is_drowned_by_agents_and_names_hide_it_for_twenty_minutes() {
+    if support::skip_long() {
+        return;
+    }
     let run = |experiment: &[&str]| support::run("api-overload", experiment);
     let failed = |experiment: &[&str]| 100.0 - value(&run(experiment), "customers", "ok_share");
     let results = run(&[]);

@@ -59,6 +59,9 @@ fn balancers_differ_in_what_they_send_to_the_slow_server() {
 
 #[test]
 fn a_flushed_cache_costs_as_long_as_the_database_needs_to_fill_it() {
+    if support::skip_long() {
+        return;
+    }
     let failed = |experiment: &str| {
         let results = support::run("cold-cache", &[experiment]);
         (value(&results, "readers", "failed"), value(&results, "pages", "hit_ratio"))
@@ -140,6 +143,9 @@ fn many_leaves_make_the_rare_common() {
 
 #[test]
 fn a_request_from_india_survives_any_single_failure_at_a_price() {
+    if support::skip_long() {
+        return;
+    }
     let lost = |what: &str| format!(r#"faults=[(what: LoseNodes, target: ({what}), when: At("90s"))]"#);
     // Mean and p99 of reads, then of writes, in ms, as the lesson says.
     for (experiment, expected) in [
@@ -195,6 +201,9 @@ fn a_full_europe_is_the_only_region_that_suffers() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "45 million requests take minutes without optimisation")]
 fn the_world_cup_is_replayed_request_by_request() {
+    if support::skip_long() {
+        return;
+    }
     let results = support::run("worldcup98", &[]);
     assert_eq!(results.requests, 45_548_487);
     // Nobody was refused before 21:26, or after 21:52; the run begins at 15:57.

@@ -43,6 +43,9 @@ fn without_a_budget_a_retry_storm_goes_on_and_with_one_it_ends() {
 
 #[test]
 fn a_slow_database_is_asked_only_as_much_as_it_can_answer() {
+    if support::skip_long() {
+        return;
+    }
     let run = |more: &[&str]| {
         let results = support::run("slow-dependency", more);
         (value(&results, "visitors", "good_share"), value(&results, "visitors", "degraded_share"))

@@ -54,6 +54,9 @@ fn predictive(until: Option<&str>) -> String {
 
 #[test]
 fn an_autoscaler_misses_the_kick_off_and_one_that_knows_yesterday_does_not() {
+    if support::skip_long() {
+        return;
+    }
     let part = ["workloads.visitors.arrivals.from=37h30min", "duration=100min", "sample_every=1min", "replications=6"];
     let failed = |autoscaler: &str| {
         let results = world_cup(autoscaler, &part);
@@ -71,6 +74,9 @@ fn an_autoscaler_misses_the_kick_off_and_one_that_knows_yesterday_does_not() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "a day of seven million requests takes minutes without optimisation")]
 fn a_day_of_the_world_cup_costs_two_fifths_of_a_fleet_for_the_peak() {
+    if support::skip_long() {
+        return;
+    }
     let results = world_cup(HPA, &[]);
     assert_eq!(results.requests, 7_520_765);
     assert_between(value(&results, "site", "replica_hours"), 330.0, 345.0);
@@ -90,6 +96,9 @@ fn a_day_of_the_world_cup_costs_two_fifths_of_a_fleet_for_the_peak() {
 
 #[test]
 fn a_provider_that_is_sold_out_stops_an_autoscaler_that_knows_no_other_machine() {
+    if support::skip_long() {
+        return;
+    }
     let run = |experiment: &[&str]| {
         let results = support::run("sold-out", experiment);
         (100.0 - value(&results, "crowd", "good_share"), value(&results, "", "cost"), results)

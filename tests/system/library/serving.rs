@@ -6,6 +6,9 @@ use crate::support;
 #[test]
 #[cfg_attr(debug_assertions, ignore = "a day of 170,000 answers takes a minute without optimisation")]
 fn a_day_needs_as_many_gpus_as_its_afternoon() {
+    if support::skip_long() {
+        return;
+    }
     let first_token = |gpus: u32| {
         let replicas = format!("services.chat.replicas={gpus}");
         let nodes = format!("nodes.gpus.count={gpus}");

@@ -3,7 +3,7 @@
 //! When and how many was read off the curves before there was code that finds it; the causes are those that each file's
 //! comment tells of.
 
-use rayon::iter::{IndexedParallelIterator, IntoParallelRefIterator, ParallelIterator};
+use rayon::iter::{IndexedParallelIterator, IntoParallelIterator, ParallelIterator};
 use sim_core::results::Trouble;
 
 use crate::support;
@@ -89,7 +89,8 @@ fn the_worst_is_told_first() {
         let told = results.troubles.first();
         (!agrees(told, *worst)).then(|| format!("{name}: {worst:?}, but told was {told:?}"))
     };
-    let wrong: Vec<String> = WORST.par_iter().with_max_len(1).filter_map(wrong).collect();
+    let wrong: Vec<String> =
+        support::sampled("scenarios", WORST).into_par_iter().with_max_len(1).filter_map(wrong).collect();
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 

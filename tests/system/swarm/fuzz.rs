@@ -80,7 +80,7 @@ fn mutants_are_refused_with_a_place_or_run() {
     if let Some((number, text)) = failed {
         panic!("mutant {number} fails:\n{text}");
     }
-    let (ran, all) = (ran.into_inner(), range.end - range.start);
+    let (ran, all) = (ran.into_inner(), range.len() as u64);
     assert!(ran * 10 > all, "too strange to show anything: {ran} of {all} mutants are accepted");
 }
 

@@ -10,7 +10,6 @@ mod cluster;
 mod fuzz;
 mod mutant;
 
-use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -128,19 +127,19 @@ fn run(loaded: &Loaded) -> (u64, u64) {
     (sim.digest(), sim.events())
 }
 
-/// The seeds that were asked for, or else the first ones.
-fn seeds(first: u64) -> Range<u64> {
+/// The seeds that were asked for, or else a sample of the first ones.
+fn seeds(first: u64) -> Vec<u64> {
     let chosen = std::env::var("GAMEDAY_SEEDS").ok();
     match chosen.as_deref().and_then(|text| text.split_once("..")) {
-        Some((from, to)) => from.parse().expect("a number")..to.parse().expect("a number"),
-        None => 0..first,
+        Some((from, to)) => (from.parse().expect("a number")..to.parse().expect("a number")).collect(),
+        None => crate::support::sampled("swarm", 0..first),
     }
 }
 
 /// Tries the scenarios of many seeds.
 fn try_all(seeds: u64, write: impl Fn(u64) -> (String, Promise) + Sync) {
     let range = self::seeds(seeds);
-    let is_whole = range == (0..seeds);
+    let (seeds, is_chosen) = (range.len() as u64, std::env::var_os("GAMEDAY_SEEDS").is_some());
     let events = AtomicU64::new(0);
     let failed = range.into_par_iter().find_map_first(|seed| {
         let (text, promise) = write(seed);
@@ -161,7 +160,7 @@ fn try_all(seeds: u64, write: impl Fn(u64) -> (String, Promise) + Sync) {
         panic!("seed {seed} fails; its scenario:\n{text}");
     }
     let events = events.into_inner();
-    assert!(!is_whole || events > seeds * 1_000, "too idle to show anything: {events} events");
+    assert!(is_chosen || events > seeds * 1_000, "too idle to show anything: {events} events");
 }
 
 #[test]

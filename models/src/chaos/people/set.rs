@@ -53,7 +53,7 @@ pub enum Change {
     Queue(ServiceId, u32),
     /// What they turn away to be in time for others.
     Shedding(ServiceId, Option<Shedding>),
-    /// How calls are spread.
+    /// How calls are spread. A custom balancer must implement [`Balance::duplicate`].
     Balancer(ServiceId, Box<dyn Balance>),
     /// How the number of servers follows the load, if it does.
     Autoscaler(ReplicaSetId, Option<(Box<dyn Scale>, Vec<Source>)>),

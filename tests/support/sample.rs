@@ -1,0 +1,22 @@
+//! The seeded sample of the long suites that runs by default. A case in the sample runs with all its assertions.
+//!
+//! `GAMEDAY_FULL=all` runs everything, and `GAMEDAY_FULL=scenarios,swarm` all of those suites. `GAMEDAY_SAMPLE=7` draws
+//! another sample.
+
+use sim_core::rng::{hash_name, mix};
+
+/// Why a case outside the sample is skipped.
+pub(crate) const REASON: &str = "not in the sample; GAMEDAY_FULL=all runs it";
+
+const SUITES: [&str; 4] = ["all", "conformance", "scenarios", "swarm"];
+/// The sample has one case in this many.
+const ONE_IN: u64 = 12;
+
+/// Whether `case` of `suite` runs.
+pub(crate) fn includes(suite: &str, case: &str) -> bool {
+    let full = std::env::var("GAMEDAY_FULL").unwrap_or_default();
+    let full: Vec<&str> = full.split_terminator(',').collect();
+    assert!(full.iter().all(|name| SUITES.contains(name)), "GAMEDAY_FULL takes a list of {SUITES:?}");
+    let seed: u64 = std::env::var("GAMEDAY_SAMPLE").map_or(0, |seed| seed.parse().expect("GAMEDAY_SAMPLE is a number"));
+    full.contains(&"all") || full.contains(&suite) || mix(hash_name(case)) % ONE_IN == seed % ONE_IN
+}

@@ -1,0 +1,221 @@
+//! What earlier releases wrote still opens, and what a newer release wrote is refused. See docs/compatibility.md.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+use sim_core::format::CURRENT;
+
+use crate::support::scratch::Scratch;
+
+fn fixtures() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures")
+}
+
+/// A copy of the fixtures of `format`, with the files that they were made from.
+fn stored(test: &str, format: u32) -> Scratch {
+    let scratch = Scratch::new(&format!("upgrade-{test}-{format}"), "shop.ron", "");
+    for folder in ["inputs", &format!("format-{format}")] {
+        for (file, bytes) in scratch.files(fixtures().join(folder).to_str().unwrap()) {
+            scratch.write(file.to_str().unwrap(), std::str::from_utf8(&bytes).unwrap());
+        }
+    }
+    scratch
+}
+
+fn json(scratch: &Scratch, file: &str) -> Value {
+    serde_json::from_str(&scratch.read(file)).unwrap()
+}
+
+#[test]
+fn runs_are_compared_by_their_recorded_values() {
+    for format in 1..=CURRENT {
+        let scratch = stored("compare", format);
+        // Simulating again would now find no difference.
+        scratch.write("slow-run/scenario.ron", &scratch.read("run/scenario.ron"));
+        let said =
+            scratch.expect(4, "compare run slow-run --metric web.latency.mean --fail-on-regression 10% --out diff");
+        assert!(!said.contains("simulating") && said.contains("unpaired") == (format == 1), "{said}");
+        let compared = json(&scratch, "diff/study.json");
+        for (point, folder) in ["run", "slow-run"].into_iter().enumerate() {
+            let recorded = json(&scratch, &format!("{folder}/summary.json"));
+            assert_eq!(compared["points"][point]["estimates"][0]["mean"], recorded["services"]["web"]["mean_ms"]);
+        }
+        let said = scratch.expect(0, "compare run shop.ron --fail-on-regression 10%");
+        assert!(
+            !said.contains("are not used") && said.contains("recorded them: good_share") == (format == 1),
+            "{said}"
+        );
+
+        scratch.write("slow-run/traffic.csv", &scratch.read("traffic.csv"));
+        for option in ["--reps 4", "--common duration=30s"] {
+            let said = scratch.expect(0, &format!("compare slow-run shop.ron --quiet {option}"));
+            assert!(said.contains("simulating slow-run again"), "{said}");
+        }
+    }
+    let said = stored("unrecorded", 1).expect(1, "compare run slow-run --metric good_share");
+    assert!(said.contains("did not record good_share"), "{said}");
+}
+
+#[test]
+fn shards_merge_to_the_results_that_their_release_computed() {
+    for format in 1..=CURRENT {
+        let scratch = stored("merge", format);
+        let recorded = json(&scratch, "sweep/study.json");
+        let said = scratch.expect(1, "merge shard-1 --out half");
+        assert!(said.contains("2 runs are missing") && said.contains("gameday sweep study.ron"), "{said}");
+        for (command, folder) in [("merge shard-1 shard-2 --out merged", "merged"), ("merge sweep", "sweep")] {
+            scratch.expect(0, command);
+            let merged = json(&scratch, &format!("{folder}/study.json"));
+            assert_eq!((&merged["points"], &merged["format"]), (&recorded["points"], &CURRENT.into()));
+            assert_eq!(merged["winners"][0]["best"], recorded["winners"][0]["best"]);
+        }
+    }
+    let scratch = stored("mixed", 1);
+    scratch.expect(0, "sweep study.ron --shard 2/2 --out new-shard");
+    assert!(scratch.expect(1, "merge shard-1 new-shard").contains("another version's"));
+}
+
+#[test]
+fn a_half_finished_sweep_resumes_and_compares_with_a_finished_one() {
+    for format in 1..=CURRENT {
+        let scratch = stored("resume", format);
+        scratch.expect(0, "sweep study.ron --out fresh");
+        let before = scratch.files("shard-1/cells");
+        let said = scratch.expect(0, "sweep study.ron --out shard-1");
+        assert_eq!(scratch.read("shard-1/study.json"), scratch.read("fresh/study.json"));
+        match format {
+            1 => assert!(said.contains("simulated again"), "{said}"),
+            2 => {
+                let after = scratch.files("shard-1/cells");
+                let reused = before.iter().filter(|cell| after.contains(cell)).count();
+                assert_eq!((reused, after.len()), (2, 5), "two old runs, two new ones and the plan: {said}");
+            }
+            // Whether these runs are reused depends on the sources of this build.
+            _ => {}
+        }
+        let compared: Value = serde_json::from_str(&scratch.expect(0, "compare sweep fresh --format json")).unwrap();
+        assert_eq!(compared["comparisons"].as_array().unwrap().len(), 6, "three metrics at two points");
+        assert_eq!(compared["points"][1]["estimates"], json(&scratch, "sweep/study.json")["points"][1]["estimates"]);
+    }
+}
+
+/// `EQUIVALENT` in src/stored/simulator.rs lets sweeps reuse the runs of eb311306. That is sound only while this holds.
+#[test]
+fn the_library_gives_the_results_of_the_equivalent_release() {
+    let folder = fixtures().join("../system/snapshots");
+    let mut hash = 0xcbf2_9ce4_8422_2325_u64;
+    for (name, _) in crate::support::GLIMPSES {
+        let snapshot = fs::read_to_string(folder.join(format!("library__{name}.snap"))).unwrap();
+        let body = snapshot.split_once("\n---\n").unwrap().1;
+        hash = body.bytes().fold(hash, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3));
+    }
+    assert_eq!(hash, 0xe031_da63_f247_c712, "if a model or a metric changed, empty EQUIVALENT and remove this test");
+}
+
+#[test]
+fn a_search_finds_its_stored_finding_again() {
+    for format in 2..=CURRENT {
+        let scratch = stored("search", format);
+        let (finding, recorded) = (scratch.read("search/finding-1.ron"), json(&scratch, "search/search.json"));
+        scratch.expect(99, "run search/finding-1.ron");
+        let search = "search shop.ron --runs 60 --expect run.ok_share>99% --out search";
+        scratch.expect(99, search);
+        let found = json(&scratch, "search/search.json");
+        assert_eq!(found["finding"]["is_known"], true);
+        assert_eq!(found["finding"]["faults"], recorded["finding"]["faults"]);
+        assert_eq!(scratch.read("search/finding-1.ron"), finding);
+        scratch.replace("search/manifest.json", "\"lasts\"", "\"other\"");
+        assert!(scratch.expect(1, search).contains("damaged"));
+    }
+}
+
+#[test]
+fn a_new_metric_is_a_note_and_a_new_failure_is_not() {
+    for format in 1..=CURRENT {
+        let scratch = stored("snapshot", format);
+        let said = scratch.expect(0, "snapshot shop.ron");
+        assert_eq!(said.contains("note: new metrics"), format == 1, "{said}");
+        scratch.replace("shop.ron", "Timeout(\"2s\")", "Timeout(\"100ms\")");
+        let said = scratch.expect(4, "snapshot shop.ron --tolerance 50%");
+        assert!(said.contains("! run: failed.timeout"), "{said}");
+    }
+    // As if the snapshot's release had not had this metric.
+    let scratch = stored("added", CURRENT);
+    let snapshot = scratch.read("snapshots/shop.snap");
+    let older: String = snapshot.split_inclusive('\n').filter(|line| !line.starts_with("wait.p99")).collect();
+    scratch.write("snapshots/shop.snap", &older);
+    assert!(scratch.expect(0, "snapshot shop.ron").contains("service web: wait.p99"));
+    scratch.replace("shop.ron", "services: {", r#"services: { "new": (endpoints: { "get": [Work("1ms")] }),"#);
+    assert!(scratch.expect(4, "snapshot shop.ron").contains("! service new: requests"));
+}
+
+#[test]
+fn new_results_replace_old_ones_and_have_all_their_files() {
+    for format in 1..=CURRENT {
+        let scratch = stored("files", format);
+        scratch.write("stored.ron", &scratch.read("run/scenario.ron"));
+        scratch.expect(0, "run stored.ron --out run");
+        scratch.expect(0, "sweep study.ron --out sweep");
+        let expected = scratch.read("files.txt");
+        let missing: Vec<&str> = expected.lines().filter(|file| !scratch.0.join(file).exists()).collect();
+        assert!(missing.is_empty(), "format {format}: {missing:?}");
+    }
+}
+
+#[test]
+fn files_of_a_newer_release_are_refused_and_left_alone() {
+    let files = stored("cell-name", CURRENT).files("run/cells");
+    let cell = format!("run/cells/{}", files[0].0.display());
+    for (file, marker, code, command) in [
+        ("run/manifest.json", "\"format\": ", 1, "compare run slow-run"),
+        ("run/manifest.json", "\"format\": ", 1, "run shop.ron --out run"),
+        ("run/scenario.ron", "format: ", 3, "check run/scenario.ron"),
+        (&cell, "format\t", 1, "compare run slow-run"),
+        ("sweep/study.json", "\"format\": ", 1, "compare sweep sweep"),
+        ("shard-2/cells/plan.json", "\"format\": ", 1, "merge shard-1 shard-2"),
+        ("shard-1/cells/plan.json", "\"format\": ", 1, "sweep study.ron --out shard-1"),
+        ("search/manifest.json", "\"format\": ", 1, "search shop.ron --out search"),
+        ("snapshots/shop.snap", "format: ", 1, "snapshot shop.ron --update"),
+    ] {
+        let scratch = stored("newer", CURRENT);
+        scratch.replace(file, &format!("{marker}{CURRENT}"), &format!("{marker}99"));
+        let before = scratch.files("");
+        let said = scratch.expect(code, command);
+        assert!(said.contains("format 99 is from a newer release"), "{command}: {said}");
+        assert!(before == scratch.files(""), "{command} changed files");
+    }
+}
+
+#[test]
+fn scenarios_and_studies_may_state_their_format() {
+    for file in ["shop.ron", "study.ron"] {
+        for (fields, code, message) in [
+            ("format: 1, /* é */", 0, "ok"),
+            ("format: 3, surprise: 1,", 3, "surprise"),
+            ("surprise: 1, format: 99,", 3, "newer release"),
+            ("format: \"3\",", 3, "must be an integer"),
+        ] {
+            let scratch = stored("marker", CURRENT);
+            scratch.replace(file, "    name:", &format!("{fields} name:"));
+            let said = scratch.expect(code, &format!("check {file}"));
+            assert!(said.contains(message), "{said}");
+        }
+    }
+}
+
+#[test]
+fn a_results_folder_runs_without_the_original_data() {
+    let scratch = stored("data", CURRENT);
+    let absolute = scratch.0.join("absolute.csv");
+    for name in ["./logs/a.csv", "../it's.csv", absolute.to_str().unwrap(), "series/traffic.csv", "manifest.json"] {
+        let data = Path::new("source").join(name);
+        scratch.write("source/shop.ron", &scratch.read("shop.ron").replace("traffic.csv", name));
+        scratch.write(data.to_str().unwrap(), &scratch.read("traffic.csv"));
+        scratch.expect(0, "run source/shop.ron --out stored");
+        fs::remove_file(scratch.0.join(data)).unwrap();
+        scratch.expect(0, "snapshot stored/scenario.ron --update");
+        let digest = json(&scratch, "stored/manifest.json")["digest"].take();
+        assert!(scratch.read("stored/snapshots/scenario.snap").contains(digest.as_str().unwrap()), "{name}");
+    }
+}
