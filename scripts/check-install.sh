@@ -1,0 +1,66 @@
+#!/usr/bin/env bash
+# Installs gameday in one way, and runs the main job from an empty folder outside the checkout.
+#
+#   scripts/check-install.sh archive     the release archive
+#   scripts/check-install.sh crates      the packaged crates, patched to each other
+#   scripts/check-install.sh git         cargo install --git of the current commit
+#   scripts/check-install.sh package     only type-checks the packaged crates, which is much faster
+set -euo pipefail
+
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+target=${CARGO_TARGET_DIR:-$root/target}
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+mkdir "$work/prefix" "$work/empty"
+
+# Leaves the shell in the unpacked gameday crate.
+unpack_crates() {
+    (cd "$root" && cargo package --locked --workspace --allow-dirty --no-verify --target-dir "$work")
+    cd "$work"
+    mkdir .cargo
+    echo '[patch.crates-io]' > .cargo/config.toml
+    for crate in package/*.crate; do
+        tar -xzmf "$crate"
+        folder=$(basename "$crate" .crate)
+        [ "${folder%-*}" = gameday ] || echo "${folder%-*} = { path = '$work/$folder' }" >> .cargo/config.toml
+    done
+    cd gameday-*
+}
+
+case ${1:-} in
+    archive)
+        archive=$("$root/scripts/release.sh" "$work")
+        cd "$work/prefix"
+        tar -xzf "$archive" --strip-components 1
+        for file in LICENSE-{MIT,APACHE} notices/{WORLDCUP98-NOTICE,AZURE-LLM-NOTICE,LICENSE-OFL,DEPENDENCIES}.txt \
+            completions/{gameday.bash,_gameday,gameday.fish} share/man/man1/gameday{,-run}.1; do
+            [ -s "$file" ] || { echo "the archive lacks $file" >&2; exit 1; }
+        done
+        ;;
+    crates)
+        unpack_crates
+        cargo build --release --offline --target-dir "$target"
+        mkdir "$work/prefix/bin"
+        cp "$target/release/gameday" "$work/prefix/bin"
+        ;;
+    package)
+        unpack_crates
+        cargo check --release --offline --features full --target-dir "$target"
+        exit
+        ;;
+    git)
+        cd "$work"
+        cargo install --locked --git "file://$root" --root "$work/prefix" gameday
+        ;;
+    *)
+        echo "usage: check-install.sh archive|crates|git|package" >&2
+        exit 2
+        ;;
+esac
+
+cd "$work/empty"
+size=$(wc -c < ../prefix/bin/gameday)
+[ "$size" -le 50000000 ] || { echo "the binary has $size bytes, more than 50 MB" >&2; exit 1; }
+../prefix/bin/gameday run worldcup98 --quiet
+grep -E '^  "requests": 45[0-9]{6},' results/worldcup98/summary.json
+echo "$1: ok, binary of $size bytes"
