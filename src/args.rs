@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use clap::builder::{EnumValueParser, NonEmptyStringValueParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
-use sim_core::{Ratio, Span};
+use sim_core::{Ratio, SimDuration};
 
 pub(crate) use study::{
     AdviseArgs, CompareArgs, MergeArgs, Repetitions, SearchArgs, Shard, StudyArgs, SweepArgs, TuneArgs,
@@ -149,7 +149,7 @@ pub(crate) struct RunArgs {
     pub(crate) reps: Option<u32>,
     /// How much virtual time to run, such as 90s or 1h30min, instead of the file's
     #[arg(help_heading = RUNS, long, value_name = "SPAN")]
-    pub(crate) duration: Option<Span>,
+    pub(crate) duration: Option<SimDuration>,
     #[command(flatten)]
     pub(crate) overrides: Overrides,
     /// Your own alerts: a file of Prometheus' rules, instead of the scenario's; says which would have rung, and when
@@ -316,19 +316,19 @@ pub(crate) struct DurabilityArgs {
     pub(crate) failures: Option<f64>,
     /// How long it takes on average until one that has failed is replaced
     #[arg(help_heading = COPIES, long, value_name = "SPAN", value_parser = some_time, requires = "failures")]
-    pub(crate) repair: Option<Span>,
+    pub(crate) repair: Option<SimDuration>,
     /// Replace one after the other, not all at once
     #[arg(help_heading = COPIES, long)]
     pub(crate) one_at_a_time: bool,
     /// How often a backup begins
     #[arg(help_heading = BACKUPS, long, value_name = "SPAN", requires = "backup_takes")]
-    pub(crate) backup_every: Option<Span>,
+    pub(crate) backup_every: Option<SimDuration>,
     /// How long a backup takes; before that it is worth nothing
     #[arg(help_heading = BACKUPS, long, value_name = "SPAN", requires = "backup_every")]
-    pub(crate) backup_takes: Option<Span>,
+    pub(crate) backup_takes: Option<SimDuration>,
     /// How often the log of changes is saved between backups, if it is
     #[arg(help_heading = BACKUPS, long, value_name = "SPAN", requires = "backup_every")]
-    pub(crate) log_every: Option<Span>,
+    pub(crate) log_every: Option<SimDuration>,
     /// How to print it
     #[arg(long, default_value = "human")]
     pub(crate) format: Format,
@@ -345,8 +345,8 @@ fn a_year(text: &str) -> Result<f64, String> {
         .ok_or_else(|| "a rate such as 2%/year or 3/year is needed".to_owned())
 }
 
-fn some_time(text: &str) -> Result<Span, String> {
-    text.parse().and_then(|span| if span > Span::ZERO { Ok(span) } else { Err("it takes some time".to_owned()) })
+fn some_time(text: &str) -> Result<SimDuration, String> {
+    text.parse().and_then(|span| if span > SimDuration::ZERO { Ok(span) } else { Err("it takes some time".to_owned()) })
 }
 
 #[derive(Debug, Args)]

@@ -3,7 +3,7 @@
 use std::sync::atomic::AtomicBool;
 
 use scenarios::Loaded;
-use scenarios::asked::Asked;
+use scenarios::asked::AccessLogObserver;
 use scenarios::count::Count;
 use scenarios::run::observe;
 use scenarios::spans::Spans;
@@ -36,7 +36,7 @@ pub(crate) fn write(
         folder.write("trace.json", reports::trace::chrome(&spans.finish(), results.seed))?;
     }
     if exports.contains(&Export::AccessLog)
-        && let Some(asked) = observe(scenario, inputs, Asked::new(scenario), stop)
+        && let Some(asked) = observe(scenario, inputs, AccessLogObserver::new(scenario), stop)
     {
         folder.write("access.jsonl", reports::access_log::text(&asked.finish()))?;
     }

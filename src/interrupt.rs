@@ -5,7 +5,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 use anyhow::Context;
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use crate::exit::Exit;
 
@@ -31,7 +31,7 @@ pub(crate) fn listen() -> anyhow::Result<&'static AtomicBool> {
 
 /// Does `work`, and sets `over` meanwhile at Ctrl-C or when `budget` is spent.
 #[expect(clippy::disallowed_types, reason = "people say how long they wait in wall-clock time")]
-pub(crate) fn within<T>(budget: Option<Span>, over: &AtomicBool, work: impl FnOnce() -> T) -> T {
+pub(crate) fn within<T>(budget: Option<SimDuration>, over: &AtomicBool, work: impl FnOnce() -> T) -> T {
     let begun = std::time::Instant::now();
     std::thread::scope(|scope| {
         // Hung up when the work ends, however it does.

@@ -122,9 +122,9 @@ impl StudyReporter {
     }
 
     /// For work that ends after `budget` at the latest, and need not plan its runs.
-    pub(crate) fn within(mut self, budget: Option<sim_core::Span>) -> StudyReporter {
+    pub(crate) fn within(mut self, budget: Option<sim_core::SimDuration>) -> StudyReporter {
         if let Ok(state) = self.state.get_mut() {
-            state.budget = budget.map(sim_core::Span::as_secs_f64);
+            state.budget = budget.map(sim_core::SimDuration::as_secs_f64);
         }
         self
     }

@@ -5,8 +5,8 @@
 
 use scenarios::run::Run;
 use serde_json::{Map, Value, json};
-use sim_core::figure::Figure;
-use sim_core::results::{Results, Trouble};
+use sim_core::figure::MetricValue;
+use sim_core::results::{DegradedPeriod, Results};
 
 /// The run as one JSON object; figures that were not measured are null.
 pub(crate) fn object(run: &Run) -> Value {
@@ -50,8 +50,8 @@ pub(crate) fn object(run: &Run) -> Value {
 }
 
 /// When whose requests went badly, and why.
-fn trouble_object(trouble: &Trouble) -> Value {
-    let Trouble { kind, subject, from_s, to_s, failed, late, ended, trigger, why, .. } = trouble;
+fn trouble_object(trouble: &DegradedPeriod) -> Value {
+    let DegradedPeriod { kind, subject, from_s, to_s, failed, late, ended, trigger, why, .. } = trouble;
     json!({
         kind: subject, "from_s": from_s, "to_s": to_s, "failed": failed, "late": late, "requests": ended,
         "just_before": trigger, "why": why,
@@ -100,7 +100,7 @@ fn subject_object(results: &Results, kind: &str, subject: &str) -> Value {
 }
 
 /// A figure as programs expect it; one that was not measured is null.
-fn value(figure: &Figure, replications: u32) -> Value {
+fn value(figure: &MetricValue, replications: u32) -> Value {
     match figure.metric.unit.as_str() {
         _ if figure.metric.counted => json!((figure.value * f64::from(replications)).round() as u64),
         "%" => json!(figure.value / 100.0),

@@ -14,10 +14,10 @@ use scenarios::assemble::assemble;
 use scenarios::layout::Layout;
 use scenarios::measure::Measure;
 use scenarios::text::Source;
-use sim_core::{Seed, Sim, Span, Time};
+use sim_core::{Seed, Sim, SimDuration, Time};
 
 /// The rush, and a quiet time in which the ends of calls find their least latencies too.
-const RUSH: Span = Span::from_secs(60);
+const RUSH: SimDuration = SimDuration::from_secs(60);
 
 /// A shop and its stock behind the same balancer, with everything that can surround a call, over a
 /// network that delays and loses; one server of the stock is down and the others fail now and then.
@@ -77,7 +77,7 @@ fn after_rush(text: &str) -> Sim<World, Measure> {
 }
 
 /// Runs for `span` more: how many requests came, and what was allocated.
-fn go_on(sim: &mut Sim<World, Measure>, span: Span) -> (u64, AllocationInfo) {
+fn go_on(sim: &mut Sim<World, Measure>, span: SimDuration) -> (u64, AllocationInfo) {
     let (before, end) = (sim.world().requests(), sim.now() + span);
     let info = measure(|| sim.run_until(end));
     (sim.world().requests() - before, info)
@@ -85,7 +85,7 @@ fn go_on(sim: &mut Sim<World, Measure>, span: Span) -> (u64, AllocationInfo) {
 
 /// Runs the shop for `span` after its rush, with at least a thousand requests each two seconds: how
 /// often it allocates.
-fn allocations(balancer: &str, discipline: &str, span: Span) -> u64 {
+fn allocations(balancer: &str, discipline: &str, span: SimDuration) -> u64 {
     let mut sim = after_rush(&shop(balancer, discipline, "1h"));
     let (requests, info) = go_on(&mut sim, span);
     assert!(requests as f64 > 500.0 * span.as_secs_f64(), "only {requests} requests came");
@@ -94,13 +94,13 @@ fn allocations(balancer: &str, discipline: &str, span: Span) -> u64 {
 
 #[test]
 fn a_hundred_thousand_requests_allocate_nothing() {
-    assert_eq!(allocations("PowerOfChoices(choices: 2)", "Fifo", Span::from_secs(200)), 0);
+    assert_eq!(allocations("PowerOfChoices(choices: 2)", "Fifo", SimDuration::from_secs(200)), 0);
 }
 
 #[test]
 fn no_discipline_allocates() {
     for discipline in ["Lifo", "Priority", "Sharing(cores: 2)"] {
-        assert_eq!(allocations("RoundRobin()", discipline, Span::from_secs(20)), 0, "{discipline}");
+        assert_eq!(allocations("RoundRobin()", discipline, SimDuration::from_secs(20)), 0, "{discipline}");
     }
 }
 
@@ -122,7 +122,7 @@ fn no_balancer_allocates_for_a_request() {
         "Tiers([(split: Region, balancer: RoundRobin()), (balancer: LeastConnections())])",
     ] {
         // In ten thousand requests: a list of the idle, say, may still become longer than ever before.
-        let count = allocations(balancer, "Fifo", Span::from_secs(20));
+        let count = allocations(balancer, "Fifo", SimDuration::from_secs(20));
         assert!(count <= 3, "{balancer} allocates {count} times");
     }
 }
@@ -130,7 +130,7 @@ fn no_balancer_allocates_for_a_request() {
 #[test]
 fn memory_grows_by_the_rows_of_the_series_alone() {
     let mut sim = after_rush(&shop("PowerOfChoices(choices: 2)", "Fifo", "100ms"));
-    let (_, info) = go_on(&mut sim, Span::from_secs(100));
+    let (_, info) = go_on(&mut sim, SimDuration::from_secs(100));
     // Two workloads, two regions, two services and the whole keep a row each; so do three gauges of
     // two services. A row is less than 100 bytes, and a list that grows may have doubled.
     let rows = (100 * 10) * (7 + 6);

@@ -9,7 +9,7 @@
 use std::process::{Command, ExitCode};
 
 use scenarios::Loaded;
-use sim_core::Span;
+use sim_core::SimDuration;
 
 #[path = "../scenarios/benches/paths/mod.rs"]
 mod paths;
@@ -55,7 +55,7 @@ fn main() -> ExitCode {
         && run == "run"
     {
         let mut loaded = world(name);
-        loaded.scenario.duration = Span::from_millis(millis.parse().expect("milliseconds"));
+        loaded.scenario.duration = SimDuration::from_millis(millis.parse().expect("milliseconds"));
         println!("{}", paths::run(&loaded).0);
         return ExitCode::SUCCESS;
     }

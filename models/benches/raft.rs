@@ -12,11 +12,11 @@ use std::collections::BinaryHeap;
 use models::raft::check::Checks;
 use models::raft::group::{Group, GroupSettings, Watch};
 use models::raft::{Input, Loss, MemberId, Output};
-use sim_core::{Draw, Draws, Seed, Span, Time};
+use sim_core::{Draw, RequestRng, Seed, SimDuration, Time};
 
 const ENTRIES: u64 = 2_000_000;
 const CLIENTS: u64 = 64;
-const IDLE: Span = Span::from_secs(100_000);
+const IDLE: SimDuration = SimDuration::from_secs(100_000);
 const ELECTIONS: u32 = 30_000;
 
 /// What this thread has run on a processor, as the kernel counts it, in seconds.
@@ -30,11 +30,11 @@ fn five<W: Watch>(seed: u64, rests: bool, watch: W) -> Group<W> {
 }
 
 /// Commits `ENTRIES` commands, and returns how many a second. Clients think for up to `pause`.
-fn commit<W: Watch>(pause: Span, watch: W) -> (f64, W) {
+fn commit<W: Watch>(pause: SimDuration, watch: W) -> (f64, W) {
     let mut group = five(1, true, watch);
-    group.run_until(Time::ZERO + Span::from_secs(5));
+    group.run_until(Time::ZERO + SimDuration::from_secs(5));
     let leader = group.leader().expect("one is elected within five seconds");
-    let mut draws = Draws::new(1);
+    let mut draws = RequestRng::new(1);
     let mut thinking: BinaryHeap<Reverse<(Time, u64)>> = (0..CLIENTS).map(|id| Reverse((group.now(), id))).collect();
     let mut commands = Vec::new();
     let before = group.member(leader).applied();
@@ -92,7 +92,7 @@ fn elections() -> f64 {
 }
 
 fn main() {
-    for (what, pause) in [("one by one", Span::from_millis(1)), ("together", Span::ZERO)] {
+    for (what, pause) in [("one by one", SimDuration::from_millis(1)), ("together", SimDuration::ZERO)] {
         let (unwatched, ()) = commit(pause, ());
         let (watched, checks) = commit(pause, Checks::default());
         assert!(checks.violation().is_none(), "{:?}", checks.violation());

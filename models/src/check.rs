@@ -7,7 +7,7 @@
 //!
 //! Neither is for production runs: each check takes as long as there is world.
 
-use sim_core::{Observer, Span, Time};
+use sim_core::{Observer, SimDuration, Time};
 
 use crate::ids::{ComponentId, InjectionId, PodId, ReplicaId, ReplicaSetId, ServiceId};
 use crate::kubernetes::cluster::{Command, Container, Issued};
@@ -285,7 +285,7 @@ impl World {
     }
 
     /// Panics if a balancer knows something else of a pod than what has been so for this long.
-    pub fn check_endpoints(&self, now: Time, long: Span) {
+    pub fn check_endpoints(&self, now: Time, long: SimDuration) {
         for replica_set in self.cluster.replica_sets() {
             for &pod in &replica_set.pods {
                 let record = &self.cluster[pod];
@@ -321,7 +321,7 @@ impl World {
     }
 
     /// Panics unless every pod is ready that can be, and nothing is ill, this long after the last trouble.
-    pub fn check_recovered(&self, now: Time, long: Span) {
+    pub fn check_recovered(&self, now: Time, long: SimDuration) {
         for (index, replica_set) in self.cluster.replica_sets().iter().enumerate() {
             let ready = if replica_set.template.down { replica_set.desired } else { replica_set.ready };
             assert_eq!(ready, replica_set.desired, "ready pods of deployment {index}");

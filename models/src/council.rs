@@ -6,7 +6,7 @@
 //!
 //! The members have a clock and a queue of their own and run only as far as the world has come. Whoever owns them lets
 //! them catch up (`next`) before anything is asked of them, and is woken when something happens among them
-//! (`adjourn`). At rest that is never, so members that work cost nothing between two decisions.
+//! (`schedule_next_step`). At rest that is never, so members that work cost nothing between two decisions.
 //!
 //! A member whose disk is empty does not know what it has promised: were it to vote again, there could be two leaders. So it
 //! is away until somebody replaces it (`council/replacement.rs`); etcd refuses to start a member that "has already been bootstrapped".
@@ -20,11 +20,11 @@ use std::collections::VecDeque;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Distribution, Seed, Span, Ticket, Time};
+use sim_core::{Distribution, EventHandle, Seed, SimDuration, Time};
 
 use self::replacement::Replacement;
 use crate::chaos::{ClockSkew, Hits, Side, Target};
-pub use crate::ids::CouncilId;
+pub use crate::ids::ConsensusGroupId;
 use crate::ids::InjectionId;
 use crate::place::{Place, ZoneId};
 use crate::raft::check::{Checks, Rule};
@@ -62,20 +62,20 @@ pub struct CouncilSettings {
     /// Where each of them is.
     pub places: Vec<Place>,
     /// How much longer messages take between two of them, by member.
-    pub distances: Vec<Vec<Span>>,
+    pub distances: Vec<Vec<SimDuration>>,
     /// Whether it is watched that they keep what [`Checks`] says.
     pub checked: bool,
 }
 
 /// A member of a council.
-pub(crate) type Seat = (CouncilId, MemberId);
+pub(crate) type Seat = (ConsensusGroupId, MemberId);
 
 /// How long the members have been up when the world begins: long enough to have a leader, however patient they are.
-const AGE: Span = Span::from_secs(600);
+const AGE: SimDuration = SimDuration::from_secs(600);
 
 /// What an injection does to a member.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Trouble {
+pub(crate) enum MemberFault {
     /// It does not run, and has lost this.
     Silence(Loss),
     /// Its disk takes so many times as long.
@@ -86,12 +86,12 @@ pub(crate) enum Trouble {
 
 /// Members that decide together.
 #[derive(Clone)]
-pub struct Council {
+pub struct ConsensusGroup {
     group: Group<Option<Box<Checks>>>,
     places: Vec<Place>,
     /// Who leads, and since which term: who is elected again knows nothing of what it was told before.
     leader: Option<(MemberId, Term)>,
-    troubles: Vec<(InjectionId, MemberId, Trouble)>,
+    troubles: Vec<(InjectionId, MemberId, MemberFault)>,
     /// Whose disks are empty.
     blank: Members,
     /// Who is being replaced, one after the other.
@@ -99,7 +99,7 @@ pub struct Council {
     /// Whom each member cannot reach.
     cuts: Vec<Members>,
     /// When the members are to be looked at again.
-    wake: Option<(Time, Ticket)>,
+    wake: Option<(Time, EventHandle)>,
 }
 
 /// What one learns who asks a member how it is.
@@ -113,9 +113,9 @@ pub struct Status {
     pub commit: u64,
 }
 
-impl Council {
+impl ConsensusGroup {
     /// Members that have been up for a while, with chance of `seed`.
-    pub(crate) fn new(settings: &CouncilSettings, seed: Seed) -> Council {
+    pub(crate) fn new(settings: &CouncilSettings, seed: Seed) -> ConsensusGroup {
         let CouncilSettings { group, places, distances, checked } = settings;
         let mut members = Group::new(group, seed, checked.then(Box::default));
         let id = |index: usize| MemberId(index as u8);
@@ -129,7 +129,7 @@ impl Council {
         let (troubles, cuts) = (Vec::new(), vec![Members::NONE; places.len()]);
         let leader = leader(&members, &cuts);
         let (places, replacing) = (places.clone(), VecDeque::new());
-        Council { group: members, places, leader, troubles, blank: Members::NONE, replacing, cuts, wake: None }
+        ConsensusGroup { group: members, places, leader, troubles, blank: Members::NONE, replacing, cuts, wake: None }
     }
 
     /// Lets the members catch up with the world, to the next thing that is up to their owner.
@@ -215,10 +215,10 @@ impl Council {
 
     /// `event` comes when something happens among the members, and not before. True if one of them was taken out just now:
     /// who has asked it has to ask another one.
-    pub(crate) fn adjourn(&mut self, cx: &mut Cx<'_, World>, of: CouncilId, event: Event) -> bool {
+    pub(crate) fn schedule_next_step(&mut self, cx: &mut Cx<'_, World>, of: ConsensusGroupId, event: Event) -> bool {
         let blank = self.blank;
         if let Some(member) = self.go_on_replacing(cx.now) {
-            cx.tell(Fact::Replaced { of, member });
+            cx.emit(Fact::Replaced { of, member });
         }
         let next = self.group.next_at();
         let next = if next == Time::MAX { next } else { (Time::ZERO + next.since(Time::ZERO + AGE)).max(cx.now) };
@@ -246,14 +246,14 @@ impl Council {
     }
 
     /// Members are as what befalls them says. True if anything was said anew.
-    fn change(&mut self, change: impl FnOnce(&mut Vec<(InjectionId, MemberId, Trouble)>)) -> bool {
+    fn change(&mut self, change: impl FnOnce(&mut Vec<(InjectionId, MemberId, MemberFault)>)) -> bool {
         let before = self.troubles.clone();
         change(&mut self.troubles);
         if self.troubles == before {
             return false;
         }
         for id in self.ids() {
-            let of = |troubles: &[(InjectionId, MemberId, Trouble)]| -> Vec<Trouble> {
+            let of = |troubles: &[(InjectionId, MemberId, MemberFault)]| -> Vec<MemberFault> {
                 troubles.iter().filter(|(_, member, _)| *member == id).map(|(.., trouble)| *trouble).collect()
             };
             let (was, is) = (of(&before), of(&self.troubles));
@@ -265,14 +265,14 @@ impl Council {
     }
 
     /// A member has these troubles now, and had others before.
-    fn suffer(&mut self, id: MemberId, was: &[Trouble], is: &[Trouble]) {
-        let slowness = is.iter().map(|trouble| if let Trouble::Disk(factor) = trouble { *factor } else { 1.0 });
+    fn suffer(&mut self, id: MemberId, was: &[MemberFault], is: &[MemberFault]) {
+        let slowness = is.iter().map(|trouble| if let MemberFault::Disk(factor) = trouble { *factor } else { 1.0 });
         self.group.slow_disk(id, slowness.product());
-        let clock = |troubles: &[Trouble]| {
+        let clock = |troubles: &[MemberFault]| {
             troubles
                 .iter()
                 .rev()
-                .find_map(|trouble| if let Trouble::Clock(skew) = trouble { Some(*skew) } else { None })
+                .find_map(|trouble| if let MemberFault::Clock(skew) = trouble { Some(*skew) } else { None })
         };
         if clock(was) != clock(is) {
             let now = self.group.now();
@@ -280,7 +280,7 @@ impl Council {
             self.group.set_clock(id, shows, rate);
         }
         let silence =
-            is.iter().find_map(|trouble| if let Trouble::Silence(loss) = trouble { Some(*loss) } else { None });
+            is.iter().find_map(|trouble| if let MemberFault::Silence(loss) = trouble { Some(*loss) } else { None });
         match silence {
             Some(loss) => self.group.crash(id, loss),
             None if self.blank.contains(id) => {}
@@ -327,36 +327,35 @@ fn leader(group: &Group<Option<Box<Checks>>>, cuts: &[Members]) -> Option<(Membe
 
 impl World {
     /// All councils: that of the control plane first.
-    pub fn councils(&self) -> impl Iterator<Item = (CouncilId, &Council)> {
-        let own = self.cluster.council().map(|council| (CouncilId::ControlPlane, council));
-        let others = self
-            .components
-            .entries()
-            .filter_map(|(id, component)| component.council().map(|council| (CouncilId::Component(id), council)));
+    pub fn councils(&self) -> impl Iterator<Item = (ConsensusGroupId, &ConsensusGroup)> {
+        let own = self.cluster.council().map(|council| (ConsensusGroupId::ControlPlane, council));
+        let others = self.components.entries().filter_map(|(id, component)| {
+            component.council().map(|council| (ConsensusGroupId::Component(id), council))
+        });
         own.into_iter().chain(others)
     }
 
-    fn council_mut(&mut self, id: CouncilId) -> Option<&mut Council> {
+    fn council_mut(&mut self, id: ConsensusGroupId) -> Option<&mut ConsensusGroup> {
         match id {
-            CouncilId::ControlPlane => self.cluster.council_mut(),
-            CouncilId::Component(id) => self.components[id].council_mut(),
+            ConsensusGroupId::ControlPlane => self.cluster.council_mut(),
+            ConsensusGroupId::Component(id) => self.components[id].council_mut(),
         }
     }
 
     /// Lets the members of a council catch up with the world; what they have agreed on takes effect.
-    fn convene(&mut self, cx: &mut Cx<'_, World>, id: CouncilId) {
+    fn convene(&mut self, cx: &mut Cx<'_, World>, id: ConsensusGroupId) {
         match id {
-            CouncilId::ControlPlane => self.convene_control_plane(cx),
-            CouncilId::Component(id) => self.ask_component(cx, id, |component, env| component.convene(env)),
+            ConsensusGroupId::ControlPlane => self.convene_control_plane(cx),
+            ConsensusGroupId::Component(id) => self.ask_component(cx, id, |component, env| component.convene(env)),
         }
     }
 
     /// Tells who leads each council when the world begins.
     pub(crate) fn start_councils(&mut self, cx: &mut Cx<'_, World>) {
-        let ids: Vec<CouncilId> = self.councils().map(|(id, _)| id).collect();
+        let ids: Vec<ConsensusGroupId> = self.councils().map(|(id, _)| id).collect();
         for id in ids {
             let leader = self.council_mut(id).and_then(|council| council.leader());
-            cx.tell(Fact::Led { of: id, leader });
+            cx.emit(Fact::Led { of: id, leader });
             self.convene(cx, id);
         }
     }
@@ -376,7 +375,7 @@ impl World {
         hits: Hits,
         count: usize,
     ) -> Vec<Seat> {
-        let id = target.component.map_or(CouncilId::ControlPlane, CouncilId::Component);
+        let id = target.component.map_or(ConsensusGroupId::ControlPlane, ConsensusGroupId::Component);
         // Who led a moment ago may not lead any more.
         self.convene(cx, id);
         let fitting = self.council_mut(id).map_or_else(Vec::new, |council| match hits {
@@ -392,7 +391,7 @@ impl World {
         cx: &mut Cx<'_, World>,
         injection: InjectionId,
         members: &[Seat],
-        trouble: Trouble,
+        trouble: MemberFault,
     ) {
         self.change_councils(cx, |id, council| {
             let own = members.iter().filter(|(of, _)| *of == id);
@@ -402,12 +401,12 @@ impl World {
 
     /// Members lose all that is on their disks, and are away until they are replaced.
     pub(crate) fn lose_disks(&mut self, cx: &mut Cx<'_, World>, members: &[Seat]) {
-        self.for_members(cx, members, Council::lose_disk);
+        self.for_members(cx, members, ConsensusGroup::lose_disk);
     }
 
     /// Those of these members that lead begin to hand over.
     pub(crate) fn hand_over(&mut self, cx: &mut Cx<'_, World>, members: &[Seat]) {
-        self.for_members(cx, members, Council::hand_over);
+        self.for_members(cx, members, ConsensusGroup::hand_over);
     }
 
     /// Whether any of these members leads and waits for somebody to take that over.
@@ -420,11 +419,11 @@ impl World {
     }
 
     /// New members take the places of these, on machines that boot for so long.
-    pub(crate) fn replace_members(&mut self, cx: &mut Cx<'_, World>, members: &[Seat], boot: Span) {
+    pub(crate) fn replace_members(&mut self, cx: &mut Cx<'_, World>, members: &[Seat], boot: SimDuration) {
         self.for_members(cx, members, |council, id| council.replace(id, boot));
     }
 
-    fn for_members(&mut self, cx: &mut Cx<'_, World>, members: &[Seat], act: impl Fn(&mut Council, MemberId)) {
+    fn for_members(&mut self, cx: &mut Cx<'_, World>, members: &[Seat], act: impl Fn(&mut ConsensusGroup, MemberId)) {
         self.change_councils(cx, |id, council| {
             let own = members.iter().filter(|(of, _)| *of == id);
             own.map(|(_, member)| act(council, *member)).count() > 0
@@ -440,7 +439,7 @@ impl World {
     /// Members reach each other as far as partitions let them.
     pub(crate) fn part_members(&mut self, cx: &mut Cx<'_, World>) {
         let links = self.chaos.links();
-        let cuts = |(of, council): (CouncilId, &Council)| {
+        let cuts = |(of, council): (ConsensusGroupId, &ConsensusGroup)| {
             let side = |member: MemberId| Side::Member(of, member, council.place(member));
             let is_cut = |from: MemberId, to: MemberId| {
                 from != to && links.are_cut(side(from), side(to), &self.servers, &self.cluster)
@@ -456,12 +455,16 @@ impl World {
     /// Tells what one would learn of each member who asked it now.
     pub(crate) fn survey_members(&self, cx: &mut Cx<'_, World>) {
         for (of, council) in self.councils() {
-            council.status().for_each(|(member, status)| cx.tell(Fact::Asked { of, member, status }));
+            council.status().for_each(|(member, status)| cx.emit(Fact::Asked { of, member, status }));
         }
     }
 
-    fn change_councils(&mut self, cx: &mut Cx<'_, World>, mut change: impl FnMut(CouncilId, &mut Council) -> bool) {
-        let ids: Vec<CouncilId> = self.councils().map(|(id, _)| id).collect();
+    fn change_councils(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        mut change: impl FnMut(ConsensusGroupId, &mut ConsensusGroup) -> bool,
+    ) {
+        let ids: Vec<ConsensusGroupId> = self.councils().map(|(id, _)| id).collect();
         for id in ids {
             self.convene(cx, id);
             // Most faults are about others, and are not to change when members elect.
@@ -471,3 +474,11 @@ impl World {
         }
     }
 }
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `ConsensusGroup`")]
+pub use self::ConsensusGroup as Council;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `ConsensusGroupId`")]
+pub use self::ConsensusGroupId as CouncilId;

@@ -48,7 +48,7 @@ pub struct ComponentId(pub u16);
 
 /// Whose members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum CouncilId {
+pub enum ConsensusGroupId {
     /// Those of the control plane.
     ControlPlane,
     /// Those of a component.

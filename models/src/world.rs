@@ -11,11 +11,11 @@ use std::collections::VecDeque;
 use std::sync::mpsc::Sender;
 
 use sim_core::sim::{self, Cx};
-use sim_core::{Lane, Seed, Span, Time};
+use sim_core::{Lane, Seed, SimDuration, Time};
 
 use crate::balance::{Balance, Pool};
 use crate::chaos::Chaos;
-use crate::component::{Answer, Bracket, Effect, Program};
+use crate::component::{Admission, ComponentModel, Effect, ProcessEvent};
 use crate::delivery::pipeline::Pipelines;
 use crate::ids::{CallId, ComponentId, DeploymentId, PolicyId, ReplicaId, ServiceId, SiteId, TaskId, WorkloadId};
 use crate::kubernetes::cluster::{Cluster, ClusterSettings, Command};
@@ -26,7 +26,7 @@ use crate::policy::Turn;
 use crate::requests::Requests;
 use crate::requests::call::Origin;
 use crate::requests::plan::{Plan, Position};
-use crate::requests::setback::Setback;
+use crate::requests::setback::DegradationCause;
 use crate::requests::workload::{Who, Workload};
 use crate::service::{ReplicaSettings, Servers, Service, ServiceSettings};
 use crate::support::table::Table;
@@ -55,9 +55,9 @@ pub(crate) enum Due {
     /// A call that a task made has ended, and how sure its answer is.
     Joined(TaskId, Position, SiteId, (Outcome, u8)),
     /// A component has an answer for a task that waits.
-    Resume(TaskId, Answer),
+    Resume(TaskId, Admission),
     /// Components learn what has become of a replica.
-    Tell(ReplicaId, Program),
+    Tell(ReplicaId, ProcessEvent),
     /// So many models compute by turns on a replica's GPUs, this component among them; 0 if it is no longer there.
     TakeTurns(ComponentId, ReplicaId, u32),
     /// A copy of a request goes to a version on trial.
@@ -90,13 +90,13 @@ pub struct World {
     pub(crate) requests: Requests,
     pub(crate) servers: Servers,
     pub(crate) cluster: Cluster,
-    pub(crate) components: Table<ComponentId, Box<dyn Bracket>>,
+    pub(crate) components: Table<ComponentId, Box<dyn ComponentModel>>,
     pub(crate) chaos: Chaos,
     pub(crate) pipelines: Pipelines,
     pub(crate) agenda: VecDeque<Due>,
     /// By route.
     pub(crate) transits: Vec<Transit>,
-    pub(crate) sample_every: Span,
+    pub(crate) sample_every: SimDuration,
     pub(crate) effects: Option<Sender<Effect>>,
     /// Whether requests may take the fast path of `requests/task/plain.rs`.
     pub(crate) fast_path: bool,
@@ -106,8 +106,8 @@ impl World {
     /// A world with these services' endpoints but without replicas and workloads.
     ///
     /// Gauges are sampled, and CPU readings refreshed, each `sample_every`; panics if that is zero.
-    pub fn new(network: Network, plan: Plan, sample_every: Span) -> World {
-        assert!(sample_every > Span::ZERO, "sampling needs an interval");
+    pub fn new(network: Network, plan: Plan, sample_every: SimDuration) -> World {
+        assert!(sample_every > SimDuration::ZERO, "sampling needs an interval");
         World {
             network,
             requests: Requests::new(plan),
@@ -193,7 +193,7 @@ impl World {
     /// As [`World::start`], but gives up halfway when `stopped` says so: placing a million pods takes minutes.
     pub fn start_unless(&mut self, cx: &mut Cx<'_, World>, stopped: &dyn Fn() -> bool) {
         let transit = |route| match self.network.fixed(route) {
-            Some(Span::ZERO) => Transit::Instant,
+            Some(SimDuration::ZERO) => Transit::Instant,
             Some(delay) => Transit::Fixed(cx.lane(delay)),
             None => Transit::Drawn,
         };
@@ -263,7 +263,7 @@ impl World {
     }
 
     /// What each of the [open requests](World::open_requests) has met so far, in their order.
-    pub fn open_setbacks(&self, now: Time) -> impl Iterator<Item = Setback> {
+    pub fn open_setbacks(&self, now: Time) -> impl Iterator<Item = DegradationCause> {
         let asked = self.requests.calls().ids().filter(|id| matches!(self.requests[*id].origin, Origin::Workload(_)));
         asked.map(move |id| self.requests.slow_of(now, id))
     }

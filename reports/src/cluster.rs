@@ -3,7 +3,7 @@
 //! What cannot change says nothing: a service is listed if it is scaled or if its replicas changed,
 //! and results without a cluster yield nothing here.
 
-use sim_core::figure::Figure;
+use sim_core::figure::MetricValue;
 use sim_core::order::Order;
 use sim_core::results::{Results, Table};
 
@@ -17,7 +17,7 @@ pub(crate) struct Fleet<'a> {
     /// How many were wanted over time in the first replication; empty if that was not seen.
     pub(crate) desired: &'a [f64],
     /// The figures, as [`FLEET`] orders them.
-    pub(crate) figures: [Option<&'a Figure>; FLEET.len()],
+    pub(crate) figures: [Option<&'a MetricValue>; FLEET.len()],
 }
 
 /// The figures of replicas that tables show, with their headings.
@@ -33,7 +33,7 @@ pub(crate) const FLEET: [(&str, &str); 7] = [
 
 impl<'a> Fleet<'a> {
     /// The figure called `name`, where it was measured.
-    pub(crate) fn figure(&self, name: &str) -> Option<&'a Figure> {
+    pub(crate) fn figure(&self, name: &str) -> Option<&'a MetricValue> {
         let at = FLEET.iter().position(|(known, _)| *known == name)?;
         self.figures[at]
     }
@@ -42,7 +42,7 @@ impl<'a> Fleet<'a> {
 /// The services whose replicas can change, in the order of the results.
 pub(crate) fn fleets<'a>(results: &'a Results) -> Vec<Fleet<'a>> {
     let known = results.of_kind("service").filter(|figure| figure.metric.name == FLEET[0].0);
-    let fleet = |figure: &'a Figure| {
+    let fleet = |figure: &'a MetricValue| {
         let service = figure.metric.subject.as_str();
         let over_time = results.series("replicas").and_then(|all| all.groups.iter().find(|one| one.subject == service));
         // Desired and ready ones.
@@ -140,7 +140,7 @@ pub(crate) fn facts(results: &Results) -> Vec<(&'static str, String)> {
 }
 
 /// A figure with its margin where it has one worth telling; what is counted goes without its unit.
-pub(crate) fn count(figure: &Figure) -> String {
+pub(crate) fn count(figure: &MetricValue) -> String {
     let unit = if matches!(figure.metric.unit.as_str(), "%" | "$") { figure.metric.unit.as_str() } else { "" };
     words::with_margin(figure.value, figures::interval(figure).filter(|(low, high)| high > low), unit)
 }

@@ -3,7 +3,7 @@
 //! [`Results`] is tidy: a metric a line, named by convention. Tables, headlines and the choice of
 //! the busiest subjects all need the same few of them; they are looked up here and nowhere else.
 
-use sim_core::figure::{Figure, Metric};
+use sim_core::figure::{Metric, MetricValue};
 use sim_core::order::Order;
 use sim_core::results::Results;
 
@@ -21,23 +21,23 @@ pub(crate) const LOADS: [(&str, &str); 2] = [("cpu", "CPU"), ("utilisation", "wo
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Row<'a> {
     pub(crate) subject: &'a str,
-    pub(crate) requests: Option<&'a Figure>,
+    pub(crate) requests: Option<&'a MetricValue>,
     /// How many ended, well or not.
     pub(crate) ended: Option<f64>,
     /// Of those that ended, how many were answered, in percent.
     pub(crate) ok: Option<f64>,
     /// Of those, how many got less than they asked for, if any did.
-    pub(crate) degraded: Option<&'a Figure>,
+    pub(crate) degraded: Option<&'a MetricValue>,
     /// How many of the answers were right, where some can be wrong.
-    pub(crate) accuracy: Option<&'a Figure>,
+    pub(crate) accuracy: Option<&'a MetricValue>,
     /// How many were wrong themselves, if any were.
-    pub(crate) invalid: Option<&'a Figure>,
+    pub(crate) invalid: Option<&'a MetricValue>,
     /// Reasons with how many failed for them, most frequent first; none that is zero.
     pub(crate) failed: Vec<(&'a str, f64)>,
     /// As [`PERCENTILES`] orders them.
-    pub(crate) percentiles: [Option<&'a Figure>; 4],
+    pub(crate) percentiles: [Option<&'a MetricValue>; 4],
     /// As [`LOADS`] orders them.
-    pub(crate) loads: [Option<&'a Figure>; 2],
+    pub(crate) loads: [Option<&'a MetricValue>; 2],
 }
 
 /// The kinds of subjects that have figures, but for the run itself, in the order of the results.
@@ -125,7 +125,7 @@ pub(crate) fn told<'a>(results: &'a Results, kind: &'a str) -> Vec<(&'a str, Vec
 }
 
 /// Both ends of a metric's interval, where it has them.
-pub(crate) fn interval(figure: &Figure) -> Option<(f64, f64)> {
+pub(crate) fn interval(figure: &MetricValue) -> Option<(f64, f64)> {
     figure.low.zip(figure.high).filter(|(low, high)| low.is_finite() && high.is_finite())
 }
 

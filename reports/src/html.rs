@@ -17,7 +17,7 @@ mod table;
 
 use std::fmt::Write as _;
 
-use sim_core::figure::Figure;
+use sim_core::figure::MetricValue;
 use sim_core::order::Order;
 use sim_core::results::Results;
 
@@ -133,7 +133,7 @@ fn key_figures(page: &mut String, results: &Results) {
 
 /// A row a subject, with the columns that any of them can fill.
 fn subjects(page: &mut String, caption: &str, kind: &str, rows: &[Row<'_>]) {
-    let figure = |figure: Option<&Figure>| figure.map_or(words::NOTHING.to_owned(), shown);
+    let figure = |figure: Option<&MetricValue>| figure.map_or(words::NOTHING.to_owned(), shown);
     let column =
         |heading: &str, cell: &dyn Fn(&Row<'_>) -> String| Column::numbers(heading, rows.iter().map(cell).collect());
     let ok = |row: &Row<'_>| row.ok.map_or(words::NOTHING.to_owned(), |ok| format!("{} %", words::percentage(ok)));
@@ -159,11 +159,11 @@ fn subjects(page: &mut String, caption: &str, kind: &str, rows: &[Row<'_>]) {
     table(page, caption, &columns);
 }
 
-fn shown(figure: &Figure) -> String {
+fn shown(figure: &MetricValue) -> String {
     words::with_margin(figure.value, figures::interval(figure), &figure.metric.unit)
 }
 
-fn figure_count(figure: Option<&Figure>) -> String {
+fn figure_count(figure: Option<&MetricValue>) -> String {
     figure.map_or(words::NOTHING.to_owned(), |figure| words::count(figure.value))
 }
 
@@ -333,7 +333,7 @@ mod tests {
         for figure in &mut results.figures {
             (figure.metric.subject, figure.metric.unit) = (evil.to_owned(), evil.to_owned());
         }
-        results.figures.push(Figure::new("run", "", &format!("failed.{evil}"), "requests", 3.0));
+        results.figures.push(MetricValue::new("run", "", &format!("failed.{evil}"), "requests", 3.0));
         for series in &mut results.series {
             series.groups.iter_mut().for_each(|group| group.subject = evil.to_owned());
         }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use sim_core::figure::Figure;
+use sim_core::figure::MetricValue;
 use sim_core::results::{Check, Mark, Results, Score, Verdict};
 
 use crate::figures::{self, PERCENTILES, Row};
@@ -87,7 +87,7 @@ fn table(kind: &str, rows: &[Row<'_>]) -> String {
     if rows.is_empty() {
         return String::new();
     }
-    let shown = |figure: Option<&Figure>| {
+    let shown = |figure: Option<&MetricValue>| {
         figure.map_or(words::NOTHING.to_owned(), |figure| {
             words::with_margin(figure.value, figures::interval(figure), &figure.metric.unit)
         })

@@ -13,7 +13,7 @@ use parquet::errors::ParquetError;
 use parquet::file::properties::WriterProperties;
 use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::types::{Type, TypePtr};
-use sim_core::figure::Figure;
+use sim_core::figure::MetricValue;
 use sim_core::results::{Results, Series};
 
 enum Column {
@@ -37,9 +37,10 @@ pub fn files(results: &Results) -> Result<Vec<(String, Vec<u8>)>, ParquetError> 
 
 /// The tidy table of figures: kind, subject, metric, value, low, high, unit.
 fn figures(results: &Results) -> Result<Vec<u8>, ParquetError> {
-    let text =
-        |of: fn(&Figure) -> &String| Column::Text(results.figures.iter().map(|figure| of(figure).clone()).collect());
-    let number = |of: fn(&Figure) -> Option<f64>| {
+    let text = |of: fn(&MetricValue) -> &String| {
+        Column::Text(results.figures.iter().map(|figure| of(figure).clone()).collect())
+    };
+    let number = |of: fn(&MetricValue) -> Option<f64>| {
         Column::Numbers(results.figures.iter().map(|figure| of(figure).unwrap_or(f64::NAN)).collect())
     };
     file(&[

@@ -1,6 +1,6 @@
 //! Releases, looked up once for pages, terminals and sentences: how they ended and whom they harmed.
 
-use sim_core::figure::Figure;
+use sim_core::figure::MetricValue;
 use sim_core::results::Results;
 
 use crate::{cluster, words};
@@ -11,9 +11,9 @@ pub(crate) struct Release<'a> {
     /// "shop v2".
     pub(crate) name: &'a str,
     /// The figures, as [`FIGURES`] orders them.
-    pub(crate) figures: [Option<&'a Figure>; FIGURES.len()],
-    promoted: Option<&'a Figure>,
-    rolled_back: Option<&'a Figure>,
+    pub(crate) figures: [Option<&'a MetricValue>; FIGURES.len()],
+    promoted: Option<&'a MetricValue>,
+    rolled_back: Option<&'a MetricValue>,
     replications: u32,
     /// Why it went back or no further in the first replication, if it is known.
     pub(crate) reason: Option<String>,
@@ -58,7 +58,7 @@ impl Release<'_> {
     /// How it ended: "promoted", "rolled back", "not through"; of several replications how often: "rolled back in 28 of
     /// 30 runs".
     pub(crate) fn outcome(&self) -> String {
-        let happened = |figure: &&Figure| figure.value > 0.0;
+        let happened = |figure: &&MetricValue| figure.value > 0.0;
         // Bad news first, where replications differ.
         let (what, share) = match (self.rolled_back.filter(happened), self.promoted.filter(happened)) {
             (Some(rolled_back), _) => ("rolled back", rolled_back.value),
@@ -86,7 +86,7 @@ mod tests {
     use crate::sample;
 
     fn told(replications: u32, promoted: f64, rolled_back: f64) -> String {
-        let figure = |name: &str, value| Figure::new("release", "shop v2", name, "of 1", value);
+        let figure = |name: &str, value| MetricValue::new("release", "shop v2", name, "of 1", value);
         let figures = vec![figure("promoted", promoted), figure("rolled_back", rolled_back)];
         let results = Results { replications, figures, ..sample::quiet() };
         releases(&results)[0].outcome()

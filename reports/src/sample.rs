@@ -1,7 +1,7 @@
 //! Results made up for tests: an outage with everything measured, a quiet run with almost nothing.
 
-use sim_core::figure::Figure;
-use sim_core::results::{Check, Distribution, Group, Mark, Results, Score, Series, Table, Trouble, Verdict};
+use sim_core::figure::MetricValue;
+use sim_core::results::{Check, DegradedPeriod, Distribution, Group, Mark, Results, Score, Series, Table, Verdict};
 use sim_core::stats::Histogram;
 
 /// The end of each ten seconds of half an hour.
@@ -26,13 +26,13 @@ fn group(subject: &str, columns: &[&dyn Fn(f64) -> f64]) -> Group {
     Group { subject: subject.to_owned(), t_s: instants(), values }
 }
 
-fn figure(kind: &str, subject: &str, name: &str, value: f64, margin: Option<f64>, unit: &str) -> Figure {
+fn figure(kind: &str, subject: &str, name: &str, value: f64, margin: Option<f64>, unit: &str) -> MetricValue {
     let (low, high) = (margin.map(|margin| value - margin), margin.map(|margin| value + margin));
-    Figure { low, high, ..Figure::new(kind, subject, name, unit, value) }
+    MetricValue { low, high, ..MetricValue::new(kind, subject, name, unit, value) }
 }
 
 /// The usual figures of a subject with `requests` requests, `failed` of them in vain.
-fn usual(kind: &str, subject: &str, requests: f64, failed: f64, p50: f64) -> Vec<Figure> {
+fn usual(kind: &str, subject: &str, requests: f64, failed: f64, p50: f64) -> Vec<MetricValue> {
     let mut figures = vec![
         figure(kind, subject, "requests", requests, None, "requests"),
         figure(kind, subject, "ok", requests - failed, None, "requests"),
@@ -90,7 +90,7 @@ pub(crate) fn outage() -> Results {
         checks: vec![],
         limit_s: 1.0,
         troubled: 5,
-        troubles: vec![Trouble {
+        troubles: vec![DegradedPeriod {
             kind: "workload".to_owned(),
             subject: "crowd".to_owned(),
             from_s: Some(600.0),

@@ -1,6 +1,6 @@
 //! Studies for tests: two balancers at two loads, and larger ones.
 
-use sim_core::figure::Figure;
+use sim_core::figure::MetricValue;
 use sim_core::study::{Comparison, Estimate, Factor, Level, Point, StudyResults, Verdict, Winner};
 
 /// The study.
@@ -50,7 +50,7 @@ pub(crate) fn balancers() -> StudyResults {
             factor("rate", vec![level("100/s", Some(100.0)), level("180/s", Some(180.0))]),
             factor("balancer", vec![level("Random", None), level("LeastConnections", None)]),
         ],
-        metrics: vec![Figure::new("run", "", "latency.p99", "ms", 0.0).lower().metric],
+        metrics: vec![MetricValue::new("run", "", "latency.p99", "ms", 0.0).lower().metric],
         points: vec![point(0, 0, 51.0), point(0, 1, 50.0), point(1, 0, 150.0), point(1, 1, 90.0)],
         comparisons: vec![compare(0, 1, -1.0, Verdict::Inconclusive), compare(2, 3, -60.0, Verdict::Better)],
         winners: vec![
@@ -70,8 +70,8 @@ pub(crate) fn grown(loads: usize, strategies: usize) -> StudyResults {
     let name = |at: usize| Level { label: format!("Strategy with a long name {at}"), magnitude: None };
     results.factors[0].levels = (0..loads).map(load).collect();
     results.factors[1].levels = (0..strategies).map(name).collect();
-    results.metrics.push(Figure::new("run", "", "ok_share", "%", 0.0).higher().metric);
-    results.metrics.push(Figure::new("cluster", "", "cost", "$", 0.0).lower().metric);
+    results.metrics.push(MetricValue::new("run", "", "ok_share", "%", 0.0).higher().metric);
+    results.metrics.push(MetricValue::new("cluster", "", "cost", "$", 0.0).lower().metric);
     let estimate = |mean: f64, spread: f64| Estimate {
         mean,
         half_width: Some(spread),

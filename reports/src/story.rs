@@ -8,7 +8,7 @@ mod cluster;
 mod delivery;
 mod why;
 
-use sim_core::results::{Alarm, Notice, Results, Series, Trouble, Verdict};
+use sim_core::results::{Alarm, DegradedPeriod, Notice, Results, Series, Verdict};
 
 use crate::checks;
 use crate::figures;
@@ -212,7 +212,7 @@ fn other_checks(results: &Results) -> Option<String> {
 
 /// "From 0:05:00 to 0:05:45 51 % of crowd's requests failed, 74 % at worst; it recovered by itself. Just before, requests
 /// rose from 250 to 1,700 a second."
-fn told(results: &Results, trouble: &Trouble, whose: &str) -> String {
+fn told(results: &Results, trouble: &DegradedPeriod, whose: &str) -> String {
     let bad = trouble.failed + trouble.late;
     let share = |share: f64| format!("{} %", words::grouped(100.0 * share, if share < 0.0995 { 1 } else { 0 }));
     let who = match trouble.kind.as_str() {
@@ -256,14 +256,14 @@ fn told(results: &Results, trouble: &Trouble, whose: &str) -> String {
 }
 
 /// Whether a workload has sent nothing since its trouble ended: then nothing shows that it was well again.
-fn has_ceased(results: &Results, trouble: &Trouble, to: f64) -> bool {
+fn has_ceased(results: &Results, trouble: &DegradedPeriod, to: f64) -> bool {
     let traffic = results.series.iter().filter(|series| series.name == "traffic" && series.kind == trouble.kind);
     let theirs = traffic.flat_map(|series| &series.groups).find(|group| group.subject == trouble.subject);
     theirs.is_some_and(|group| group.t_s.iter().zip(&group.values[0]).all(|(at, offered)| *at <= to || *offered == 0.0))
 }
 
 /// " The alert HighErrorRate rang after 1 min 45 s, and on-call was told after 2 min 15 s."
-fn noticed(trouble: &Trouble) -> String {
+fn noticed(trouble: &DegradedPeriod) -> String {
     let Alarm { alert, after_s, paged, paged_after_s } = match &trouble.notice {
         Notice::Unwatched => return String::new(),
         Notice::None(None) => return " No alert rang.".to_owned(),
@@ -395,7 +395,7 @@ pub(crate) fn total_traffic(results: &Results) -> Option<&Series> {
 
 /// What ± and brackets are, where figures have any.
 pub(crate) fn margins(results: &Results) -> Option<&'static str> {
-    let with_interval = |figure: &sim_core::figure::Figure| Some((figure.value, figures::interval(figure)?));
+    let with_interval = |figure: &sim_core::figure::MetricValue| Some((figure.value, figures::interval(figure)?));
     let known: Vec<(f64, (f64, f64))> = results.figures.iter().filter_map(with_interval).collect();
     let uneven = known.iter().any(|&(value, ends)| words::is_uneven(value, ends));
     (!known.is_empty()).then_some(match uneven {

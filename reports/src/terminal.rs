@@ -12,7 +12,7 @@ mod scorecard;
 mod study;
 mod table;
 
-use sim_core::figure::Figure;
+use sim_core::figure::MetricValue;
 use sim_core::order::Order;
 use sim_core::results::{Results, Verdict};
 
@@ -155,7 +155,7 @@ fn told(results: &Results, kind: &str, width: usize, pen: Pen) -> Vec<String> {
 
 /// The columns that any of `rows` can fill, with so many of the [`LOADS`].
 fn columns(rows: &[Row<'_>], margins: bool, loads: usize) -> Vec<Column> {
-    let figure = |figure: Option<&Figure>| {
+    let figure = |figure: Option<&MetricValue>| {
         figure.map_or(words::NOTHING.to_owned(), |figure| {
             let interval = figures::interval(figure).filter(|_| margins);
             words::with_margin(figure.value, interval, &figure.metric.unit)

@@ -6,7 +6,7 @@
 #![expect(clippy::print_stdout, reason = "a benchmark shows its result")]
 
 use scenarios::Loaded;
-use sim_core::Span;
+use sim_core::SimDuration;
 
 mod paths;
 #[path = "../../sim-core/benches/worlds/mod.rs"]
@@ -29,7 +29,7 @@ struct Path {
 impl Path {
     fn phold() -> Path {
         let run = || {
-            let tally = worlds::phold(1_024, Span::from_secs(2_000));
+            let tally = worlds::phold(1_024, SimDuration::from_secs(2_000));
             (tally.units, tally.check)
         };
         Path { name: "phold", unit: "event", run: Box::new(run), figures: Vec::new() }

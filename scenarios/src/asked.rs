@@ -16,16 +16,16 @@ use crate::monitor::code;
 const REQUESTS_MAX: usize = 10_000_000;
 
 /// Watches one replication.
-pub struct Asked<'a> {
+pub struct AccessLogObserver<'a> {
     layout: Layout<'a>,
     targets: BTreeMap<EndpointId, u16>,
     log: AccessLog,
 }
 
-impl Asked<'_> {
+impl AccessLogObserver<'_> {
     /// Prepares to keep the requests of a replication of `scenario`, the first ten million at most.
-    pub fn new(scenario: &Scenario) -> Asked<'_> {
-        Asked { layout: Layout::of(scenario), targets: BTreeMap::new(), log: AccessLog::default() }
+    pub fn new(scenario: &Scenario) -> AccessLogObserver<'_> {
+        AccessLogObserver { layout: Layout::of(scenario), targets: BTreeMap::new(), log: AccessLog::default() }
     }
 
     /// What was kept, in the order in which requests ended.
@@ -34,7 +34,7 @@ impl Asked<'_> {
     }
 }
 
-impl Observer<World> for Asked<'_> {
+impl Observer<World> for AccessLogObserver<'_> {
     fn fact(&mut self, now: Time, fact: &<World as sim::World>::Fact) {
         let Fact::Returned { service, endpoint, outcome, latency, customer: Some(_), .. } = *fact else { return };
         if self.log.requests.len() == REQUESTS_MAX {
@@ -49,3 +49,7 @@ impl Observer<World> for Asked<'_> {
         self.log.requests.push(Logged { ended_ns, took_ns, target, status: code(outcome) });
     }
 }
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `AccessLogObserver`")]
+pub use self::AccessLogObserver as Asked;

@@ -9,7 +9,7 @@ use models::outcome::Outcome;
 use models::world::{Fact, World};
 use sim_core::results::Counters;
 use sim_core::sim::{self, Observer};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 /// Counts what one replication's customers and services meet.
 pub struct Count {
@@ -35,10 +35,10 @@ pub(crate) struct Counts {
 }
 
 impl Counts {
-    pub(crate) fn end(&mut self, outcome: Outcome, latency: Span) {
+    pub(crate) fn end(&mut self, outcome: Outcome, latency: SimDuration) {
         self.ended[outcome as usize] += 1;
         if outcome.is_served() {
-            let bucket = BOUNDS_MILLIS.partition_point(|bound| Span::from_millis(*bound) < latency);
+            let bucket = BOUNDS_MILLIS.partition_point(|bound| SimDuration::from_millis(*bound) < latency);
             self.buckets[bucket] += 1;
             self.sum_nanos += u128::from(latency.as_nanos());
         }

@@ -14,10 +14,10 @@ use models::service::ServiceId;
 use models::world::World;
 use rayon::iter::{IntoParallelIterator, ParallelIterator};
 use sim_core::digest::Digest;
-use sim_core::figure::Figure;
-use sim_core::results::{Check, Results, Trouble};
+use sim_core::figure::MetricValue;
+use sim_core::results::{Check, DegradedPeriod, Results};
 use sim_core::sim::{Observer, Sim};
-use sim_core::{Seed, Span, Time};
+use sim_core::{Seed, SimDuration, Time};
 
 use crate::assemble::assemble;
 use crate::figures::{self, Replication};
@@ -102,7 +102,7 @@ pub(crate) fn single(
     index: u32,
     stop: &AtomicBool,
     advanced: &dyn Fn(f64, u64),
-) -> Option<(Vec<Figure>, Finished)> {
+) -> Option<(Vec<MetricValue>, Finished)> {
     let seed = Seed::new(scenario.seed).replication(index);
     let one = replicate(scenario, inputs, seed, &|_| {}, (), stop, advanced);
     let figures = match one.overload {
@@ -130,7 +130,7 @@ pub fn checked(
 /// How many requests were in the system on average in each step of the first replication, from its very
 /// beginning; what comes after a stop is missing.
 pub(crate) fn requests_in_system(scenario: &Scenario, inputs: &Inputs, stop: &AtomicBool) -> Vec<f64> {
-    let cold = Scenario { warm_up: Span::ZERO, ..scenario.clone() };
+    let cold = Scenario { warm_up: SimDuration::ZERO, ..scenario.clone() };
     let one = replicate(&cold, inputs, Seed::new(scenario.seed), &|_| {}, (), stop, &|_, _| {});
     figures::requests_in_system(&Layout::of(&cold), &one.replication)
 }
@@ -295,7 +295,7 @@ fn work_done(world: &World, scenario: &Scenario, now: Time) -> Vec<Vec<(u64, u64
 }
 
 /// Attempts that each replica has taken up since `before`, and cores it had at work on average.
-fn work_since(before: &[Vec<(u64, u64)>], now: Vec<Vec<(u64, u64)>>, elapsed: Span) -> Vec<Vec<(u64, f64)>> {
+fn work_since(before: &[Vec<(u64, u64)>], now: Vec<Vec<(u64, u64)>>, elapsed: SimDuration) -> Vec<Vec<(u64, f64)>> {
     let since = |(&(taken_before, worked_before), (taken, worked)): (&(u64, u64), (u64, u64))| {
         (taken.saturating_sub(taken_before), worked.saturating_sub(worked_before) as f64 / elapsed.as_nanos() as f64)
     };
@@ -309,7 +309,7 @@ fn results(scenario: &Scenario, finished: Vec<Finished>) -> Results {
     let replications: Vec<Replication> = finished.into_iter().map(|one| one.replication).collect();
     let first = replications.first();
     let troubled = replications.iter().map(|one| (one, figures::troubles(&layout, one)));
-    let troubled: Vec<(_, Vec<Trouble>)> = troubled.filter(|(_, found)| !found.is_empty()).collect();
+    let troubled: Vec<(_, Vec<DegradedPeriod>)> = troubled.filter(|(_, found)| !found.is_empty()).collect();
     Results {
         scenario: scenario.name.clone(),
         description: scenario.description.clone(),
@@ -330,7 +330,7 @@ fn results(scenario: &Scenario, finished: Vec<Finished>) -> Results {
         distributions: figures::distributions(scenario, &replications),
         tables: first.map_or_else(Vec::new, |first| figures::tables(&layout, first)),
         checks: figures::checks(&layout, &replications),
-        limit_s: scenario.limit_of_all().map_or(f64::NAN, Span::as_secs_f64),
+        limit_s: scenario.limit_of_all().map_or(f64::NAN, SimDuration::as_secs_f64),
         troubled: troubled.len() as u32,
         troubles: troubled
             .into_iter()

@@ -22,7 +22,7 @@ use monitoring::sampling::{Collector, Trace, Tracing};
 use monitoring::trace_context::TraceContext;
 use sim_core::rng::hash_words;
 use sim_core::sim::Observer;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 /// Watches a replication.
 #[derive(Clone)]
@@ -185,7 +185,7 @@ struct Traces {
     collector: Option<Collector>,
     services: Vec<Propagation>,
     /// From when on an answer is late, by workload.
-    limits: Vec<Span>,
+    limits: Vec<SimDuration>,
     requests: Vec<Request>,
     left: Left,
 }

@@ -5,7 +5,7 @@
 
 #![expect(clippy::print_stdout, reason = "a benchmark shows its result")]
 
-use sim_core::Span;
+use sim_core::SimDuration;
 
 mod worlds;
 
@@ -21,19 +21,23 @@ struct Workload {
 }
 
 const WORKLOADS: [Workload; 5] = [
-    Workload { name: "M/M/1", unit: "event", run: || worlds::mm1(Span::from_secs_f64(EVENTS / 2.0 / ARRIVAL_RATE)) },
+    Workload {
+        name: "M/M/1",
+        unit: "event",
+        run: || worlds::mm1(SimDuration::from_secs_f64(EVENTS / 2.0 / ARRIVAL_RATE)),
+    },
     Workload { name: "PHOLD 1,024", unit: "event", run: || phold(1_024) },
     Workload { name: "PHOLD 65,536", unit: "event", run: || phold(65_536) },
     Workload { name: "PHOLD 262,144", unit: "event", run: || phold(262_144) },
     Workload {
         name: "99 % cancelled",
         unit: "request",
-        run: || worlds::cancel(Span::from_secs_f64(EVENTS / f64::from(CLIENTS))),
+        run: || worlds::cancel(SimDuration::from_secs_f64(EVENTS / f64::from(CLIENTS))),
     },
 ];
 
 fn phold(objects: u32) -> Tally {
-    worlds::phold(objects, Span::from_secs_f64(EVENTS / f64::from(objects)))
+    worlds::phold(objects, SimDuration::from_secs_f64(EVENTS / f64::from(objects)))
 }
 
 #[expect(clippy::disallowed_types, reason = "a benchmark measures the wall clock")]

@@ -1,5 +1,5 @@
 //! M/M/1: one server serves one customer a second; theory's mean response is 1 / (1 - arrival rate).
-use sim_core::{Cx, Rng, Seed, Sim, Span, Time, World, ziggurat};
+use sim_core::{Cx, Rng, Seed, Sim, SimDuration, Time, World, ziggurat};
 
 const ARRIVAL_RATE: f64 = 0.9;
 
@@ -9,14 +9,14 @@ enum Event {
     Departure,
 }
 
-struct Shop(Rng, std::collections::VecDeque<Time>, Vec<Span>); // chance, arrivals of those present, responses
+struct Shop(Rng, std::collections::VecDeque<Time>, Vec<SimDuration>); // chance, arrivals of those present, responses
 
 impl World for Shop {
     type Event = Event;
     type Fact = ();
     fn handle(&mut self, cx: &mut Cx<'_, Self>, event: Event) {
         let Shop(rng, present, responses) = self;
-        let mut exponential = |rate| Span::from_secs_f64(ziggurat::exponential(rng) / rate);
+        let mut exponential = |rate| SimDuration::from_secs_f64(ziggurat::exponential(rng) / rate);
         if event == Event::Arrival {
             present.push_back(cx.now);
             cx.after(exponential(ARRIVAL_RATE), Event::Arrival);
@@ -32,7 +32,7 @@ impl World for Shop {
 #[expect(clippy::print_stdout, reason = "an example shows its result")]
 fn main() {
     let mut sim = Sim::new(Shop(Seed::new(1).stream("shop"), Default::default(), Vec::new()), ());
-    sim.prime(|_, cx| cx.after(Span::ZERO, Event::Arrival));
+    sim.prime(|_, cx| cx.after(SimDuration::ZERO, Event::Arrival));
     sim.run_while(|sim| sim.world().2.len() < 2_000_000);
     let mean = sim.world().2.iter().map(|span| span.as_secs_f64()).sum::<f64>() / 2e6;
     println!("mean response {mean:.2} s, in theory {:.2} s", 1.0 / (1.0 - ARRIVAL_RATE));

@@ -1,6 +1,6 @@
 //! PHOLD (Fujimoto 1990), the yardstick of event engines: each of N objects holds one event, which
 //! moves on to an object picked at random after an exponential delay.
-use sim_core::{Cx, Draw, Rng, Seed, Sim, Span, Time, World, ziggurat};
+use sim_core::{Cx, Draw, Rng, Seed, Sim, SimDuration, Time, World, ziggurat};
 
 const OBJECTS: u32 = 1_024;
 
@@ -15,7 +15,7 @@ impl World for Objects {
     fn handle(&mut self, cx: &mut Cx<'_, Self>, object: u32) {
         self.visits[object as usize] += 1;
         let next = self.rng.below(self.visits.len()) as u32;
-        cx.after(Span::from_secs_f64(ziggurat::exponential(&mut self.rng)), next);
+        cx.after(SimDuration::from_secs_f64(ziggurat::exponential(&mut self.rng)), next);
     }
 }
 
@@ -23,8 +23,8 @@ impl World for Objects {
 fn main() {
     let world = Objects { rng: Seed::new(1).stream("phold"), visits: vec![0; OBJECTS as usize] };
     let mut sim = Sim::new(world, ());
-    sim.prime(|_, cx| (0..OBJECTS).for_each(|object| _ = cx.after(Span::ZERO, object)));
-    sim.run_until(Time::ZERO + Span::from_secs(10_000));
+    sim.prime(|_, cx| (0..OBJECTS).for_each(|object| _ = cx.after(SimDuration::ZERO, object)));
+    sim.run_until(Time::ZERO + SimDuration::from_secs(10_000));
     let (least, most) = (sim.world().visits.iter().min().unwrap(), sim.world().visits.iter().max().unwrap());
     println!("{} events, digest {:016x}", sim.events(), sim.digest());
     println!("visits an object: {least} to {most}, about 10000 expected");

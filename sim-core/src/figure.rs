@@ -62,7 +62,7 @@ impl Metric {
 
 /// A metric's value in a run.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Figure {
+pub struct MetricValue {
     /// What was measured.
     pub metric: Metric,
     /// How much, in the metric's unit; NaN where it makes no sense.
@@ -75,48 +75,52 @@ pub struct Figure {
     pub sections: Vec<f64>,
 }
 
-impl Figure {
+impl MetricValue {
     /// A figure of which neither way is better, without an interval.
-    pub fn new(kind: &str, subject: &str, name: &str, unit: &str, value: f64) -> Figure {
+    pub fn new(kind: &str, subject: &str, name: &str, unit: &str, value: f64) -> MetricValue {
         let [kind, subject, name, unit] = [kind, subject, name, unit].map(str::to_owned);
         let (better, attention) = (Better::Neither, Attention::Normal);
         let metric = Metric { kind, subject, name, unit, better, counted: false, attention };
-        Figure { metric, value, low: None, high: None, sections: Vec::new() }
+        MetricValue { metric, value, low: None, high: None, sections: Vec::new() }
     }
 
     /// The same, where less is better.
-    pub fn lower(mut self) -> Figure {
+    pub fn lower(mut self) -> MetricValue {
         self.metric.better = Better::Lower;
         self
     }
 
     /// The same, where more is better.
-    pub fn higher(mut self) -> Figure {
+    pub fn higher(mut self) -> MetricValue {
         self.metric.better = Better::Higher;
         self
     }
 
     /// The same, counting events.
-    pub fn counted(mut self) -> Figure {
+    pub fn counted(mut self) -> MetricValue {
         self.metric.counted = true;
         self
     }
 
     /// The same, reported by studies.
-    pub fn headline(mut self) -> Figure {
+    pub fn headline(mut self) -> MetricValue {
         self.metric.attention = Attention::Headline;
         self
     }
 
     /// The same, of data that is gone.
-    pub fn loss(mut self) -> Figure {
+    pub fn loss(mut self) -> MetricValue {
         self.metric.attention = Attention::Loss;
         self
     }
 
     /// The same, left out where it is zero.
-    pub fn rare(mut self) -> Figure {
+    pub fn rare(mut self) -> MetricValue {
         self.metric.attention = Attention::Rare;
         self
     }
 }
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `MetricValue`")]
+pub use self::MetricValue as Figure;

@@ -144,7 +144,7 @@ impl KeySampler {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rng::Draws;
+    use crate::rng::RequestRng;
 
     #[test]
     fn files_are_read_and_checked() {
@@ -178,7 +178,7 @@ mod tests {
             // Less than one key rounds up to one.
             (Keys::Hot { keys: 2, hot: Ratio::ZERO, share: Ratio::new(0.9) }, vec![0.9, 0.1]),
         ] {
-            let (sampler, mut draws) = (keys.sampler(), Draws::new(5));
+            let (sampler, mut draws) = (keys.sampler(), RequestRng::new(5));
             let mut counts = vec![0_u32; shares.len()];
             (0..DRAWS).for_each(|_| counts[sampler.draw(&mut draws, &mut 0) as usize - 1] += 1);
             for (count, share) in counts.into_iter().zip(shares) {
@@ -191,7 +191,7 @@ mod tests {
     #[test]
     fn readers_follow_the_newest_keys() {
         const DRAWS: u32 = 20_000;
-        let (mut draws, mut new) = (Draws::new(3), 0);
+        let (mut draws, mut new) = (RequestRng::new(3), 0);
         let (signs_up, reads) = (Keys::New { keys: 10 }.sampler(), Keys::Latest { keys: 10, exponent: 1.0 }.sampler());
         assert_eq!([(); 3].map(|()| signs_up.draw(&mut draws, &mut new)), [11, 12, 13]);
         let mut counts = [0_u32; 14];

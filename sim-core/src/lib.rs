@@ -25,12 +25,24 @@ pub mod zipf;
 
 pub use dist::{Distribution, Recordings, Sampler};
 pub use keys::{KeySampler, Keys};
-pub use queue::{Lane, Ticket};
-pub use rng::{Draw, Draws, Rng, Seed};
+pub use queue::{EventHandle, Lane};
+pub use rng::{Draw, RequestRng, Rng, Seed};
 pub use sim::{Cx, Observer, Sim, World};
-pub use time::{Span, Time};
+pub use time::{SimDuration, Time};
 pub use units::{Bytes, Cores, Rate, Ratio};
 
 /// A hash of the sources of this crate that affect simulation results.
 #[doc(hidden)]
 pub const SOURCE_HASH: &str = env!("SOURCE_HASH");
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `SimDuration`")]
+pub use self::SimDuration as Span;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `RequestRng`")]
+pub use self::RequestRng as Draws;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `EventHandle`")]
+pub use self::EventHandle as Ticket;

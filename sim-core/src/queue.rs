@@ -16,7 +16,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use crate::time::{Span, Time};
+use crate::time::{SimDuration, Time};
 
 mod heap;
 mod ladder;
@@ -40,7 +40,7 @@ const SWEEP_RATIO: usize = 4;
 
 /// The right to cancel one pending event; worthless once it has run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Ticket(u64);
+pub struct EventHandle(u64);
 
 /// A FIFO of events that share one fixed delay; see [`Queue::lane`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -54,7 +54,7 @@ pub struct Queue<E> {
     heads: Heap,
     slots: Vec<Slot<E>>,
     lanes: Vec<LaneKeys>,
-    lane_of: BTreeMap<Span, Lane>,
+    lane_of: BTreeMap<SimDuration, Lane>,
     /// Head of the list of free slots; `slots.len()` or more when there is none.
     free: u64,
     sequence: u64,
@@ -73,7 +73,7 @@ struct Slot<E> {
 
 #[derive(Clone, Debug)]
 struct LaneKeys {
-    delay: Span,
+    delay: SimDuration,
     /// Ascending.
     keys: VecDeque<u128>,
     /// The key that was put in last.
@@ -127,17 +127,17 @@ impl<E: Copy> Queue<E> {
     /// # Panics
     /// With more than 16 million events pending, or after 2^40 of them.
     #[inline]
-    pub fn push(&mut self, time: Time, event: E) -> Ticket {
+    pub fn push(&mut self, time: Time, event: E) -> EventHandle {
         let stamp = self.store(event);
         self.ladder.push(key(time, stamp));
-        Ticket(stamp)
+        EventHandle(stamp)
     }
 
     /// The lane of the fixed delay `delay`; equal delays share one.
     ///
     /// # Panics
     /// With more than 16 million distinct delays.
-    pub fn lane(&mut self, delay: Span) -> Lane {
+    pub fn lane(&mut self, delay: SimDuration) -> Lane {
         *self.lane_of.entry(delay).or_insert_with(|| {
             assert!(self.lanes.len() < SLOTS_MAX, "more than 16 million distinct delays");
             self.lanes.push(LaneKeys { delay, keys: VecDeque::new(), last: 0 });
@@ -150,10 +150,10 @@ impl<E: Copy> Queue<E> {
     /// # Panics
     /// As [`Queue::push`]; if `now` is earlier than in a call before; if `lane` is another queue's.
     #[inline]
-    pub fn push_lane(&mut self, lane: Lane, now: Time, event: E) -> Ticket {
+    pub fn push_lane(&mut self, lane: Lane, now: Time, event: E) -> EventHandle {
         let stamp = self.store(event);
         self.append(lane, now, stamp);
-        Ticket(stamp)
+        EventHandle(stamp)
     }
 
     /// Puts the key of a stored event at the end of its lane.
@@ -171,7 +171,7 @@ impl<E: Copy> Queue<E> {
 
     /// Removes a pending event; false if it has run or was cancelled before.
     #[inline]
-    pub fn cancel(&mut self, ticket: Ticket) -> bool {
+    pub fn cancel(&mut self, ticket: EventHandle) -> bool {
         let pending = self.release(ticket.0).is_some();
         if pending {
             self.dead += 1;
@@ -307,6 +307,10 @@ fn is_live<E>(slots: &[Slot<E>], key: u128) -> bool {
     slots[slot_of(key as u64)].stamp == key as u64
 }
 
+#[doc(hidden)]
+#[deprecated(note = "renamed to `EventHandle`")]
+pub use self::EventHandle as Ticket;
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -364,7 +368,7 @@ mod tests {
         #[test]
         fn agrees_with_the_naive_queue(ops in prop::collection::vec(op(), 0..600)) {
             let (mut queue, mut naive) = (Queue::default(), Naive::default());
-            let delays = [Span::ZERO, Span::from_nanos(3), Span::from_nanos(40)];
+            let delays = [SimDuration::ZERO, SimDuration::from_nanos(3), SimDuration::from_nanos(40)];
             let lanes = delays.map(|delay| queue.lane(delay));
             let mut now = Time::ZERO;
             let mut tickets = Vec::new();
@@ -373,7 +377,7 @@ mod tests {
                 match op {
                     Op::Push(count, apart) => {
                         for (nth, id) in (1..=count).zip(id..) {
-                            let time = now + Span::from_nanos(apart.saturating_mul(nth));
+                            let time = now + SimDuration::from_nanos(apart.saturating_mul(nth));
                             naive.pending.push((time, id));
                             tickets.push(queue.push(time, id));
                         }
@@ -383,8 +387,8 @@ mod tests {
                         tickets.push(queue.push_lane(lanes[lane], now, id));
                     }
                     Op::Pop(within) => {
-                        let popped = queue.pop_until(now + Span::from_nanos(within));
-                        prop_assert_eq!(popped, naive.pop_until(now + Span::from_nanos(within)));
+                        let popped = queue.pop_until(now + SimDuration::from_nanos(within));
+                        prop_assert_eq!(popped, naive.pop_until(now + SimDuration::from_nanos(within)));
                         now = popped.map_or(now, |(time, _)| time);
                     }
                     Op::Cancel(age) => {
@@ -410,7 +414,7 @@ mod tests {
     #[test]
     fn cancelled_events_leave_no_memory_behind() {
         let mut queue = Queue::default();
-        let timeout = queue.lane(Span::from_secs(1_000_000));
+        let timeout = queue.lane(SimDuration::from_secs(1_000_000));
         let pinned = queue.push_lane(timeout, Time::ZERO, 0);
         for request in 1..100_000 {
             let in_lane = queue.push_lane(timeout, Time::from_nanos(request), request);
@@ -425,7 +429,7 @@ mod tests {
     #[test]
     fn any_number_of_delays_keeps_the_order() {
         let mut queue = Queue::default();
-        let delays = (1..=5_000).rev().map(Span::from_nanos);
+        let delays = (1..=5_000).rev().map(SimDuration::from_nanos);
         let lanes: Vec<Lane> = delays.map(|delay| queue.lane(delay)).collect();
         lanes.iter().for_each(|lane| _ = queue.push_lane(*lane, Time::ZERO, ()));
         let times = std::iter::from_fn(|| queue.pop_until(Time::MAX)).map(|(time, ())| time.as_nanos());
@@ -445,7 +449,7 @@ mod tests {
     fn it_says_when_the_next_event_is_due() {
         let mut queue = Queue::default();
         assert_eq!(queue.next_at(), Time::MAX);
-        let lane = queue.lane(Span::from_nanos(5));
+        let lane = queue.lane(SimDuration::from_nanos(5));
         queue.push_lane(lane, Time::ZERO, ());
         assert_eq!(queue.next_at(), Time::from_nanos(5));
         let first = queue.push(Time::from_nanos(3), ());
@@ -457,8 +461,8 @@ mod tests {
     #[test]
     fn equal_delays_share_a_lane() {
         let mut queue = Queue::<()>::default();
-        let second = queue.lane(Span::from_secs(1));
-        assert_ne!(queue.lane(Span::from_secs(2)), second);
-        assert_eq!(queue.lane(Span::from_millis(1000)), second);
+        let second = queue.lane(SimDuration::from_secs(1));
+        assert_ne!(queue.lane(SimDuration::from_secs(2)), second);
+        assert_eq!(queue.lane(SimDuration::from_millis(1000)), second);
     }
 }

@@ -1,12 +1,12 @@
 //! What a run or a study found, as plain data: figures with their uncertainty, series over time.
 //!
-//! Models and reports meet only here. A [`Figure`] belongs to a subject of some kind ("service",
+//! Models and reports meet only here. A [`MetricValue`] belongs to a subject of some kind ("service",
 //! "workload", "region"; the run itself has kind "run"), so a new part of the world adds figures
 //! without adding types.
 
 use serde::Serialize;
 
-use crate::figure::Figure;
+use crate::figure::MetricValue;
 use crate::stats::Histogram;
 use crate::why::Why;
 
@@ -35,7 +35,7 @@ pub struct Results {
     /// Virtual seconds at the start of each replication that no figure includes.
     pub warm_up_seconds: f64,
     /// Figures, grouped by kind and subject.
-    pub figures: Vec<Figure>,
+    pub figures: Vec<MetricValue>,
     /// Figures over time, of the first replication; "spread" alone is of all of them.
     pub series: Vec<Series>,
     /// Whole distributions, over all replications.
@@ -49,7 +49,7 @@ pub struct Results {
     /// In how many replications customers were served badly for a while.
     pub troubled: u32,
     /// When that was in the first of those, the worst first.
-    pub troubles: Vec<Trouble>,
+    pub troubles: Vec<DegradedPeriod>,
     /// What the system showed of each principle of resilience when it was tried; empty unless somebody asked.
     pub scorecard: Vec<Score>,
 }
@@ -102,7 +102,7 @@ impl Mark {
 
 /// A stretch of a replication in which customers were served badly.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Trouble {
+pub struct DegradedPeriod {
     /// Whose requests: those of a "workload", or of customers in a "region".
     pub kind: String,
     /// The workload's or the region's name.
@@ -158,7 +158,7 @@ pub struct Alarm {
     pub paged_after_s: Option<f64>,
 }
 
-impl Trouble {
+impl DegradedPeriod {
     /// The share of requests that went badly.
     pub fn share(&self) -> f64 {
         (self.failed + self.late) as f64 / self.ended as f64
@@ -379,17 +379,17 @@ impl Table {
 
 impl Results {
     /// The figure `name` of `subject` of `kind`, if it was measured.
-    pub fn figure(&self, kind: &str, subject: &str, name: &str) -> Option<&Figure> {
+    pub fn figure(&self, kind: &str, subject: &str, name: &str) -> Option<&MetricValue> {
         self.of_kind(kind).find(|figure| figure.metric.subject == subject && figure.metric.name == name)
     }
 
     /// An alias of [`Results::figure`].
-    pub fn metric(&self, kind: &str, subject: &str, name: &str) -> Option<&Figure> {
+    pub fn metric(&self, kind: &str, subject: &str, name: &str) -> Option<&MetricValue> {
         self.figure(kind, subject, name)
     }
 
     /// The figures of all subjects of `kind`.
-    pub fn of_kind(&self, kind: &str) -> impl Iterator<Item = &Figure> {
+    pub fn of_kind(&self, kind: &str) -> impl Iterator<Item = &MetricValue> {
         self.figures.iter().filter(move |figure| figure.metric.kind == kind)
     }
 
@@ -414,3 +414,7 @@ impl Results {
         self.series.iter().find(|series| series.name == name)
     }
 }
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `DegradedPeriod`")]
+pub use self::DegradedPeriod as Trouble;

@@ -3,7 +3,7 @@
 //! A model owns a stream named after what it is ("workload/web/arrivals"), so adding a pod, a fault
 //! or an observer shifts nobody else's draws. ChaCha8 costs about 2 ns a number but 300 bytes of
 //! state, so streams are dozens, not thousands; what belongs to one request is drawn from
-//! [`Draws`], a SplitMix64 sequence (Steele, Lea, Flood 2014) that starts at a number drawn from
+//! [`RequestRng`], a SplitMix64 sequence (Steele, Lea, Flood 2014) that starts at a number drawn from
 //! its workload's stream. Two strategies thus face the very same customers.
 
 use rand_chacha::ChaCha8Rng;
@@ -82,14 +82,14 @@ impl Draw for Rng {
 
 /// The draws of one request: SplitMix64 from a number that its workload's stream gave.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Draws(u64);
+pub struct RequestRng(u64);
 
 const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
 
-impl Draws {
+impl RequestRng {
     /// The sequence that starts at `seed`.
-    pub const fn new(seed: u64) -> Draws {
-        Draws(seed)
+    pub const fn new(seed: u64) -> RequestRng {
+        RequestRng(seed)
     }
 
     /// The number that the sequence goes on from: another for another request, and for each part of it.
@@ -99,12 +99,12 @@ impl Draws {
 
     /// An independent sequence for the part of this request's work called `part`; does not draw.
     #[inline]
-    pub const fn branch(self, part: u64) -> Draws {
-        Draws(mix(self.0 ^ mix(part.wrapping_add(GOLDEN))))
+    pub const fn branch(self, part: u64) -> RequestRng {
+        RequestRng(mix(self.0 ^ mix(part.wrapping_add(GOLDEN))))
     }
 }
 
-impl Draw for Draws {
+impl Draw for RequestRng {
     #[inline]
     fn next_u64(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(GOLDEN);
@@ -139,6 +139,10 @@ pub fn hash_words(words: &[u64]) -> u64 {
     words.iter().fold(0, |hash, word| mix(hash ^ word))
 }
 
+#[doc(hidden)]
+#[deprecated(note = "renamed to `RequestRng`")]
+pub use self::RequestRng as Draws;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -156,7 +160,7 @@ mod tests {
     #[test]
     fn splitmix_yields_its_published_sequence() {
         // The reference vector of seed 1234567.
-        let mut draws = Draws::new(1_234_567);
+        let mut draws = RequestRng::new(1_234_567);
         let got: Vec<u64> = (0..5).map(|_| draws.next_u64()).collect();
         let published = [
             6_457_827_717_110_365_317,

@@ -9,7 +9,7 @@
 use std::collections::BTreeMap;
 
 use crate::rng::hash_words;
-use crate::{Draw, Draws, Seed, Time};
+use crate::{Draw, RequestRng, Seed, Time};
 
 /// So many cases are drawn before any is made of another.
 const SWARM: u64 = 16;
@@ -22,10 +22,10 @@ pub trait Space {
     type Case: Clone;
 
     /// Any case.
-    fn draw(&self, draws: &mut Draws) -> Self::Case;
+    fn draw(&self, draws: &mut RequestRng) -> Self::Case;
 
     /// A case like `case`, which was in a rare state at `moment`.
-    fn vary(&self, case: &Self::Case, moment: Time, draws: &mut Draws) -> Self::Case;
+    fn vary(&self, case: &Self::Case, moment: Time, draws: &mut RequestRng) -> Self::Case;
 }
 
 /// The abstract states that a run has been in, each with the first time.
@@ -49,7 +49,7 @@ struct State {
 
 /// Proposes cases, and learns from their runs.
 pub struct Explorer<C> {
-    draws: Draws,
+    draws: RequestRng,
     learnt: u64,
     corpus: Vec<C>,
     states: BTreeMap<u64, State>,
@@ -58,7 +58,7 @@ pub struct Explorer<C> {
 impl<C: Clone> Explorer<C> {
     /// One that knows nothing. As long as it learns nothing, it searches at random.
     pub fn new(seed: Seed) -> Explorer<C> {
-        let draws = Draws::new(seed.stream("search").next_u64());
+        let draws = RequestRng::new(seed.stream("search").next_u64());
         Explorer { draws, learnt: 0, corpus: Vec::new(), states: BTreeMap::new() }
     }
 
@@ -69,7 +69,7 @@ impl<C: Clone> Explorer<C> {
 
     /// The next case to try.
     pub fn propose(&mut self, space: &impl Space<Case = C>) -> C {
-        let mut draws = Draws::new(self.draws.next_u64());
+        let mut draws = RequestRng::new(self.draws.next_u64());
         let is_guided = self.learnt >= SWARM && !draws.chance(FRESH);
         match is_guided.then(|| self.rare(&mut draws)).flatten() {
             Some((case, moment)) => space.vary(&self.corpus[case], moment, &mut draws),
@@ -78,7 +78,7 @@ impl<C: Clone> Explorer<C> {
     }
 
     /// The way to a state, which is the likelier the fewer runs have been there.
-    fn rare(&self, draws: &mut Draws) -> Option<(usize, Time)> {
+    fn rare(&self, draws: &mut RequestRng) -> Option<(usize, Time)> {
         let weight = |state: &State| 1.0 / (f64::from(state.runs) * f64::from(state.runs));
         let mut left = draws.unit() * self.states.values().map(weight).sum::<f64>();
         let drawn = self.states.values().find(|state| {
@@ -143,11 +143,11 @@ mod tests {
     impl Space for Lock {
         type Case = Vec<usize>;
 
-        fn draw(&self, draws: &mut Draws) -> Vec<usize> {
+        fn draw(&self, draws: &mut RequestRng) -> Vec<usize> {
             (0..6).map(|_| draws.below(10)).collect()
         }
 
-        fn vary(&self, case: &Vec<usize>, moment: Time, draws: &mut Draws) -> Vec<usize> {
+        fn vary(&self, case: &Vec<usize>, moment: Time, draws: &mut RequestRng) -> Vec<usize> {
             let kept = moment.as_nanos() as usize;
             [&case[..kept], &self.draw(draws)[kept..]].concat()
         }

@@ -31,8 +31,8 @@
 use std::hash::{Hash, Hasher};
 
 use crate::digest::Digest;
-use crate::queue::{Lane, Queue, Ticket};
-use crate::time::{Span, Time};
+use crate::queue::{EventHandle, Lane, Queue};
+use crate::time::{SimDuration, Time};
 
 /// What is simulated: state, and what each event does to it.
 pub trait World: Sized {
@@ -65,9 +65,9 @@ pub struct Cx<'a, W: World> {
 
 impl<W: World> Cx<'_, W> {
     /// Schedules `event` after `delay`; with no delay it runs in this instant, after what is
-    /// already scheduled for it. [`Span::MAX`] means never.
+    /// already scheduled for it. [`SimDuration::MAX`] means never.
     #[inline]
-    pub fn after(&mut self, delay: Span, event: W::Event) -> Ticket {
+    pub fn after(&mut self, delay: SimDuration, event: W::Event) -> EventHandle {
         self.queue.push(self.now + delay, event)
     }
 
@@ -76,26 +76,26 @@ impl<W: World> Cx<'_, W> {
     /// # Panics
     /// If `time` is in the past.
     #[inline(always)]
-    pub fn at(&mut self, time: Time, event: W::Event) -> Ticket {
+    pub fn at(&mut self, time: Time, event: W::Event) -> EventHandle {
         assert!(time >= self.now, "an event cannot be scheduled in the past: {time} is before {}", self.now);
         self.queue.push(time, event)
     }
 
     /// The lane of the fixed delay `delay`, made on first use; equal delays share one. Ask once and
     /// keep it: lanes are for the delays that recur, such as a timeout.
-    pub fn lane(&mut self, delay: Span) -> Lane {
+    pub fn lane(&mut self, delay: SimDuration) -> Lane {
         self.queue.lane(delay)
     }
 
     /// Schedules `event` after the delay of `lane`: the same as [`Cx::after`], for less.
     #[inline]
-    pub fn after_lane(&mut self, lane: Lane, event: W::Event) -> Ticket {
+    pub fn after_lane(&mut self, lane: Lane, event: W::Event) -> EventHandle {
         self.queue.push_lane(lane, self.now, event)
     }
 
     /// Cancels a pending event, even one of this instant; false if it has run or was cancelled.
     #[inline]
-    pub fn cancel(&mut self, ticket: Ticket) -> bool {
+    pub fn cancel(&mut self, ticket: EventHandle) -> bool {
         self.queue.cancel(ticket)
     }
 
@@ -110,10 +110,16 @@ impl<W: World> Cx<'_, W> {
         self.queue.is_halted()
     }
 
-    /// Tells `fact` to the observers.
+    /// Sends `fact` to the observers.
     #[inline]
-    pub fn tell(&mut self, fact: W::Fact) {
+    pub fn emit(&mut self, fact: W::Fact) {
         self.facts.push(fact);
+    }
+
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `emit`")]
+    pub fn tell(&mut self, fact: W::Fact) {
+        self.emit(fact);
     }
 }
 
@@ -348,11 +354,11 @@ mod tests {
             match event {
                 Event::Note(id) => {
                     self.0.push((cx.now.as_nanos(), id));
-                    cx.tell(id);
+                    cx.emit(id);
                 }
-                Event::NoteNow(id) => _ = cx.after(Span::ZERO, Event::Note(id)),
+                Event::NoteNow(id) => _ = cx.after(SimDuration::ZERO, Event::Note(id)),
                 Event::NoteNowAndCancel(id) => {
-                    let ticket = cx.after(Span::ZERO, Event::Note(id));
+                    let ticket = cx.after(SimDuration::ZERO, Event::Note(id));
                     assert!(cx.cancel(ticket) && !cx.cancel(ticket));
                 }
                 Event::Halt => cx.halt(),
@@ -377,7 +383,7 @@ mod tests {
     #[test]
     fn events_of_one_instant_run_in_the_order_of_scheduling() {
         let mut sim = sim(&[(5, Event::NoteNow(1)), (5, Event::Note(2)), (3, Event::Note(3))]);
-        let lane = sim.prime(|_, cx| cx.lane(Span::from_nanos(5)));
+        let lane = sim.prime(|_, cx| cx.lane(SimDuration::from_nanos(5)));
         sim.prime(|_, cx| _ = cx.after_lane(lane, Event::Note(4)));
         sim.prime(|_, cx| _ = cx.at(at(5), Event::Note(5)));
         sim.run_until(at(5));

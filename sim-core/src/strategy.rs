@@ -19,7 +19,7 @@ pub struct Listing {
 
 /// A change worth trying when a day goes badly: `gameday advise` tries it on the same customers.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Lever {
+pub struct CandidateChange {
     /// What it brings, in a few plain words: "newest first".
     pub about: String,
     /// What is set, below the thing that offers it; empty for the thing itself.
@@ -30,21 +30,21 @@ pub struct Lever {
     pub is_choice: bool,
 }
 
-impl Lever {
+impl CandidateChange {
     /// Sets `path` to `value`.
-    pub fn new(path: &str, value: impl ToString, about: impl Into<String>) -> Lever {
-        Lever { about: about.into(), path: path.to_owned(), value: value.to_string(), is_choice: false }
+    pub fn new(path: &str, value: impl ToString, about: impl Into<String>) -> CandidateChange {
+        CandidateChange { about: about.into(), path: path.to_owned(), value: value.to_string(), is_choice: false }
     }
 
     /// The same, about which of several servers is asked.
-    pub fn of_choice(self) -> Lever {
-        Lever { is_choice: true, ..self }
+    pub fn of_choice(self) -> CandidateChange {
+        CandidateChange { is_choice: true, ..self }
     }
 
     /// The same, as the thing at `path` offers it that holds the one which offers it now.
-    pub fn below(self, path: &str) -> Lever {
+    pub fn below(self, path: &str) -> CandidateChange {
         let path = if self.path.is_empty() { path.to_owned() } else { format!("{path}.{}", self.path) };
-        Lever { path, ..self }
+        CandidateChange { path, ..self }
     }
 }
 
@@ -66,6 +66,7 @@ impl Lever {
 macro_rules! strategies {
     (
         $(#[doc = $family:literal])+
+        $(#[serde(rename = $schema_name:literal)])?
         pub enum $name:ident: $trait:path {
             $(#[doc = $about:literal] $variant:ident($settings:ty) $(=> $instead:literal)?,)+
         }
@@ -73,6 +74,7 @@ macro_rules! strategies {
         $(#[doc = $family])+
         #[derive(Clone, Debug, PartialEq, ::serde::Serialize, ::serde::Deserialize, $crate::strategy::JsonSchema)]
         #[serde(deny_unknown_fields)]
+        $(#[serde(rename = $schema_name)])?
         pub enum $name {
             $(#[doc = $about] $variant($settings),)+
         }
@@ -91,10 +93,10 @@ macro_rules! strategies {
             }
 
             /// The other strategies of this family that are worth trying instead, as they are by default.
-            pub fn others(&self) -> Vec<$crate::strategy::Lever> {
+            pub fn others(&self) -> Vec<$crate::strategy::CandidateChange> {
                 let all: &[(&str, &str)] = &[$($((stringify!($variant), $instead),)?)+];
                 let others = all.iter().filter(|(name, _)| *name != self.name());
-                others.map(|(name, about)| $crate::strategy::Lever::new("", format!("{name}()"), *about)).collect()
+                others.map(|(name, about)| $crate::strategy::CandidateChange::new("", format!("{name}()"), *about)).collect()
             }
         }
 
@@ -109,3 +111,7 @@ macro_rules! strategies {
         }
     };
 }
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `CandidateChange`")]
+pub use self::CandidateChange as Lever;

@@ -1,4 +1,4 @@
-//! Virtual time: [`Time`] is an instant, [`Span`] a length, both whole nanoseconds in a `u64`.
+//! Virtual time: [`Time`] is an instant, [`SimDuration`] a length, both whole nanoseconds in a `u64`.
 //!
 //! Integers, because sums of floats depend on their order and two events "at the same time" must
 //! compare equal. 64 bits of nanoseconds reach 584 years. In a file a span is written with its
@@ -16,8 +16,15 @@ use crate::units::{self, unfit};
 pub struct Time(u64);
 
 /// A length of virtual time in nanoseconds.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Span(u64);
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct SimDuration(u64);
+
+// The fingerprints of stored runs hash this text, so it keeps the type's first name.
+impl fmt::Debug for SimDuration {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Span").field(&self.0).finish()
+    }
+}
 
 impl Time {
     /// The beginning of every run.
@@ -37,52 +44,52 @@ impl Time {
 
     /// Seconds since the beginning, for display and plots.
     pub fn as_secs_f64(self) -> f64 {
-        Span(self.0).as_secs_f64()
+        SimDuration(self.0).as_secs_f64()
     }
 
     /// How long after `earlier` this instant is; zero if it is not after it.
-    pub const fn since(self, earlier: Time) -> Span {
-        Span(self.0.saturating_sub(earlier.0))
+    pub const fn since(self, earlier: Time) -> SimDuration {
+        SimDuration(self.0.saturating_sub(earlier.0))
     }
 }
 
-impl Span {
+impl SimDuration {
     /// No time at all.
-    pub const ZERO: Span = Span(0);
+    pub const ZERO: SimDuration = SimDuration(0);
     /// Longer than any run.
-    pub const MAX: Span = Span(u64::MAX);
+    pub const MAX: SimDuration = SimDuration(u64::MAX);
 
     /// A span of whole nanoseconds.
-    pub const fn from_nanos(nanos: u64) -> Span {
-        Span(nanos)
+    pub const fn from_nanos(nanos: u64) -> SimDuration {
+        SimDuration(nanos)
     }
 
     /// A span of whole microseconds.
-    pub const fn from_micros(micros: u64) -> Span {
-        Span(micros * 1_000)
+    pub const fn from_micros(micros: u64) -> SimDuration {
+        SimDuration(micros * 1_000)
     }
 
     /// A span of whole milliseconds.
-    pub const fn from_millis(millis: u64) -> Span {
-        Span(millis * 1_000_000)
+    pub const fn from_millis(millis: u64) -> SimDuration {
+        SimDuration(millis * 1_000_000)
     }
 
     /// A span of whole seconds.
-    pub const fn from_secs(secs: u64) -> Span {
-        Span(secs * 1_000_000_000)
+    pub const fn from_secs(secs: u64) -> SimDuration {
+        SimDuration(secs * 1_000_000_000)
     }
 
     /// A span of `secs` seconds, rounded to the nearest nanosecond; negative and not-a-number give
-    /// zero, what is too long gives [`Span::MAX`].
-    pub fn from_secs_f64(secs: f64) -> Span {
-        Span::from_nanos_f64(secs * 1e9)
+    /// zero, what is too long gives [`SimDuration::MAX`].
+    pub fn from_secs_f64(secs: f64) -> SimDuration {
+        SimDuration::from_nanos_f64(secs * 1e9)
     }
 
     /// A span of `nanos` nanoseconds, rounded to the nearest; negative and not-a-number give zero,
-    /// what is too long gives [`Span::MAX`].
-    pub fn from_nanos_f64(nanos: f64) -> Span {
+    /// what is too long gives [`SimDuration::MAX`].
+    pub fn from_nanos_f64(nanos: f64) -> SimDuration {
         // `as` saturates, and maps NaN to zero.
-        Span((nanos + 0.5) as u64)
+        SimDuration((nanos + 0.5) as u64)
     }
 
     /// Nanoseconds.
@@ -101,64 +108,64 @@ impl Span {
     }
 
     /// This span times `factor`, rounded to the nearest nanosecond; saturates like
-    /// [`Span::from_nanos_f64`].
-    pub fn scale(self, factor: f64) -> Span {
-        Span::from_nanos_f64(self.0 as f64 * factor)
+    /// [`SimDuration::from_nanos_f64`].
+    pub fn scale(self, factor: f64) -> SimDuration {
+        SimDuration::from_nanos_f64(self.0 as f64 * factor)
     }
 
     /// The difference, or zero where `other` is longer.
-    pub const fn saturating_sub(self, other: Span) -> Span {
-        Span(self.0.saturating_sub(other.0))
+    pub const fn saturating_sub(self, other: SimDuration) -> SimDuration {
+        SimDuration(self.0.saturating_sub(other.0))
     }
 }
 
 /// Adding saturates: "never" plus anything is still never.
-impl Add<Span> for Time {
+impl Add<SimDuration> for Time {
     type Output = Time;
-    fn add(self, span: Span) -> Time {
+    fn add(self, span: SimDuration) -> Time {
         Time(self.0.saturating_add(span.0))
     }
 }
 
-impl Add for Span {
-    type Output = Span;
-    fn add(self, other: Span) -> Span {
-        Span(self.0.saturating_add(other.0))
+impl Add for SimDuration {
+    type Output = SimDuration;
+    fn add(self, other: SimDuration) -> SimDuration {
+        SimDuration(self.0.saturating_add(other.0))
     }
 }
 
-impl AddAssign for Span {
-    fn add_assign(&mut self, other: Span) {
+impl AddAssign for SimDuration {
+    fn add_assign(&mut self, other: SimDuration) {
         *self = *self + other;
     }
 }
 
 /// Panics if `other` is longer: a negative span is a broken invariant.
-impl Sub for Span {
-    type Output = Span;
-    fn sub(self, other: Span) -> Span {
+impl Sub for SimDuration {
+    type Output = SimDuration;
+    fn sub(self, other: SimDuration) -> SimDuration {
         assert!(other <= self, "a span cannot be negative: {self} - {other}");
-        Span(self.0 - other.0)
+        SimDuration(self.0 - other.0)
     }
 }
 
-impl Mul<u64> for Span {
-    type Output = Span;
-    fn mul(self, factor: u64) -> Span {
-        Span(self.0.saturating_mul(factor))
+impl Mul<u64> for SimDuration {
+    type Output = SimDuration;
+    fn mul(self, factor: u64) -> SimDuration {
+        SimDuration(self.0.saturating_mul(factor))
     }
 }
 
-impl Div<u64> for Span {
-    type Output = Span;
-    fn div(self, divisor: u64) -> Span {
-        Span(self.0 / divisor)
+impl Div<u64> for SimDuration {
+    type Output = SimDuration;
+    fn div(self, divisor: u64) -> SimDuration {
+        SimDuration(self.0 / divisor)
     }
 }
 
-impl Sum for Span {
-    fn sum<I: Iterator<Item = Span>>(spans: I) -> Span {
-        spans.fold(Span::ZERO, Add::add)
+impl Sum for SimDuration {
+    fn sum<I: Iterator<Item = SimDuration>>(spans: I) -> SimDuration {
+        spans.fold(SimDuration::ZERO, Add::add)
     }
 }
 
@@ -173,9 +180,9 @@ const UNITS: &[(&str, u64)] = &[
 ];
 
 /// Reads `"250ms"`, `"1.5s"` or several parts from large to small, `"1h30min"`.
-impl FromStr for Span {
+impl FromStr for SimDuration {
     type Err = String;
-    fn from_str(text: &str) -> Result<Span, String> {
+    fn from_str(text: &str) -> Result<SimDuration, String> {
         const EXPECTED: &str = "a duration with a unit (d, h, min, s, ms, us, ns), such as \"250ms\" or \"1h30min\"";
         let mut total = 0.0;
         let mut exact: u64 = 0;
@@ -197,15 +204,15 @@ impl FromStr for Span {
             }
             rest = after.trim_start();
         }
-        match Span(exact) + Span::from_nanos_f64(total) {
-            Span::MAX => Err(unfit(text, "a duration of at most 584 years, 213503d")),
+        match SimDuration(exact) + SimDuration::from_nanos_f64(total) {
+            SimDuration::MAX => Err(unfit(text, "a duration of at most 584 years, 213503d")),
             span => Ok(span),
         }
     }
 }
 
 /// Writes the shortest exact form: `250ms`, `1h30min`, `1500us`.
-impl fmt::Display for Span {
+impl fmt::Display for SimDuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.0 == 0 {
             return f.write_str("0s");
@@ -226,11 +233,15 @@ impl fmt::Display for Span {
 
 impl fmt::Display for Time {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        Span(self.0).fmt(f)
+        SimDuration(self.0).fmt(f)
     }
 }
 
-units::serde_as_text!(Span, "a duration with a unit, such as \"250ms\"");
+units::serde_as_text!(SimDuration, "a duration with a unit, such as \"250ms\"", schema_name = "Span");
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `SimDuration`")]
+pub use self::SimDuration as Span;
 
 #[cfg(test)]
 mod tests {
@@ -247,28 +258,28 @@ mod tests {
             ("2d", 172_800_000_000_000),
             ("3us", 3_000),
         ] {
-            assert_eq!(text.parse::<Span>().unwrap(), Span(nanos), "{text}");
+            assert_eq!(text.parse::<SimDuration>().unwrap(), SimDuration(nanos), "{text}");
         }
         for span in [0, 1, 1_500, 250_000_000, 1_500_000_000, 5_400_000_000_000, 61_001_000_000] {
-            let shown = Span(span).to_string();
-            assert_eq!(shown.parse::<Span>().unwrap(), Span(span), "{shown}");
+            let shown = SimDuration(span).to_string();
+            assert_eq!(shown.parse::<SimDuration>().unwrap(), SimDuration(span), "{shown}");
         }
-        assert_eq!(Span(1_500_000_000).to_string(), "1s500ms");
+        assert_eq!(SimDuration(1_500_000_000).to_string(), "1s500ms");
     }
 
     #[test]
     fn a_span_without_its_unit_is_refused() {
         for text in ["", "250", "ms", "250 m", "-1s", "1ms1s", "1e3s", "NaNs", "1.2.3s"] {
-            let error = text.parse::<Span>().unwrap_err().to_string();
+            let error = text.parse::<SimDuration>().unwrap_err().to_string();
             assert!(error.contains("a duration with a unit"), "{text}: {error}");
         }
     }
 
     #[test]
     fn time_saturates_at_never() {
-        assert_eq!(Time::MAX + Span(1), Time::MAX);
-        assert_eq!(Time(5).since(Time(9)), Span::ZERO);
-        assert_eq!(Span::from_secs_f64(-1.0), Span::ZERO);
-        assert_eq!(Span::from_secs_f64(f64::INFINITY), Span::MAX);
+        assert_eq!(Time::MAX + SimDuration(1), Time::MAX);
+        assert_eq!(Time(5).since(Time(9)), SimDuration::ZERO);
+        assert_eq!(SimDuration::from_secs_f64(-1.0), SimDuration::ZERO);
+        assert_eq!(SimDuration::from_secs_f64(f64::INFINITY), SimDuration::MAX);
     }
 }

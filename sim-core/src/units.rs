@@ -25,9 +25,12 @@ pub(crate) fn split_quantity(text: &str) -> Option<(&str, &str, &str)> {
 /// Serialises a type as its text and reads it back with its `FromStr`.
 macro_rules! serde_as_text {
     ($type:ty, $expected:literal) => {
+        $crate::units::serde_as_text!($type, $expected, schema_name = stringify!($type));
+    };
+    ($type:ty, $expected:literal, schema_name = $name:expr) => {
         impl schemars::JsonSchema for $type {
             fn schema_name() -> std::borrow::Cow<'static, str> {
-                stringify!($type).into()
+                $name.into()
             }
 
             fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {

@@ -151,7 +151,7 @@ fn with_sign(x: f64, word: u64) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rng::{Draws, Seed};
+    use crate::rng::{RequestRng, Seed};
 
     fn assert_closed(layers: &Layers, area: f64, curve: impl Fn(f64) -> f64) {
         for i in 1..=LAYERS {
@@ -184,7 +184,7 @@ mod tests {
 
     #[test]
     fn draws_follow_their_distribution_functions() {
-        let mut draws = Draws::new(1);
+        let mut draws = RequestRng::new(1);
         let sample = (0..MANY).map(|_| exponential(&mut draws)).collect();
         assert!(kolmogorov_smirnov(sample, |x| -libm::expm1(-x)) < KS_LIMIT);
         let sample = (0..MANY).map(|_| normal(&mut draws)).collect();
@@ -196,7 +196,7 @@ mod tests {
 
     #[test]
     fn tails_beyond_the_base_have_their_share_and_shape() {
-        let mut draws = Draws::new(2);
+        let mut draws = RequestRng::new(2);
         let beyond: Vec<f64> =
             (0..2 * MANY).map(|_| exponential(&mut draws) - EXPONENTIAL_TAIL).filter(|x| *x > 0.0).collect();
         let expected = 2.0 * MANY as f64 * libm::exp(-EXPONENTIAL_TAIL);
@@ -210,7 +210,7 @@ mod tests {
 
     #[test]
     fn a_seed_gives_these_bits_on_every_machine() {
-        let mut draws = Draws::new(3);
+        let mut draws = RequestRng::new(3);
         let mut hash = 0;
         for _ in 0..10_000 {
             hash = crate::rng::hash_words(&[hash, exponential(&mut draws).to_bits(), normal(&mut draws).to_bits()]);

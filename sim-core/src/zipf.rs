@@ -74,7 +74,7 @@ impl Zipf {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rng::Draws;
+    use crate::rng::RequestRng;
 
     /// How far Pearson's statistic is from its mean, in standard deviations of the chi-square law.
     ///
@@ -82,7 +82,7 @@ mod tests {
     fn deviation(keys: u64, exponent: f64, edges: &[u64], seed: u64) -> f64 {
         const DRAWS: usize = 100_000;
         let zipf = Zipf::new(keys, exponent);
-        let mut draws = Draws::new(seed);
+        let mut draws = RequestRng::new(seed);
         let mut counts = vec![0.0; edges.len()];
         for _ in 0..DRAWS {
             let rank = zipf.draw(&mut draws);
@@ -117,7 +117,7 @@ mod tests {
 
     #[test]
     fn extremes_stay_in_range() {
-        let mut draws = Draws::new(1);
+        let mut draws = RequestRng::new(1);
         for (keys, exponent) in
             [(1, 0.0), (1, 1.0), (1, 2.0), (2, 300.0), (1 << 53, 0.0), (1 << 53, 1.0), (1 << 53, 9.0)]
         {

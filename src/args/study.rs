@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use clap::Args;
 use scenarios::study::{Design, Share, WarmUp};
-use sim_core::{Ratio, Span};
+use sim_core::{Ratio, SimDuration};
 
 use super::{CHECKS, Format, Overrides, ProgressStyle, RESULTS, RUNS, WORK, threads};
 
@@ -119,7 +119,7 @@ pub(crate) struct AdviseArgs {
     pub(crate) file: String,
     /// How long it may take; with less than it needs it tells what it knows by then
     #[arg(long, value_name = "SPAN", default_value = "10min", value_parser = budget)]
-    pub(crate) budget: Span,
+    pub(crate) budget: SimDuration,
     /// How many runs it may take [default: as many as take some minutes]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) runs: Option<u64>,
@@ -163,7 +163,7 @@ pub(crate) struct SearchArgs {
     pub(crate) expect: Vec<String>,
     /// How long it may search and shrink [default: 10min, unless --runs is given]
     #[arg(help_heading = RUNS, long, value_name = "SPAN", value_parser = budget)]
-    pub(crate) budget: Option<Span>,
+    pub(crate) budget: Option<SimDuration>,
     /// How many runs that may take [default: 300, unless --budget is given]
     #[arg(help_heading = RUNS, long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) runs: Option<u64>,
@@ -190,9 +190,9 @@ pub(crate) struct SearchArgs {
     pub(crate) threads: Option<NonZeroUsize>,
 }
 
-fn budget(text: &str) -> Result<Span, String> {
+fn budget(text: &str) -> Result<SimDuration, String> {
     match text.parse()? {
-        Span::ZERO => Err("more than no time".to_owned()),
+        SimDuration::ZERO => Err("more than no time".to_owned()),
         span => Ok(span),
     }
 }
@@ -276,7 +276,7 @@ impl FromStr for Shard {
 fn warm_up(text: &str) -> Result<WarmUp, String> {
     match text {
         "auto" => Ok(WarmUp::Auto),
-        text => text.parse::<Span>().map(WarmUp::Constant).map_err(|error| error.to_string()),
+        text => text.parse::<SimDuration>().map(WarmUp::Constant).map_err(|error| error.to_string()),
     }
 }
 

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use scenarios::Loaded;
 use scenarios::run::Run;
-use scenarios::study::{CellName, Claim, Fingerprint, Got, Piece, Store, gather};
+use scenarios::study::{CellName, Claim, ClaimResult, Fingerprint, Piece, Store, gather};
 
 use crate::folder::Folder;
 use crate::stored::Simulator;
@@ -47,7 +47,7 @@ impl Cells {
     /// Waits until no other process that shares it writes results, and keeps them from that until the claim is dropped.
     pub(crate) fn take_turn(&self) -> io::Result<impl Sized + use<>> {
         let results = CellName { point: Fingerprint(0), replication: 0 };
-        gather(&[results], |name| Ok(self.claim(*name)?.map_or(Got::Claimed, Got::Done)))
+        gather(&[results], |name| Ok(self.claim(*name)?.map_or(ClaimResult::Claimed, ClaimResult::Done)))
     }
 
     /// The body of the cell at `path`, if this simulator produced it.

@@ -67,7 +67,7 @@ fn seconds_a_run(prepared: &Prepared, stop: &AtomicBool) -> f64 {
     for index in 0..tried {
         let loaded = &prepared.scenarios[index * points.len() / tried];
         let mut piece = loaded.scenario.clone();
-        (piece.duration, piece.warm_up, piece.replications) = (piece.duration / PIECE, sim_core::Span::ZERO, 1);
+        (piece.duration, piece.warm_up, piece.replications) = (piece.duration / PIECE, sim_core::SimDuration::ZERO, 1);
         let begun = Instant::now();
         run::run(&piece, &loaded.inputs, &(), stop);
         seconds += begun.elapsed().as_secs_f64() * PIECE as f64;

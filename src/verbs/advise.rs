@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 use anyhow::Context;
-use scenarios::study::{Advice, Cure, Factor, INDIFFERENCE, Request, Share, Standing, Store, Work};
+use scenarios::study::{Advice, Factor, INDIFFERENCE, Mitigation, Request, Share, Standing, Store, Work};
 use scenarios::text::{Code, Diagnostic, Diagnostics};
 use serde_json::json;
 use sim_core::figure::{Attention, Metric};
@@ -94,7 +94,7 @@ fn request(args: &AdviseArgs) -> Result<(Request, Vec<Factor>), Diagnostics> {
 fn data(advice: &Advice) -> serde_json::Value {
     let metric = &advice.results.metrics[advice.metric];
     let value = |point: usize| &advice.results.points[point].estimates[advice.metric];
-    let cure = |cure: &Cure| {
+    let cure = |cure: &Mitigation| {
         json!({
             "change": advice.results.points[cure.point].label,
             "set": cure.set,

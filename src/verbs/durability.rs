@@ -7,7 +7,7 @@
 use clap::CommandFactory;
 use clap::error::ErrorKind;
 use serde_json::{Map, json};
-use sim_core::Span;
+use sim_core::SimDuration;
 use sim_core::stats::redundancy::{Backups, Redundancy, YEAR};
 
 use crate::args::{Cli, DurabilityArgs, Format};
@@ -52,7 +52,7 @@ pub(crate) fn durability(args: &DurabilityArgs, console: &Console) -> anyhow::Re
             only_if(years == YEARS_MAX, "more than "),
             rounded(years),
             only_if(down == DOWN_MIN, "less than "),
-            Span::from_secs(down.round() as u64),
+            SimDuration::from_secs(down.round() as u64),
         ));
         object.insert("loss_within_a_year".to_owned(), json!(loss));
         object.insert("nines".to_owned(), json!(nines));

@@ -10,9 +10,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::Context;
 use scenarios::study::{Fingerprint, Progress, Store};
-use search::{Blow, Finding, Goal, Limits, Subject};
+use search::{Finding, Goal, Limits, ScheduledFault, Subject};
 use serde_json::{Value, json};
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use crate::args::{Format, SearchArgs};
 use crate::command;
@@ -23,10 +23,10 @@ use crate::interrupt;
 use crate::progress::StudyReporter;
 use crate::stored::{Simulator, data, marked};
 use crate::study::{Cells, threads};
-use told::{Account, Told};
+use told::{Account, SearchReport};
 
 /// Where neither runs nor time are given, a search ends with whichever of these is over first.
-const USUAL: (u64, Span) = (300, Span::from_secs(600));
+const USUAL: (u64, SimDuration) = (300, SimDuration::from_secs(600));
 /// Schedules that a folder remembers.
 const KNOWN_MAX: usize = 20;
 
@@ -61,7 +61,8 @@ pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exi
     let outcome = outcome.context("cannot keep a finished run")?;
     let account =
         outcome.finding.as_ref().and_then(|finding| threads.install(|| Account::of(&subject, finding, interrupted)));
-    let mut told = Told { subject: &subject, outcome: &outcome, account: account.unwrap_or_default(), file: None };
+    let mut told =
+        SearchReport { subject: &subject, outcome: &outcome, account: account.unwrap_or_default(), file: None };
     let kept = keep(cells, &mut told, args);
     match args.format {
         Format::Json => console.result(&format!("{:#}\n", marked(told.data())))?,
@@ -85,7 +86,7 @@ pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exi
 }
 
 /// The schedules that broke it before. Shards go by what was known when the first of them began, however late they come.
-fn known(folder: &Folder, subject: &Subject, args: &SearchArgs) -> anyhow::Result<Vec<Vec<Blow>>> {
+fn known(folder: &Folder, subject: &Subject, args: &SearchArgs) -> anyhow::Result<Vec<Vec<ScheduledFault>>> {
     let of = args.shard.as_ref().map(|_| json!([Fingerprint::of(&subject.given), args.expect, args.runs]));
     let plan = folder::plan(folder.place()).filter(|plan| Some(&plan["of"]) == of.as_ref()).unwrap_or_else(|| {
         let known = folder::manifest(folder.place()).unwrap_or_default();
@@ -98,14 +99,14 @@ fn known(folder: &Folder, subject: &Subject, args: &SearchArgs) -> anyhow::Resul
 }
 
 /// The schedules that a manifest or a plan in `place` remembers.
-fn remembered(kept: &Value, place: &Path) -> anyhow::Result<Vec<Vec<Blow>>> {
+fn remembered(kept: &Value, place: &Path) -> anyhow::Result<Vec<Vec<ScheduledFault>>> {
     let schedules = serde_json::from_value(kept["search"].clone()).map(Option::unwrap_or_default);
     schedules
         .with_context(|| format!("the fault schedules in {} are damaged; --out names another folder", place.display()))
 }
 
 /// Writes the folder, and the finding into it.
-fn keep(cells: Cells, told: &mut Told<'_>, args: &SearchArgs) -> anyhow::Result<()> {
+fn keep(cells: Cells, told: &mut SearchReport<'_>, args: &SearchArgs) -> anyhow::Result<()> {
     let _turn = cells.take_turn()?;
     let mut folder = cells.folder;
     let (place, finding) = (folder.place().to_owned(), told.outcome.finding.as_ref());
@@ -157,7 +158,7 @@ fn body(text: &str) -> String {
 }
 
 /// The finding as a file: what is known of it, then the scenario.
-fn scenario(told: &Told<'_>, finding: &Finding, args: &SearchArgs) -> String {
+fn scenario(told: &SearchReport<'_>, finding: &Finding, args: &SearchArgs) -> String {
     let command = command::command(std::slice::from_ref(&args.file));
     let opening = format!("Found by: {command}\n\n{}", told.account.text(116));
     let opening: String =

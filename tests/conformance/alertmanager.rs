@@ -6,7 +6,7 @@ use monitoring::alertmanager::{Alert, Alertmanager, Config, Labels, Notification
 use monitoring::rules::Problem;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use crate::balance::each;
 use crate::case::Case;
@@ -94,17 +94,17 @@ fn notify(scenario: &Scenario, expected: &Value) -> Result<(), String> {
     let expected: Vec<Expected> = read(expected)?;
     let mut alertmanager = Alertmanager::new(scenario.config()?);
     let mut said = Vec::new();
-    let time = |seconds: f64| START + Span::from_secs_f64(seconds);
+    let time = |seconds: f64| START + SimDuration::from_secs_f64(seconds);
     for Event { at, what } in &scenario.events {
         let now = time(*at);
         said.extend(alertmanager.advance(now));
         match what {
             What::Fire { alert, started_before, ends_after } => {
                 let ends_at = match ends_after {
-                    None => Some(now + Span::from_secs(3600)),
-                    Some(after) => after.as_f64().map(|after| now + Span::from_secs_f64(after)),
+                    None => Some(now + SimDuration::from_secs(3600)),
+                    Some(after) => after.as_f64().map(|after| now + SimDuration::from_secs_f64(after)),
                 };
-                let age = Span::from_secs_f64(started_before.unwrap_or(0.0));
+                let age = SimDuration::from_secs_f64(started_before.unwrap_or(0.0));
                 let starts_at = Time::ZERO + (now.since(Time::ZERO) - age);
                 alertmanager.post(now, Alert { labels: alert.clone(), starts_at, ends_at });
             }
@@ -112,7 +112,7 @@ fn notify(scenario: &Scenario, expected: &Value) -> Result<(), String> {
                 alertmanager.post(now, Alert { labels: alert.clone(), starts_at: now, ends_at: Some(now) });
             }
             What::Silence { matchers, r#for } => {
-                let ends_at = now + Span::from_secs_f64(*r#for);
+                let ends_at = now + SimDuration::from_secs_f64(*r#for);
                 alertmanager.silence(Silence {
                     matchers: exactly(matchers).join(",").parse()?,
                     starts_at: now,

@@ -10,7 +10,7 @@ use std::path::Path;
 use monitoring::anomaly::{ChangePoint, Detector, Ewma, HoltWinters, MedianMad, Score, Watch, ZScore};
 use serde::Deserialize;
 use serde_json::Value;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use crate::case::Case;
 use crate::inputs;
@@ -19,12 +19,12 @@ use crate::json::{Plain, read};
 /// Points that a score may be off.
 const TOLERANCE: f64 = 1e-6;
 /// From one value of a series to the next.
-const EVERY: Span = Span::from_secs(300);
-const DAY: Span = Span::from_secs(86_400);
+const EVERY: SimDuration = SimDuration::from_secs(300);
+const DAY: SimDuration = SimDuration::from_secs(86_400);
 /// Usual deviations that give alarm.
 const THRESHOLD: f64 = 5.0;
 /// What follows an alarm.
-const SILENCE: Span = Span::from_secs(12 * 3600);
+const SILENCE: SimDuration = SimDuration::from_secs(12 * 3600);
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use models::balance::{
-    BackendId, Balancer, Choice, FastWeightedRoundRobin, LeastConnections, PassiveHealth, Picked, Pool, Settled,
-    SmoothWeightedRoundRobin, Surroundings, Ties,
+    BackendId, Balancer, BuildContext, Choice, FastWeightedRoundRobin, LeastConnections, PassiveHealth, Picked, Pool,
+    Settled, SmoothWeightedRoundRobin, Ties,
 };
 use models::outcome::Outcome;
 use models::place::{Place, RegionId};
 use serde::Deserialize;
-use sim_core::{Draws, Span, Time};
+use sim_core::{RequestRng, SimDuration, Time};
 
 use crate::case::Case;
 
@@ -17,17 +17,17 @@ use crate::case::Case;
 struct Bench {
     pool: Pool,
     now: Time,
-    draws: Draws,
+    draws: RequestRng,
 }
 
 impl Bench {
     fn new(balancer: &Balancer, health: Option<PassiveHealth>, weights: &[u32]) -> Bench {
-        let surroundings = Surroundings { health: health.clone(), ..Surroundings::default() };
+        let surroundings = BuildContext { health: health.clone(), ..BuildContext::default() };
         let mut pool = Pool::new(balancer.build(&surroundings), health);
         for (index, &weight) in weights.iter().enumerate() {
             pool.add(weight, Place::default(), index as u64);
         }
-        Bench { pool, now: Time::ZERO, draws: Draws::new(0) }
+        Bench { pool, now: Time::ZERO, draws: RequestRng::new(0) }
     }
 
     fn pick(&mut self, tried: &[BackendId]) -> Option<Picked> {
@@ -49,7 +49,7 @@ impl Bench {
     fn replay(&mut self, events: &[(String, usize, String)]) -> Result<(), String> {
         let mut open = BTreeMap::new();
         for (number, (sign, request, server)) in events.iter().enumerate() {
-            self.now = self.now + Span::from_millis(10);
+            self.now = self.now + SimDuration::from_millis(10);
             if sign == "+" {
                 let picked = self.pick(&[]).ok_or("no server was picked")?;
                 open.insert(*request, picked);
@@ -64,7 +64,11 @@ impl Bench {
     }
 
     fn settle(&mut self, picked: Picked, outcome: Outcome) {
-        self.pool.settle(self.now, picked, Settled { outcome, latency: Span::from_millis(1), from: RegionId(0) });
+        self.pool.settle(
+            self.now,
+            picked,
+            Settled { outcome, latency: SimDuration::from_millis(1), from: RegionId(0) },
+        );
     }
 }
 
@@ -145,11 +149,11 @@ pub(crate) fn nginx_swrr_failures(file: &str) -> Vec<Case> {
         file,
         |case: &Failures| format!("{:?}, {} closed, max_fails {}", case.weights, case.closed, case.max_fails),
         |case| {
-            let fail_timeout = Span::from_secs(case.fail_timeout_s);
+            let fail_timeout = SimDuration::from_secs(case.fail_timeout_s);
             let health = PassiveHealth { max_fails: case.max_fails, fail_timeout, ..PassiveHealth::default() };
             let mut bench = smooth(&case.weights, health);
             // They were sent one after another, all within 2 s.
-            let gap = Span::from_secs(2) / (case.tries_per_request.len() as u64 + 1);
+            let gap = SimDuration::from_secs(2) / (case.tries_per_request.len() as u64 + 1);
             let mut got = Vec::new();
             for _ in &case.tries_per_request {
                 bench.now = bench.now + gap;

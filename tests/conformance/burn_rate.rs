@@ -6,12 +6,12 @@ use monitoring::series::Store;
 use monitoring::slo::{Burn, BurnAlert, Indicator, Objective, workbook};
 use serde::Deserialize;
 use serde_json::Value;
-use sim_core::{Ratio, Span, Time};
+use sim_core::{Ratio, SimDuration, Time};
 
 use crate::case::Case;
 use crate::json::{cases, expect, read};
 
-const MINUTE: Span = Span::from_secs(60);
+const MINUTE: SimDuration = SimDuration::from_secs(60);
 
 pub(crate) fn burn_rate(file: &str) -> Vec<Case> {
     cases(file, |kind, input, expected| match kind {
@@ -60,7 +60,7 @@ struct Ratios {
 fn fires(ratios: &Ratios) -> Result<bool, String> {
     let [short, long] = [5, 60].map(|minutes| MINUTE * minutes);
     let burn = Burn { short: Some(short), long, factor: ratios.factor };
-    let alert = BurnAlert { severity: "page".to_owned(), any_of: vec![burn], hold: Span::ZERO };
+    let alert = BurnAlert { severity: "page".to_owned(), any_of: vec![burn], hold: SimDuration::ZERO };
     let objective = Objective {
         name: "case".to_owned(),
         ratio: format!("{}%", ratios.objective_percent).parse()?,

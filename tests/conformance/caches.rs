@@ -5,10 +5,10 @@ use std::io::Read;
 use std::path::Path;
 
 use flate2::read::GzDecoder;
-use models::component::cache::{Cache, Comes, Entries, EntryId, Evict, Found, List, Store};
+use models::component::cache::{Cache, Entries, EntryId, Evict, Found, IncomingEntry, List, Store};
 use serde::Deserialize;
 use serde_json::json;
-use sim_core::{Draw, Keys, Rng, Seed, Span, Time};
+use sim_core::{Draw, Keys, Rng, Seed, SimDuration, Time};
 
 use crate::case::Case;
 use crate::estimate::Estimate;
@@ -167,12 +167,12 @@ impl Evict for Foresight {
         self.asked(id);
     }
 
-    fn evict(&mut self, entries: &mut Entries, _: &Comes) {
+    fn evict(&mut self, entries: &mut Entries, _: &IncomingEntry) {
         let (_, last) = self.by_next.pop_last().expect("a full cache has entries");
         entries.drop(last);
     }
 
-    fn admit(&mut self, entries: &mut Entries, comes: &Comes) -> EntryId {
+    fn admit(&mut self, entries: &mut Entries, comes: &IncomingEntry) -> EntryId {
         let id = entries.add(comes, List::ONLY);
         self.asked(id);
         id
@@ -188,7 +188,7 @@ pub(crate) fn ttl(file: &str, folder: &Path) -> Vec<Case> {
             ("misses_LRU_ttl_restarts_on_hit", "expire_after_access"),
         ] {
             let mut settings = cache(json!({ "entries": row.count("capacity_objects")? }));
-            settings.ttl = Some(Span::from_nanos(u64::from(row.count(TICKS)?)));
+            settings.ttl = Some(SimDuration::from_nanos(u64::from(row.count(TICKS)?)));
             settings.purge_expired = field == "purge_expired";
             settings.expire_after_access = field == "expire_after_access";
             let (misses, _) = misses(&mut Store::new(&settings), &settings, requests);
@@ -299,7 +299,7 @@ pub(crate) fn exact_small(file: &str) -> Vec<Case> {
 /// The family `ttl-formula`.
 pub(crate) fn ttl_formula(file: &str) -> Vec<Case> {
     drawn(file, &["poisson_rate_per_s", "ttl_s"], |row| {
-        let (rate, ttl) = (row.number("poisson_rate_per_s")?, Span::from_secs_f64(row.number("ttl_s")?));
+        let (rate, ttl) = (row.number("poisson_rate_per_s")?, SimDuration::from_secs_f64(row.number("ttl_s")?));
         for (hits, fetches, restarts) in [
             ("hit_ttl_from_insert = lT/(1+lT)", "origin_fetch_rate_from_insert", false),
             ("hit_ttl_restarts_on_hit = 1-exp(-lT)", "origin_fetch_rate_restart", true),
@@ -335,8 +335,8 @@ pub(crate) fn ttl_formula(file: &str) -> Vec<Case> {
 
 const RARE: f64 = 2e-6;
 
-fn exponential(rng: &mut Rng, rate: f64) -> Span {
-    Span::from_secs_f64(-libm::log(1.0 - rng.unit()) / rate)
+fn exponential(rng: &mut Rng, rate: f64) -> SimDuration {
+    SimDuration::from_secs_f64(-libm::log(1.0 - rng.unit()) / rate)
 }
 
 #[derive(Deserialize)]

@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use models::amount::Amount;
 use serde::Deserialize;
 use serde_json::Value;
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use crate::case::Case;
 use crate::json::{self, expect, read};
@@ -27,14 +27,14 @@ struct Constant {
 }
 
 enum Default {
-    Span(Span),
+    Span(SimDuration),
     /// Of whatever its name counts.
     Number(f64),
     Amount(Amount),
     Text(&'static str),
 }
 
-fn span(names: &'static [&'static str], span: Span) -> Constant {
+fn span(names: &'static [&'static str], span: SimDuration) -> Constant {
     Constant { names, value: Default::Span(span) }
 }
 

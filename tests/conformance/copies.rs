@@ -1,21 +1,21 @@
 //! Copies that follow a leader, copies that take turns, and transactions over several shards, as real servers and closed forms have them.
 
 use models::component::database::CopyId;
-use models::component::database::copies::{Commit, Copies, Following, State, Synchronous};
+use models::component::database::copies::{Commit, Following, ShardReplicas, State, Synchronous};
 use models::component::database::merge::Conflicts;
 use models::component::database::rows::{Lock, Owner, Rows};
-use models::component::database::spread::{Spread, Way};
+use models::component::database::spread::{LeaderlessState, Way};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use sim_core::stats::redundancy::down;
-use sim_core::{Draw, Draws, Span, Time};
+use sim_core::{Draw, RequestRng, SimDuration, Time};
 
 use crate::json::{expect, read};
 
-const MS: Span = Span::from_millis(1);
+const MS: SimDuration = SimDuration::from_millis(1);
 
 /// How long a commit is given to return.
-const PATIENCE: Span = Span::from_secs(10);
+const PATIENCE: SimDuration = SimDuration::from_secs(10);
 
 /// So much slower is a copy that does not apply at all.
 const NEVER: f64 = 1e12;
@@ -32,7 +32,7 @@ fn level(name: &str) -> Result<Commit, String> {
 }
 
 /// A primary whose standbys are those that `synchronous_standby_names` names, or s alone where it names none.
-fn primary(names: &str, commit: &str, apply: Span) -> Result<(Copies, Vec<char>), String> {
+fn primary(names: &str, commit: &str, apply: SimDuration) -> Result<(ShardReplicas, Vec<char>), String> {
     let standbys: Vec<char> =
         names.split('(').next_back().unwrap_or_default().chars().filter(|name| "sr".contains(*name)).collect();
     let count = |rule: &str| names.strip_prefix(rule).and_then(|rest| rest.trim().split(' ').next()?.parse().ok());
@@ -43,19 +43,19 @@ fn primary(names: &str, commit: &str, apply: Span) -> Result<(Copies, Vec<char>)
         _ => Synchronous::First(1),
     };
     let standbys = if standbys.is_empty() { vec!['s'] } else { standbys };
-    let mut copies = Copies::new(Following { commit: level(commit)?, synchronous, patience: None, apply });
+    let mut copies = ShardReplicas::new(Following { commit: level(commit)?, synchronous, patience: None, apply });
     copies.add(Time::ZERO);
     for (near, _) in standbys.iter().enumerate() {
         let id = copies.add(Time::ZERO);
-        copies.place(id, Span::from_micros(100) * (near as u64 + 1), 1.0);
+        copies.place(id, SimDuration::from_micros(100) * (near as u64 + 1), 1.0);
     }
     Ok((copies, standbys))
 }
 
 /// Whether a commit returns, and after how long.
-fn commits(copies: &mut Copies, now: Time) -> Option<Span> {
+fn commits(copies: &mut ShardReplicas, now: Time) -> Option<SimDuration> {
     if copies.write(now, 1, 1) {
-        return Some(Span::ZERO);
+        return Some(SimDuration::ZERO);
     }
     let mut at = now;
     while let Some(next) = copies.next(at).filter(|next| *next <= now + PATIENCE) {
@@ -83,7 +83,7 @@ pub(crate) fn postgresql_commit(input: &Value, expected: &Value) -> Result<(), S
                 continue;
             }
             match what {
-                "replay paused" => copies.place(CopyId(id), Span::from_micros(100) * u64::from(id), NEVER),
+                "replay paused" => copies.place(CopyId(id), SimDuration::from_micros(100) * u64::from(id), NEVER),
                 "receiver stopped" | "receivers stopped" => _ = copies.set_state(Time::ZERO, CopyId(id), State::Frozen),
                 "shut down" => _ = copies.set_state(Time::ZERO, CopyId(id), State::Down),
                 _ => return Err(format!("no condition {condition:?}")),
@@ -126,7 +126,7 @@ pub(crate) fn postgresql_failover(input: &Value, expected: &Value) -> Result<(),
         condition: String,
     }
     let Input { synchronous_standby_names: names, synchronous_commit, condition } = read(input)?;
-    let (mut copies, _) = primary(&names, &synchronous_commit, Span::ZERO)?;
+    let (mut copies, _) = primary(&names, &synchronous_commit, SimDuration::ZERO)?;
     if condition.starts_with("s receives nothing") {
         copies.set_state(Time::ZERO, CopyId(1), State::Cut);
     }
@@ -154,11 +154,11 @@ fn is_share(what: &str, count: u32, trials: u32, wanted: f64) -> Result<(), Stri
 }
 
 const TRIALS: u32 = 100_000;
-const HERE: Way = Some((Span::ZERO, Span::ZERO));
-const LAST: Conflicts = Conflicts::LastWriterWins { clock_error: Span::ZERO };
+const HERE: Way = Some((SimDuration::ZERO, SimDuration::ZERO));
+const LAST: Conflicts = Conflicts::LastWriterWins { clock_error: SimDuration::ZERO };
 
 /// So many of so many, by chance.
-fn some(draws: &mut Draws, count: usize, of: usize) -> Vec<bool> {
+fn some(draws: &mut RequestRng, count: usize, of: usize) -> Vec<bool> {
     let mut chosen = vec![false; of];
     let mut left = count;
     for (at, is_chosen) in chosen.iter_mut().enumerate() {
@@ -178,14 +178,14 @@ struct Quorums {
 /// Only those that have acknowledged a write have it, and a read asks some by chance.
 pub(crate) fn quorum_overlap(input: &Value, expected: &Value) -> Result<(), String> {
     let Quorums { replicas, write_quorum, read_quorum } = read(input)?;
-    let mut draws = Draws::new(replicas as u64);
+    let mut draws = RequestRng::new(replicas as u64);
     let depth = 5;
     let mut missed = vec![0; depth + 1];
     for _ in 0..TRIALS {
-        let mut spread = Spread::new(LAST);
+        let mut spread = LeaderlessState::new(LAST);
         for write in 0..depth as u64 {
             let has = some(&mut draws, write_quorum, replicas);
-            let late = Some((Span::from_secs(3600), Span::ZERO));
+            let late = Some((SimDuration::from_secs(3600), SimDuration::ZERO));
             let ways: Vec<Way> = has.iter().map(|has| if *has { HERE } else { late }).collect();
             let at = has.iter().position(|has| *has).ok_or("no copy writes")?;
             spread.write((Time::ZERO + MS * write, write as i64), 1, at, &ways, |_| true, write_quorum);
@@ -210,16 +210,16 @@ pub(crate) fn staleness_after_commit(input: &Value, expected: &Value) -> Result<
         .as_str()
         .and_then(|delay| delay.split("mean ").nth(1)?.split(' ').next()?.parse::<u64>().ok());
     let mean = MS * mean.ok_or("no mean delay")?;
-    let mut draws = Draws::new(replicas as u64);
+    let mut draws = RequestRng::new(replicas as u64);
     for (after, wanted) in expected["stale_probability_at_ms"].as_object().ok_or("no shares")? {
         let after = MS * after.parse::<u64>().map_err(|_| format!("no time: {after:?}"))?;
         let mut stale = 0;
         for _ in 0..TRIALS {
             // Whoever takes the write is none of them.
-            let delay = |draws: &mut Draws| mean.scale(-libm::log(1.0 - draws.unit()));
-            let mut ways: Vec<Way> = (0..replicas).map(|_| Some((delay(&mut draws), Span::ZERO))).collect();
+            let delay = |draws: &mut RequestRng| mean.scale(-libm::log(1.0 - draws.unit()));
+            let mut ways: Vec<Way> = (0..replicas).map(|_| Some((delay(&mut draws), SimDuration::ZERO))).collect();
             ways.push(HERE);
-            let mut spread = Spread::new(LAST);
+            let mut spread = LeaderlessState::new(LAST);
             let written = spread.write((Time::ZERO, 0), 1, replicas, &ways, |copy| copy < replicas, write_quorum);
             let asked = some(&mut draws, read_quorum, replicas);
             let at = written.at.ok_or("it is not written")? + after;
@@ -241,13 +241,13 @@ struct Delay {
 }
 
 impl Delay {
-    fn draw(&self, draws: &mut Draws) -> Span {
+    fn draw(&self, draws: &mut RequestRng) -> SimDuration {
         let (is_pareto, left) = (draws.chance(self.pareto_share), 1.0 - draws.unit());
         let ms = match is_pareto {
             true => self.pareto_min_ms * libm::pow(left, -1.0 / self.pareto_shape),
             false => -libm::log(left) / self.else_exponential_rate_per_ms,
         };
-        Span::from_secs_f64(ms / 1e3)
+        SimDuration::from_secs_f64(ms / 1e3)
     }
 }
 
@@ -255,8 +255,8 @@ impl Delay {
 pub(crate) fn staleness_real_delays(input: &Value, expected: &Value) -> Result<(), String> {
     let Quorums { replicas, write_quorum, read_quorum } = read(input)?;
     let (write, other): (Delay, Delay) = (read(&input["write"])?, read(&input["ack_request_response"])?);
-    let mut draws = Draws::new(1);
-    let mut consistent = |after: Span| {
+    let mut draws = RequestRng::new(1);
+    let mut consistent = |after: SimDuration| {
         let mut count = 0;
         for _ in 0..4 * TRIALS {
             let mut ways = |one: &Delay| -> Vec<Way> {
@@ -265,7 +265,7 @@ pub(crate) fn staleness_real_delays(input: &Value, expected: &Value) -> Result<(
                 ways.push(HERE);
                 ways
             };
-            let mut spread = Spread::new(LAST);
+            let mut spread = LeaderlessState::new(LAST);
             let (there, back) = (ways(&write), ways(&other));
             let written = spread.write((Time::ZERO, 0), 1, replicas, &there, |copy| copy < replicas, write_quorum);
             let read = written.at.and_then(|at| spread.read(at + after, 1, &back, |copy| copy < replicas, read_quorum));
@@ -274,14 +274,14 @@ pub(crate) fn staleness_real_delays(input: &Value, expected: &Value) -> Result<(
         f64::from(count) / f64::from(4 * TRIALS)
     };
     let number = |key: &str| expected[key].as_f64().ok_or_else(|| format!("no {key}"));
-    let (found, wanted) = (consistent(Span::ZERO), number("consistent_at_commit")?);
+    let (found, wanted) = (consistent(SimDuration::ZERO), number("consistent_at_commit")?);
     // Both are simulated, and as often.
     let error = 3.5 * (2.0 * wanted * (1.0 - wanted) / f64::from(4 * TRIALS)).sqrt();
     if (found - wanted).abs() > error.max(0.001) {
         return Err(format!("consistent at commit: {found} instead of {wanted}"));
     }
     let until = number("ms_until_99.9%_consistent")?;
-    let after = |share: f64| Span::from_secs_f64(until * share / 1e3);
+    let after = |share: f64| SimDuration::from_secs_f64(until * share / 1e3);
     if until > 0.0 && (consistent(after(0.85)) > 0.999 || consistent(after(1.15)) < 0.999) {
         return Err(format!("99.9 % are not consistent after {until} ms"));
     }

@@ -4,7 +4,7 @@
 
 use serde::Deserialize;
 use serde_json::Value;
-use sim_core::Span;
+use sim_core::SimDuration;
 use sim_core::stats::redundancy::{Backups, Redundancy, YEAR, down};
 
 use crate::balance::each;
@@ -69,8 +69,8 @@ fn series_parallel(input: &Value, expected: &Value) -> Result<(), String> {
     agree(expected, "available", 1.0 - down(&in_series.iter().map(part).collect::<Vec<f64>>(), 0))
 }
 
-fn hours(hours: f64) -> Span {
-    Span::from_secs_f64(hours * 3600.0)
+fn hours(hours: f64) -> SimDuration {
+    SimDuration::from_secs_f64(hours * 3600.0)
 }
 
 fn mttf_mttr(input: &Value, expected: &Value) -> Result<(), String> {

@@ -8,7 +8,7 @@
 use models::raft::group::{Group, GroupSettings};
 use models::raft::{Body, Entry, Input, Loss, MemberId, Members, Message, Payload, Position, Settings};
 use serde::Deserialize;
-use sim_core::{Distribution, Draw, Recordings, Seed, Span, Time};
+use sim_core::{Distribution, Draw, Recordings, Seed, SimDuration, Time};
 
 use crate::balance::each;
 use crate::case::Case;
@@ -50,7 +50,7 @@ fn without_leader(timeout_ms: (f64, f64), trial: u32) -> f64 {
     // The last that they hear of it. Two of them have all of its log; the others lack one entry and two, as all lengths
     // differed in the paper's trials.
     let delay = settings.delay.sampler(&Recordings::default());
-    let mut heard: Vec<(Span, MemberId)> = others.iter().map(|id| (delay.draw(&mut draws), id)).collect();
+    let mut heard: Vec<(SimDuration, MemberId)> = others.iter().map(|id| (delay.draw(&mut draws), id)).collect();
     heard.sort_unstable();
     for (after, id) in heard {
         group.run_until(Time::ZERO + after);
@@ -67,7 +67,7 @@ fn without_leader(timeout_ms: (f64, f64), trial: u32) -> f64 {
 }
 
 fn settings((shortest, longest): (f64, f64)) -> GroupSettings {
-    let span = |ms: f64| Span::from_secs_f64(ms / 1e3);
+    let span = |ms: f64| SimDuration::from_secs_f64(ms / 1e3);
     let uniform = |low: f64, high: f64| Distribution::Uniform { low: span(low), high: span(high) };
     GroupSettings {
         raft: Settings {

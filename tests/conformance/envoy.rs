@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use models::balance::{
-    BackendId, Balancer, Choice, Outliers, Picked, Pool, Priorities, RoundRobin, Settled, Surroundings,
+    BackendId, Balancer, BuildContext, Choice, Outliers, Picked, Pool, Priorities, RoundRobin, Settled,
 };
 use models::outcome::Outcome;
 use models::place::{Place, RegionId};
@@ -12,7 +12,7 @@ use scenarios::assemble::assemble;
 use scenarios::text::Source;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use sim_core::{Draws, Observer, Ratio, Seed, Sim, Span, Time};
+use sim_core::{Observer, Ratio, RequestRng, Seed, Sim, SimDuration, Time};
 
 use crate::case::Case;
 
@@ -37,13 +37,13 @@ fn same(what: &str, got: f64, recorded: f64, off: f64) -> Result<(), String> {
 /// A pool whose servers are asked one after the other, at one instant.
 struct Bench {
     pool: Pool,
-    draws: Draws,
+    draws: RequestRng,
 }
 
 impl Bench {
     fn new(balancer: &Balancer, outliers: Outliers, regions: &[&str], servers: u32) -> Bench {
         let surroundings =
-            Surroundings { regions: regions.iter().map(|name| (*name).to_owned()).collect(), ..Default::default() };
+            BuildContext { regions: regions.iter().map(|name| (*name).to_owned()).collect(), ..Default::default() };
         let mut pool = Pool::new(balancer.build(&surroundings), None).with_outliers(Some(outliers));
         for region in 0..regions.len() as u16 {
             for server in 0..servers {
@@ -51,14 +51,14 @@ impl Bench {
                 pool.add(1, place, u64::from(region) << 32 | u64::from(server));
             }
         }
-        Bench { pool, draws: Draws::new(1) }
+        Bench { pool, draws: RequestRng::new(1) }
     }
 
     /// Asks somebody who has not been tried, who answers so.
     fn ask(&mut self, tried: &[BackendId], answer: impl Fn(BackendId) -> Outcome) -> Result<BackendId, String> {
         let mut choice = Choice::new(0, RegionId(0), tried, &mut self.draws);
         let picked: Picked = self.pool.pick(Time::ZERO, &mut choice).ok_or("nobody is there")?;
-        let settled = Settled { outcome: answer(picked.backend), latency: Span::ZERO, from: RegionId(0) };
+        let settled = Settled { outcome: answer(picked.backend), latency: SimDuration::ZERO, from: RegionId(0) };
         self.pool.settle(Time::ZERO, picked, settled);
         Ok(picked.backend)
     }
@@ -175,7 +175,7 @@ struct Seen {
 }
 
 /// Requests come 10 ms apart; the server answers each after this.
-const HELD: Span = Span::from_secs(10);
+const HELD: SimDuration = SimDuration::from_secs(10);
 
 impl Observer<World> for Seen {
     fn fact(&mut self, now: Time, fact: &Fact) {
@@ -232,7 +232,7 @@ pub(crate) fn limits(file: &str) -> Vec<Case> {
             scenarios::parse(&Source::new("limits", text), Path::new(".")).map_err(|wrong| wrong.render(false))?;
         let mut sim = Sim::new(assemble(&loaded.scenario, &loaded.inputs, Seed::new(1)), Seen::default());
         sim.prime(World::start);
-        sim.run_until(Time::ZERO + Span::from_secs(60));
+        sim.run_until(Time::ZERO + SimDuration::from_secs(60));
         let Seen { sent, refused, answered } = *sim.observer();
         let checks = [
             ("sent at once", sent[0], case.reached_upstream_at_once.or(case.first_attempts)),

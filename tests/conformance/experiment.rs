@@ -20,7 +20,7 @@ use scenarios::text::Source;
 use sim_core::results::Results;
 use sim_core::sim::{Observer, Sim};
 use sim_core::stats::Histogram;
-use sim_core::{Seed, Span, Time, rng};
+use sim_core::{Seed, SimDuration, Time, rng};
 
 /// What comes of a scenario.
 pub(crate) fn results(text: &str) -> Result<Results, String> {
@@ -145,9 +145,9 @@ impl Tally {
         Tally { distribution: with_distribution.then(Histogram::default), ..Tally::default() }
     }
 
-    fn record(&mut self, span: Span) {
+    fn record(&mut self, span: SimDuration) {
         self.count += 1;
-        self.positive += u64::from(span > Span::ZERO);
+        self.positive += u64::from(span > SimDuration::ZERO);
         self.sum += u128::from(span.as_nanos());
         self.square += span.as_secs_f64() * span.as_secs_f64();
         if let Some(distribution) = &mut self.distribution {
@@ -161,7 +161,7 @@ impl Tally {
 
     fn above(&self, seconds: f64) -> f64 {
         let distribution = self.distribution.as_ref().expect("a quantile was not announced");
-        distribution.fraction_above(Span::from_secs_f64(seconds).as_nanos())
+        distribution.fraction_above(SimDuration::from_secs_f64(seconds).as_nanos())
     }
 }
 
@@ -212,7 +212,7 @@ struct Watch {
     begin: Time,
     run: Run,
     /// The times in line of who is in service, in turn, if the work shall be known.
-    in_service: Option<VecDeque<Span>>,
+    in_service: Option<VecDeque<SimDuration>>,
 }
 
 impl Observer<World> for Watch {
@@ -309,7 +309,8 @@ impl Experiment {
     }
 
     fn run(&self, system: &Loaded, seed: Seed, figures: &[Figure]) -> Run {
-        let begin = Time::ZERO + Span::from_secs_f64(self.fill.map_or(0.0, |(_, seconds)| seconds) + self.settle);
+        let begin =
+            Time::ZERO + SimDuration::from_secs_f64(self.fill.map_or(0.0, |(_, seconds)| seconds) + self.settle);
         let watch = Watch {
             last_service: ServiceId(system.scenario.services.len() as u16 - 1),
             begin,
@@ -322,7 +323,7 @@ impl Experiment {
             sim.run_until(time);
             Integrals::read(sim.world(), sim.now())
         };
-        let ends = [integrals_at(begin), integrals_at(begin + Span::from_secs_f64(self.length))];
+        let ends = [integrals_at(begin), integrals_at(begin + SimDuration::from_secs_f64(self.length))];
         let mean = |integral: fn(&Integrals) -> f64| (integral(&ends[1]) - integral(&ends[0])) / self.length;
         let (busy, working, waiting) = (mean(|all| all.busy), mean(|all| all.working), mean(|all| all.waiting));
         Run { seconds: self.length, busy, working, waiting, ..sim.into_parts().1.run }

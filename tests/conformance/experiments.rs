@@ -12,7 +12,7 @@ use sim_core::stats::experiment::{
     welch,
 };
 use sim_core::stats::{Interval, Welford, normal_p_value, student_p_value};
-use sim_core::{Draw, Draws, Ratio};
+use sim_core::{Draw, Ratio, RequestRng};
 
 use crate::balance::each_sayable;
 use crate::case::Case;
@@ -310,7 +310,7 @@ fn bandit(input: &Value, expected: &Value) -> Result<(), String> {
     for (plays, expected) in by_plays {
         let plays: u32 = plays.parse().map_err(|_| format!("{plays} is no number of plays"))?;
         let look = |seed: u64, trials: u32| {
-            let mut draws = Draws::new(seed);
+            let mut draws = RequestRng::new(seed);
             let (mut regret, mut first) = (Welford::default(), Welford::default());
             for _ in 0..trials {
                 let mut seen = vec![Arm::default(); arms.len()];

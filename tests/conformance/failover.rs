@@ -11,7 +11,7 @@ use models::component::database::CopyId;
 use models::component::database::failover::{Candidate, RedisCluster, Settings, Verdict, View};
 use serde::Deserialize;
 use sim_core::rng::hash_words;
-use sim_core::{Draws, Span, Time};
+use sim_core::{RequestRng, SimDuration, Time};
 
 use crate::case::Case;
 
@@ -53,10 +53,10 @@ pub(crate) fn redis_failover(file: &str) -> Vec<Case> {
 /// Seconds from the death of one of three masters, each with a replica, until it is declared failed, and until the next
 /// one serves.
 fn fail_over(timeout_ms: u64, number: u64) -> (f64, f64) {
-    let node_timeout = Span::from_millis(timeout_ms);
+    let node_timeout = SimDuration::from_millis(timeout_ms);
     let settings = RedisCluster { node_timeout, replica_validity_factor: 10, require_full_coverage: true };
     let mut election = settings.build();
-    let mut draws = Draws::new(hash_words(&[number]));
+    let mut draws = RequestRng::new(hash_words(&[number]));
     let (mut now, mut failed) = (Time::ZERO, None);
     loop {
         let copies = [Candidate { id: CopyId(0), missing_writes: 0, reaches: 1 }];

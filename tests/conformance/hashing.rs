@@ -4,12 +4,12 @@
 //! spread and how many of them move. One real ring is one draw from an ensemble: our own ensemble,
 //! over different server identities, must make it credible.
 
-use models::balance::{BackendId, Balancer, Choice, ConsistentHash, Pool, Settled, Surroundings, Table};
+use models::balance::{BackendId, Balancer, BuildContext, Choice, ConsistentHash, Pool, Settled, Table};
 use models::outcome::Outcome;
 use models::place::{Place, RegionId};
 use serde::Deserialize;
 use sim_core::rng::hash_words;
-use sim_core::{Draws, Span, Time};
+use sim_core::{RequestRng, SimDuration, Time};
 
 use crate::balance::each;
 use crate::case::Case;
@@ -24,7 +24,7 @@ struct Servers {
 impl Servers {
     fn new(count: u32, weight: u32, table: Table, seed: u64) -> Servers {
         let balancer = Balancer::ConsistentHash(ConsistentHash { table, load_bound: None });
-        let mut servers = Servers { pool: Pool::new(balancer.build(&Surroundings::default()), None), weight, seed };
+        let mut servers = Servers { pool: Pool::new(balancer.build(&BuildContext::default()), None), weight, seed };
         (0..count).for_each(|_| servers.add());
         servers
     }
@@ -36,14 +36,14 @@ impl Servers {
 
     /// The server of each of the keys 0..keys.
     fn assign(&mut self, keys: u64) -> Vec<BackendId> {
-        let mut draws = Draws::new(0);
+        let mut draws = RequestRng::new(0);
         let mut owner = |key| {
             let mut choice = Choice::new(key, RegionId(0), &[], &mut draws);
             let picked = self.pool.pick(Time::ZERO, &mut choice).expect("all servers are up");
             self.pool.settle(
                 Time::ZERO,
                 picked,
-                Settled { outcome: Outcome::Ok, latency: Span::ZERO, from: RegionId(0) },
+                Settled { outcome: Outcome::Ok, latency: SimDuration::ZERO, from: RegionId(0) },
             );
             picked.backend
         };

@@ -5,10 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use models::component::cache::{Cache, Found, Says, Store};
+use models::component::cache::{Cache, EntryState, Found, Store};
 use serde::Deserialize;
 use serde_json::json;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use crate::caches::cache;
 use crate::case::Case;
@@ -124,12 +124,12 @@ impl Rules {
     }
 
     fn good_until(&self, now: Time, lifetime: u64) -> Time {
-        let lifetime = Span::from_secs(lifetime);
+        let lifetime = SimDuration::from_secs(lifetime);
         if !self.whole_seconds {
             return now + lifetime;
         }
-        let second = Span::from_secs(1).as_nanos();
-        Time::from_nanos(now.as_nanos() / second * second) + lifetime + Span::from_secs(1)
+        let second = SimDuration::from_secs(1).as_nanos();
+        Time::from_nanos(now.as_nanos() / second * second) + lifetime + SimDuration::from_secs(1)
     }
 }
 
@@ -167,7 +167,7 @@ const BEGIN: Time = Time::from_nanos(50_000_000);
 
 impl Timeline<'_> {
     fn arrival(&self, who: u64) -> Time {
-        BEGIN + Span::from_millis(self.input.requests_at_ms[who as usize])
+        BEGIN + SimDuration::from_millis(self.input.requests_at_ms[who as usize])
     }
 
     fn fetch(&mut self, now: Time, who: u64) {
@@ -177,12 +177,12 @@ impl Timeline<'_> {
         let fails = fails_ms.iter().any(|(from, to)| (*from..*to).contains(&at));
         self.failed += u64::from(fails);
         let answer = (!fails).then_some(self.asked);
-        self.agenda.insert((now + Span::from_millis(*answer_takes_ms), Event::Fetched { who, answer }));
+        self.agenda.insert((now + SimDuration::from_millis(*answer_takes_ms), Event::Fetched { who, answer }));
     }
 
     fn go_on(&mut self, now: Time, who: u64, found: Found) {
         match found {
-            Found::Fresh(Says::Answer) | Found::Stale { fetch: false } => {
+            Found::Fresh(EntryState::Answer) | Found::Stale { fetch: false } => {
                 _ = self.answers.insert(who, (self.kept, now))
             }
             Found::Stale { fetch: true } => {
@@ -204,7 +204,7 @@ impl Timeline<'_> {
                 self.store.fetched(now, 1, who, 1, self.rules.good_until(now, lifetime))
             }
             (Some(_), None) => self.store.release(1, who),
-            (None, _) => self.store.failed(now, 1, who, Says::Failure),
+            (None, _) => self.store.failed(now, 1, who, EntryState::Failure),
         };
         if who < ASIDE {
             let answer = if answer.is_none() && self.store.has_old(now, 1) { self.kept } else { answer };

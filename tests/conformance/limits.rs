@@ -6,7 +6,7 @@ use models::policy::{Breaker, CircuitBreaker, State, Window};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use sim_core::{Draws, Rate, Ratio, Span, Time};
+use sim_core::{Rate, Ratio, RequestRng, SimDuration, Time};
 
 use crate::case::Case;
 use crate::check::{Check, Expected};
@@ -61,8 +61,8 @@ pub(crate) fn breakers(file: &str) -> Vec<Case> {
             minimum_calls: case.minimum_calls,
             failures: Ratio::new(case.failure_rate_threshold / 100.0),
             slow_calls: Ratio::new(case.slow_rate_threshold / 100.0),
-            slow: Span::from_millis(case.slow_ms),
-            wait: Span::from_millis(case.open_wait_ms),
+            slow: SimDuration::from_millis(case.slow_ms),
+            wait: SimDuration::from_millis(case.open_wait_ms),
             trials: case.permitted_half_open,
         };
         let mut breaker = Breaker::new(settings, Time::ZERO);
@@ -79,7 +79,7 @@ fn breaker_event(breaker: &mut Breaker, epoch: f64, event: &[Value]) -> Result<(
     let (shown, at) = match event[1].as_str() {
         Some("a") => (vec![f64::from(breaker.permits(now))], 3),
         Some(end) => {
-            breaker.ended(now, end == "err", Span::from_millis(number(3)? as u64));
+            breaker.ended(now, end == "err", SimDuration::from_millis(number(3)? as u64));
             let [failed, slow] = breaker.rates().map_or([-1.0; 2], |rates| rates.map(f64::from));
             (vec![failed, slow, f64::from(breaker.calls())], 5)
         }
@@ -115,8 +115,8 @@ pub(crate) fn cycles(file: &str) -> Vec<Case> {
     timelines(file, |case: &CyclesCase| {
         let mut permits = Permits::new(Cycles {
             limit: case.limit_for_period,
-            period: Span::from_millis(case.refresh_ms),
-            timeout: Span::from_millis(case.timeout_ms),
+            period: SimDuration::from_millis(case.refresh_ms),
+            timeout: SimDuration::from_millis(case.timeout_ms),
         });
         for (now, wanted, expected) in &case.events {
             let wait = permits.reserve(at(*now), *wanted).map_or(-1.0, |wait| wait.as_secs_f64() * 1e3);
@@ -143,9 +143,9 @@ pub(crate) fn concurrency(file: &str) -> Vec<Case> {
             Some("vegas") => Vegas { forget: 0, ..Vegas::default() }.build(),
             _ => return Err(format!("unknown limit {:?}", case.limit)),
         };
-        let mut draws = Draws::new(1);
+        let mut draws = RequestRng::new(1);
         for (index, &[micros, in_flight, dropped, expected]) in case.samples.iter().enumerate() {
-            let sample = Sample { latency: Span::from_micros(micros.into()), in_flight, dropped: dropped == 1 };
+            let sample = Sample { latency: SimDuration::from_micros(micros.into()), in_flight, dropped: dropped == 1 };
             estimate.ended(Time::ZERO, sample, &mut draws);
             let limit = estimate.limit(Time::ZERO, &mut draws);
             if limit != expected {

@@ -1,7 +1,7 @@
 //! Language models: the steps and times of vLLM's scheduler, the choices of sglang's router, the times of GPUs; and whether whole servers are as
 //! fast as another simulator says, give or take a factor of ten.
 
-use models::balance::{BackendId, CacheAware, Choice, Part, Pool, RoundRobin, Router, Settings, Surroundings};
+use models::balance::{BackendId, BuildContext, CacheAware, Choice, Part, Pool, RoundRobin, Router, Settings};
 use models::component::model_server::{
     Engine, Gpu, Hardware, Limits, ModelConfig, News, Policy, Request, Scheduler, Sequence, Speed, StepTime,
 };
@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use sim_core::dist::{Distribution, Recordings};
 use sim_core::rng::hash_name;
-use sim_core::{Draws, Ratio, Seed, Span, Time};
+use sim_core::{Ratio, RequestRng, Seed, SimDuration, Time};
 
 use crate::case::Case;
 use crate::json::{Plain, expect, read};
@@ -192,18 +192,18 @@ fn serve(engine: &mut Engine, requests: &[(Time, Request)], mut tell: impl FnMut
 fn latency(input: &Serving, expected: &Value) -> Result<(), String> {
     let cost = input.step_cost_us.as_ref().ok_or("no cost of a step")?;
     let time = StepTime::Linear {
-        fixed: Span::from_micros(cost.fixed),
-        per_prompt_token: Span::from_micros(cost.per_prefill_token),
-        per_decoding_request: Span::from_micros(cost.per_decoding_request),
+        fixed: SimDuration::from_micros(cost.fixed),
+        per_prompt_token: SimDuration::from_micros(cost.per_prefill_token),
+        per_decoding_request: SimDuration::from_micros(cost.per_decoding_request),
     };
     let model = ModelConfig::of("meta-llama/Llama-2-7b-hf").ok_or("no such model")?;
     let mut engine = Engine::new(input.config.limits()?, Hardware::new(Gpu::H100, 1, model, Some(time)));
-    let at = |asked: &Asked| Time::ZERO + Span::from_micros(asked.at_us);
+    let at = |asked: &Asked| Time::ZERO + SimDuration::from_micros(asked.at_us);
     let requests = input.requests.iter().enumerate();
     let requests: Vec<_> = requests.map(|(index, asked)| (at(asked), asked.request(index, &input.config))).collect();
     let (mut first, mut last) = (vec![0; requests.len()], vec![0; requests.len()]);
     let (mut found, mut preempted, mut end) = (0, 0, 0);
-    let micros = |span: Span| span.as_nanos() / 1_000;
+    let micros = |span: SimDuration| span.as_nanos() / 1_000;
     serve(&mut engine, &requests, |now, news| match news {
         News::First(id, after) => first[id as usize] = micros(after),
         News::Last(id, _) => {
@@ -285,8 +285,8 @@ fn golden(input: &Golden, expected: &Value) -> Result<(), String> {
     let mut rng = Seed::new(1).stream("arrivals");
     let (mut requests, mut begin) = (Vec::new(), Time::ZERO);
     for stage in &input.stages {
-        let gap = Distribution::Exponential { mean: Span::from_secs_f64(1.0 / stage.requests_per_s) };
-        let (gap, end) = (gap.sampler(&Recordings::default()), begin + Span::from_secs(stage.seconds));
+        let gap = Distribution::Exponential { mean: SimDuration::from_secs_f64(1.0 / stage.requests_per_s) };
+        let (gap, end) = (gap.sampler(&Recordings::default()), begin + SimDuration::from_secs(stage.seconds));
         let mut at = begin + gap.draw(&mut rng);
         while at < end {
             let id = requests.len() as u64;
@@ -303,7 +303,7 @@ fn golden(input: &Golden, expected: &Value) -> Result<(), String> {
         News::First(_, after) => first += after.as_millis_f64(),
         News::Last(id, time) => {
             whole += now.since(requests[id as usize].0).as_millis_f64();
-            each += time.map_or(0.0, Span::as_millis_f64);
+            each += time.map_or(0.0, SimDuration::as_millis_f64);
             ended += 1;
         }
         _ => {}
@@ -359,7 +359,7 @@ fn router(input: &Routing, expected: &Workers) -> Result<(), String> {
         balance_rel_threshold: input.options.balance_rel_threshold.unwrap_or(usual.balance_rel_threshold),
         ..usual
     });
-    let mut in_turn = Pool::new(RoundRobin::default().build(&Surroundings::default()), None);
+    let mut in_turn = Pool::new(RoundRobin::default().build(&BuildContext::default()), None);
     (0..input.workers).for_each(|worker| _ = in_turn.add(1, Place::default(), u64::from(worker)));
     let mut busy: Vec<(u64, u32)> = Vec::new();
     for (index, (request, &worker)) in input.requests.iter().zip(&expected.worker_of_each).enumerate() {
@@ -371,7 +371,7 @@ fn router(input: &Routing, expected: &Workers) -> Result<(), String> {
         let best = match input.policy.as_str() {
             "cache_aware" => router.best(&text, length, &servers),
             "round_robin" => {
-                let picked = in_turn.pick(Time::ZERO, &mut Choice::new(0, RegionId(0), &[], &mut Draws::new(0)));
+                let picked = in_turn.pick(Time::ZERO, &mut Choice::new(0, RegionId(0), &[], &mut RequestRng::new(0)));
                 picked.map(|picked| picked.backend).into_iter().collect()
             }
             other => return Err(format!("no such policy: {other}")),

@@ -12,7 +12,7 @@ use models::component::stream::group::{Group, Rules};
 use models::component::stream::log::{Commit, Log};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use crate::balance::each;
 use crate::case::Case;
@@ -199,7 +199,7 @@ fn queue(settings: &BTreeMap<String, Value>) -> Result<Queue, String> {
         let number = value.as_u64();
         match (key.as_str(), value.as_str()) {
             ("x-max-length", _) => queue.max_length = number.map(|max| max as u32),
-            ("x-message-ttl", _) => queue.message_ttl = number.map(Span::from_millis),
+            ("x-message-ttl", _) => queue.message_ttl = number.map(SimDuration::from_millis),
             ("x-max-priority", _) => queue.max_priority = number.map(|max| max as u8),
             // It counts the failures that it forgives.
             ("x-delivery-limit", _) => queue.max_deliveries = number.map(|limit| limit as u32 + 1),
@@ -284,7 +284,7 @@ impl Play {
     fn publish(&mut self, now: i64, Publication { n, ttl, priority, .. }: Publication) {
         for _ in 0..n {
             let number = self.published.len() as u32 + self.refused.len() as u32;
-            match self.broker.publish(at(now), priority, ttl.map(Span::from_millis)) {
+            match self.broker.publish(at(now), priority, ttl.map(SimDuration::from_millis)) {
                 Some(_) => self.published.push(number),
                 None => self.refused.push(number),
             }
@@ -401,15 +401,15 @@ struct Visibility {
 fn visibility(input: &Visibility, expected: &Value) -> Result<(), String> {
     let mut queue: Queue = read(&json!({ "to": "" }))?;
     // A message is there again after the last instant of its timeout, and not in it.
-    let hidden_for = |seconds| Span::from_secs(seconds) + Span::from_millis(1);
+    let hidden_for = |seconds| SimDuration::from_secs(seconds) + SimDuration::from_millis(1);
     queue.visibility_timeout = Some(hidden_for(input.visibility_timeout_s));
-    queue.delivery_delay = Span::from_secs(input.delay_s);
+    queue.delivery_delay = SimDuration::from_secs(input.delay_s);
     queue.max_deliveries = input.max_receives;
     let mut broker = Broker::new(&queue);
     let mut answers = Vec::new();
     for event in &input.events {
         let number = |index: usize| event.get(index).and_then(Value::as_u64).ok_or(format!("not an event: {event:?}"));
-        let now = Time::ZERO + Span::from_secs(number(0)?);
+        let now = Time::ZERO + SimDuration::from_secs(number(0)?);
         broker.pass(now);
         answers.push(match event[1].as_str().unwrap_or_default() {
             "send" => {
@@ -465,7 +465,7 @@ fn lag(flow: &Flow, expected: &Lag) -> Result<(), String> {
     let Flow { partitions, consumers, each_handles_per_s, .. } = *flow;
     let members = vec![Member { topics: [0].into(), ..Member::default() }; consumers as usize];
     let readers = assign(Assignor::Range, &[partitions], &members);
-    let mut logs = vec![Log::new(Commit::Every(Span::from_secs(5))); partitions as usize];
+    let mut logs = vec![Log::new(Commit::Every(SimDuration::from_secs(5))); partitions as usize];
     let mut turns = vec![0; consumers as usize];
     let allowed = f64::from(2 * partitions);
     let (mut published, mut largest, mut drained) = (0, (0, 0.0), 0.0);
@@ -524,13 +524,13 @@ struct Death {
 /// A reader that polls one record at a time.
 fn at_least_once(input: &Death, expected: &Value) -> Result<(), String> {
     let is_timed = input.unit == "s";
-    let every = Span::from_secs(u64::from(input.position_saved_every));
+    let every = SimDuration::from_secs(u64::from(input.position_saved_every));
     let mut log = Log::new(if is_timed { Commit::Every(every) } else { Commit::Records(input.position_saved_every) });
     let rules = Rules {
         assignor: Assignor::Range,
-        heartbeat_interval: Span::from_secs(3),
-        session_timeout: Span::from_secs(45),
-        max_poll_interval: Span::from_secs(300),
+        heartbeat_interval: SimDuration::from_secs(3),
+        session_timeout: SimDuration::from_secs(45),
+        max_poll_interval: SimDuration::from_secs(300),
         auto_commit_interval: is_timed.then_some(every),
     };
     let mut group = Group::new(rules, 1);
@@ -547,9 +547,9 @@ fn at_least_once(input: &Death, expected: &Value) -> Result<(), String> {
         again += u64::from(log.finish(number, true));
     };
     for number in 1..=count {
-        group.begin(start + Span::from_nanos((number - 1) * 1_000_000_000 / input.handled_per_s), 1);
+        group.begin(start + SimDuration::from_nanos((number - 1) * 1_000_000_000 / input.handled_per_s), 1);
         read(&mut log);
-        group.poll(start + Span::from_nanos(number * 1_000_000_000 / input.handled_per_s), 1);
+        group.poll(start + SimDuration::from_nanos(number * 1_000_000_000 / input.handled_per_s), 1);
         if group.next_saved().is_some() {
             log.save();
         }

@@ -13,7 +13,7 @@ use models::pod::Resources;
 use models::schedule::{ClassSpec, Cluster, DefaultSpread, InitContainer, NodeSpec, Owner, PodKey, Requests};
 use serde::Deserialize;
 use serde_json::{Map, Value};
-use sim_core::{Bytes, Cores, Ratio, Span, Time};
+use sim_core::{Bytes, Cores, Ratio, SimDuration, Time};
 
 use crate::case::Case;
 use crate::json;
@@ -34,11 +34,11 @@ pub(crate) fn cluster_autoscaler(file: &str) -> Vec<Case> {
 
 /// Long after the start, so that something may have begun before.
 fn now() -> Time {
-    Time::ZERO + Span::from_secs(100_000)
+    Time::ZERO + SimDuration::from_secs(100_000)
 }
 
 fn ago(seconds: f64) -> Time {
-    Time::ZERO + Span::from_secs_f64(100_000.0 - seconds)
+    Time::ZERO + SimDuration::from_secs_f64(100_000.0 - seconds)
 }
 
 fn resources(cpu: u64, memory: u64) -> Resources {
@@ -202,7 +202,7 @@ fn unneeded_since(input: &Value, expected: &Value) -> Result<(), String> {
     let id = |name: &String| NodeId(names.iter().position(|known| *known == name).expect("all names are known") as u32);
     let mut unneeded = Unneeded::default();
     for look in [&case.first, &case.second] {
-        let now = Time::ZERO + Span::from_secs_f64(look.t);
+        let now = Time::ZERO + SimDuration::from_secs_f64(look.t);
         unneeded.update(now, look.nodes.iter().map(|name| (id(name), false)));
     }
     let since = |name: &&String| {

@@ -8,7 +8,7 @@
 use models::policy::{Jitter, Retry};
 use sim_core::sim::{Cx, Sim, World};
 use sim_core::stats::Welford;
-use sim_core::{Rng, Seed, Span, Time, rng, ziggurat};
+use sim_core::{Rng, Seed, SimDuration, Time, rng, ziggurat};
 
 use crate::case::Case;
 use crate::table::Row;
@@ -29,14 +29,14 @@ struct Store {
     failures: u64,
     retry: Retry,
     /// By client: failures so far, and the last wait.
-    clients: Vec<(u32, Span)>,
+    clients: Vec<(u32, SimDuration)>,
     rng: Rng,
     done: Time,
 }
 
 impl Store {
-    fn message_delay(&mut self) -> Span {
-        Span::from_secs_f64((0.010 + 0.002 * ziggurat::normal(&mut self.rng)).abs())
+    fn message_delay(&mut self) -> SimDuration {
+        SimDuration::from_secs_f64((0.010 + 0.002 * ziggurat::normal(&mut self.rng)).abs())
     }
 }
 
@@ -46,14 +46,14 @@ impl World for Store {
 
     fn handle(&mut self, cx: &mut Cx<'_, Store>, message: Message) {
         let (wait, answer) = match message {
-            Message::Read { client } => (Span::ZERO, Message::Version { client, version: self.version }),
-            Message::Version { client, version } => (Span::ZERO, Message::Write { client, version }),
+            Message::Read { client } => (SimDuration::ZERO, Message::Version { client, version: self.version }),
+            Message::Version { client, version } => (SimDuration::ZERO, Message::Write { client, version }),
             Message::Write { client, version } => {
                 let success = version == self.version;
                 self.writes += 1;
                 self.failures += u64::from(!success);
                 self.version += u64::from(success);
-                (Span::ZERO, Message::Written { client, success })
+                (SimDuration::ZERO, Message::Written { client, success })
             }
             Message::Written { success: true, .. } => {
                 self.done = cx.now;
@@ -77,11 +77,11 @@ fn run(clients: u32, retry: &Retry, seed: Seed) -> [f64; 3] {
         writes: 0,
         failures: 0,
         retry: retry.clone(),
-        clients: vec![(0, Span::ZERO); clients as usize],
+        clients: vec![(0, SimDuration::ZERO); clients as usize],
         rng: seed.stream("occ"),
         done: Time::ZERO,
     };
-    let starts: Vec<Span> = (0..clients).map(|_| store.message_delay()).collect();
+    let starts: Vec<SimDuration> = (0..clients).map(|_| store.message_delay()).collect();
     let mut sim = Sim::new(store, ());
     sim.prime(|_, cx| {
         for (client, start) in (0..clients).zip(starts) {
@@ -96,18 +96,18 @@ fn run(clients: u32, retry: &Retry, seed: Seed) -> [f64; 3] {
 /// The policy of base 5 ms and cap 2,000 ms that a row names; its first wait is already doubled.
 fn policy(name: &str) -> Result<Retry, String> {
     let exponential = Retry {
-        first: Span::from_millis(10),
+        first: SimDuration::from_millis(10),
         factor: 2.0,
-        max: Span::from_millis(2_000),
+        max: SimDuration::from_millis(2_000),
         jitter: Jitter::None,
         ..Retry::default()
     };
     Ok(match name {
-        "None" => Retry { first: Span::ZERO, ..exponential },
+        "None" => Retry { first: SimDuration::ZERO, ..exponential },
         "Exponential" => exponential,
         "EqualJitter" => Retry { jitter: Jitter::Equal, ..exponential },
         "FullJitter" => Retry { jitter: Jitter::Full, ..exponential },
-        "Decorr" => Retry { first: Span::from_millis(5), jitter: Jitter::Decorrelated, ..exponential },
+        "Decorr" => Retry { first: SimDuration::from_millis(5), jitter: Jitter::Decorrelated, ..exponential },
         _ => return Err(format!("unknown policy {name:?}")),
     })
 }

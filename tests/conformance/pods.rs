@@ -10,7 +10,7 @@ use models::pod::delete_rank::{Deletable, DeleteRank};
 use models::pod::endpoints::EndpointPod;
 use serde::Deserialize;
 use serde_json::{Map, Value};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use crate::case::Case;
 use crate::json::{self, expect, read};
@@ -18,7 +18,7 @@ use crate::json::{self, expect, read};
 /// Far enough from the beginning that all ages fit in between.
 const NOW: Time = Time::from_nanos(1_000_000_000_000_000_000);
 
-fn secs(span: Span) -> Value {
+fn secs(span: SimDuration) -> Value {
     span.as_secs_f64().into()
 }
 
@@ -66,17 +66,18 @@ struct Bench {
 
 impl Bench {
     fn new(input: &BackoffInput) -> Bench {
-        let mut backoff = Backoff::new(Span::from_secs_f64(input.initial), Span::from_secs_f64(input.max));
+        let mut backoff =
+            Backoff::new(SimDuration::from_secs_f64(input.initial), SimDuration::from_secs_f64(input.max));
         // One test replaces the rule of expiry by its opposite: what is younger than `max` expires.
         let replaced = |key: &String| ["expir", "custom", "gc"].iter().any(|word| key.to_lowercase().contains(word));
         if input.others.keys().any(replaced) {
-            backoff = backoff.expiring(if input.idle < input.max { Span::ZERO } else { Span::MAX });
+            backoff = backoff.expiring(if input.idle < input.max { SimDuration::ZERO } else { SimDuration::MAX });
         }
         Bench { backoff, now: Time::ZERO, updated: Time::ZERO }
     }
 
     fn pass(&mut self, secs: f64) {
-        self.now = self.now + Span::from_secs_f64(secs);
+        self.now = self.now + SimDuration::from_secs_f64(secs);
     }
 
     fn next(&mut self) {
@@ -114,7 +115,7 @@ pub(crate) fn backoff(file: &str) -> Vec<Case> {
             }
             "backoff.since_update" => {
                 let ask = |&tick: &f64| {
-                    bench.now = Time::ZERO + Span::from_secs_f64(tick);
+                    bench.now = Time::ZERO + SimDuration::from_secs_f64(tick);
                     let waiting = bench.backoff.is_waiting_since_update(bench.now);
                     if !waiting {
                         bench.next();
@@ -152,11 +153,11 @@ fn after_idling(bench: &mut Bench, input: &BackoffInput, expected: &Value) -> Re
 }
 
 fn crash_loop(input: &BackoffInput) -> Vec<Value> {
-    let [initial, max] = [input.initial, input.max].map(Span::from_secs_f64);
+    let [initial, max] = [input.initial, input.max].map(SimDuration::from_secs_f64);
     let mut crash_loop = CrashLoop::new(&CrashLoopSettings { initial, max, stable: max * 2 });
     let mut started = Time::ZERO;
     let delay = |&run: &f64| {
-        let ended = started + Span::from_secs_f64(run);
+        let ended = started + SimDuration::from_secs_f64(run);
         started = crash_loop.ended(ended);
         secs(started.since(ended))
     };
@@ -249,7 +250,7 @@ fn gate(input: &Value, name: &str) -> Option<bool> {
 
 fn deletable(pod: &Value) -> Result<Deletable, String> {
     let since = |key: &str| {
-        let age = pod[key].as_f64().map(Span::from_secs_f64);
+        let age = pod[key].as_f64().map(SimDuration::from_secs_f64);
         age.map(|age| Time::from_nanos(NOW.as_nanos() - age.as_nanos()))
     };
     let count = |key: &str| pod[key].as_u64().unwrap_or(0);

@@ -10,7 +10,7 @@ use models::component::pool::{Act, Bouncer, Event, HikariCp, Mode, Rules};
 use models::component::{PgBouncer, Pool};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use crate::balance::each;
 use crate::case::Case;
@@ -97,7 +97,7 @@ fn pgbouncer(entry: &Entry) -> Result<(), String> {
     let (mut size, mut after) = (0, 5);
     for (key, value) in &entry.input.config {
         let number = value.as_u64().unwrap_or_default();
-        let (count, span) = (number as u32, Span::from_secs(number));
+        let (count, span) = (number as u32, SimDuration::from_secs(number));
         match (key.as_str(), value.as_str()) {
             ("pool_mode", Some("session")) => settings.mode = Mode::Session,
             ("pool_mode", Some("transaction")) => settings.mode = Mode::Transaction,
@@ -114,7 +114,8 @@ fn pgbouncer(entry: &Entry) -> Result<(), String> {
             _ => return Err(format!("unknown setting {key} = {value}")),
         }
     }
-    settings.reserve = (size > 0).then_some(models::component::pool::Reserve { size, after: Span::from_secs(after) });
+    settings.reserve =
+        (size > 0).then_some(models::component::pool::Reserve { size, after: SimDuration::from_secs(after) });
     let tolerance = Tolerance { times: 80, closings: 450 };
     let wanted = entry.expected.clients.iter().map(records).collect::<Result<Vec<_>, _>>()?;
     any_round(333, 9, |begin| {
@@ -143,7 +144,7 @@ fn hikaricp(entry: &Entry) -> Result<(), String> {
     let (mut opening, mut housekeeping) = (0, 30_000);
     for (key, value) in &entry.input.config {
         let number = value.as_u64().ok_or_else(|| format!("{key}: {value} is no number"))?;
-        let (count, span) = (number as u32, Span::from_millis(number));
+        let (count, span) = (number as u32, SimDuration::from_millis(number));
         match key.as_str() {
             "maximum_pool_size" => settings.max = count,
             "minimum_idle" => settings.min = Some(count),
@@ -163,7 +164,7 @@ fn hikaricp(entry: &Entry) -> Result<(), String> {
     let tolerance = Tolerance { times: 40, closings: 40 };
     let wanted = entry.expected.clients.iter().map(|one| Ok(vec![record(one)?])).collect::<Result<Vec<_>, String>>()?;
     any_round(housekeeping, 4, |earlier| {
-        let rules = HikariCp::new(&settings, Span::from_millis(housekeeping as u64));
+        let rules = HikariCp::new(&settings, SimDuration::from_millis(housekeeping as u64));
         let mut run = Run::new(rules, wanted.clone(), opening, first - opening - earlier);
         for (connection, luck) in (1..).zip(&mut run.luck) {
             run.filled.extend(time_of("open", connection).filter(|time| *time < 0));

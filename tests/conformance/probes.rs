@@ -5,7 +5,7 @@ use models::pod::probe::{
 };
 use models::pod::{ContainerId, Phase, RestartPolicy};
 use serde_json::Value;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use crate::case::Case;
 use crate::json;
@@ -81,7 +81,7 @@ fn settings(input: &Value) -> ProbeSettings {
     let count = |key: &str| input[key].as_u64().map_or(1, |count| count as u32);
     ProbeSettings {
         // No time is negative here; less than none is none.
-        initial_delay: Span::from_secs_f64(input["initialDelaySeconds"].as_f64().unwrap_or(0.0)),
+        initial_delay: SimDuration::from_secs_f64(input["initialDelaySeconds"].as_f64().unwrap_or(0.0)),
         success_threshold: count("successThreshold"),
         failure_threshold: count("failureThreshold"),
         ..ProbeSettings::default()
@@ -126,7 +126,7 @@ fn pod(kind: ProbeKind, input: &Value, step: &Value) -> Result<ProbedPod, String
         Some(Value::Null) => None,
         Some(phase) => Some(json::phase(phase)?),
     };
-    let age = Span::from_secs_f64(said("secondsSinceStart").and_then(Value::as_f64).unwrap_or(0.0));
+    let age = SimDuration::from_secs_f64(said("secondsSinceStart").and_then(Value::as_f64).unwrap_or(0.0));
     let state = match said("container").map(Value::as_str) {
         None | Some(Some("running")) => {
             Some(ContainerState::Running(Time::from_nanos(NOW.as_nanos() - age.as_nanos())))

@@ -9,7 +9,7 @@ use monitoring::rules::{Alert, Rules};
 use monitoring::series::Store;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use crate::case::Case;
 
@@ -119,7 +119,7 @@ pub(crate) fn prom_rules(file: &str) -> Vec<Case> {
 }
 
 fn time(seconds: f64) -> Time {
-    Time::ZERO + Span::from_secs_f64(seconds)
+    Time::ZERO + SimDuration::from_secs_f64(seconds)
 }
 
 /// A number, or one of those that JSON lacks in words.
@@ -182,7 +182,7 @@ fn query(input: &Asked, expected: &[Sample], windows: Windows) -> Result<(), Str
 }
 
 fn alerts(input: &Ruled, expected: &[Timeline], windows: Windows) -> Result<(), String> {
-    let interval = Span::from_secs_f64(input.evaluation_interval);
+    let interval = SimDuration::from_secs_f64(input.evaluation_interval);
     // JSON is YAML.
     let file = json!({ "groups": [{ "name": "case", "rules": input.rules }] }).to_string();
     let settings = Settings { evaluation_interval: interval, windows };

@@ -23,7 +23,7 @@ use scenarios::inputs::Inputs;
 use scenarios::schema::{Scenario, Step};
 use serde::Deserialize;
 use sim_core::sim::Observer;
-use sim_core::{Ratio, Span, Time};
+use sim_core::{Ratio, SimDuration, Time};
 
 use crate::case::Case;
 use crate::table::Row as Line;
@@ -37,7 +37,7 @@ const FAILED_MAX: f64 = 2.0;
 /// Where chance remains (jitter, a random choice), each run is another possible day.
 const RUNS: u64 = 10;
 /// How long the load generator waited for answers after the last request.
-const PATIENCE: Span = Span::from_secs(60);
+const PATIENCE: SimDuration = SimDuration::from_secs(60);
 
 /// A system under one plan.
 #[derive(Deserialize)]
@@ -242,7 +242,7 @@ fn with_plan(mut scenario: Scenario, plan: &Path) -> Result<Scenario, String> {
         column: "t_us".to_owned(),
         work: Some("work_us".to_owned()),
         tokens: None,
-        from: Span::ZERO,
+        from: SimDuration::ZERO,
         speed: Ratio::ONE,
         repeat: false,
     });
@@ -255,7 +255,7 @@ fn with_plan(mut scenario: Scenario, plan: &Path) -> Result<Scenario, String> {
 
 /// When each request was sent, how long it took, and whether it was answered.
 #[derive(Default)]
-struct Requests(Vec<(Time, Span, bool)>);
+struct Requests(Vec<(Time, SimDuration, bool)>);
 
 impl Observer<World> for Requests {
     fn fact(&mut self, now: Time, fact: &Fact) {

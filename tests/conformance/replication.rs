@@ -6,7 +6,7 @@ use models::component::database::CopyId;
 use models::component::database::merge::{Conflicts, VersionVector, Versions, Write};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use crate::case::Case;
 use crate::copies;
@@ -78,7 +78,7 @@ fn last_writer_wins(input: &Value, expected: &Value) -> Result<(), String> {
         writes: Vec<(i64, u16, i64)>,
     }
     let Input { clock_error_ms, writes } = read(input)?;
-    let conflicts = Conflicts::LastWriterWins { clock_error: Span::ZERO };
+    let conflicts = Conflicts::LastWriterWins { clock_error: SimDuration::ZERO };
     let mut copies = vec![Versions::default(); clock_error_ms.len()];
     let mut lost = Vec::new();
     for (at, by, value) in &writes {

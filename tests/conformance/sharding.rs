@@ -7,7 +7,7 @@ use models::component::database::shards::ranges::{Balance, Split};
 use models::component::database::shards::{Data, Due, Modulo, Move, Ranges, Settings, Shards, Slots, slots};
 use serde::Deserialize;
 use serde_json::Value;
-use sim_core::{Bytes, Draws, Keys, Time};
+use sim_core::{Bytes, Keys, RequestRng, Time};
 
 use crate::balance::each;
 use crate::case::Case;
@@ -69,7 +69,7 @@ const MIB: u64 = 1 << 20;
 
 /// Records of a mebibyte, or of a part of it.
 fn data(records: u64, in_a_mib: u64) -> Data {
-    Data { records, record_size: Bytes::new(MIB / in_a_mib), regions: 1, draws: Draws::new(1) }
+    Data { records, record_size: Bytes::new(MIB / in_a_mib), regions: 1, draws: RequestRng::new(1) }
 }
 
 fn ranges(shards: u16, split: Split, balance: Balance) -> Ranges {
@@ -125,7 +125,7 @@ fn hot_shard(input: &Popular, expected: &Shares) -> Result<(), String> {
     same("hottest shard", shard, expected.hottest_redis_shard)?;
 
     const DRAWS: u32 = 1_000_000;
-    let (sampler, mut draws) = (Keys::Zipf { keys, exponent }.sampler(), Draws::new(keys));
+    let (sampler, mut draws) = (Keys::Zipf { keys, exponent }.sampler(), RequestRng::new(keys));
     let top = (0..DRAWS).filter(|_| sampler.draw(&mut draws, &mut 0) == 1).count() as f64 / f64::from(DRAWS);
     let share = expected.top_key_share;
     near("top key", top, share, 3.5 * (share * (1.0 - share) / f64::from(DRAWS)).sqrt())

@@ -7,7 +7,7 @@ use monitoring::rules::Rules;
 use monitoring::series::Store;
 use monitoring::slo::{Burn, BurnAlert, Indicator, Objective};
 use serde::Deserialize;
-use sim_core::{Ratio, Span, Time};
+use sim_core::{Ratio, SimDuration, Time};
 
 use crate::case::Case;
 
@@ -84,7 +84,7 @@ pub(crate) fn slo_burn(file: &str) -> Vec<Case> {
             }
         }
         if let Some((outage, expected)) = input.outage.as_ref().zip(expected.budget_of30_days_spent_percent) {
-            let lasting = Span::from_secs_f64(outage.to - outage.from);
+            let lasting = SimDuration::from_secs_f64(outage.to - outage.from);
             let spent = 100.0 * objective(input).spent(Ratio::new(outage.ratio), lasting);
             if (spent - expected).abs() > 5.1e-5 {
                 return Err(format!("{spent} % of the budget are spent instead of {expected} %"));
@@ -99,7 +99,7 @@ fn objective(input: &Input) -> Objective {
     Objective {
         name: "case".to_owned(),
         ratio: format!("{}%", input.objective_percent).parse().expect("it is a percentage"),
-        period: Span::from_secs(30 * 86_400),
+        period: SimDuration::from_secs(30 * 86_400),
         indicator: Indicator::Bad("errors_total".to_owned()),
         total: "requests_total".to_owned(),
     }
@@ -112,7 +112,7 @@ fn firing(
     wanted: &Firing,
     windows: Windows,
 ) -> Result<Firing, String> {
-    let span = Span::from_secs_f64;
+    let span = SimDuration::from_secs_f64;
     let burn =
         |pair: &Pair| Burn { short: pair.short_window.map(span), long: span(pair.long_window), factor: pair.factor };
     let alert = |name: &String| {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use scenarios::Loaded;
 use scenarios::schema::ControlPlane;
-use sim_core::figure::Figure;
+use sim_core::figure::MetricValue;
 use sim_core::results::Results;
 
 use crate::support::{self, GLIMPSES};
@@ -54,7 +54,7 @@ fn glimpse(name: &str, overrides: &[&str]) -> Loaded {
 /// The figures of everybody. Not those of all machines together; nor those of servers, which stand under
 /// another heading as soon as there are faults; nor whom faults hit and which check noticed them.
 fn figures(results: &Results) -> BTreeMap<String, f64> {
-    let of_all = |figure: &&Figure| ["cluster", "server", "fault"].contains(&figure.metric.kind.as_str());
+    let of_all = |figure: &&MetricValue| ["cluster", "server", "fault"].contains(&figure.metric.kind.as_str());
     let own = results.figures.iter().filter(|figure| !of_all(figure));
     own.map(|one| (format!("{} {} {}", one.metric.kind, one.metric.subject, one.metric.name), one.value)).collect()
 }
@@ -165,7 +165,7 @@ fn shop(unit: u64) -> Loaded {
     ))
 }
 
-fn latency(results: &Results) -> &Figure {
+fn latency(results: &Results) -> &MetricValue {
     results.figure("run", "", "latency.mean").expect("requests were answered")
 }
 

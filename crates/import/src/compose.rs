@@ -9,18 +9,18 @@ use crate::addresses::{Address, Known};
 use crate::system::{Container, Dependency, Probe, Resources, Service, System, Workload};
 use crate::units::{docker_bytes, seconds};
 use crate::yaml::{Node, Value, Wrong};
-use crate::{Mistake, Reading, file_name, variables};
+use crate::{ImportError, Reading, file_name, variables};
 
 /// Reads all Compose files as one.
-pub(crate) fn read(documents: &[(&str, &Node)], reading: &mut Reading) -> Result<(), Mistake> {
+pub(crate) fn read(documents: &[(&str, &Node)], reading: &mut Reading) -> Result<(), ImportError> {
     let Some((&(first, _), _)) = documents.split_first() else { return Ok(()) };
     let mut whole = Node { line: 0, value: Value::Null };
     for (file, document) in documents {
         let mut document = (*document).clone();
-        variables::fill_all(&mut document, &reading.variables).map_err(|wrong| Mistake::of(file, wrong))?;
+        variables::fill_all(&mut document, &reading.variables).map_err(|wrong| ImportError::of(file, wrong))?;
         lay_over(&mut whole, document);
     }
-    services(&whole, reading).map_err(|wrong| Mistake::of(first, wrong))
+    services(&whole, reading).map_err(|wrong| ImportError::of(first, wrong))
 }
 
 /// What a later file says anew, though it is a list.

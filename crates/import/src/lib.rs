@@ -43,7 +43,7 @@ pub struct File {
 
 /// Why files cannot be read, and where.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Mistake {
+pub struct ImportError {
     /// The file; empty if it is about all of them.
     pub file: String,
     /// The line, from 1; 0 if it has none.
@@ -52,13 +52,13 @@ pub struct Mistake {
     pub message: String,
 }
 
-impl Mistake {
-    fn of(file: &str, wrong: yaml::Wrong) -> Mistake {
-        Mistake { file: file.to_owned(), line: wrong.line, message: wrong.message }
+impl ImportError {
+    fn of(file: &str, wrong: yaml::Wrong) -> ImportError {
+        ImportError { file: file.to_owned(), line: wrong.line, message: wrong.message }
     }
 }
 
-impl fmt::Display for Mistake {
+impl fmt::Display for ImportError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.file.as_str(), self.line) {
             ("", _) => f.write_str(&self.message),
@@ -68,7 +68,7 @@ impl fmt::Display for Mistake {
     }
 }
 
-impl std::error::Error for Mistake {}
+impl std::error::Error for ImportError {}
 
 /// What is known while files are read.
 #[derive(Debug, Default)]
@@ -103,7 +103,7 @@ fn file_name(path: &str) -> &str {
 /// # Errors
 ///
 /// The first mistake in a file, or that there is nothing in any of them.
-pub fn read(files: &[File]) -> Result<System, Mistake> {
+pub fn read(files: &[File]) -> Result<System, ImportError> {
     let mut reading = Reading::default();
     let (variables, others): (Vec<&File>, Vec<&File>) = files.iter().partition(|file| {
         let name = file_name(&file.name);
@@ -119,7 +119,7 @@ pub fn read(files: &[File]) -> Result<System, Mistake> {
     let (configurations, others): (Vec<&File>, Vec<&File>) = others.into_iter().partition(is_nginx);
     let mut documents = Vec::new();
     for file in others {
-        let read = yaml::documents(&file.text).map_err(|wrong| Mistake::of(&file.name, wrong))?;
+        let read = yaml::documents(&file.text).map_err(|wrong| ImportError::of(&file.name, wrong))?;
         documents.extend(read.into_iter().map(|document| (file.name.as_str(), document)));
     }
     let (mut objects, mut compose, mut rules) = (Vec::new(), Vec::new(), Vec::new());
@@ -138,14 +138,14 @@ pub fn read(files: &[File]) -> Result<System, Mistake> {
     kubernetes::read(&objects, &mut reading)?;
     compose::read(&compose, &mut reading)?;
     for file in &configurations {
-        nginx::read(&file.text, &mut reading).map_err(|wrong| Mistake::of(&file.name, wrong))?;
+        nginx::read(&file.text, &mut reading).map_err(|wrong| ImportError::of(&file.name, wrong))?;
     }
     for (file, document) in &rules {
-        rules::groups(document.key("groups"), &mut reading.system).map_err(|wrong| Mistake::of(file, wrong))?;
+        rules::groups(document.key("groups"), &mut reading.system).map_err(|wrong| ImportError::of(file, wrong))?;
     }
     if objects.is_empty() && compose.is_empty() && configurations.is_empty() && rules.is_empty() {
         let message = "nothing to import: no manifest, no Compose file, no nginx.conf, no rule file";
-        return Err(Mistake { file: String::new(), line: 0, message: message.to_owned() });
+        return Err(ImportError { file: String::new(), line: 0, message: message.to_owned() });
     }
     let has_rules = |file: &&File| documents.iter().any(|(name, one)| **name == file.name && rules::has_some(one));
     files.iter().filter(has_rules).for_each(|file| rules::follow(file, &mut reading.system));
@@ -157,3 +157,7 @@ pub fn read(files: &[File]) -> Result<System, Mistake> {
     nginx::place(&mut system);
     Ok(system)
 }
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `ImportError`")]
+pub use self::ImportError as Mistake;

@@ -5,7 +5,7 @@
 mod types;
 
 use models::balance::Balancer;
-use models::chaos::people::Deed;
+use models::chaos::people::OperatorAction;
 use models::chaos::{Disruption, Schedule};
 use models::cluster_autoscaler::Expander;
 use models::component::Component;
@@ -70,7 +70,7 @@ const FAMILIES: &[Family] = &[
     family::<Keys>("keys", "keys: @"),
     family::<Disruption>("faults", "faults: [(what: @, when: At(\"5min\"))]"),
     family::<Schedule>("when", "faults: [(what: Crash, when: @)]"),
-    family::<Deed>("actions", "actions: [(do: @, when: At(\"5min\"))]"),
+    family::<OperatorAction>("actions", "actions: [(do: @, when: At(\"5min\"))]"),
     family::<SamplingPolicy>("sampling", "monitoring: (tracing: (tail: (policies: [@])))"),
     family::<Shipper>("logs", "monitoring: (logs: (by: @))"),
     family::<Detector>(

@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use models::scale::Need;
-use models::traffic::{Arrivals, Surroundings, Traces};
+use models::traffic::{Arrivals, BuildContext, Traces};
 use monitoring::alertmanager::{Config, Silence};
 use monitoring::anomaly::Anomalies;
 use monitoring::promql::{Query, Settings};
 use monitoring::rules::{self, Rules};
 use monitoring::watch::Watch;
 use sim_core::dist::{Distribution, Recordings};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use crate::files::DataFiles;
 use crate::schema::{Monitoring, Scenario, Step, Workload, walk};
@@ -135,8 +135,8 @@ impl Inputs {
     }
 
     /// What a workload's arrivals are built from, in a run of `duration`.
-    pub fn surroundings(&self, workload: &Workload, duration: Span) -> Surroundings {
-        Surroundings { profile: workload.rate.clone(), traces: self.traces.clone(), end: Some(Time::ZERO + duration) }
+    pub fn surroundings(&self, workload: &Workload, duration: SimDuration) -> BuildContext {
+        BuildContext { profile: workload.rate.clone(), traces: self.traces.clone(), end: Some(Time::ZERO + duration) }
     }
 
     /// Why recorded arrivals are missing, if they are, and which of their settings is to blame.
@@ -247,7 +247,7 @@ impl Inputs {
                 continue;
             }
             let read = trace::read_spans(folder, recording.file, recording.column).and_then(|spans| {
-                let seconds: Vec<f64> = spans.into_iter().map(Span::as_secs_f64).collect();
+                let seconds: Vec<f64> = spans.into_iter().map(SimDuration::as_secs_f64).collect();
                 self.recordings.insert(recording, &seconds)
             });
             self.keep(recording.file, recording.column.unwrap_or_default(), read);

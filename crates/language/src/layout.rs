@@ -3,10 +3,10 @@
 //! Names are resolved here and nowhere else: who builds the world adds its parts in this order, who measures or
 //! reports finds their names by number.
 
-use models::chaos::Surroundings;
+use models::chaos::BuildContext;
 use models::cluster::{PoolId, ReplicaSetId};
 use models::component::ComponentId;
-use models::council::CouncilId;
+use models::council::ConsensusGroupId;
 use models::place::{RegionId, ZoneId};
 use models::policy::CallPolicy;
 use models::raft::MemberId;
@@ -162,11 +162,11 @@ impl<'a> Layout<'a> {
     }
 
     /// Whose members these are, and how they agree.
-    pub fn council(&self, id: CouncilId) -> (&str, &RaftGroup) {
+    pub fn council(&self, id: ConsensusGroupId) -> (&str, &RaftGroup) {
         let members = "only members have a leader";
         match id {
-            CouncilId::ControlPlane => ("control plane", self.scenario.raft_group().expect(members)),
-            CouncilId::Component(id) => {
+            ConsensusGroupId::ControlPlane => ("control plane", self.scenario.raft_group().expect(members)),
+            ConsensusGroupId::Component(id) => {
                 let component = self.scenario.components.get_index(usize::from(id.0));
                 let (name, component) = component.expect("a component of the scenario");
                 (name, component.group().expect(members))
@@ -175,10 +175,10 @@ impl<'a> Layout<'a> {
     }
 
     /// What a member is called: "member 2", "config member 2".
-    pub fn member(&self, of: CouncilId, id: MemberId) -> String {
+    pub fn member(&self, of: ConsensusGroupId, id: MemberId) -> String {
         match of {
-            CouncilId::ControlPlane => format!("member {id}"),
-            CouncilId::Component(_) => format!("{} member {id}", self.council(of).0),
+            ConsensusGroupId::ControlPlane => format!("member {id}"),
+            ConsensusGroupId::Component(_) => format!("{} member {id}", self.council(of).0),
         }
     }
 
@@ -231,8 +231,8 @@ impl<'a> Layout<'a> {
     }
 
     /// What faults and schedules are built from.
-    pub fn chaos_surroundings(&self, inputs: &Inputs) -> Surroundings {
-        Surroundings {
+    pub fn chaos_surroundings(&self, inputs: &Inputs) -> BuildContext {
+        BuildContext {
             recordings: inputs.recordings.clone(),
             services: self.scenario.services.keys().cloned().collect(),
             workloads: self.scenario.workloads.keys().cloned().collect(),

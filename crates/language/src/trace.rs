@@ -10,7 +10,7 @@ use std::io::{self, Read, Take};
 
 use csv::{ErrorKind, Reader, StringRecord};
 use models::traffic::{CountTrace, TimeTrace};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use crate::files::DataFiles;
 
@@ -40,7 +40,7 @@ pub(crate) fn read_counts(folder: DataFiles<'_>, file: &str, column: &str) -> Re
             rows.check_order(last, begin)?;
             let length = begin.since(last);
             let expected = *interval.get_or_insert(length);
-            if length != expected || length == Span::ZERO {
+            if length != expected || length == SimDuration::ZERO {
                 return Err(rows.wrong(format!("the interval before it is {length} long; the first is {expected}")));
             }
         }
@@ -56,7 +56,7 @@ pub(crate) fn read_counts(folder: DataFiles<'_>, file: &str, column: &str) -> Re
         let found = if counts.is_empty() { "nothing but its header" } else { "a single interval" };
         rows.wrong_at(None, format!("the file holds {found}; at least two intervals are needed, to know their length"))
     })?;
-    if interval * counts.len() as u64 == Span::MAX {
+    if interval * counts.len() as u64 == SimDuration::MAX {
         return Err(rows.wrong_at(None, "the trace is longer than 584 years"));
     }
     Ok(CountTrace { interval, counts })
@@ -69,7 +69,7 @@ pub(crate) fn read_times(folder: DataFiles<'_>, file: &str, column: &str) -> Res
 
 /// Reads durations in any order from `column`, or from the first one; the column's name ends in
 /// their unit.
-pub(crate) fn read_spans(folder: DataFiles<'_>, file: &str, column: Option<&str>) -> Result<Vec<Span>, String> {
+pub(crate) fn read_spans(folder: DataFiles<'_>, file: &str, column: Option<&str>) -> Result<Vec<SimDuration>, String> {
     let times = read_column(folder, file, column, false)?;
     Ok(times.into_iter().map(|time| time.since(Time::ZERO)).collect())
 }
@@ -214,7 +214,7 @@ impl Rows {
             Ok(whole) => whole.checked_mul(nanos).map(Time::from_nanos),
             Err(_) => {
                 let nanos = self.number(index, "time")? * nanos as f64;
-                (nanos < u64::MAX as f64).then(|| Time::ZERO + Span::from_nanos_f64(nanos))
+                (nanos < u64::MAX as f64).then(|| Time::ZERO + SimDuration::from_nanos_f64(nanos))
             }
         };
         time.ok_or_else(|| self.wrong(format!("{} is too large: over 584 years", self.quote(text))))
@@ -305,7 +305,7 @@ mod tests {
     fn counts_are_read_with_their_interval() {
         let content = b"name,t_ms, requests\nx,500,3\ny,750,0\nz,1000,12.0\n";
         let trace = read("counts", content, |folder, file| read_counts(folder, file, "requests"));
-        assert_eq!(trace, Ok(CountTrace { interval: Span::from_millis(250), counts: vec![3, 0, 12] }));
+        assert_eq!(trace, Ok(CountTrace { interval: SimDuration::from_millis(250), counts: vec![3, 0, 12] }));
     }
 
     #[test]

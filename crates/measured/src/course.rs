@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use sim_core::{Rate, Span};
+use sim_core::{Rate, SimDuration};
 
 use crate::edit::significant;
 
@@ -80,7 +80,7 @@ pub(crate) fn course(arrivals: &BTreeMap<i64, f64>, (begin, end): (i64, i64), st
     if let [only] = &steps[..] {
         return format!("\"{}\"", rate(only));
     }
-    let told = steps.iter().map(|step| format!("(\"{}\", \"{}\")", Span::from_secs_f64(step.from), rate(step)));
+    let told = steps.iter().map(|step| format!("(\"{}\", \"{}\")", SimDuration::from_secs_f64(step.from), rate(step)));
     format!("Steps([{}])", told.collect::<Vec<_>>().join(", "))
 }
 

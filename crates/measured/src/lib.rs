@@ -47,7 +47,7 @@ const PAGES_MAX: usize = 1_000;
 #[derive(Debug, Default)]
 pub struct Recordings {
     /// What was read of each file.
-    pub files: Vec<Told>,
+    pub files: Vec<ImportSummary>,
     requests: BTreeMap<Operation, Seen<Operation>>,
     spans: Vec<Span>,
     series: Vec<Series>,
@@ -55,7 +55,7 @@ pub struct Recordings {
 
 /// What was read of a file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Told {
+pub struct ImportSummary {
     /// Its name.
     pub file: String,
     /// Requests, spans or series in it.
@@ -100,7 +100,7 @@ impl Recordings {
 
     fn read_text(&mut self, file: &str, input: &mut dyn BufRead) -> Result<(), String> {
         let unreadable = |error| format!("{file}: cannot be read: {error}");
-        let mut told = Told { file: file.to_owned(), ..Told::default() };
+        let mut told = ImportSummary { file: file.to_owned(), ..ImportSummary::default() };
         let (mut number, mut first, mut mistake) = (0, None, None);
         // What was read in advance, to see whether all of it is one document.
         let mut ahead = Cursor::new(Vec::new());
@@ -147,7 +147,7 @@ impl Recordings {
     }
 
     /// Takes in a document, or a line that is one; false if it says nothing.
-    fn document(&mut self, document: &Value, file: &str, told: &mut Told) -> bool {
+    fn document(&mut self, document: &Value, file: &str, told: &mut ImportSummary) -> bool {
         let stem = file.rsplit(['/', '\\']).next().unwrap_or(file).split('.').next().unwrap_or(file);
         if let Some(all) = document.as_array() {
             return all.iter().filter(|one| self.document(one, file, told)).count() > 0;
@@ -164,7 +164,7 @@ impl Recordings {
         true
     }
 
-    fn line(&mut self, text: &str, told: &mut Told) -> bool {
+    fn line(&mut self, text: &str, told: &mut ImportSummary) -> bool {
         if let Some(request) = access::line(text) {
             return self.request(request, told);
         }
@@ -178,7 +178,7 @@ impl Recordings {
         is_one
     }
 
-    fn request(&mut self, request: access::Request, told: &mut Told) -> bool {
+    fn request(&mut self, request: access::Request, told: &mut ImportSummary) -> bool {
         (told.count, told.what) = (told.count + 1, "requests");
         let mut what = Operation { service: request.service, name: request.path };
         if self.requests.len() >= PAGES_MAX && !self.requests.contains_key(&what) {
@@ -194,3 +194,7 @@ impl Recordings {
         true
     }
 }
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `ImportSummary`")]
+pub use self::ImportSummary as Told;

@@ -13,7 +13,7 @@ use scenarios::layout::Layout;
 use scenarios::run::observe;
 use scenarios::schema::split_reference;
 use sim_core::sim::{self, Observer};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use crate::seen::{Made, Seen};
 
@@ -72,7 +72,7 @@ pub(crate) fn rehearse(loaded: &Loaded, seconds: Option<f64>) -> Option<(Table, 
     let mut scenario = loaded.scenario.uneventful();
     scenario.expect.clear();
     let seconds = seconds.unwrap_or_else(|| scenario.duration.as_secs_f64());
-    let end = Time::ZERO + Span::from_secs_f64(seconds);
+    let end = Time::ZERO + SimDuration::from_secs_f64(seconds);
     let rates = scenario.workloads.values().filter_map(|workload| workload.rate.as_ref());
     let requests = rates.map(|rate| rate.rate_mean(Time::ZERO, end)).sum::<f64>() * seconds;
     let is_scaled = scenario.services.values().any(|service| scenario.is_scaled(service));
@@ -85,8 +85,8 @@ pub(crate) fn rehearse(loaded: &Loaded, seconds: Option<f64>) -> Option<(Table, 
             rate.stretch(pace);
         }
     }
-    scenario.duration = Span::from_secs_f64(seconds * pace);
-    scenario.warm_up = Span::ZERO;
+    scenario.duration = SimDuration::from_secs_f64(seconds * pace);
+    scenario.warm_up = SimDuration::ZERO;
     let (sent, forks, made, table) = Default::default();
     let watch = Watch { layout: Layout::of(&scenario), sent, forks, made, table };
     let mut table = observe(&scenario, &loaded.inputs, watch, &AtomicBool::new(false))?.table;

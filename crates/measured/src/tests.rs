@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
-use scenarios::asked::Asked;
+use scenarios::asked::AccessLogObserver;
 use scenarios::count::Count;
 use scenarios::run::{observe, run};
 use scenarios::schema::{Scenario, Step};
@@ -57,7 +57,7 @@ const GUESSED: &str = r#"Scenario(
 fn exported() -> [(&'static str, String); 3] {
     let loaded = scenarios::parse(&Source::new("known.ron", KNOWN), Path::new("")).expect("it is right");
     let (scenario, inputs, stop) = (&loaded.scenario, &loaded.inputs, AtomicBool::new(false));
-    let asked = observe(scenario, inputs, Asked::new(scenario), &stop).expect("it ends").finish();
+    let asked = observe(scenario, inputs, AccessLogObserver::new(scenario), &stop).expect("it ends").finish();
     let spans = observe(scenario, inputs, Spans::new(scenario, 10), &stop).expect("it ends").finish();
     let counters = observe(scenario, inputs, Count::new(scenario), &stop).expect("it ends").finish(scenario);
     let results = run(scenario, inputs, &(), &stop).results;

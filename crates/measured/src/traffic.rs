@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use scenarios::schema::{Scenario, split_reference};
 use scenarios::text::{Diagnostics, key};
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use crate::course::course;
 use crate::edit::{Edited, significant};
@@ -46,7 +46,8 @@ pub(crate) fn set(
         }
         let rate = format!("{path}.rate");
         let length = window.map_or(0, |(begin, end)| end - begin);
-        let how = format!("{:.0} {} in {}, {}", all.ended, asked.what, Span::from_secs(length as u64), asked.files);
+        let how =
+            format!("{:.0} {} in {}, {}", all.ended, asked.what, SimDuration::from_secs(length as u64), asked.files);
         match window.filter(|_| !all.arrivals.is_empty()) {
             Some(window) if edited.is_open(&rate) => {
                 edited.set(&rate, &course(&all.arrivals, window, all.stretch), &how)?;

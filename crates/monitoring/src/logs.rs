@@ -11,7 +11,7 @@ use std::fmt::Debug;
 use dyn_clone::DynClone;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Bytes, Span, Time, strategies};
+use sim_core::{Bytes, SimDuration, Time, strategies};
 
 /// What services write about each request, and how it travels.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -80,20 +80,24 @@ dyn_clone::clone_trait_object!(Ship);
 #[serde(default, deny_unknown_fields)]
 pub struct Journald {
     /// How long lines are counted. Default 30s.
-    pub interval: Span,
+    pub interval: SimDuration,
     /// Lines that are taken in that time. Default 10000.
     pub burst: u32,
 }
 
 impl Default for Journald {
     fn default() -> Journald {
-        Journald { interval: Span::from_secs(30), burst: 10_000 }
+        Journald { interval: SimDuration::from_secs(30), burst: 10_000 }
     }
 }
 
 impl Settings for Journald {
     fn check(&self) -> Result<(), String> {
-        if self.interval > Span::ZERO { Ok(()) } else { Err("interval: lines are counted for some time".to_owned()) }
+        if self.interval > SimDuration::ZERO {
+            Ok(())
+        } else {
+            Err("interval: lines are counted for some time".to_owned())
+        }
     }
 
     fn build(&self, _line: Bytes) -> Box<dyn Ship> {
@@ -176,12 +180,15 @@ mod tests {
     /// What is taken of so many lines of 100 bytes at these milliseconds.
     fn taken(shipper: &Shipper, lines: impl IntoIterator<Item = (u64, u32)>) -> Vec<u32> {
         let mut ship = shipper.build(Bytes::new(100));
-        lines.into_iter().map(|(millis, lines)| ship.take(Time::ZERO + Span::from_millis(millis), lines)).collect()
+        lines
+            .into_iter()
+            .map(|(millis, lines)| ship.take(Time::ZERO + SimDuration::from_millis(millis), lines))
+            .collect()
     }
 
     #[test]
     fn the_journal_counts_from_the_first_line() {
-        let journald = Shipper::Journald(Journald { interval: Span::from_secs(1), burst: 10 });
+        let journald = Shipper::Journald(Journald { interval: SimDuration::from_secs(1), burst: 10 });
         let lines = [(500, 4), (600, 4), (700, 4), (1_500, 1), (1_501, 12), (2_000, 1)];
         assert_eq!(taken(&journald, lines), [4, 4, 2, 0, 10, 0]);
     }

@@ -15,7 +15,7 @@ use dyn_deserialize::Dynamic;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_saphyr::Spanned;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use crate::promql::{Element, Query, Settings, lex};
 use crate::series::{Labels, SeriesId, Store, Symbol};
@@ -87,14 +87,14 @@ struct WrittenRule {
 /// `1h30m`, as Prometheus writes it.
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[serde(try_from = "String")]
-pub(crate) struct Duration(pub(crate) Span);
+pub(crate) struct Duration(pub(crate) SimDuration);
 
 impl TryFrom<String> for Duration {
     type Error = String;
     fn try_from(text: String) -> Result<Duration, String> {
         let millis = if text == "0" { Some(0) } else { lex::duration(&text) };
         let millis = millis.ok_or_else(|| format!("{text:?} is no duration such as 5m or 1h30m"))?;
-        Ok(Duration(Span::from_millis(millis.unsigned_abs())))
+        Ok(Duration(SimDuration::from_millis(millis.unsigned_abs())))
     }
 }
 
@@ -108,9 +108,9 @@ pub struct Rules {
 
 #[derive(Clone, Debug)]
 struct Group {
-    interval: Span,
+    interval: SimDuration,
     next: Time,
-    query_offset: Span,
+    query_offset: SimDuration,
     rules: Vec<Rule>,
 }
 
@@ -133,8 +133,8 @@ enum Kind {
 
 #[derive(Clone, Debug)]
 struct Alerting {
-    hold: Span,
-    keep: Span,
+    hold: SimDuration,
+    keep: SimDuration,
     annotations: Vec<(String, Template)>,
     active: BTreeMap<Labels, Active>,
 }
@@ -164,7 +164,7 @@ pub struct Alert {
     /// When it was resolved, or given up before it fired.
     pub ended: Option<Time>,
     /// How often its condition is looked at.
-    pub interval: Span,
+    pub interval: SimDuration,
 }
 
 impl Rules {
@@ -186,7 +186,7 @@ impl Rules {
                 problems.push(Problem { line, message: format!("a second group of the name {:?}", group.name.value) });
             }
             let interval = group.interval.map_or(settings.evaluation_interval, |Duration(interval)| interval);
-            if interval == Span::ZERO {
+            if interval == SimDuration::ZERO {
                 problems.push(Problem { line, message: "interval: must be longer than nothing".to_owned() });
             }
             let rules = group.rules.iter().flatten().filter_map(|rule| {
@@ -199,7 +199,7 @@ impl Rules {
             groups.push(Group {
                 interval,
                 next: Time::ZERO,
-                query_offset: group.query_offset.map_or(Span::ZERO, |Duration(offset)| offset),
+                query_offset: group.query_offset.map_or(SimDuration::ZERO, |Duration(offset)| offset),
                 rules: rules.collect(),
             });
         }
@@ -311,7 +311,7 @@ impl WrittenRule {
             template.map(|template| (label.clone(), template)).map_err(|message| of_rule(format!("{label}: {message}")))
         };
         let labels = labels.into_iter().map(template).collect::<Result<_, _>>()?;
-        let span = |duration: Option<Duration>| duration.map_or(Span::ZERO, |Duration(span)| span);
+        let span = |duration: Option<Duration>| duration.map_or(SimDuration::ZERO, |Duration(span)| span);
         let kind = if is_recording {
             Kind::Recording
         } else {
@@ -407,7 +407,7 @@ impl Alerting {
     fn follow(
         &mut self,
         now: Time,
-        interval: Span,
+        interval: SimDuration,
         mut asked: BTreeMap<Labels, Asked>,
         alerts: &mut Vec<Alert>,
         changed: &mut Vec<usize>,
@@ -503,7 +503,7 @@ groups:
 "#;
 
     fn minute(minutes: f64) -> Time {
-        Time::ZERO + Span::from_secs_f64(60.0 * minutes)
+        Time::ZERO + SimDuration::from_secs_f64(60.0 * minutes)
     }
 
     #[test]

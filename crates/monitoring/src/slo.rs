@@ -12,7 +12,7 @@ use std::fmt::Write;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, Span};
+use sim_core::{Ratio, SimDuration};
 
 /// An objective, and the counters that show whether it is met.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -24,7 +24,7 @@ pub struct Objective {
     pub ratio: Ratio,
     /// Over how long. Default 30d.
     #[serde(default = "thirty_days")]
-    pub period: Span,
+    pub period: SimDuration,
     /// What shows whether it is met.
     pub indicator: Indicator,
     /// The counters of everything.
@@ -40,17 +40,17 @@ pub enum Indicator {
     Good(String),
 }
 
-fn thirty_days() -> Span {
-    Span::from_secs(30 * 86_400)
+fn thirty_days() -> SimDuration {
+    SimDuration::from_secs(30 * 86_400)
 }
 
 /// How fast the budget may burn.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Burn {
     /// The window that ends the alert soon after the trouble.
-    pub short: Option<Span>,
+    pub short: Option<SimDuration>,
     /// The window that shows that it matters.
-    pub long: Span,
+    pub long: SimDuration,
     /// As a multiple of the rate at which the budget lasts for its period.
     pub factor: f64,
 }
@@ -63,21 +63,21 @@ pub struct BurnAlert {
     /// The rates.
     pub any_of: Vec<Burn>,
     /// How long one of them must have been too high.
-    pub hold: Span,
+    pub hold: SimDuration,
 }
 
 impl Burn {
     /// The rate that uses up `share` of the budget within the long window.
-    pub fn of_budget(share: Ratio, period: Span, short: Span, long: Span) -> Burn {
-        let hours = |span: Span| span.as_secs_f64() / 3_600.0;
+    pub fn of_budget(share: Ratio, period: SimDuration, short: SimDuration, long: SimDuration) -> Burn {
+        let hours = |span: SimDuration| span.as_secs_f64() / 3_600.0;
         Burn { short: Some(short), long, factor: share.fraction() * hours(period) / hours(long) }
     }
 }
 
-const MINUTE: Span = Span::from_secs(60);
+const MINUTE: SimDuration = SimDuration::from_secs(60);
 
 /// The workbook's alerts, by Sloth's numbers: a page when the budget burns in days, a ticket when it will not last.
-pub fn workbook(period: Span) -> [BurnAlert; 2] {
+pub fn workbook(period: SimDuration) -> [BurnAlert; 2] {
     let is_week = period < MINUTE * (28 * 24 * 60);
     let shares = if is_week { [0.08, 0.125, 0.2, 0.42] } else { [0.02, 0.05, 0.1, 0.1] };
     let windows = [(5, 60), (30, 6 * 60), (2 * 60, 24 * 60), (6 * 60, 3 * 24 * 60)];
@@ -88,12 +88,12 @@ pub fn workbook(period: Span) -> [BurnAlert; 2] {
     [("page", [0, 1]), ("ticket", [2, 3])].map(|(severity, burns)| BurnAlert {
         severity: severity.to_owned(),
         any_of: burns.map(burn).to_vec(),
-        hold: Span::ZERO,
+        hold: SimDuration::ZERO,
     })
 }
 
 /// Pyrra's alerts, whose windows grow with the period.
-pub fn pyrra(period: Span) -> [BurnAlert; 4] {
+pub fn pyrra(period: SimDuration) -> [BurnAlert; 4] {
     // Minutes in a period of four weeks: how long one must hold, its short and its long window.
     let alerts = [
         ("critical", 2, 5, 60, 14.0),
@@ -114,7 +114,7 @@ pub fn pyrra(period: Span) -> [BurnAlert; 4] {
 
 impl Objective {
     /// The part of the budget that an outage uses up in which this share fails; above 1 it is more than there is.
-    pub fn spent(&self, failing: Ratio, lasting: Span) -> f64 {
+    pub fn spent(&self, failing: Ratio, lasting: SimDuration) -> f64 {
         let budget = (1.0 - self.ratio.fraction()) * self.period.as_secs_f64();
         failing.fraction() * lasting.as_secs_f64() / budget
     }
@@ -125,8 +125,8 @@ impl Objective {
         // As people write it: an error ratio that is just at a limit is then not above it by a rounding.
         let budget = format!("(1 - {})", self.ratio.fraction());
         let burns = alerts.iter().flat_map(|alert| &alert.any_of);
-        let windows: BTreeSet<Span> = burns.flat_map(|burn| burn.short.into_iter().chain([burn.long])).collect();
-        let ratio = |window: Span| {
+        let windows: BTreeSet<SimDuration> = burns.flat_map(|burn| burn.short.into_iter().chain([burn.long])).collect();
+        let ratio = |window: SimDuration| {
             let window = written(window);
             let share = |part| format!("sum(rate({part}[{window}])) / sum(rate({total}[{window}]))");
             match indicator {
@@ -166,12 +166,12 @@ impl Objective {
 }
 
 /// The series of the error ratio over a window.
-fn recorded(window: Span) -> String {
+fn recorded(window: SimDuration) -> String {
     format!("slo:errors:ratio_rate{}", written(window))
 }
 
 /// A span as Prometheus reads it, in the largest unit that is whole.
-fn written(span: Span) -> String {
+fn written(span: SimDuration) -> String {
     let millis = span.as_nanos() / 1_000_000;
     let units = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
     let fits = units.iter().find(|(_, scale)| millis > 0 && millis.is_multiple_of(*scale));

@@ -8,7 +8,7 @@
 
 use std::collections::BTreeSet;
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use crate::alertmanager::{self, Alertmanager, Notification};
 use crate::anomaly::Anomalies;
@@ -17,7 +17,7 @@ use crate::rules::{Alert, Rules};
 use crate::series::Store;
 
 /// How often an alert is posted again.
-const RESEND: Span = Span::from_secs(60);
+const RESEND: SimDuration = SimDuration::from_secs(60);
 /// For so many of those it counts.
 const COUNTS_FOR: u64 = 4;
 
@@ -183,7 +183,7 @@ mod tests {
         let mut watch = Watch::new(Settings::default(), vec![rules], Vec::new(), config);
         let up = watch.store.series("up", &[]);
         for second in (0..=2_400).step_by(15) {
-            let now = Time::ZERO + Span::from_secs(second);
+            let now = Time::ZERO + SimDuration::from_secs(second);
             watch.store.append(up, now, if (180..1_080).contains(&second) { 0.0 } else { 1.0 });
             watch.look(now);
         }

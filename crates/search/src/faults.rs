@@ -11,7 +11,7 @@ use scenarios::schema::{Scenario, Search, Step, walk};
 use serde::{Deserialize, Serialize};
 use sim_core::order::Order;
 use sim_core::search::{Space, fewer};
-use sim_core::{Draw, Draws, Span, Time};
+use sim_core::{Draw, RequestRng, SimDuration, Time};
 
 use crate::goal::Goal;
 
@@ -75,7 +75,7 @@ enum Extent {
 
 /// One fault of a schedule; times in seconds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Blow {
+pub struct ScheduledFault {
     kind: String,
     /// A service or a component; none for places and the control plane.
     part: Option<String>,
@@ -86,7 +86,7 @@ pub struct Blow {
     lasts: u64,
 }
 
-impl Blow {
+impl ScheduledFault {
     fn form(&self) -> (&'static str, Strength, Harm) {
         KINDS.into_iter().find(|(form, ..)| name(form) == self.kind).expect("only known kinds are allowed")
     }
@@ -113,8 +113,8 @@ impl Blow {
             (Some(part), Extent::All) => format!(", target: (service: {part:?})"),
         };
         let lasts =
-            if self.lasts > 0 { format!(", lasts: \"{}\"", Span::from_secs(self.lasts)) } else { String::new() };
-        format!("(what: {what}{whom}, when: At(\"{}\"){lasts})", Span::from_secs(self.at))
+            if self.lasts > 0 { format!(", lasts: \"{}\"", SimDuration::from_secs(self.lasts)) } else { String::new() };
+        format!("(what: {what}{whom}, when: At(\"{}\"){lasts})", SimDuration::from_secs(self.at))
     }
 }
 
@@ -125,7 +125,7 @@ pub(crate) struct Faults {
     /// From when faults strike, and when all are over.
     pub(crate) between: (u64, u64),
     /// Each fault that can be, at its weakest; of the same kind and part the smaller extent first.
-    menu: Vec<Blow>,
+    menu: Vec<ScheduledFault>,
     /// The services for which nothing stands in.
     pub(crate) single_points: Vec<String>,
 }
@@ -197,7 +197,7 @@ impl Faults {
         bounds: Search,
         between: (u64, u64),
         goals: &[Goal],
-        accepts: &dyn Fn(&Blow) -> bool,
+        accepts: &dyn Fn(&ScheduledFault) -> bool,
     ) -> Result<Faults, String> {
         let known = KINDS.map(|(form, ..)| name(form));
         if let Some(other) = bounds.faults.iter().find(|kind| !known.contains(&kind.as_str())) {
@@ -212,7 +212,7 @@ impl Faults {
         for (form, strength, harm) in KINDS {
             let (strength, lasts) = (faults.range(strength).0, u64::from(harm != Harm::Ends));
             for (part, extent) in victims(scenario, name(form), faults.range(Strength::Percent).1 as u32) {
-                let blow = Blow { kind: name(form).to_owned(), part, extent, strength, at: between.0, lasts };
+                let blow = ScheduledFault { kind: name(form).to_owned(), part, extent, strength, at: between.0, lasts };
                 let Search { faults: kinds, targets, .. } = &faults.bounds;
                 let is_wanted = is_among(kinds, Some(&blow.kind)) && is_among(targets, blow.part.as_ref());
                 if is_wanted && faults.spares(scenario, std::slice::from_ref(&blow)) && accepts(&blow) {
@@ -242,23 +242,24 @@ impl Faults {
     }
 
     /// What anybody would try first: each single point of failure as slow as may be, for as long as may be.
-    pub(crate) fn obvious(&self) -> Vec<Vec<Blow>> {
-        let is_single = |blow: &&Blow| blow.part.as_ref().is_some_and(|part| self.single_points.contains(part));
+    pub(crate) fn obvious(&self) -> Vec<Vec<ScheduledFault>> {
+        let is_single =
+            |blow: &&ScheduledFault| blow.part.as_ref().is_some_and(|part| self.single_points.contains(part));
         let slow = self.menu.iter().filter(|blow| blow.kind == "Slow" && blow.extent == Extent::All).filter(is_single);
         slow.map(|blow| {
-            vec![Blow { strength: self.range(Strength::Factor).1, lasts: self.lasts_max(), ..blow.clone() }]
+            vec![ScheduledFault { strength: self.range(Strength::Factor).1, lasts: self.lasts_max(), ..blow.clone() }]
         })
         .collect()
     }
 
     /// The faults of the menu that do the same to the same part.
-    fn alike<'a>(&'a self, blow: &'a Blow) -> impl Iterator<Item = &'a Blow> {
+    fn alike<'a>(&'a self, blow: &'a ScheduledFault) -> impl Iterator<Item = &'a ScheduledFault> {
         self.menu.iter().filter(|other| other.kind == blow.kind && other.part == blow.part)
     }
 
     /// Whether a schedule is within the bounds, and spares what must be spared.
-    pub(crate) fn allow(&self, scenario: &Scenario, schedule: &[Blow]) -> bool {
-        let fits = |blow: &Blow| {
+    pub(crate) fn allow(&self, scenario: &Scenario, schedule: &[ScheduledFault]) -> bool {
+        let fits = |blow: &ScheduledFault| {
             self.alike(blow).any(|known| known.extent == blow.extent)
                 && blow.strength <= self.range(blow.form().1).1
                 && (blow.lasts <= self.lasts_max() && self.between.0 <= blow.at && blow.end() <= self.between.1)
@@ -269,7 +270,7 @@ impl Faults {
     }
 
     /// Whether at all times some pod of each single point of failure is left, and a majority of all members.
-    pub(crate) fn spares(&self, scenario: &Scenario, schedule: &[Blow]) -> bool {
+    pub(crate) fn spares(&self, scenario: &Scenario, schedule: &[ScheduledFault]) -> bool {
         let harsh = || schedule.iter().filter(|blow| blow.form().2 != Harm::Slows);
         harsh().all(|first| {
             let meanwhile = || harsh().filter(|blow| (blow.at..=blow.end()).contains(&first.at));
@@ -279,22 +280,22 @@ impl Faults {
             };
             let group =
                 first.part.as_ref().map_or(scenario.raft_group(), |name| scenario.components.get(name)?.group());
-            let members = |blow: &Blow| if let Extent::Members(count) = blow.extent { count } else { 0 };
+            let members = |blow: &ScheduledFault| if let Extent::Members(count) = blow.extent { count } else { 0 };
             let silent: u32 = meanwhile().filter(|blow| blow.part == first.part).map(members).sum();
             self.single_points.iter().all(is_left) && group.is_none_or(|group| 2 * silent < group.members)
         })
     }
 
     /// A fault of one of these kinds, at any time or soon `after` one.
-    fn blow(&self, kinds: &[&str], after: Option<u64>, draws: &mut Draws) -> Blow {
+    fn blow(&self, kinds: &[&str], after: Option<u64>, draws: &mut RequestRng) -> ScheduledFault {
         let kind = kinds[draws.below(kinds.len())];
-        let menu: Vec<&Blow> = self.menu.iter().filter(|blow| blow.kind == kind).collect();
+        let menu: Vec<&ScheduledFault> = self.menu.iter().filter(|blow| blow.kind == kind).collect();
         let at = after.map(|after| after + draws.below(1 + self.lasts_max() as usize / 4) as u64);
         self.settings(menu[draws.below(menu.len())], at, draws)
     }
 
     /// The same fault with its numbers drawn. Often they are the worst that is allowed: shrinking finds how little is enough.
-    fn settings(&self, blow: &Blow, at: Option<u64>, draws: &mut Draws) -> Blow {
+    fn settings(&self, blow: &ScheduledFault, at: Option<u64>, draws: &mut RequestRng) -> ScheduledFault {
         let mut within = |(least, most): (u64, u64), worst| match draws.chance(worst) {
             true => most,
             false => least + draws.below((most - least + 1) as usize) as u64,
@@ -303,7 +304,7 @@ impl Faults {
         let lasts = if blow.lasts == 0 { 0 } else { within((1, self.lasts_max()), 0.3) };
         let (from, until) = self.between;
         let at = at.unwrap_or_else(|| within((from, until - lasts), 0.0)).clamp(from, until - lasts.min(1));
-        Blow { strength, at, lasts: lasts.min(until - at), ..blow.clone() }
+        ScheduledFault { strength, at, lasts: lasts.min(until - at), ..blow.clone() }
     }
 
     fn kinds(&self) -> Vec<&str> {
@@ -313,7 +314,7 @@ impl Faults {
     }
 
     /// Schedules with fewer faults; then with one that is shorter, weaker, smaller, or at a rounder time.
-    pub(crate) fn simpler(&self, schedule: &[Blow]) -> Vec<Vec<Blow>> {
+    pub(crate) fn simpler(&self, schedule: &[ScheduledFault]) -> Vec<Vec<ScheduledFault>> {
         let mut all = fewer(schedule);
         for (index, blow) in schedule.iter().enumerate() {
             let below = |round: &[u64], least, now| round.iter().copied().rfind(|less| (least..now).contains(less));
@@ -321,12 +322,12 @@ impl Faults {
             let mut times = [600, 60, 10].map(|grain| blow.at / grain * grain).to_vec();
             times.insert(0, self.between.0);
             let changed = [
-                below(&ROUND_SECONDS, 1, blow.lasts).map(|lasts| Blow { lasts, ..blow.clone() }),
+                below(&ROUND_SECONDS, 1, blow.lasts).map(|lasts| ScheduledFault { lasts, ..blow.clone() }),
                 below(&ROUND, self.range(blow.form().1).0, blow.strength)
-                    .map(|strength| Blow { strength, ..blow.clone() }),
-                smaller.map(|other| Blow { extent: other.extent, ..blow.clone() }),
+                    .map(|strength| ScheduledFault { strength, ..blow.clone() }),
+                smaller.map(|other| ScheduledFault { extent: other.extent, ..blow.clone() }),
             ];
-            let earlier = times.into_iter().filter(|at| *at < blow.at).map(|at| Blow { at, ..blow.clone() });
+            let earlier = times.into_iter().filter(|at| *at < blow.at).map(|at| ScheduledFault { at, ..blow.clone() });
             let with = |one| [&schedule[..index], &[one], &schedule[index + 1..]].concat();
             all.extend(changed.into_iter().flatten().chain(earlier).map(with));
         }
@@ -335,7 +336,7 @@ impl Faults {
 }
 
 /// How many of the `copies` that can answer a request to `service` a fault takes at worst.
-fn pods_taken(scenario: &Scenario, blow: &Blow, service: &str, copies: u32) -> u32 {
+fn pods_taken(scenario: &Scenario, blow: &ScheduledFault, service: &str, copies: u32) -> u32 {
     let regions = scenario.regions_with(&scenario.services[service]);
     let zones: u32 =
         regions.iter().filter_map(|name| scenario.regions.get(*name)).map(|one| u32::from(one.zones)).sum();
@@ -353,10 +354,10 @@ fn pods_taken(scenario: &Scenario, blow: &Blow, service: &str, copies: u32) -> u
 }
 
 impl Space for Faults {
-    type Case = Vec<Blow>;
+    type Case = Vec<ScheduledFault>;
 
     /// Each run has a few kinds of its own, and its faults come close together or each at its time.
-    fn draw(&self, draws: &mut Draws) -> Vec<Blow> {
+    fn draw(&self, draws: &mut RequestRng) -> Vec<ScheduledFault> {
         let all = self.kinds();
         let kinds: Vec<&str> = (0..=draws.below(4)).map(|_| all[draws.below(all.len())]).collect();
         let mut schedule = vec![self.blow(&kinds, None, draws)];
@@ -369,11 +370,11 @@ impl Space for Faults {
     }
 
     /// One fault has other numbers, or another strikes while the system is in that state.
-    fn vary(&self, case: &Vec<Blow>, moment: Time, draws: &mut Draws) -> Vec<Blow> {
+    fn vary(&self, case: &Vec<ScheduledFault>, moment: Time, draws: &mut RequestRng) -> Vec<ScheduledFault> {
         let mut schedule = case.clone();
         if !schedule.is_empty() && draws.chance(0.4) {
             let index = draws.below(schedule.len());
-            let alike: Vec<&Blow> = self.alike(&case[index]).collect();
+            let alike: Vec<&ScheduledFault> = self.alike(&case[index]).collect();
             let at = draws.chance(0.5).then_some(case[index].at);
             schedule[index] = self.settings(alike[draws.below(alike.len())], at, draws);
         } else {

@@ -3,11 +3,11 @@
 //! Goals are the scenario's own expectations, so that `gameday run` judges a finding as the search did. To compare goals of
 //! different units each has an allowance, as an objective has its error budget: 99.8 % uses twice what "above 99.9 %" allows.
 
-use models::component::{Component, Deed};
+use models::component::{Component, SideEffect};
 use models::reading::{Kind, Reading};
 use scenarios::schema::{Bound, During, Expect, LIMIT_DEFAULT, Scenario};
 use scenarios::text::closest;
-use sim_core::Span;
+use sim_core::SimDuration;
 use sim_core::figure::Better;
 use sim_core::results::{Check, Verdict};
 
@@ -18,10 +18,10 @@ const RECOVERS: &str = "good again within";
 /// The share of requests that are served well once a system is good again.
 const GOOD_AGAIN: &str = "99%";
 /// Goals that have a name: what must never happen, and what a scenario needs for that to be counted.
-const NAMED: [(&str, Deed, &str); 3] = [
-    ("nobody charged twice", Deed::DoneAgain, "a Ledger"),
-    ("no acknowledged write lost", Deed::Lost, "a Database, a Store or a Cache that takes writes"),
-    ("own writes read", Deed::Stale, "a Database or a Store"),
+const NAMED: [(&str, SideEffect, &str); 3] = [
+    ("nobody charged twice", SideEffect::DoneAgain, "a Ledger"),
+    ("no acknowledged write lost", SideEffect::Lost, "a Database, a Store or a Cache that takes writes"),
+    ("own writes read", SideEffect::Stale, "a Database or a Store"),
 ];
 
 /// Something that shall hold whatever breaks.
@@ -58,11 +58,11 @@ impl Measured {
 }
 
 /// What a reading counts, if it is something that must never happen.
-pub(crate) fn counted(reading: &Reading) -> Option<Deed> {
+pub(crate) fn counted(reading: &Reading) -> Option<SideEffect> {
     match (reading.kind, reading.name, reading.better) {
-        (Kind::Loss(_), ..) => Some(Deed::Lost),
-        (_, "done_again", _) => Some(Deed::DoneAgain),
-        (_, "stale", Better::Lower) => Some(Deed::Stale),
+        (Kind::Loss(_), ..) => Some(SideEffect::Lost),
+        (_, "done_again", _) => Some(SideEffect::DoneAgain),
+        (_, "stale", Better::Lower) => Some(SideEffect::Stale),
         _ => None,
     }
 }
@@ -80,7 +80,7 @@ impl Goal {
 
     /// For a scenario that expects nothing: the named goals that fit it, and that it recovers.
     pub(crate) fn usual(scenario: &Scenario) -> Vec<Goal> {
-        let within = Span::from_secs(((scenario.duration / 5).as_secs_f64() as u64).clamp(1, 300));
+        let within = SimDuration::from_secs(((scenario.duration / 5).as_secs_f64() as u64).clamp(1, 300));
         let named = NAMED.iter().flat_map(|(name, deed, _)| Goal::never(scenario, name, *deed));
         named.chain(Goal::recovers(scenario, within)).collect()
     }
@@ -90,7 +90,7 @@ impl Goal {
         let text = text.trim();
         if let Some((name, deed, needs)) = NAMED.iter().find(|(name, ..)| *name == text) {
             let goals = Goal::never(scenario, name, *deed);
-            let is_promised = *deed == Deed::Lost && Goal::promises(scenario).is_some();
+            let is_promised = *deed == SideEffect::Lost && Goal::promises(scenario).is_some();
             return match goals.is_empty() && !is_promised {
                 true => Err(format!("nothing here could break {name:?}: that takes {needs} among the components")),
                 false => Ok(goals),
@@ -117,7 +117,7 @@ impl Goal {
         Ok(vec![Goal::of(Expect { metric: Some(text[..at].trim().to_owned()), below, above, ..Expect::default() })])
     }
 
-    fn never(scenario: &Scenario, name: &str, deed: Deed) -> Vec<Goal> {
+    fn never(scenario: &Scenario, name: &str, deed: SideEffect) -> Vec<Goal> {
         let metrics = scenario.components.keys().flat_map(|component| {
             let readings = scenario.readings(component).filter(|reading| counted(reading) == Some(deed));
             readings.map(move |reading| format!("{component}.{}", reading.name))
@@ -126,7 +126,7 @@ impl Goal {
         metrics.map(|metric| Goal { name: Some(name.to_owned()), expect: Some(none(metric)) }).collect()
     }
 
-    fn recovers(scenario: &Scenario, within: Span) -> Vec<Goal> {
+    fn recovers(scenario: &Scenario, within: SimDuration) -> Vec<Goal> {
         let objective = |workload: &String| Expect {
             slo: Some(workload.clone()),
             good: GOOD_AGAIN.parse().ok(),

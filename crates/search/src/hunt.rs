@@ -7,14 +7,14 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use scenarios::study::{Got, Progress, Store, gather};
+use scenarios::study::{ClaimResult, Progress, Store, gather};
 use sim_core::order::Order;
 use sim_core::rng::hash_name;
 use sim_core::search::{Coverage, Explorer, shrink};
 use sim_core::stats::Interval;
-use sim_core::{Seed, Span, Time};
+use sim_core::{Seed, SimDuration, Time};
 
-use crate::faults::Blow;
+use crate::faults::ScheduledFault;
 use crate::goal::{Goal, Measured};
 use crate::states::magnitude;
 use crate::subject::{Case, Subject, edited};
@@ -64,9 +64,9 @@ pub struct Finding {
     /// Which goal.
     pub goal: Goal,
     /// The faults, shrunk.
-    pub schedule: Vec<Blow>,
+    pub schedule: Vec<ScheduledFault>,
     /// As they were found.
-    pub unshrunk: Vec<Blow>,
+    pub unshrunk: Vec<ScheduledFault>,
     /// Whether they broke it in an earlier search too.
     pub is_known: bool,
     /// What became of the goal on two seeds, in the system as it is.
@@ -98,7 +98,7 @@ pub struct Outcome {
     /// How many could not be judged: more was under way at once than a world may hold, or a goal's figure was not observed.
     pub unjudged: u64,
     /// The one that used most of a goal's allowance.
-    pub closest: Option<(Vec<Blow>, Goal, Measured)>,
+    pub closest: Option<(Vec<ScheduledFault>, Goal, Measured)>,
     /// Abstract states that were reached.
     pub states: usize,
     /// All runs.
@@ -125,7 +125,7 @@ struct Proof {
 struct Hunt<'a> {
     subject: &'a mut Subject,
     limits: &'a Limits<'a>,
-    explorer: Explorer<Vec<Blow>>,
+    explorer: Explorer<Vec<ScheduledFault>>,
     /// By the hash of a text, and the replication.
     seen: BTreeMap<(u64, u32), Seen>,
     /// Whether a run was wanted that the limits did not allow.
@@ -141,10 +141,10 @@ struct Hunt<'a> {
 /// # Errors
 ///
 /// If the store cannot be written.
-pub fn hunt(subject: &mut Subject, known: &[Vec<Blow>], limits: &Limits<'_>) -> io::Result<Outcome> {
+pub fn hunt(subject: &mut Subject, known: &[Vec<ScheduledFault>], limits: &Limits<'_>) -> io::Result<Outcome> {
     let explorer = Explorer::new(Seed::new(subject.given.scenario.seed));
     let allowed = known.iter().filter(|schedule| subject.faults.allow(&subject.given.scenario, schedule));
-    let known: Vec<Vec<Blow>> = allowed.cloned().collect();
+    let known: Vec<Vec<ScheduledFault>> = allowed.cloned().collect();
     let mut hunt = Hunt {
         subject,
         limits,
@@ -183,7 +183,7 @@ impl Hunt<'_> {
         self.is_spent |= limits.stop.load(Ordering::Relaxed) || self.unkept.is_some();
         let mut states = BTreeMap::new();
         for (index, got) in new.into_iter().zip(ran) {
-            let Got::Done(Trial(ran)) = got else { continue };
+            let ClaimResult::Done(Trial(ran)) = got else { continue };
             let (seen, coverage) = ran.unzip();
             self.outcome.runs += 1;
             self.seen.insert(name(index), seen);
@@ -230,7 +230,7 @@ impl Hunt<'_> {
     }
 
     /// A round of schedules that have not been tried.
-    fn propose(&mut self) -> Vec<Vec<Blow>> {
+    fn propose(&mut self) -> Vec<Vec<ScheduledFault>> {
         let (subject, mut round) = (&*self.subject, Vec::new());
         let size = self.outcome.tried.values().sum::<u64>().clamp(ROUND.0, ROUND.1) as usize;
         for _ in 0..PROPOSALS_MAX {
@@ -247,7 +247,7 @@ impl Hunt<'_> {
     }
 
     /// Tries `schedules`; of those that miss a goal, the worst that can be confirmed is the finding.
-    fn round(&mut self, schedules: &[Vec<Blow>], is_known: bool) -> Option<Finding> {
+    fn round(&mut self, schedules: &[Vec<ScheduledFault>], is_known: bool) -> Option<Finding> {
         let cases: Vec<Case> = schedules.iter().map(|schedule| self.subject.case(schedule.clone())).collect();
         let jobs: Vec<Job> = cases.iter().map(|case| (self.subject.text(case), 0)).collect();
         let mut suspects = Vec::new();
@@ -260,7 +260,7 @@ impl Hunt<'_> {
             for (goal, measured) in seen.into_iter().enumerate() {
                 // To have come so near is a state too.
                 let nearness = magnitude((measured.used * measured.used * 1_024.0) as u64);
-                coverage.reach(Time::ZERO + Span::from_secs(schedule[0].at), &[goal as u64, nearness]);
+                coverage.reach(Time::ZERO + SimDuration::from_secs(schedule[0].at), &[goal as u64, nearness]);
                 suspects.extend(measured.is_clearly_missed().then_some((measured.used, index, goal)));
                 if measured.used > self.outcome.closest.as_ref().map_or(0.0, |(.., closest)| closest.used) {
                     self.outcome.closest = Some((schedule.clone(), self.subject.goals[goal].clone(), measured));

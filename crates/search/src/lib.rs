@@ -15,8 +15,16 @@ mod subject;
 mod trial;
 mod witness;
 
-pub use faults::Blow;
+pub use faults::ScheduledFault;
 pub use goal::{Goal, Measured};
 pub use hunt::{Finding, Limits, Missed, Outcome, hunt};
 pub use subject::Subject;
-pub use witness::{Testimony, testimony};
+pub use witness::{CounterexampleTrace, testimony};
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `ScheduledFault`")]
+pub use self::ScheduledFault as Blow;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `CounterexampleTrace`")]
+pub use self::CounterexampleTrace as Testimony;

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use models::council::CouncilId;
+use models::council::ConsensusGroupId;
 use models::reading::{Kind, Reading};
 use models::world::{Event, Fact, Gauge, World};
 use scenarios::schema::Scenario;
@@ -119,7 +119,7 @@ impl Observer<World> for States {
                 *self.passing.entry((Aspect::Breaker, policy.site.0, policy.layer)).or_default() |= 1 << turn as u64;
             }
             Fact::Asked { of, status, .. } => {
-                let of = if let CouncilId::Component(component) = of { component.0 } else { u16::MAX };
+                let of = if let ConsensusGroupId::Component(component) = of { component.0 } else { u16::MAX };
                 // How many have each role, whoever they are.
                 *self.passing.entry((Aspect::Roles, of, 0)).or_default() +=
                     status.role.map_or(0, |role| 1 << (8 * role as u64));

@@ -9,9 +9,9 @@ use models::component::Component;
 use scenarios::Loaded;
 use scenarios::schema::{During, Expect, Fault, Scenario};
 use scenarios::text::{Code, Diagnostic, Diagnostics, Outline, Problem, Source, key};
-use sim_core::Span;
+use sim_core::SimDuration;
 
-use crate::faults::{Blow, Faults};
+use crate::faults::{Faults, ScheduledFault};
 use crate::goal::{self, Goal};
 
 /// A scenario, what shall hold of it, and what may be done to it.
@@ -28,20 +28,20 @@ pub struct Subject {
     /// Objectives of the file that are no goals.
     objectives: Vec<Expect>,
     /// How long each run is: longer than the file says, where there would be no time to recover.
-    pub duration: Span,
+    pub duration: SimDuration,
     pub(crate) faults: Faults,
 }
 
 /// What is done to the subject in one scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Case {
-    pub(crate) schedule: Vec<Blow>,
-    pub(crate) duration: Span,
+    pub(crate) schedule: Vec<ScheduledFault>,
+    pub(crate) duration: SimDuration,
     /// Fewer replicas, nodes and members than the file has, by their paths.
     pub(crate) sizes: BTreeMap<String, u32>,
 }
 
-fn seconds(span: Span) -> u64 {
+fn seconds(span: SimDuration) -> u64 {
     span.as_secs_f64().ceil() as u64
 }
 
@@ -111,7 +111,7 @@ impl Subject {
         let given = scenarios::parse(&source, &folder)?;
         let scenario = &given.scenario;
         let goals = goals(asked, &source, &folder, scenario)?;
-        let accepts = |blow: &Blow| {
+        let accepts = |blow: &ScheduledFault| {
             let fault =
                 Fault::from_source(&Source::new("", blow.written())).expect("faults are written as they are read");
             let with = Scenario { faults: vec![fault], ..scenario.clone() };
@@ -165,18 +165,18 @@ impl Subject {
     }
 
     /// How long a run has to be to show whether the system recovers from faults that are over at `end`.
-    fn duration_least(&self, end: u64) -> Span {
+    fn duration_least(&self, end: u64) -> SimDuration {
         let steps = self.given.scenario.step() * 5;
         let needed = |expect: &Expect| match expect.during {
             During::Recovered(within) => within + (within / 4).max(steps),
             During::AfterFaults => steps,
-            _ => Span::ZERO,
+            _ => SimDuration::ZERO,
         };
-        Span::from_secs(end + seconds(self.expected().map(needed).max().unwrap_or(Span::ZERO)))
+        SimDuration::from_secs(end + seconds(self.expected().map(needed).max().unwrap_or(SimDuration::ZERO)))
     }
 
     /// These faults in the system as it is.
-    pub(crate) fn case(&self, schedule: Vec<Blow>) -> Case {
+    pub(crate) fn case(&self, schedule: Vec<ScheduledFault>) -> Case {
         Case { schedule, duration: self.duration, sizes: BTreeMap::new() }
     }
 
@@ -197,13 +197,13 @@ impl Subject {
     }
 
     /// From when to when a part of the run is, in this case.
-    pub(crate) fn window(&self, case: &Case, during: During) -> (Span, Span) {
+    pub(crate) fn window(&self, case: &Case, during: During) -> (SimDuration, SimDuration) {
         let (scenario, (from, until)) = (&self.given.scenario, self.faults.between);
-        let first = Span::from_secs(case.schedule.iter().map(|blow| blow.at).min().unwrap_or(from));
-        let last = Span::from_secs(case.schedule.iter().map(Blow::end).max().unwrap_or(until));
+        let first = SimDuration::from_secs(case.schedule.iter().map(|blow| blow.at).min().unwrap_or(from));
+        let last = SimDuration::from_secs(case.schedule.iter().map(ScheduledFault::end).max().unwrap_or(until));
         let (from, until) = match during {
             During::Whole => (scenario.warm_up, case.duration),
-            During::BeforeFaults => (Span::ZERO, first),
+            During::BeforeFaults => (SimDuration::ZERO, first),
             During::Faults => (first.saturating_sub(scenario.step()), last + scenario.step()),
             During::AfterFaults => (last, case.duration),
             During::Recovered(within) => (last + within, case.duration),
@@ -212,7 +212,7 @@ impl Subject {
         (from, until.max(scenario.warm_up + scenario.step()))
     }
 
-    fn written(&self, case: &Case, schedule: &[Blow], expected: impl Iterator<Item = Expect>) -> String {
+    fn written(&self, case: &Case, schedule: &[ScheduledFault], expected: impl Iterator<Item = Expect>) -> String {
         let (text, scenario) = (self.source.text(), &self.given.scenario);
         let outline = self.keeps_faults.then(|| Outline::parse(text).ok()).flatten();
         let own = (0..).map_while(|index| Some(text[outline.as_ref()?.span(&format!("faults[{index}]"))?].to_owned()));
@@ -220,16 +220,16 @@ impl Subject {
         if case.duration != scenario.duration {
             edits.extend([format!("duration=\"{}\"", case.duration), format!("sample_every=\"{}\"", scenario.step())]);
         }
-        edits.push(format!("faults={}", list(own.chain(schedule.iter().map(Blow::written)))));
+        edits.push(format!("faults={}", list(own.chain(schedule.iter().map(ScheduledFault::written)))));
         edits.push(format!("expect={}", list(expected.map(|expect| goal::written(&expect)))));
         edited(text, &edits)
     }
 
     /// The same faults in runs that end sooner, the shortest first.
     pub(crate) fn shorter(&self, case: &Case) -> Vec<Case> {
-        let least = seconds(self.duration_least(case.schedule.iter().map(Blow::end).max().unwrap_or(0)));
+        let least = seconds(self.duration_least(case.schedule.iter().map(ScheduledFault::end).max().unwrap_or(0)));
         let grain = if least < 120 { 10 } else { 60 };
-        let durations = [1, 3, 9].map(|more| Span::from_secs((least + more * grain).next_multiple_of(grain)));
+        let durations = [1, 3, 9].map(|more| SimDuration::from_secs((least + more * grain).next_multiple_of(grain)));
         durations
             .into_iter()
             .filter(|less| *less < case.duration)

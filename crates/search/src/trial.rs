@@ -4,7 +4,7 @@ use std::io;
 use std::sync::atomic::Ordering;
 
 use scenarios::Loaded;
-use scenarios::study::{CellName, Fingerprint, Got, Piece, once};
+use scenarios::study::{CellName, ClaimResult, Fingerprint, Piece, once};
 use sim_core::Time;
 use sim_core::rng::{hash_name, mix};
 use sim_core::search::Coverage;
@@ -22,8 +22,13 @@ pub(crate) struct Trial(pub(crate) Option<(Vec<Measured>, Coverage)>);
 
 impl Trial {
     /// A replication of a scenario's text, unless somebody else has run it.
-    pub(crate) fn of(subject: &Subject, text: &str, replication: u32, limits: &Limits<'_>) -> io::Result<Got<Trial>> {
-        let Ok(loaded) = subject.load(text) else { return Ok(Got::Done(Trial(None))) };
+    pub(crate) fn of(
+        subject: &Subject,
+        text: &str,
+        replication: u32,
+        limits: &Limits<'_>,
+    ) -> io::Result<ClaimResult<Trial>> {
+        let Ok(loaded) = subject.load(text) else { return Ok(ClaimResult::Done(Trial(None))) };
         let all =
             subject.goals.iter().fold(Fingerprint::of(&loaded).0, |hash, goal| mix(hash ^ hash_name(&goal.words())));
         let make = || {

@@ -8,21 +8,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 use std::sync::mpsc::{Receiver, channel};
 
-use models::component::{ComponentId, Deed, Effect};
+use models::component::{ComponentId, Effect, SideEffect};
 use models::policy::CallPolicy;
 use models::requests::call::CallId;
 use models::world::{Event, Fact, World};
 use scenarios::Loaded;
 use scenarios::layout::{Caller, each_call};
 use scenarios::schema::{Expect, LIMIT_DEFAULT, Scenario};
-use sim_core::{Observer, Span, Time};
+use sim_core::{Observer, SimDuration, Time};
 
 use crate::goal::counted;
 use crate::{Finding, Subject};
 
 /// One request's way.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Testimony {
+pub struct CounterexampleTrace {
     /// When, how many calls deep, and what.
     pub steps: Vec<(Time, usize, String)>,
 }
@@ -30,9 +30,9 @@ pub struct Testimony {
 /// What a request suffers that counts against a check.
 #[derive(Clone)]
 enum Harm {
-    Deed(ComponentId, Deed),
+    Deed(ComponentId, SideEffect),
     /// By workload, if it counts: how long an answer may take. And whether a failure counts.
-    Served(Vec<Option<Span>>, bool),
+    Served(Vec<Option<SimDuration>>, bool),
 }
 
 impl Harm {
@@ -46,17 +46,17 @@ impl Harm {
         }
         let has = |word: &str| metric.split('.').any(|part| part == word);
         let whose = expect.slo.as_ref().or(scenario.workloads.keys().find(|name| has(name)));
-        let within = |limit: &dyn Fn(&str) -> Span| {
+        let within = |limit: &dyn Fn(&str) -> SimDuration| {
             scenario.workloads.keys().map(|name| whose.is_none_or(|whose| whose == name).then(|| limit(name))).collect()
         };
         if expect.slo.is_some() || has("ok_share") || has("failed") {
-            return Some(Harm::Served(within(&|_| expect.within.unwrap_or(Span::MAX)), true));
+            return Some(Harm::Served(within(&|_| expect.within.unwrap_or(SimDuration::MAX)), true));
         }
         if has("good_share") {
             return Some(Harm::Served(within(&|name| scenario.limit(name).unwrap_or(LIMIT_DEFAULT)), true));
         }
         let is_percentile = |part: &str| part.strip_prefix('p').is_some_and(|rest| rest.parse::<u32>().is_ok());
-        let limit: Span = expect.below.as_ref()?.0.parse().ok()?;
+        let limit: SimDuration = expect.below.as_ref()?.0.parse().ok()?;
         (metric.contains("latency") || metric.split('.').any(is_percentile))
             .then(|| Harm::Served(within(&|_| limit), false))
     }
@@ -103,7 +103,7 @@ fn watch<W: Witness>(loaded: &Loaded, mut witness: W, stop: &AtomicBool) -> Opti
 /// Finds the requests that are harmed within a part of the run.
 struct Victims {
     harm: Harm,
-    window: (Span, Span),
+    window: (SimDuration, SimDuration),
     /// Requests by the tasks that wrote for them.
     writers: BTreeMap<u64, u64>,
     /// Who has no answer yet, and when that is too late.
@@ -151,7 +151,7 @@ impl Witness for Victims {
         let Some(request) = request.filter(|_| effect.component == component) else { return };
         if effect.deed == deed {
             self.note(now, request);
-        } else if (effect.deed, deed) == (Deed::Written, Deed::Lost) {
+        } else if (effect.deed, deed) == (SideEffect::Written, SideEffect::Lost) {
             self.writers.insert(effect.task, request);
         }
     }
@@ -169,7 +169,7 @@ struct Follower<'a> {
     /// How deep the work is that each replica has taken up, and the tasks whose work took effect.
     depths: BTreeMap<u32, usize>,
     tasks: BTreeSet<u64>,
-    testimony: Testimony,
+    testimony: CounterexampleTrace,
 }
 
 impl Follower<'_> {
@@ -264,11 +264,11 @@ impl Witness for Follower<'_> {
         self.tasks.insert(task);
         let name = self.scenario.components.keys().nth(component.0.into()).expect("a component of the scenario");
         let what = match deed {
-            Deed::Done => "done",
-            Deed::DoneAgain => "done AGAIN",
-            Deed::Written => "written",
-            Deed::Lost => "the write is LOST, though it was acknowledged",
-            Deed::Stale => "the read MISSES an acknowledged write",
+            SideEffect::Done => "done",
+            SideEffect::DoneAgain => "done AGAIN",
+            SideEffect::Written => "written",
+            SideEffect::Lost => "the write is LOST, though it was acknowledged",
+            SideEffect::Stale => "the read MISSES an acknowledged write",
         };
         let server = by.map(|(_, replica)| replica.number());
         let depth = server.and_then(|server| self.depths.get(&server)).copied().unwrap_or(0);
@@ -279,7 +279,7 @@ impl Witness for Follower<'_> {
 
 /// The first request of the finding's scenario that its faults make count against its goal; none if no single request does, or
 /// `stop` is set.
-pub fn testimony(subject: &Subject, finding: &Finding, stop: &AtomicBool) -> Option<Testimony> {
+pub fn testimony(subject: &Subject, finding: &Finding, stop: &AtomicBool) -> Option<CounterexampleTrace> {
     let (broken, calm) = (subject.load(&finding.text).ok()?, subject.load(&subject.control(&finding.case)).ok()?);
     let expect = finding.goal.expect.as_ref()?;
     let (harm, window) = (Harm::of(expect, &broken.scenario)?, subject.window(&finding.case, expect.during));

@@ -16,13 +16,13 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, Span, Time};
+use sim_core::{Draw, SimDuration, Time};
 
 use super::decay::left_after;
 use super::memory::Memories;
 use super::peak_ewma::check_tau;
 use super::power_of_choices::{Sample, check_choices};
-use super::{BackendId, Backends, Balance, Choice, Picked, Sampling, Settings, Settled, Surroundings};
+use super::{BackendId, Backends, Balance, BuildContext, Choice, Picked, Sampling, Settings, Settled};
 use crate::outcome::Outcome;
 use crate::place::RegionId;
 use crate::support::refuse::refuse;
@@ -45,7 +45,7 @@ pub struct Adaptive {
     /// herds on whoever looked best at the last scrape. Default Some(2).
     pub choices: Option<u32>,
     /// Time in which latencies and errors fade to 1/e. Default 10s.
-    pub tau: Span,
+    pub tau: SimDuration,
 }
 
 impl Default for Adaptive {
@@ -57,7 +57,7 @@ impl Default for Adaptive {
             errors: 2.0,
             connections: 1.0,
             choices: Some(2),
-            tau: Span::from_secs(10),
+            tau: SimDuration::from_secs(10),
         }
     }
 }
@@ -79,7 +79,7 @@ impl Settings for Adaptive {
         self.choices.map_or(Ok(()), check_choices)
     }
 
-    fn build(&self, surroundings: &Surroundings) -> Box<dyn Balance> {
+    fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance> {
         let sample = self.choices.map(|choices| Sample::new(choices, Sampling::Distinct));
         let all = vec![Recent::default(); surroundings.regions.len().max(1)];
         Box::new(Scoring { settings: self.clone(), sample, own: Memories::new(surroundings), all })
@@ -107,7 +107,7 @@ struct Recent {
 }
 
 impl Recent {
-    fn faded(self, now: Time, tau: Span) -> Recent {
+    fn faded(self, now: Time, tau: SimDuration) -> Recent {
         let left = left_after(now.since(self.at), tau);
         Recent {
             calls: self.calls * left,
@@ -118,7 +118,7 @@ impl Recent {
         }
     }
 
-    fn observe(&mut self, now: Time, settled: &Settled, tau: Span) {
+    fn observe(&mut self, now: Time, settled: &Settled, tau: SimDuration) {
         *self = self.faded(now, tau);
         self.calls += 1.0;
         self.failures += f64::from(u8::from(settled.outcome.is_failure()));

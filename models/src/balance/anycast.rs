@@ -10,18 +10,18 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use super::directions::Directions;
 use super::geographic::{ByRegion, above_regions};
-use super::{Balance, Balancer, Regions, RoundRobin, Settings, Surroundings};
+use super::{Balance, Balancer, BuildContext, Regions, RoundRobin, Settings};
 
 /// Routes lead to the nearest region, and away from a lost one within seconds; inside, another balancer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Anycast {
     /// From a region's loss, or its return, until routes lead away from it, or there. Default 10s.
-    pub convergence: Span,
+    pub convergence: SimDuration,
     /// Who chooses inside the region. Default `RoundRobin()`.
     pub inner: Box<Balancer>,
 }
@@ -29,7 +29,7 @@ pub struct Anycast {
 impl Default for Anycast {
     fn default() -> Anycast {
         let inner = Box::new(Balancer::RoundRobin(RoundRobin::default()));
-        Anycast { convergence: Span::from_secs(10), inner }
+        Anycast { convergence: SimDuration::from_secs(10), inner }
     }
 }
 
@@ -46,12 +46,12 @@ impl Settings for Anycast {
         self.inner.has_tiers()
     }
 
-    fn build(&self, surroundings: &Surroundings) -> Box<dyn Balance> {
+    fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance> {
         let root = Directions {
             by_region: ByRegion::new(&Regions::Nearest, surroundings),
             known_after: (self.convergence, self.convergence),
-            ttl: Span::ZERO,
-            extended: (0.0, Span::ZERO),
+            ttl: SimDuration::ZERO,
+            extended: (0.0, SimDuration::ZERO),
             known: Vec::new(),
         };
         above_regions(Box::new(root), &self.inner, surroundings)

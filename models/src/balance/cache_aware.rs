@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::rng::hash_words;
 use sim_core::{Ratio, Time};
 
-use super::{BackendId, Backends, Balance, Choice, Settings, Surroundings};
+use super::{BackendId, Backends, Balance, BuildContext, Choice, Settings};
 use crate::support::refuse::refuse;
 
 /// The server that has read most of the text, unless the calls are spread too unevenly.
@@ -51,7 +51,7 @@ impl Settings for CacheAware {
         Ok(())
     }
 
-    fn build(&self, surroundings: &Surroundings) -> Box<dyn Balance> {
+    fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance> {
         Box::new(Router::new(CacheAware { shared: self.shared.or(surroundings.shared), ..*self }))
     }
 }

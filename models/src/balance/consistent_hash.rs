@@ -23,7 +23,7 @@ use sim_core::rng::hash_words;
 use sim_core::units::Ratio;
 
 use super::hash_table::HashTable;
-use super::{BackendId, Backends, Balance, Choice, Settings, Surroundings, WhenFull};
+use super::{BackendId, Backends, Balance, BuildContext, Choice, Settings, WhenFull};
 use crate::support::refuse::refuse;
 
 /// The same key to the same backend, by consistent hashing.
@@ -106,7 +106,7 @@ impl Settings for ConsistentHash {
         }
     }
 
-    fn build(&self, _: &Surroundings) -> Box<dyn Balance> {
+    fn build(&self, _: &BuildContext) -> Box<dyn Balance> {
         Box::new(Hashing { table: HashTable::new(self.table), load_bound: self.load_bound.map(Ratio::fraction) })
     }
 }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::Time;
 
 use super::deadlines::Deadlines;
-use super::{BackendId, Backends, Balance, Choice, Settings, Surroundings};
+use super::{BackendId, Backends, Balance, BuildContext, Choice, Settings};
 
 /// Each in turn in proportion to its weight, in Envoy's order.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -17,7 +17,7 @@ use super::{BackendId, Backends, Balance, Choice, Settings, Surroundings};
 pub struct DeadlineRoundRobin {}
 
 impl Settings for DeadlineRoundRobin {
-    fn build(&self, _: &Surroundings) -> Box<dyn Balance> {
+    fn build(&self, _: &BuildContext) -> Box<dyn Balance> {
         Box::new(Schedule { deadlines: Deadlines::default() })
     }
 }

@@ -10,7 +10,7 @@
 //! call after it. Left out: links that are cut while servers are well, and clients that try a second address.
 
 use sim_core::rng::hash_words;
-use sim_core::{Draw, Draws, Span, Time};
+use sim_core::{Draw, RequestRng, SimDuration, Time};
 
 use super::geographic::ByRegion;
 use super::{BackendId, Backends, Balance, Choice, Follows};
@@ -21,11 +21,11 @@ use crate::place::Reachability;
 pub(super) struct Directions {
     pub(super) by_region: ByRegion,
     /// From a region's loss until it is known, and from its return.
-    pub(super) known_after: (Span, Span),
+    pub(super) known_after: (SimDuration, SimDuration),
     /// How long answers are kept.
-    pub(super) ttl: Span,
+    pub(super) ttl: SimDuration,
     /// The share of those who keep them for another time, and that time.
-    pub(super) extended: (f64, Span),
+    pub(super) extended: (f64, SimDuration),
     /// By region: from when on it is known to be there, or not to be.
     pub(super) known: Vec<Vec<(Time, bool)>>,
 }
@@ -33,7 +33,7 @@ pub(super) struct Directions {
 impl Directions {
     /// When the answer was given that a request goes by now. Each asks through one of very many resolvers, all of
     /// which ask again as soon as their answer is over.
-    fn asked(&self, now: Time, mut resolver: Draws) -> Time {
+    fn asked(&self, now: Time, mut resolver: RequestRng) -> Time {
         let (extended, extended_ttl) = self.extended;
         let ttl = if resolver.chance(extended) { extended_ttl } else { self.ttl };
         let phase = ttl.scale(resolver.unit());
@@ -48,8 +48,8 @@ impl Balance for Directions {
     }
 
     fn pick(&mut self, now: Time, choice: &mut Choice<'_>, backends: &Backends) -> Option<BackendId> {
-        let asked = self.asked(now, Draws::new(choice.request));
-        let mut answer = Draws::new(hash_words(&[choice.request, asked.as_nanos()]));
+        let asked = self.asked(now, RequestRng::new(choice.request));
+        let mut answer = RequestRng::new(hash_words(&[choice.request, asked.as_nanos()]));
         let Directions { by_region, known, .. } = self;
         let was_there = |id: BackendId| {
             let known = known[id.index()].iter().rev().find(|(from, _)| *from <= asked);
@@ -87,22 +87,22 @@ impl Balance for Directions {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{Anycast, GeoDns, Geographic, Pool, Settings, Surroundings};
+    use super::super::{Anycast, BuildContext, GeoDns, Geographic, Pool, Settings};
     use super::*;
     use crate::place::{Place, RegionId, ZoneId};
 
-    const LOST: Span = Span::from_secs(100);
+    const LOST: SimDuration = SimDuration::from_secs(100);
 
     /// The share of requests from region 0 that go there so many seconds after it is lost.
     fn shares(settings: &dyn Settings, seconds: &[f64]) -> Vec<f64> {
-        let far = |a: u64, b: u64| Span::from_millis(10 * a.abs_diff(b));
+        let far = |a: u64, b: u64| SimDuration::from_millis(10 * a.abs_diff(b));
         let distances = (0..3).map(|from| (0..3).map(|to| far(from, to)).collect()).collect();
-        let surroundings = Surroundings { distances, ..Surroundings::default() };
+        let surroundings = BuildContext { distances, ..BuildContext::default() };
         let mut pool = Pool::new(settings.build(&surroundings), None);
         for region in 0..3 {
             pool.add(1, Place { region: RegionId(region), zone: ZoneId(region), ..Place::default() }, region.into());
         }
-        let mut draws = Draws::new(5);
+        let mut draws = RequestRng::new(5);
         let mut share = |pool: &mut Pool, now| {
             let mut there = 0;
             for _ in 0..20_000 {
@@ -114,7 +114,7 @@ mod tests {
         };
         assert_eq!(share(&mut pool, Time::ZERO), 1.0);
         pool.set_reached(BackendId(0), Reachability::Unreachable);
-        seconds.iter().map(|after| share(&mut pool, Time::ZERO + LOST + Span::from_secs_f64(*after))).collect()
+        seconds.iter().map(|after| share(&mut pool, Time::ZERO + LOST + SimDuration::from_secs_f64(*after))).collect()
     }
 
     #[test]
@@ -136,15 +136,20 @@ mod tests {
 
     #[test]
     fn what_is_over_soon_is_never_known() {
-        let by_region = ByRegion::new(&super::super::Regions::Nearest, &Surroundings::default());
-        let known_after = (Span::from_secs(10), Span::from_secs(5));
-        let mut directions =
-            Directions { by_region, known_after, ttl: Span::ZERO, extended: (0.0, Span::ZERO), known: Vec::new() };
+        let by_region = ByRegion::new(&super::super::Regions::Nearest, &BuildContext::default());
+        let known_after = (SimDuration::from_secs(10), SimDuration::from_secs(5));
+        let mut directions = Directions {
+            by_region,
+            known_after,
+            ttl: SimDuration::ZERO,
+            extended: (0.0, SimDuration::ZERO),
+            known: Vec::new(),
+        };
         let mut backends = Backends::default();
         backends.push(1, Place::default(), 0);
         let mut at = |secs, reached| {
             backends.reach(BackendId(0), reached);
-            directions.changed(Time::ZERO + Span::from_secs(secs), &backends);
+            directions.changed(Time::ZERO + SimDuration::from_secs(secs), &backends);
             directions.known[0].iter().map(|(from, _)| from.as_secs_f64()).collect::<Vec<_>>()
         };
         assert_eq!(at(0, Reachability::Listening), [0.0]);

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::Time;
 
 use super::min_tree::MinTree;
-use super::{BackendId, Backends, Balance, Choice, Settings, Surroundings};
+use super::{BackendId, Backends, Balance, BuildContext, Choice, Settings};
 
 /// Each in turn in proportion to its weight, in HAProxy's order.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -21,7 +21,7 @@ use super::{BackendId, Backends, Balance, Choice, Settings, Surroundings};
 pub struct FastWeightedRoundRobin {}
 
 impl Settings for FastWeightedRoundRobin {
-    fn build(&self, _: &Surroundings) -> Box<dyn Balance> {
+    fn build(&self, _: &BuildContext) -> Box<dyn Balance> {
         Box::new(Line::default())
     }
 }

@@ -14,11 +14,11 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, Span};
+use sim_core::{Ratio, SimDuration};
 
 use super::directions::Directions;
 use super::geographic::{ByRegion, above_regions};
-use super::{Balance, Balancer, Regions, RoundRobin, Settings, Surroundings};
+use super::{Balance, Balancer, BuildContext, Regions, RoundRobin, Settings};
 use crate::support::refuse::refuse;
 
 /// The share of checkers that have to find a region well.
@@ -31,13 +31,13 @@ pub struct GeoDns {
     /// Which of the regions that health checks find well is the answer. Default `Nearest`.
     pub regions: Regions,
     /// How long resolvers keep an answer. Default 60s.
-    pub ttl: Span,
+    pub ttl: SimDuration,
     /// The share of resolvers that keep it for longer. Default 9%.
     pub extended: Ratio,
     /// For how long these do. Default 5min, or `ttl` if that is longer.
-    pub extended_ttl: Span,
+    pub extended_ttl: SimDuration,
     /// How often each of many health checkers asks a region (Route 53: 30s or 10s). Default 30s.
-    pub request_interval: Span,
+    pub request_interval: SimDuration,
     /// Checks in a row that a region has to fail, or to pass. Default 3.
     pub failure_threshold: u32,
     /// Who chooses inside the region. Default `RoundRobin()`.
@@ -48,10 +48,10 @@ impl Default for GeoDns {
     fn default() -> GeoDns {
         GeoDns {
             regions: Regions::Nearest,
-            ttl: Span::from_secs(60),
+            ttl: SimDuration::from_secs(60),
             extended: Ratio::new(0.09),
-            extended_ttl: Span::from_secs(300),
-            request_interval: Span::from_secs(30),
+            extended_ttl: SimDuration::from_secs(300),
+            request_interval: SimDuration::from_secs(30),
             failure_threshold: 3,
             inner: Box::new(Balancer::RoundRobin(RoundRobin::default())),
         }
@@ -62,7 +62,7 @@ impl Settings for GeoDns {
     fn check(&self) -> Result<(), String> {
         self.regions.check()?;
         refuse!(self.extended > Ratio::ONE, "extended: at most 100%, all of them");
-        refuse!(self.request_interval == Span::ZERO, "request_interval: there is no time between two checks");
+        refuse!(self.request_interval == SimDuration::ZERO, "request_interval: there is no time between two checks");
         refuse!(self.failure_threshold == 0, "failure_threshold: it takes at least one check to find out");
         self.inner.check()
     }
@@ -75,7 +75,7 @@ impl Settings for GeoDns {
         self.inner.has_tiers()
     }
 
-    fn build(&self, surroundings: &Surroundings) -> Box<dyn Balance> {
+    fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance> {
         // The first checker that matters asks at once, the last one an interval later.
         let checks = |share: f64| self.request_interval.scale(f64::from(self.failure_threshold - 1) + share);
         let root = Directions {

@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, Draws, Span, Time};
+use sim_core::{Draw, RequestRng, SimDuration, Time};
 
 use super::tree::Tree;
-use super::{BackendId, Backends, Balance, Balancer, Choice, Follows, RoundRobin, Settings, Split, Surroundings};
+use super::{BackendId, Backends, Balance, Balancer, BuildContext, Choice, Follows, RoundRobin, Settings, Split};
 use crate::place::RegionId;
 
 /// The nearest region with open backends, or regions by weight; inside, another balancer.
@@ -74,13 +74,13 @@ impl Settings for Geographic {
         self.inner.has_tiers()
     }
 
-    fn build(&self, surroundings: &Surroundings) -> Box<dyn Balance> {
+    fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance> {
         above_regions(Box::new(ByRegion::new(&self.regions, surroundings)), &self.inner, surroundings)
     }
 }
 
 /// `root` chooses the region, `inner` inside it.
-pub(super) fn above_regions(root: Box<dyn Balance>, inner: &Balancer, surroundings: &Surroundings) -> Box<dyn Balance> {
+pub(super) fn above_regions(root: Box<dyn Balance>, inner: &Balancer, surroundings: &BuildContext) -> Box<dyn Balance> {
     let (inner, surroundings) = (inner.clone(), surroundings.clone());
     Box::new(Tree::new(vec![Split::Region, Split::Backends], move |tier| {
         if tier == 0 { root.clone() } else { inner.build(&surroundings) }
@@ -92,13 +92,13 @@ pub(super) fn above_regions(root: Box<dyn Balance>, inner: &Balancer, surroundin
 pub(super) struct ByRegion {
     /// By region; empty where distance decides.
     weights: Vec<u32>,
-    distances: Vec<Vec<Span>>,
+    distances: Vec<Vec<SimDuration>>,
     /// By the caller's region, as far as they were asked for: the others from near to far.
     nearest: Vec<Vec<BackendId>>,
 }
 
 impl ByRegion {
-    pub(super) fn new(regions: &Regions, surroundings: &Surroundings) -> ByRegion {
+    pub(super) fn new(regions: &Regions, surroundings: &BuildContext) -> ByRegion {
         let weights = match regions {
             Regions::Nearest => Vec::new(),
             Regions::Weights(weights) => {
@@ -112,7 +112,7 @@ impl ByRegion {
     pub(super) fn choose(
         &mut self,
         from: RegionId,
-        draws: &mut Draws,
+        draws: &mut RequestRng,
         backends: &Backends,
         is_open: impl Fn(BackendId) -> bool,
     ) -> Option<BackendId> {
@@ -146,7 +146,7 @@ impl ByRegion {
             let distance = |id: &BackendId| {
                 let to = backends.regions[id.index()];
                 let stated = row.and_then(|row| row.get(usize::from(to.0)).copied());
-                (to != from, stated.unwrap_or(Span::MAX), to)
+                (to != from, stated.unwrap_or(SimDuration::MAX), to)
             };
             order.clear();
             order.extend((0..backends.len() as u32).map(BackendId));

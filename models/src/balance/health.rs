@@ -11,7 +11,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::BackendId;
 use crate::outcome::Outcome;
@@ -24,14 +24,14 @@ pub struct PassiveHealth {
     pub max_fails: u32,
     /// How long it is shut out, and for how long failures are remembered. Default 10s (nginx
     /// `fail_timeout`).
-    pub fail_timeout: Span,
+    pub fail_timeout: SimDuration,
     /// What counts as a failure. Default `NoAnswer` (nginx `proxy_next_upstream error timeout`).
     pub counts: FailureKind,
 }
 
 impl Default for PassiveHealth {
     fn default() -> PassiveHealth {
-        PassiveHealth { max_fails: 1, fail_timeout: Span::from_secs(10), counts: FailureKind::NoAnswer }
+        PassiveHealth { max_fails: 1, fail_timeout: SimDuration::from_secs(10), counts: FailureKind::NoAnswer }
     }
 }
 
@@ -165,5 +165,5 @@ impl HealthRecords {
 
 /// What nginx takes for the present (`ngx_time`).
 fn whole_seconds(now: Time) -> Time {
-    Time::ZERO + Span::from_secs(now.since(Time::ZERO).as_nanos() / 1_000_000_000)
+    Time::ZERO + SimDuration::from_secs(now.since(Time::ZERO).as_nanos() / 1_000_000_000)
 }

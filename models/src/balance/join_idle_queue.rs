@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::Time;
 
 use super::levels::Levels;
-use super::{BackendId, Backends, Balance, Choice, Picked, Settings, Settled, Surroundings};
+use super::{BackendId, Backends, Balance, BuildContext, Choice, Picked, Settings, Settled};
 
 /// Any idle backend; if none is, any in proportion to its weight.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -17,7 +17,7 @@ use super::{BackendId, Backends, Balance, Choice, Picked, Settings, Settled, Sur
 pub struct JoinIdleQueue {}
 
 impl Settings for JoinIdleQueue {
-    fn build(&self, _: &Surroundings) -> Box<dyn Balance> {
+    fn build(&self, _: &BuildContext) -> Box<dyn Balance> {
         Box::new(IdleFirst { levels: Levels::default() })
     }
 }

@@ -21,7 +21,7 @@ use super::levels::Levels;
 use super::min_tree::MinTree;
 use super::ranks::Ranks;
 use super::smooth::Credits;
-use super::{BackendId, Backends, Balance, Choice, PassiveHealth, Picked, Settings, Settled, Surroundings};
+use super::{BackendId, Backends, Balance, BuildContext, Choice, PassiveHealth, Picked, Settings, Settled};
 
 /// The backend with the fewest calls in flight for its weight.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -44,7 +44,7 @@ pub enum Ties {
 }
 
 impl Settings for LeastConnections {
-    fn build(&self, surroundings: &Surroundings) -> Box<dyn Balance> {
+    fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance> {
         match self.ties {
             Ties::Nginx => Box::new(LeastThenSmooth::new(surroundings.health.clone(), SCANNED_MAX)),
             Ties::HaProxy => Box::new(LeastThenOldest { queue: MinTree::default(), queued: 0 }),
@@ -226,7 +226,7 @@ impl Balance for LeastThenRandom {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use sim_core::Draws;
+    use sim_core::RequestRng;
 
     use super::*;
     use crate::balance::Pool;
@@ -257,7 +257,7 @@ mod tests {
                             pool.settle(Time::ZERO, picked, Settled { outcome: Outcome::Ok, latency: Default::default(), from });
                         }
                         _ => {
-                            let mut draws = Draws::new(1);
+                            let mut draws = RequestRng::new(1);
                             let picked = pool.pick(Time::ZERO, &mut Choice::new(0, RegionId(0), &tried, &mut draws));
                             under_way.extend(picked);
                             return picked.map(|picked| picked.backend);

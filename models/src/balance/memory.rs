@@ -3,7 +3,7 @@
 //! In truth every client balances for itself and knows the latency that it met itself. With one memory for
 //! all, customers in Tokyo would take the servers for as near as customers in New York find them.
 
-use super::{BackendId, Surroundings};
+use super::{BackendId, BuildContext};
 use crate::place::RegionId;
 
 /// A `T` for each backend and each region that calls come from.
@@ -15,7 +15,7 @@ pub(crate) struct Memories<T> {
 }
 
 impl<T: Copy + Default> Memories<T> {
-    pub(crate) fn new(surroundings: &Surroundings) -> Memories<T> {
+    pub(crate) fn new(surroundings: &BuildContext) -> Memories<T> {
         Memories { regions: surroundings.regions.len().max(1), all: Vec::new() }
     }
 

@@ -61,7 +61,7 @@ pub(crate) use shared::cloneable;
 pub use smooth::SmoothWeightedRoundRobin;
 pub use tiers::{Split, Tier, Tiers};
 
-use sim_core::{Draws, Ratio, Span, Time, strategies};
+use sim_core::{Ratio, RequestRng, SimDuration, Time, strategies};
 
 use crate::outcome::Outcome;
 use crate::place::RegionId;
@@ -172,7 +172,7 @@ pub struct Choice<'a> {
     /// Backends this call was sent to before and shall not be sent to again.
     pub tried: &'a [BackendId],
     /// The call's own randomness.
-    pub draws: &'a mut Draws,
+    pub draws: &'a mut RequestRng,
     /// The number of the request that it is part of, the same each time it is tried. Names are looked up by that.
     pub request: u64,
     via: u32,
@@ -180,13 +180,13 @@ pub struct Choice<'a> {
 
 impl<'a> Choice<'a> {
     /// A call to place, of a request that is tried once.
-    pub fn new(key: u64, region: RegionId, tried: &'a [BackendId], draws: &'a mut Draws) -> Choice<'a> {
+    pub fn new(key: u64, region: RegionId, tried: &'a [BackendId], draws: &'a mut RequestRng) -> Choice<'a> {
         Choice { key, region, tried, request: draws.number(), draws, via: 0 }
     }
 
     /// The same, of this request.
     #[inline]
-    pub(crate) fn of(self, request: Draws) -> Choice<'a> {
+    pub(crate) fn of(self, request: RequestRng) -> Choice<'a> {
         Choice { request: request.number(), ..self }
     }
 }
@@ -206,20 +206,20 @@ pub struct Settled {
     /// The end.
     pub outcome: Outcome,
     /// From sending to the end.
-    pub latency: Span,
+    pub latency: SimDuration,
     /// The region the call came from.
     pub from: RegionId,
 }
 
 /// What the surroundings offer to a balancer that is being built.
 #[derive(Clone, Debug, Default)]
-pub struct Surroundings {
+pub struct BuildContext {
     /// How the pool judges backends by their failures, if it does.
     pub health: Option<PassiveHealth>,
     /// The regions' names, indexed by [`RegionId`].
     pub regions: Vec<String>,
     /// One-way network latency between regions, `distances[from][to]`, indexed by [`RegionId`].
-    pub distances: Vec<Vec<Span>>,
+    pub distances: Vec<Vec<SimDuration>>,
     /// How much of their texts calls with the same key have in common, where models read that only once.
     pub shared: Option<Ratio>,
 }
@@ -242,7 +242,7 @@ pub trait Settings {
     }
 
     /// The running balancer; the settings have been checked.
-    fn build(&self, surroundings: &Surroundings) -> Box<dyn Balance>;
+    fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance>;
 }
 
 strategies! {
@@ -284,3 +284,7 @@ strategies! {
         Tiers(Tiers),
     }
 }
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `BuildContext`")]
+pub use self::BuildContext as Surroundings;

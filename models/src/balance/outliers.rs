@@ -7,7 +7,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, Span, Time};
+use sim_core::{Ratio, SimDuration, Time};
 
 use super::BackendId;
 use crate::outcome::Outcome;
@@ -20,11 +20,11 @@ pub struct Outliers {
     /// Failures in a row that eject it; 0 never does. Default 5.
     pub in_a_row: u32,
     /// How often all are judged, and may come back. Default 10s.
-    pub interval: Span,
+    pub interval: SimDuration,
     /// How long it is ejected, times how often it was lately. Default 30s.
-    pub ejection: Span,
+    pub ejection: SimDuration,
     /// The longest. Default 5min.
-    pub ejection_max: Span,
+    pub ejection_max: SimDuration,
     /// How many of the backends may be ejected at a time. Default 10%.
     pub share_max: Ratio,
     /// How many standard deviations below the mean success rate make an outlier; 0 does not look at that. Default 1.9.
@@ -41,9 +41,9 @@ impl Default for Outliers {
     fn default() -> Outliers {
         Outliers {
             in_a_row: 5,
-            interval: Span::from_secs(10),
-            ejection: Span::from_secs(30),
-            ejection_max: Span::from_secs(300),
+            interval: SimDuration::from_secs(10),
+            ejection: SimDuration::from_secs(30),
+            ejection_max: SimDuration::from_secs(300),
             share_max: Ratio::new(0.1),
             deviations: 1.9,
             failures: None,
@@ -56,8 +56,8 @@ impl Default for Outliers {
 impl Outliers {
     /// Says what is wrong with the settings, if anything.
     pub fn check(&self) -> Result<(), String> {
-        refuse!(self.interval == Span::ZERO, "interval: at least some time");
-        refuse!(self.ejection == Span::ZERO, "ejection: who is ejected for no time is not ejected");
+        refuse!(self.interval == SimDuration::ZERO, "interval: at least some time");
+        refuse!(self.ejection == SimDuration::ZERO, "ejection: who is ejected for no time is not ejected");
         refuse!(
             self.ejection_max < self.ejection,
             "ejection_max: {} is less than an ejection, {}",

@@ -10,12 +10,12 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::decay::left_after;
 use super::memory::Memories;
 use super::power_of_choices::{Sample, check_choices};
-use super::{BackendId, Backends, Balance, Choice, Picked, Sampling, Settings, Settled, Surroundings};
+use super::{BackendId, Backends, Balance, BuildContext, Choice, Picked, Sampling, Settings, Settled};
 
 /// What a backend without history costs while its first call is in flight (Finagle: 2^63 / 2^16).
 const PENALTY: f64 = (1u64 << 47) as f64;
@@ -25,20 +25,20 @@ const PENALTY: f64 = (1u64 << 47) as f64;
 #[serde(default, deny_unknown_fields)]
 pub struct PeakEwma {
     /// Time in which a memory fades to 1/e. Default 10s (Finagle).
-    pub tau: Span,
+    pub tau: SimDuration,
     /// How many different backends are drawn and compared, 1 to 16. Default 2 (Finagle).
     pub choices: u32,
 }
 
 impl Default for PeakEwma {
     fn default() -> PeakEwma {
-        PeakEwma { tau: Span::from_secs(10), choices: 2 }
+        PeakEwma { tau: SimDuration::from_secs(10), choices: 2 }
     }
 }
 
 /// Whether a time to forget in makes sense.
-pub(crate) fn check_tau(tau: Span) -> Result<(), String> {
-    if tau > Span::ZERO { Ok(()) } else { Err("tau must be longer than 0s".to_owned()) }
+pub(crate) fn check_tau(tau: SimDuration) -> Result<(), String> {
+    if tau > SimDuration::ZERO { Ok(()) } else { Err("tau must be longer than 0s".to_owned()) }
 }
 
 impl Settings for PeakEwma {
@@ -47,7 +47,7 @@ impl Settings for PeakEwma {
         check_choices(self.choices)
     }
 
-    fn build(&self, surroundings: &Surroundings) -> Box<dyn Balance> {
+    fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance> {
         let sample = Sample::new(self.choices, Sampling::Distinct);
         Box::new(Soonest { tau: self.tau, costs: Memories::new(surroundings), sample })
     }
@@ -55,7 +55,7 @@ impl Settings for PeakEwma {
 
 #[derive(Clone)]
 struct Soonest {
-    tau: Span,
+    tau: SimDuration,
     costs: Memories<Cost>,
     sample: Sample,
 }
@@ -68,11 +68,11 @@ struct Cost {
 }
 
 impl Cost {
-    fn at(self, now: Time, tau: Span) -> f64 {
+    fn at(self, now: Time, tau: SimDuration) -> f64 {
         if self.nanos == 0.0 { 0.0 } else { self.nanos * left_after(now.since(self.at), tau) }
     }
 
-    fn observe(&mut self, now: Time, latency: Span, tau: Span) {
+    fn observe(&mut self, now: Time, latency: SimDuration, tau: SimDuration) {
         let latency = latency.as_nanos() as f64;
         let left = left_after(now.since(self.at), tau);
         let faded = self.nanos * left;

@@ -3,7 +3,7 @@
 //! The pool counts connections, applies passive health, and tells the balancer what changed, at
 //! most once between two picks however much did.
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::health::HealthRecords;
 use super::outliers::OutlierRecords;
@@ -83,7 +83,7 @@ impl Pool {
     /// that the one before has sent.
     pub fn set_balancer(&mut self, now: Time, balancer: Box<dyn Balance>) {
         if self.backends.in_flight() > 0 {
-            self.told_from = Some(now + Span::from_nanos(1));
+            self.told_from = Some(now + SimDuration::from_nanos(1));
         }
         self.is_told = balancer.follows() == Follows::Calls;
         self.balancer = super::cloneable(balancer);

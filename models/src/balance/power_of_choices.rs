@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{Draw, Time};
 
 use super::deadlines::Deadlines;
-use super::{BackendId, Backends, Balance, Choice, Follows, Settings, Surroundings, WhenFull};
+use super::{BackendId, Backends, Balance, BuildContext, Choice, Follows, Settings, WhenFull};
 
 /// The less loaded of a few backends drawn at random.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -54,7 +54,7 @@ impl Settings for PowerOfChoices {
         check_choices(self.choices)
     }
 
-    fn build(&self, _: &Surroundings) -> Box<dyn Balance> {
+    fn build(&self, _: &BuildContext) -> Box<dyn Balance> {
         let sample = Sample::new(self.choices, self.sampling);
         match self.sampling {
             Sampling::Ring => Box::new(Ring { choices: self.choices, points: Vec::new(), sample }),

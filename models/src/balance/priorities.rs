@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{Draw, Ratio, Time};
 
 use super::tree::Tree;
-use super::{BackendId, Backends, Balance, Balancer, Choice, Follows, RoundRobin, Settings, Split, Surroundings};
+use super::{BackendId, Backends, Balance, Balancer, BuildContext, Choice, Follows, RoundRobin, Settings, Split};
 use crate::support::refuse::refuse;
 
 /// Regions in order of priority; inside, another balancer.
@@ -61,7 +61,7 @@ impl Settings for Priorities {
         self.inner.has_tiers()
     }
 
-    fn build(&self, surroundings: &Surroundings) -> Box<dyn Balance> {
+    fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance> {
         let (settings, surroundings) = (self.clone(), surroundings.clone());
         Box::new(Tree::new(vec![Split::Region, Split::Backends], move |tier| match tier {
             0 => Box::new(Levels::new(&settings, &surroundings.regions)),

@@ -12,7 +12,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, Span};
+use sim_core::{Draw, SimDuration};
 
 use crate::support::refuse::refuse;
 
@@ -24,7 +24,7 @@ pub struct Proxy {
     /// `maxconn`). Default any number.
     pub maxconn: Option<u32>,
     /// How long one waits there before it ends with `QueueFull` (HAProxy `timeout queue`). Default 5s.
-    pub queue_timeout: Span,
+    pub queue_timeout: SimDuration,
     /// The proxy finds out by itself who listens, rather than from the cluster. Default none.
     pub check: Option<Checks>,
 }
@@ -34,7 +34,7 @@ pub struct Proxy {
 #[serde(default, deny_unknown_fields)]
 pub struct Checks {
     /// How often. Default 2s.
-    pub inter: Span,
+    pub inter: SimDuration,
     /// Failures in a row that take a server out. Default 3.
     pub fall: u32,
     /// Successes in a row that take it in again. Default 2.
@@ -43,13 +43,13 @@ pub struct Checks {
 
 impl Default for Checks {
     fn default() -> Checks {
-        Checks { inter: Span::from_secs(2), fall: 3, rise: 2 }
+        Checks { inter: SimDuration::from_secs(2), fall: 3, rise: 2 }
     }
 }
 
 impl Default for Proxy {
     fn default() -> Proxy {
-        Proxy { maxconn: None, queue_timeout: Span::from_secs(5), check: None }
+        Proxy { maxconn: None, queue_timeout: SimDuration::from_secs(5), check: None }
     }
 }
 
@@ -61,9 +61,9 @@ impl Proxy {
             self.maxconn.is_none() && self.queue_timeout != Proxy::default().queue_timeout,
             "queue_timeout: nobody waits without maxconn"
         );
-        refuse!(self.queue_timeout == Span::ZERO, "queue_timeout: who waits for no time does not wait");
+        refuse!(self.queue_timeout == SimDuration::ZERO, "queue_timeout: who waits for no time does not wait");
         let Some(Checks { inter, fall, rise }) = self.check else { return Ok(()) };
-        refuse!(inter == Span::ZERO, "check.inter: there is no time between two checks");
+        refuse!(inter == SimDuration::ZERO, "check.inter: there is no time between two checks");
         refuse!(fall == 0 || rise == 0, "check: it takes at least one check to find out");
         Ok(())
     }
@@ -71,7 +71,7 @@ impl Proxy {
 
 impl Checks {
     /// How long it takes to find out that a server listens, or does not; one that is `silent` lets each check wait in vain.
-    pub(crate) fn lag(&self, listens: bool, silent: bool, draws: &mut impl Draw) -> Span {
+    pub(crate) fn lag(&self, listens: bool, silent: bool, draws: &mut impl Draw) -> SimDuration {
         let next = self.inter.scale(draws.unit());
         let more = u64::from(if listens { self.rise } else { self.fall }) - 1;
         // Who hears nothing waits for as long as there is between two checks, and the next begins as long after that.

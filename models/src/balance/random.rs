@@ -8,7 +8,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Time;
 
-use super::{BackendId, Backends, Balance, Choice, Settings, Surroundings};
+use super::{BackendId, Backends, Balance, BuildContext, Choice, Settings};
 
 /// Any backend, in proportion to its weight.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -16,7 +16,7 @@ use super::{BackendId, Backends, Balance, Choice, Settings, Surroundings};
 pub struct Random {}
 
 impl Settings for Random {
-    fn build(&self, _: &Surroundings) -> Box<dyn Balance> {
+    fn build(&self, _: &BuildContext) -> Box<dyn Balance> {
         Box::new(self.clone())
     }
 }

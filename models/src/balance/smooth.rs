@@ -9,7 +9,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Time;
 
-use super::{BackendId, Backends, Balance, Choice, PassiveHealth, Picked, Settings, Settled, Surroundings};
+use super::{BackendId, Backends, Balance, BuildContext, Choice, PassiveHealth, Picked, Settings, Settled};
 
 /// Each in turn in proportion to its weight, evenly interleaved, in nginx's order.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -17,7 +17,7 @@ use super::{BackendId, Backends, Balance, Choice, PassiveHealth, Picked, Setting
 pub struct SmoothWeightedRoundRobin {}
 
 impl Settings for SmoothWeightedRoundRobin {
-    fn build(&self, surroundings: &Surroundings) -> Box<dyn Balance> {
+    fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance> {
         Box::new(SmoothTurns { credits: Credits::new(surroundings.health.clone()) })
     }
 }

@@ -17,7 +17,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::tree::Tree;
-use super::{Balance, Balancer, PowerOfChoices, RoundRobin, Settings, Surroundings};
+use super::{Balance, Balancer, BuildContext, PowerOfChoices, RoundRobin, Settings};
 use crate::support::refuse::refuse;
 
 /// Balancers above balancers, as DNS above global above regional ones.
@@ -100,13 +100,13 @@ impl Settings for Tiers {
         true
     }
 
-    fn build(&self, surroundings: &Surroundings) -> Box<dyn Balance> {
+    fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance> {
         let splits: Vec<Split> = self.0.iter().map(|tier| tier.split).collect();
         let (tiers, surroundings) = (self.0.clone(), surroundings.clone());
         Box::new(Tree::new(splits, move |tier| {
             // Passive health is the backends'; a failed call does not make its region a failure.
             let health = if tier + 1 == tiers.len() { surroundings.health.clone() } else { None };
-            tiers[tier].balancer.build(&Surroundings { health, ..surroundings.clone() })
+            tiers[tier].balancer.build(&BuildContext { health, ..surroundings.clone() })
         }))
     }
 }

@@ -6,7 +6,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Bytes, Span};
+use sim_core::{Bytes, SimDuration};
 
 use super::links::Disturbance;
 use super::{Disrupt, Hits, Injection, Settings};
@@ -40,8 +40,8 @@ fn buffer_default() -> Bytes {
 
 impl Bandwidth {
     /// How long the link is busy with so much.
-    pub(super) fn time_for(&self, bytes: Bytes) -> Span {
-        Span::from_secs_f64(bytes.count() as f64 / self.per_second.count() as f64)
+    pub(super) fn time_for(&self, bytes: Bytes) -> SimDuration {
+        SimDuration::from_secs_f64(bytes.count() as f64 / self.per_second.count() as f64)
     }
 }
 

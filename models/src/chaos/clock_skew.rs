@@ -8,10 +8,10 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Ratio, Span, Time};
+use sim_core::{Ratio, SimDuration, Time};
 
 use super::{Disrupt, Hits, Injection, Settings};
-use crate::council::Trouble;
+use crate::council::MemberFault;
 use crate::service::Effect;
 use crate::world::World;
 
@@ -21,7 +21,7 @@ use crate::world::World;
 pub struct ClockSkew {
     /// By how much at the beginning. Default not at all.
     #[serde(default)]
-    pub offset: Span,
+    pub offset: SimDuration,
     /// By how much more with time, as a share of it. Default 0%.
     #[serde(default)]
     pub drift: Ratio,
@@ -44,7 +44,7 @@ impl ClockSkew {
 
 impl Settings for ClockSkew {
     fn check(&self) -> Result<(), String> {
-        match self.offset > Span::ZERO || self.drift > Ratio::ZERO {
+        match self.offset > SimDuration::ZERO || self.drift > Ratio::ZERO {
             true => Ok(()),
             false => Err("a clock without offset and drift is right".to_owned()),
         }
@@ -62,6 +62,6 @@ impl Settings for ClockSkew {
 impl Disrupt for ClockSkew {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
         world.apply_effect(cx, injection, Effect::Clock(*self, cx.now));
-        world.trouble_members(cx, injection.id(), &injection.members, Trouble::Clock(*self));
+        world.trouble_members(cx, injection.id(), &injection.members, MemberFault::Clock(*self));
     }
 }

@@ -6,7 +6,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
-use super::{Build, Disrupt, Hits, Injection, Named, Settings, Surroundings};
+use super::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
 use crate::ids::ReleaseId;
 use crate::world::World;
 
@@ -34,7 +34,7 @@ impl Settings for Deploy {
 }
 
 impl Build<dyn Disrupt> for Deploy {
-    fn build(&self, names: &Surroundings) -> Box<dyn Disrupt> {
+    fn build(&self, names: &BuildContext) -> Box<dyn Disrupt> {
         Box::new(Begin(names.release(&self.0)))
     }
 }

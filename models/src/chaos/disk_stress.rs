@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::{Disrupt, Hits, Injection, Settings, check_factor};
-use crate::council::Trouble;
+use crate::council::MemberFault;
 use crate::service::Effect;
 use crate::world::World;
 
@@ -34,6 +34,6 @@ impl Settings for DiskStress {
 impl Disrupt for DiskStress {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
         world.apply_effect(cx, injection, Effect::Disk(self.0));
-        world.trouble_members(cx, injection.id(), &injection.members, Trouble::Disk(self.0));
+        world.trouble_members(cx, injection.id(), &injection.members, MemberFault::Disk(self.0));
     }
 }

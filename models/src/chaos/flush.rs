@@ -5,7 +5,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
-use super::{Build, Disrupt, Hits, Injection, Named, Settings, Surroundings};
+use super::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
 use crate::ids::ComponentId;
 use crate::world::World;
 
@@ -33,7 +33,7 @@ impl Settings for Flush {
 }
 
 impl Build<dyn Disrupt> for Flush {
-    fn build(&self, names: &Surroundings) -> Box<dyn Disrupt> {
+    fn build(&self, names: &BuildContext) -> Box<dyn Disrupt> {
         Box::new(Empty(names.component(&self.0)))
     }
 }

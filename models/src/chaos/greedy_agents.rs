@@ -6,7 +6,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Ratio, Span};
+use sim_core::{Ratio, SimDuration};
 
 use super::latency::all;
 use super::{Disrupt, Hits, Injection, Settings, check_share};
@@ -19,7 +19,7 @@ use crate::world::World;
 #[serde(default, deny_unknown_fields)]
 pub struct GreedyAgents {
     /// From one list to the next. Default 30s.
-    pub every: Span,
+    pub every: SimDuration,
     /// Whether it lists the pods of its own node, not of all. Default false.
     pub own_node: bool,
     /// The share of nodes that it comes to. Default 100%.
@@ -30,13 +30,13 @@ pub struct GreedyAgents {
 
 impl Default for GreedyAgents {
     fn default() -> GreedyAgents {
-        GreedyAgents { every: Span::from_secs(30), own_node: false, nodes: all(), level: Level::default() }
+        GreedyAgents { every: SimDuration::from_secs(30), own_node: false, nodes: all(), level: Level::default() }
     }
 }
 
 impl Settings for GreedyAgents {
     fn check(&self) -> Result<(), String> {
-        refuse!(self.every == Span::ZERO, "every: even a greedy program takes a breath");
+        refuse!(self.every == SimDuration::ZERO, "every: even a greedy program takes a breath");
         check_share("nodes", self.nodes)
     }
 

@@ -2,7 +2,7 @@
 
 use sim_core::rng::hash_name;
 use sim_core::sim::Cx;
-use sim_core::{Rng, Sampler, Seed, Span, Time};
+use sim_core::{Rng, Sampler, Seed, SimDuration, Time};
 
 use super::people::Act;
 use super::target::Drawn;
@@ -143,7 +143,7 @@ impl World {
         }
         self.chaos.injections += 1;
         let mut disruption = self.chaos.take_disruption(id);
-        cx.tell(Fact::Injected { fault: id, injection: injection.id, victims, at_once });
+        cx.emit(Fact::Injected { fault: id, injection: injection.id, victims, at_once });
         self.tell_victims(cx, &injection, hits);
         disruption.inject(self, cx, &mut injection);
         self.chaos.faults[id].disruption = disruption;
@@ -257,7 +257,7 @@ impl World {
             self.find_node(cx, node, id);
         }
         self.place_waiting(cx);
-        cx.tell(Fact::Reverted { fault: injection.fault, injection: id });
+        cx.emit(Fact::Reverted { fault: injection.fault, injection: id });
         self.chaos.occurred(cx, Occurrence::Ended(injection.fault));
         true
     }
@@ -270,7 +270,7 @@ impl World {
             return;
         }
         self.chaos.halted = true;
-        cx.tell(Fact::Halted { check });
+        cx.emit(Fact::Halted { check });
         broken.into_iter().for_each(|id| self.end(cx, id));
     }
 
@@ -294,7 +294,7 @@ impl World {
             Affected::Pod(record.replica_set, record.serial)
         });
         for victim in pods.chain(injection.nodes.iter().map(|&node| Affected::Node(node))) {
-            cx.tell(Fact::Hit { injection: injection.id, victim });
+            cx.emit(Fact::Hit { injection: injection.id, victim });
         }
     }
 
@@ -368,7 +368,7 @@ impl Fault {
         name: &str,
         disruption: &dyn super::Settings,
         schedule: &super::Schedule,
-        surroundings: &super::Surroundings,
+        surroundings: &super::BuildContext,
         seed: Seed,
     ) -> Fault {
         let stream = |name: String| -> Rng { seed.stream(&name) };
@@ -392,7 +392,7 @@ impl Fault {
 
 impl Fault {
     /// The same, healed as soon as this happens, if anything is named.
-    pub fn until(mut self, trigger: Option<&Trigger>, surroundings: &super::Surroundings) -> Fault {
+    pub fn until(mut self, trigger: Option<&Trigger>, surroundings: &super::BuildContext) -> Fault {
         self.until = trigger.map(|trigger| trigger.resolve(surroundings));
         self
     }
@@ -405,14 +405,14 @@ impl Fault {
     }
 
     /// How long it takes until this is done; a fault does not hesitate.
-    pub(super) fn decides(&mut self) -> Span {
-        self.people.as_ref().map_or(Span::ZERO, |people| people.takes.draw(&mut self.times))
+    pub(super) fn decides(&mut self) -> SimDuration {
+        self.people.as_ref().map_or(SimDuration::ZERO, |people| people.takes.draw(&mut self.times))
     }
 }
 
 impl Injection {
     /// Lets its disruption go on after this span, unless it is over by then.
-    pub fn advance_after(&self, cx: &mut Cx<'_, World>, span: Span) {
+    pub fn advance_after(&self, cx: &mut Cx<'_, World>, span: SimDuration) {
         cx.after(span, Event::Advance(self.id));
     }
 }

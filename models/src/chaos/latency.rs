@@ -9,7 +9,7 @@ use sim_core::sim::Cx;
 use sim_core::{Distribution, Ratio, Sampler};
 
 use super::links::Disturbance;
-use super::{Build, Disrupt, Hits, Injection, Settings, Surroundings, check_share};
+use super::{Build, BuildContext, Disrupt, Hits, Injection, Settings, check_share};
 use crate::world::World;
 
 /// How much longer, and how many of them.
@@ -46,7 +46,7 @@ impl Settings for Latency {
 }
 
 impl Build<dyn Disrupt> for Latency {
-    fn build(&self, surroundings: &Surroundings) -> Box<dyn Disrupt> {
+    fn build(&self, surroundings: &BuildContext) -> Box<dyn Disrupt> {
         let delay = self.delay.sampler(&surroundings.recordings);
         Box::new(Slower { delay, share: self.share.fraction(), both_ways: self.both_ways })
     }

@@ -9,7 +9,7 @@
 
 use sim_core::rng::hash_words;
 use sim_core::sim::Cx;
-use sim_core::{Draw, Draws, Sampler, Span, Time};
+use sim_core::{Draw, RequestRng, Sampler, SimDuration, Time};
 
 use super::target::{Drawn, Side};
 use super::{Bandwidth, Chaos, Injection, Target};
@@ -35,7 +35,7 @@ pub(super) enum Disturbance {
     Duplication(f64),
     Reordering {
         share: f64,
-        gap: Span,
+        gap: SimDuration,
     },
     Partition,
     /// When the link is free again, there and back.
@@ -135,7 +135,7 @@ pub(crate) struct Message {
     pub(crate) attempt: u32,
     pub(crate) replica: ReplicaId,
     pub(crate) route: Route,
-    pub(crate) seed: Draws,
+    pub(crate) seed: RequestRng,
     /// What it says, if it is an answer.
     pub(crate) answer: Option<Outcome>,
 }
@@ -143,12 +143,12 @@ pub(crate) struct Message {
 /// What becomes of a message.
 enum Fate {
     /// It arrives so much later, once or twice.
-    Later(Span, bool),
+    Later(SimDuration, bool),
     /// It is given up.
     Lost,
     /// It does not arrive, and is sent again.
     Again,
-    Refused(Span),
+    Refused(SimDuration),
 }
 
 impl World {
@@ -205,7 +205,7 @@ impl World {
             return true;
         }
         let known = hash_words(&[self.cluster.identity_of_node(node), self.servers[service].settings.identity]);
-        Draws::new(known).chance(share)
+        RequestRng::new(known).chance(share)
     }
 
     /// A message sets out that was `sent` for the first time then.
@@ -250,11 +250,11 @@ impl World {
 
     /// What all rules together do to a message.
     fn fate(&mut self, now: Time, message: &Message) -> Fate {
-        let Some(caller) = self.requests.side_of(message.call) else { return Fate::Later(Span::ZERO, false) };
+        let Some(caller) = self.requests.side_of(message.call) else { return Fate::Later(SimDuration::ZERO, false) };
         let (callee, back) = (Side::Replica(message.replica), message.answer.is_some());
         let (from, to) = if back { (callee, caller) } else { (caller, callee) };
         let round_trip = self.network.round_trip(message.route);
-        let (mut later, mut twice, mut refused) = (Span::ZERO, false, false);
+        let (mut later, mut twice, mut refused) = (SimDuration::ZERO, false, false);
         for index in 0..self.chaos.links.rules.len() {
             let rule = &self.chaos.links.rules[index];
             let there = rule.is_between(from, to, &self.servers, &self.cluster);

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::{Disrupt, Hits, Injection, Settings};
-use crate::council::Trouble;
+use crate::council::MemberFault;
 use crate::raft::Loss;
 use crate::world::World;
 
@@ -25,6 +25,6 @@ impl Disrupt for LoseRegion {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
         world.close_places(injection);
         world.lose_nodes(cx, injection);
-        world.trouble_members(cx, injection.id(), &injection.members, Trouble::Silence(Loss::Power));
+        world.trouble_members(cx, injection.id(), &injection.members, MemberFault::Silence(Loss::Power));
     }
 }

@@ -100,7 +100,7 @@ use std::collections::BTreeSet;
 
 use dyn_clone::DynClone;
 use sim_core::sim::Cx;
-use sim_core::{Distribution, Recordings, Rng, Sampler, Span, strategies};
+use sim_core::{Distribution, Recordings, Rng, Sampler, SimDuration, strategies};
 
 pub use crate::ids::{AlertId, CheckId, FaultId, InjectionId};
 use crate::ids::{ComponentId, ReleaseId, ServiceId, WorkloadId};
@@ -157,17 +157,17 @@ dyn_clone::clone_trait_object!(Disrupt);
 /// Makes what runs of its settings, which have been checked; as a rule they are it themselves.
 pub trait Build<T: ?Sized> {
     /// The running disruption or schedule.
-    fn build(&self, surroundings: &Surroundings) -> Box<T>;
+    fn build(&self, surroundings: &BuildContext) -> Box<T>;
 }
 
 impl<T: Disrupt + Clone + 'static> Build<dyn Disrupt> for T {
-    fn build(&self, _: &Surroundings) -> Box<dyn Disrupt> {
+    fn build(&self, _: &BuildContext) -> Box<dyn Disrupt> {
         Box::new(self.clone())
     }
 }
 
 impl<T: Recur + Clone + 'static> Build<dyn Recur> for T {
-    fn build(&self, _: &Surroundings) -> Box<dyn Recur> {
+    fn build(&self, _: &BuildContext) -> Box<dyn Recur> {
         Box::new(self.clone())
     }
 }
@@ -259,7 +259,7 @@ pub enum Replaced {
 
 /// What the surroundings offer to a fault or a schedule that is being built.
 #[derive(Clone, Default)]
-pub struct Surroundings {
+pub struct BuildContext {
     /// What empirical distributions draw from.
     pub recordings: Recordings,
     /// The names of all services, in the scenario's order.
@@ -281,7 +281,7 @@ pub struct Surroundings {
 }
 
 /// Each is found by its name, and has to be there.
-impl Surroundings {
+impl BuildContext {
     fn release(&self, name: &str) -> ReleaseId {
         ReleaseId(index(&self.releases, name))
     }
@@ -399,7 +399,7 @@ pub struct Fault {
     /// When.
     pub schedule: Box<dyn Recur>,
     /// After how long each injection is healed; `None` is never.
-    pub lasts: Option<Span>,
+    pub lasts: Option<SimDuration>,
     /// What heals it before that, if it happens.
     pub until: Option<Awaited>,
     /// Who does it, if it is people.
@@ -476,3 +476,7 @@ fn check_share(place: &str, share: sim_core::Ratio) -> Result<(), String> {
         _ => Ok(()),
     }
 }
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `BuildContext`")]
+pub use self::BuildContext as Surroundings;

@@ -3,7 +3,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Span;
+use sim_core::SimDuration;
 use sim_core::sim::Cx;
 
 use super::{Disrupt, Hits, Injection, Replaced, Settings};
@@ -12,7 +12,7 @@ use crate::world::World;
 /// Takes its victims back after this notice; written `Reclaim("2min")`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
-pub struct Reclaim(pub Span);
+pub struct Reclaim(pub SimDuration);
 
 impl Settings for Reclaim {
     fn hits(&self) -> Hits {

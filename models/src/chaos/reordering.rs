@@ -3,7 +3,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Ratio, Span};
+use sim_core::{Ratio, SimDuration};
 
 use super::links::Disturbance;
 use super::{Disrupt, Hits, Injection, Settings, check_share};
@@ -17,7 +17,7 @@ pub struct Reordering {
     /// The share that is held back.
     pub share: Ratio,
     /// For how long.
-    pub gap: Span,
+    pub gap: SimDuration,
     /// Whether on the way back too. Default false.
     #[serde(default)]
     pub both_ways: bool,
@@ -25,7 +25,7 @@ pub struct Reordering {
 
 impl Settings for Reordering {
     fn check(&self) -> Result<(), String> {
-        refuse!(self.gap == Span::ZERO, "gap: what is held back for no time is not overtaken");
+        refuse!(self.gap == SimDuration::ZERO, "gap: what is held back for no time is not overtaken");
         check_share("share", self.share)
     }
 

@@ -6,7 +6,7 @@
 //! at the beginning and whenever one more or one less is ready. A window without requests is steady.
 
 use sim_core::sim::Cx;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::{Chaos, Occurrence};
 use crate::ids::{CheckId, ServiceId, WorkloadId};
@@ -28,9 +28,9 @@ pub enum SteadyState {
         /// The share, from 0 to 1.
         good: f64,
         /// The most time that a good answer takes.
-        within: Option<Span>,
+        within: Option<SimDuration>,
         /// How far back it looks.
-        window: Span,
+        window: SimDuration,
     },
     /// So many replicas of a service are ready.
     Ready {
@@ -57,7 +57,7 @@ impl World {
     ///
     /// To be called before the world starts; panics on a window of no time.
     pub fn add_check(&mut self, check: SteadyState) -> CheckId {
-        assert!(!matches!(check, SteadyState::Requests { window: Span::ZERO, .. }), "a window has a length");
+        assert!(!matches!(check, SteadyState::Requests { window: SimDuration::ZERO, .. }), "a window has a length");
         self.chaos.steady.push(Watch { check, parts: Default::default(), part: 0, holds: true })
     }
 
@@ -86,9 +86,9 @@ impl World {
 }
 
 impl Watch {
-    fn part_length(&self) -> Option<Span> {
+    fn part_length(&self) -> Option<SimDuration> {
         match self.check {
-            SteadyState::Requests { window, .. } => Some((window / PARTS as u64).max(Span::from_nanos(1))),
+            SteadyState::Requests { window, .. } => Some((window / PARTS as u64).max(SimDuration::from_nanos(1))),
             SteadyState::Ready { .. } => None,
         }
     }
@@ -97,12 +97,12 @@ impl Watch {
 impl Chaos {
     pub(crate) fn start_checks(&mut self, cx: &mut Cx<'_, World>) {
         for (id, watch) in self.steady.entries() {
-            cx.after(watch.part_length().unwrap_or(Span::ZERO), Event::Judge(id));
+            cx.after(watch.part_length().unwrap_or(SimDuration::ZERO), Event::Judge(id));
         }
     }
 
     /// A request of a customer has ended.
-    pub(crate) fn watch(&mut self, of: WorkloadId, outcome: Outcome, latency: Span) {
+    pub(crate) fn watch(&mut self, of: WorkloadId, outcome: Outcome, latency: SimDuration) {
         for watch in &mut self.steady {
             let SteadyState::Requests { workload, within, .. } = watch.check else { continue };
             if workload == of {
@@ -129,11 +129,11 @@ impl Chaos {
         if std::mem::replace(&mut self.steady[check].holds, holds) == holds {
             return;
         }
-        cx.tell(Fact::Steady { check, holds });
+        cx.emit(Fact::Steady { check, holds });
         self.occurred(cx, if holds { Occurrence::Holds(check) } else { Occurrence::Broken(check) });
         if !holds && self.guarded {
             // Not in the middle of what broke it.
-            cx.after(Span::ZERO, Event::Halt(check));
+            cx.after(SimDuration::ZERO, Event::Halt(check));
         }
     }
 }

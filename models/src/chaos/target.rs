@@ -1,10 +1,10 @@
 //! Targets: which of all pods, nodes and places a fault may hit; each condition leaves fewer.
 
 use sim_core::rng::hash_words;
-use sim_core::{Draw, Draws, Rng};
+use sim_core::{Draw, RequestRng, Rng};
 
 use crate::council::Seat;
-use crate::ids::{ComponentId, CouncilId, PodId, PoolId, ReplicaId, ReplicaSetId, ServiceId, WorkloadId};
+use crate::ids::{ComponentId, ConsensusGroupId, PodId, PoolId, ReplicaId, ReplicaSetId, ServiceId, WorkloadId};
 use crate::kubernetes::cluster::Cluster;
 use crate::place::{NodeId, Place, RegionId, ZoneId};
 use crate::raft::MemberId;
@@ -45,7 +45,7 @@ pub(crate) enum Side {
     Replica(ReplicaId),
     /// Who watches the system from here, and is no part of it.
     Watcher(Place),
-    Member(CouncilId, MemberId, Place),
+    Member(ConsensusGroupId, MemberId, Place),
 }
 
 /// Who was drawn of a target, in ascending order.
@@ -93,7 +93,7 @@ impl Target {
         identity: impl Fn(T) -> u64,
         rng: &mut Rng,
     ) -> Vec<T> {
-        let injection = Draws::new(rng.next_u64());
+        let injection = RequestRng::new(rng.next_u64());
         if let Some(chance) = chance {
             candidates.retain(|one| injection.branch(identity(*one)).chance(chance));
             return candidates;
@@ -152,7 +152,7 @@ impl Target {
             Some(Drawn::Members(members)) => members.binary_search(&seat).is_ok(),
             Some(Drawn::Pods(_)) => false,
             None => {
-                let wanted = self.component.is_none_or(|wanted| seat.0 == CouncilId::Component(wanted));
+                let wanted = self.component.is_none_or(|wanted| seat.0 == ConsensusGroupId::Component(wanted));
                 wanted && !others && self.holds(place.region, place.zone)
             }
         }

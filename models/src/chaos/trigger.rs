@@ -6,9 +6,9 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Ratio, Span, Time};
+use sim_core::{Ratio, SimDuration, Time};
 
-use super::{Chaos, Surroundings};
+use super::{BuildContext, Chaos};
 use crate::delivery::rollout::Phase;
 use crate::ids::{AlertId, CheckId, FaultId, PolicyId, ReleaseId, ServiceId};
 use crate::policy::Turn;
@@ -75,7 +75,7 @@ pub enum Trigger {
 }
 
 impl Trigger {
-    pub(super) fn resolve(&self, names: &Surroundings) -> Awaited {
+    pub(super) fn resolve(&self, names: &BuildContext) -> Awaited {
         match self {
             Trigger::ReadyAbove(name, least) => Awaited::ReadyAbove(names.service(name), *least),
             Trigger::ReadyBelow(name, least) => Awaited::ReadyBelow(names.service(name), *least),
@@ -148,7 +148,7 @@ impl World {
 
     /// A breaker is in another state.
     pub(crate) fn turned(&mut self, cx: &mut Cx<'_, World>, policy: PolicyId, turn: Turn) {
-        cx.tell(Fact::Turned { policy, turn });
+        cx.emit(Fact::Turned { policy, turn });
         self.chaos.occurred(cx, Occurrence::Turned(self.requests.target(policy.site).1, turn));
     }
 
@@ -177,7 +177,7 @@ impl Chaos {
         for injection in &self.active {
             let until = &self.faults[injection.fault()].until;
             if until.as_ref().is_some_and(|until| until.is_met_by(&occurrence)) {
-                cx.after(Span::ZERO, Event::Revert(injection.id()));
+                cx.after(SimDuration::ZERO, Event::Revert(injection.id()));
             }
         }
     }

@@ -12,7 +12,7 @@ pub struct Effect {
     /// Which component.
     pub component: ComponentId,
     /// What.
-    pub deed: Deed,
+    pub deed: SideEffect,
     /// The task's id as a word.
     pub task: u64,
     /// The number of its customer's request, and where it runs; unknown once it has ended.
@@ -21,7 +21,7 @@ pub struct Effect {
 
 /// What a component did.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Deed {
+pub enum SideEffect {
     /// A ledger has it as done.
     Done,
     /// And that not for the first time.

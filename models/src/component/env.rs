@@ -4,13 +4,13 @@ use std::collections::VecDeque;
 use std::sync::mpsc::Sender;
 
 use sim_core::sim::Cx;
-use sim_core::{Draws, Span, Ticket, Time};
+use sim_core::{EventHandle, RequestRng, SimDuration, Time};
 
-use super::{Answer, Bracket, Deed, Effect, Guest, Program, User};
+use super::{AccessContext, Admission, ComponentModel, Effect, Guest, ProcessEvent, SideEffect};
 use crate::balance::Choice;
 use crate::chaos::{Links, Side};
-use crate::council::Council;
-use crate::ids::{ComponentId, CouncilId, ReplicaId, ReplicaSetId, ServiceId, SiteId, TaskId};
+use crate::council::ConsensusGroup;
+use crate::ids::{ComponentId, ConsensusGroupId, ReplicaId, ReplicaSetId, ServiceId, SiteId, TaskId};
 use crate::kubernetes::cluster::Cluster;
 use crate::kubernetes::incident::Affected;
 use crate::network::Network;
@@ -41,32 +41,39 @@ pub struct Env<'a, 'q> {
 
 impl Env<'_, '_> {
     /// Wakes this component after `delay`, with a number that tells it what for.
-    pub fn after(&mut self, delay: Span, number: u64) -> Ticket {
+    pub fn after(&mut self, delay: SimDuration, number: u64) -> EventHandle {
         self.cx.after(delay, Event::Component(self.id, number))
     }
 
     /// Cancels that; false if it was woken before.
-    pub fn cancel(&mut self, ticket: Ticket) -> bool {
+    pub fn cancel(&mut self, ticket: EventHandle) -> bool {
         self.cx.cancel(ticket)
     }
 
-    /// Tells a value of one of its readings: an index in [`Settings::readings`](super::Settings::readings).
+    /// Records `value` for one of the component's metrics. `reading` is its index in
+    /// [`Settings::readings`](super::Settings::readings).
+    pub fn emit(&mut self, reading: u8, value: u64) {
+        self.cx.emit(Fact::Component { component: self.id, reading, value });
+    }
+
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `emit`")]
     pub fn tell(&mut self, reading: u8, value: u64) {
-        self.cx.tell(Fact::Component { component: self.id, reading, value });
+        self.emit(reading, value);
     }
 
     /// Tells the same of one of its shards: an index in [`Settings::readings_of_shards`](super::Settings::readings_of_shards).
     pub fn tell_of_shard(&mut self, shard: u16, reading: u8, value: u64) {
-        self.cx.tell(Fact::Shard { component: self.id, shard, reading, value });
+        self.cx.emit(Fact::Shard { component: self.id, shard, reading, value });
     }
 
     /// Tells who follows requests what it did for this one.
-    pub(super) fn did(&self, user: &User, deed: Deed) {
+    pub(super) fn did(&self, user: &AccessContext, deed: SideEffect) {
         self.tell_effect(deed, user.task.word(), Some((user.request.number(), user.replica)));
     }
 
     /// The same of a task that may have ended long ago.
-    pub(super) fn tell_effect(&self, deed: Deed, task: u64, by: Option<(u64, ReplicaId)>) {
+    pub(super) fn tell_effect(&self, deed: SideEffect, task: u64, by: Option<(u64, ReplicaId)>) {
         if let Some(effects) = self.effects {
             // Who listens no longer has heard enough.
             let _ = effects.send(Effect { component: self.id, deed, task, by });
@@ -75,7 +82,7 @@ impl Env<'_, '_> {
 
     /// Tells a value of what it says of a guest: an index in [`Settings::readings_of_guests`](super::Settings::readings_of_guests).
     pub(super) fn tell_of(&mut self, guest: &Guest, reading: u8, value: u64) {
-        self.cx.tell(Fact::Component { component: guest.id, reading: guest.readings + reading, value });
+        self.cx.emit(Fact::Component { component: guest.id, reading: guest.readings + reading, value });
     }
 
     /// Tells a guest that so many compute by turns on a replica's GPUs; 0 if it is not there any longer.
@@ -84,13 +91,13 @@ impl Env<'_, '_> {
     }
 
     /// Lets a task go on that waits.
-    pub fn resume(&mut self, task: TaskId, answer: Answer) {
+    pub fn resume(&mut self, task: TaskId, answer: Admission) {
         self.requests.leave_door(task, answer);
         self.agenda.push_back(Due::Resume(task, answer));
     }
 
     /// Calls this very replica on behalf of somebody who has used the component and does not wait for it.
-    pub fn call(&mut self, site: SiteId, to: ReplicaId, number: u32, user: &User) {
+    pub fn call(&mut self, site: SiteId, to: ReplicaId, number: u32, user: &AccessContext) {
         let origin = Origin::Component { component: self.id, to, number };
         let from = self.servers[user.replica].settings.place;
         let call = self.requests.begin(self.cx, || CallRecord {
@@ -100,7 +107,7 @@ impl Env<'_, '_> {
             ..CallRecord::new(origin, site, from, user.seed, self.now)
         });
         let (service, number) = (self.requests.target(site).1, user.seed.number());
-        self.cx.tell(Fact::Called { site, service, customer: None, call, parent: None, number });
+        self.cx.emit(Fact::Called { site, service, customer: None, call, parent: None, number });
         self.agenda.push_back(Due::Admit(call, 0));
     }
 
@@ -109,7 +116,7 @@ impl Env<'_, '_> {
         &mut self,
         service: ServiceId,
         from: ReplicaId,
-        mut chance: Draws,
+        mut chance: RequestRng,
     ) -> Option<ReplicaId> {
         let region = self.servers[from].settings.place.region;
         let service = &mut self.servers[service];
@@ -174,7 +181,7 @@ impl Env<'_, '_> {
 
     /// Sends somebody to do the steps inside of this use beside all others, on the same replica; nobody waits for that. `None` if it
     /// has no worker free.
-    pub fn send(&mut self, user: &User) -> Option<TaskId> {
+    pub fn send(&mut self, user: &AccessContext) -> Option<TaskId> {
         let at = self.place(user.replica);
         let route = self.network.route(at, at);
         let (replica, service) = self.servers.with_service(user.replica);
@@ -227,12 +234,12 @@ impl Env<'_, '_> {
     }
 
     /// How long a message from one place to another takes on average.
-    pub(super) fn travel(&self, from: Place, to: Place) -> Span {
+    pub(super) fn travel(&self, from: Place, to: Place) -> SimDuration {
         self.network.round_trip(self.network.route(from, to)) / 2
     }
 
     /// How long this message takes from one place to another; `None` if it gets lost.
-    pub(super) fn delay(&self, from: Place, to: Place, draws: &mut Draws) -> Option<Span> {
+    pub(super) fn delay(&self, from: Place, to: Place, draws: &mut RequestRng) -> Option<SimDuration> {
         self.network.delay(self.network.route(from, to), draws)
     }
 
@@ -263,18 +270,18 @@ impl Env<'_, '_> {
     }
 
     /// How many tokens the prompt and the answer of a request have.
-    pub(super) fn tokens(&self, user: &User) -> (u32, u32) {
+    pub(super) fn tokens(&self, user: &AccessContext) -> (u32, u32) {
         self.requests.tokens(user.customer, user.request)
     }
 
     /// Whether a replica and a member that keeps this component reach each other.
     pub(super) fn reaches(&self, replica: ReplicaId, member: MemberId, place: Place) -> bool {
-        !self.are_apart(Side::Replica(replica), Side::Member(CouncilId::Component(self.id), member, place))
+        !self.are_apart(Side::Replica(replica), Side::Member(ConsensusGroupId::Component(self.id), member, place))
     }
 
     /// Wakes this component with this number when something happens among its members. True if one of them was taken out.
-    pub(super) fn adjourn(&mut self, council: &mut Council, number: u64) -> bool {
-        council.adjourn(self.cx, CouncilId::Component(self.id), Event::Component(self.id, number))
+    pub(super) fn schedule_next_step(&mut self, council: &mut ConsensusGroup, number: u64) -> bool {
+        council.schedule_next_step(self.cx, ConsensusGroupId::Component(self.id), Event::Component(self.id, number))
     }
 
     /// The service of a replica, and which of its shards it is in.
@@ -308,7 +315,7 @@ impl Env<'_, '_> {
     pub(super) fn elect(&mut self, replica: ReplicaId) {
         let backend = self.servers[replica].backend;
         self.servers.pool_of(replica).elect(Some(backend));
-        self.agenda.push_back(Due::Tell(replica, Program::Leads));
+        self.agenda.push_back(Due::Tell(replica, ProcessEvent::Leads));
         self.tell_elected(replica);
     }
 
@@ -321,7 +328,7 @@ impl Env<'_, '_> {
     /// Tells that a replica leads from now on.
     pub(super) fn tell_elected(&mut self, replica: ReplicaId) {
         if let Some(leader) = self.affected(replica) {
-            self.cx.tell(Fact::Elected { leader });
+            self.cx.emit(Fact::Elected { leader });
         }
     }
 
@@ -332,7 +339,7 @@ impl Env<'_, '_> {
         let has_led = pool.backends().elected() == Some(backend);
         if has_led {
             pool.elect(None);
-            self.agenda.push_back(Due::Tell(replica, Program::Follows));
+            self.agenda.push_back(Due::Tell(replica, ProcessEvent::Follows));
         }
         has_led
     }
@@ -341,7 +348,7 @@ impl Env<'_, '_> {
     pub(super) fn step_down(&mut self, replica: ReplicaId) -> bool {
         let has_led = self.depose(replica);
         if let Some(leader) = self.affected(replica).filter(|_| has_led) {
-            self.cx.tell(Fact::SteppedDown { leader });
+            self.cx.emit(Fact::SteppedDown { leader });
         }
         has_led
     }
@@ -370,12 +377,12 @@ impl Env<'_, '_> {
 
     /// Tells that the members that keep this component have broken a promise.
     pub(super) fn tell_broken(&mut self, rule: Rule) {
-        self.cx.tell(Fact::Broken { of: CouncilId::Component(self.id), rule });
+        self.cx.emit(Fact::Broken { of: ConsensusGroupId::Component(self.id), rule });
     }
 
     /// Tells who leads the members that keep this component.
     pub(super) fn tell_leader(&mut self, leader: Option<MemberId>) {
-        self.cx.tell(Fact::Led { of: CouncilId::Component(self.id), leader });
+        self.cx.emit(Fact::Led { of: ConsensusGroupId::Component(self.id), leader });
     }
 
     /// Whether a replica is one of those that calls from this site go to.
@@ -386,7 +393,7 @@ impl Env<'_, '_> {
 
 impl World {
     /// What components wait for, and how long that has taken already: the last thing that they tell.
-    pub fn unfinished(&self, now: Time) -> impl Iterator<Item = (ComponentId, u8, Span)> {
+    pub fn unfinished(&self, now: Time) -> impl Iterator<Item = (ComponentId, u8, SimDuration)> {
         self.components.entries().flat_map(move |(id, component)| {
             component.unfinished(now).into_iter().map(move |(reading, taken)| (id, reading, taken))
         })
@@ -395,7 +402,7 @@ impl World {
     /// Adds the next component, given a call site for each of the endpoints that it calls.
     ///
     /// To be called before the world starts.
-    pub fn add_component(&mut self, component: Box<dyn Bracket>) -> ComponentId {
+    pub fn add_component(&mut self, component: Box<dyn ComponentModel>) -> ComponentId {
         self.components.push(component)
     }
 
@@ -404,7 +411,7 @@ impl World {
         &mut self,
         cx: &mut Cx<'_, World>,
         id: ComponentId,
-        ask: impl FnOnce(&mut dyn Bracket, &mut Env<'_, '_>) -> R,
+        ask: impl FnOnce(&mut dyn ComponentModel, &mut Env<'_, '_>) -> R,
     ) -> R {
         let World { components, agenda, requests, servers, cluster, chaos, network, effects, .. } = self;
         let links = chaos.links();
@@ -422,7 +429,7 @@ impl World {
         for replica in self.servers.replicas().ids() {
             let Replica { pod, reachability, .. } = &self.servers[replica];
             if pod.is_none() && *reachability == Reachability::Listening {
-                self.tell_components(cx, replica, Program::Listens);
+                self.tell_components(cx, replica, ProcessEvent::Listens);
             }
         }
     }
@@ -443,7 +450,7 @@ impl World {
     }
 
     /// Components learn what has become of a replica's program.
-    pub(crate) fn tell_components(&mut self, cx: &mut Cx<'_, World>, replica: ReplicaId, program: Program) {
+    pub(crate) fn tell_components(&mut self, cx: &mut Cx<'_, World>, replica: ReplicaId, program: ProcessEvent) {
         for id in self.components.ids() {
             self.ask_component(cx, id, |component, env| component.changed(env, replica, program));
         }

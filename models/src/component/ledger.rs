@@ -11,10 +11,10 @@ use std::collections::{BTreeMap, VecDeque};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::strategy::Lever;
-use sim_core::{Span, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{SimDuration, Time};
 
-use super::{Answer, Bracket, Deed, Env, Kind, Reading, Settings, Surroundings, Use, User};
+use super::{AccessContext, Admission, BuildContext, ComponentModel, Env, Kind, Reading, Settings, SideEffect, Use};
 use crate::ids::TaskId;
 use crate::outcome::Outcome;
 use crate::support::refuse::refuse;
@@ -26,12 +26,12 @@ pub struct Ledger {
     /// Whether what was done is not done again. Default true; false is a server that knows no keys.
     pub once: bool,
     /// How long it is remembered. Default 1h.
-    pub keep: Span,
+    pub keep: SimDuration,
 }
 
 impl Default for Ledger {
     fn default() -> Ledger {
-        Ledger { once: true, keep: Span::from_secs(3_600) }
+        Ledger { once: true, keep: SimDuration::from_secs(3_600) }
     }
 }
 
@@ -41,12 +41,12 @@ const AVOIDED: u8 = 2;
 
 impl Settings for Ledger {
     fn check(&self) -> Result<(), String> {
-        refuse!(self.keep == Span::ZERO, "keep: what is remembered for no time is forgotten");
+        refuse!(self.keep == SimDuration::ZERO, "keep: what is remembered for no time is forgotten");
         Ok(())
     }
 
-    fn levers(&self) -> Vec<Lever> {
-        let once = || Lever::new("once", true, "keys that say what was done before");
+    fn levers(&self) -> Vec<CandidateChange> {
+        let once = || CandidateChange::new("once", true, "keys that say what was done before");
         (!self.once).then(once).into_iter().collect()
     }
 
@@ -66,7 +66,7 @@ impl Settings for Ledger {
         true
     }
 
-    fn build(&self, _: Surroundings) -> Box<dyn Bracket> {
+    fn build(&self, _: BuildContext) -> Box<dyn ComponentModel> {
         Box::new(Entries {
             settings: self.clone(),
             done: BTreeMap::new(),
@@ -101,39 +101,39 @@ impl Entries {
 }
 
 /// Somebody gets the answer that there was when it was done.
-fn answer_as_then(env: &mut Env<'_, '_>, task: TaskId, is_wrong: bool) -> Answer {
-    env.tell(AVOIDED, 1);
+fn answer_as_then(env: &mut Env<'_, '_>, task: TaskId, is_wrong: bool) -> Admission {
+    env.emit(AVOIDED, 1);
     if is_wrong {
         env.lower(task, Outcome::Wrong);
     }
-    Answer::PassOver
+    Admission::PassOver
 }
 
-impl Bracket for Entries {
-    fn enter(&mut self, env: &mut Env<'_, '_>, user: &User) -> Answer {
+impl ComponentModel for Entries {
+    fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
         self.forget(env.now);
         let operation = user.request.number();
         if !self.settings.once {
-            return Answer::GoIn;
+            return Admission::GoIn;
         }
         if let Some(&(_, is_wrong)) = self.done.get(&operation) {
             return answer_as_then(env, user.task, is_wrong);
         }
         if let Some(waiting) = self.at_it.get_mut(&operation) {
             waiting.push_back(user.task);
-            return Answer::Wait;
+            return Admission::Wait;
         }
         self.at_it.insert(operation, VecDeque::new());
-        Answer::GoIn
+        Admission::GoIn
     }
 
-    fn leave(&mut self, env: &mut Env<'_, '_>, user: &User) {
+    fn leave(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
         let operation = user.request.number();
-        env.tell(DONE, 1);
+        env.emit(DONE, 1);
         let is_again = self.done.insert(operation, (env.now, user.is_wrong)).is_some();
-        env.did(user, if is_again { Deed::DoneAgain } else { Deed::Done });
+        env.did(user, if is_again { SideEffect::DoneAgain } else { SideEffect::Done });
         if is_again {
-            env.tell(DONE_AGAIN, 1);
+            env.emit(DONE_AGAIN, 1);
         }
         self.in_order.push_back((env.now, operation));
         for waiting in self.at_it.remove(&operation).into_iter().flatten() {
@@ -143,13 +143,13 @@ impl Bracket for Entries {
     }
 
     /// It was not done: the next who waits for it tries.
-    fn abandon(&mut self, env: &mut Env<'_, '_>, user: &User, waited: bool) {
+    fn abandon(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, waited: bool) {
         let operation = user.request.number();
         let Some(waiting) = self.at_it.get_mut(&operation) else { return };
         if waited {
             waiting.retain(|task| *task != user.task);
         } else if let Some(next) = waiting.pop_front() {
-            env.resume(next, Answer::GoIn);
+            env.resume(next, Admission::GoIn);
         } else {
             self.at_it.remove(&operation);
         }

@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::strategy::Lever;
-use sim_core::{Span, Ticket, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{EventHandle, SimDuration, Time};
 
-use super::{Answer, Bracket, Env, Kind, Reading, Settings, Surroundings, Use, User};
+use super::{AccessContext, Admission, BuildContext, ComponentModel, Env, Kind, Reading, Settings, Use};
 use crate::ids::{ReplicaId, TaskId};
 use crate::outcome::Outcome;
 
@@ -24,7 +24,7 @@ pub struct Lock {
     pub holders: usize,
     /// How long one waits before it fails with a timeout. Default for ever.
     #[serde(default)]
-    pub timeout: Option<Span>,
+    pub timeout: Option<SimDuration>,
     /// Whether all replicas share one, rather than each having its own. Default true.
     #[serde(default = "yes")]
     pub shared: bool,
@@ -47,9 +47,9 @@ impl Settings for Lock {
         if self.holders == 0 { Err("holders: nobody would ever get in".to_owned()) } else { Ok(()) }
     }
 
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         let holders = self.holders.saturating_mul(2);
-        vec![Lever::new("holders", holders, format!("{holders} at once inside"))]
+        vec![CandidateChange::new("holders", holders, format!("{holders} at once inside"))]
     }
 
     fn uses(&self) -> &'static [Use] {
@@ -64,7 +64,7 @@ impl Settings for Lock {
         ]
     }
 
-    fn build(&self, _: Surroundings) -> Box<dyn Bracket> {
+    fn build(&self, _: BuildContext) -> Box<dyn ComponentModel> {
         Box::new(Turns { settings: self.clone(), doors: BTreeMap::new(), came: 0 })
     }
 }
@@ -73,13 +73,13 @@ impl Settings for Lock {
 struct Turns {
     settings: Lock,
     /// By replica; the one that all share is nobody's.
-    doors: BTreeMap<Option<ReplicaId>, Door>,
+    doors: BTreeMap<Option<ReplicaId>, Semaphore>,
     /// How many had to wait.
     came: u64,
 }
 
 #[derive(Clone, Default)]
-struct Door {
+struct Semaphore {
     inside: usize,
     /// By the order in which they came.
     waiting: BTreeMap<u64, Waiting>,
@@ -89,36 +89,36 @@ struct Door {
 struct Waiting {
     task: TaskId,
     since: Time,
-    gives_up: Option<Ticket>,
+    gives_up: Option<EventHandle>,
 }
 
 impl Turns {
-    fn door(&mut self, user: &User) -> &mut Door {
+    fn door(&mut self, user: &AccessContext) -> &mut Semaphore {
         self.doors.entry((!self.settings.shared).then_some(user.replica)).or_default()
     }
 
     fn tell_waiting(&self, env: &mut Env<'_, '_>) {
-        env.tell(WAITING, self.doors.values().map(|door| door.waiting.len() as u64).sum());
+        env.emit(WAITING, self.doors.values().map(|door| door.waiting.len() as u64).sum());
     }
 }
 
-impl Bracket for Turns {
-    fn enter(&mut self, env: &mut Env<'_, '_>, user: &User) -> Answer {
+impl ComponentModel for Turns {
+    fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
         let (holders, timeout, number) = (self.settings.holders, self.settings.timeout, self.came);
         let door = self.door(user);
         if door.inside < holders {
             door.inside += 1;
-            env.tell(WAIT, 0);
-            return Answer::GoIn;
+            env.emit(WAIT, 0);
+            return Admission::GoIn;
         }
         let gives_up = timeout.map(|timeout| env.after(timeout, number));
         door.waiting.insert(number, Waiting { task: user.task, since: env.now, gives_up });
         self.came += 1;
         self.tell_waiting(env);
-        Answer::Wait
+        Admission::Wait
     }
 
-    fn leave(&mut self, env: &mut Env<'_, '_>, user: &User) {
+    fn leave(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
         let door = self.door(user);
         let Some((_, next)) = door.waiting.pop_first() else {
             door.inside -= 1;
@@ -127,12 +127,12 @@ impl Bracket for Turns {
         if let Some(ticket) = next.gives_up {
             env.cancel(ticket);
         }
-        env.tell(WAIT, env.now.since(next.since).as_nanos());
-        env.resume(next.task, Answer::GoIn);
+        env.emit(WAIT, env.now.since(next.since).as_nanos());
+        env.resume(next.task, Admission::GoIn);
         self.tell_waiting(env);
     }
 
-    fn abandon(&mut self, env: &mut Env<'_, '_>, user: &User, waited: bool) {
+    fn abandon(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, waited: bool) {
         if !waited {
             return self.leave(env, user);
         }
@@ -146,7 +146,7 @@ impl Bracket for Turns {
         self.tell_waiting(env);
     }
 
-    fn unfinished(&self, now: Time) -> Vec<(u8, Span)> {
+    fn unfinished(&self, now: Time) -> Vec<(u8, SimDuration)> {
         let waiting = self.doors.values().flat_map(|door| door.waiting.values());
         waiting.map(|one| (WAIT, now.since(one.since))).collect()
     }
@@ -154,9 +154,9 @@ impl Bracket for Turns {
     fn wake(&mut self, env: &mut Env<'_, '_>, number: u64) {
         let waited = self.doors.values_mut().find_map(|door| door.waiting.remove(&number));
         let Waiting { task, since, .. } = waited.expect("who got in, or ended, is not woken");
-        env.tell(WAIT, env.now.since(since).as_nanos());
-        env.tell(GAVE_UP, 1);
-        env.resume(task, Answer::Fail(Outcome::Timeout));
+        env.emit(WAIT, env.now.since(since).as_nanos());
+        env.emit(GAVE_UP, 1);
+        env.resume(task, Admission::Fail(Outcome::Timeout));
         self.tell_waiting(env);
     }
 }

@@ -9,10 +9,10 @@ use std::collections::BTreeMap;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::strategy::Lever;
-use sim_core::{Draw, Rng, Span, Ticket};
+use sim_core::strategy::CandidateChange;
+use sim_core::{Draw, EventHandle, Rng, SimDuration};
 
-use super::{Answer, Bracket, Env, Kind, Program, Reading, Settings, Surroundings, Use, User};
+use super::{AccessContext, Admission, BuildContext, ComponentModel, Env, Kind, ProcessEvent, Reading, Settings, Use};
 use crate::ids::{ReplicaId, ServiceId};
 use crate::outcome::Outcome;
 
@@ -24,7 +24,7 @@ pub struct Mesh {
     pub threads: u32,
     /// Within how long a server hears of a new one. Default at once.
     #[serde(default)]
-    pub gossip: Span,
+    pub gossip: SimDuration,
 }
 
 const PEERS: u8 = 0;
@@ -35,9 +35,9 @@ impl Settings for Mesh {
         if self.threads == 0 { Err("threads: no server could have a peer".to_owned()) } else { Ok(()) }
     }
 
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         let threads = self.threads.saturating_mul(2);
-        vec![Lever::new("threads", threads, format!("a limit of {threads} threads"))]
+        vec![CandidateChange::new("threads", threads, format!("a limit of {threads} threads"))]
     }
 
     fn uses(&self) -> &'static [Use] {
@@ -51,7 +51,7 @@ impl Settings for Mesh {
         ]
     }
 
-    fn build(&self, Surroundings { users, seed, .. }: Surroundings) -> Box<dyn Bracket> {
+    fn build(&self, BuildContext { users, seed, .. }: BuildContext) -> Box<dyn ComponentModel> {
         Box::new(Fleet { settings: self.clone(), users, servers: BTreeMap::new(), rng: seed.stream("gossip") })
     }
 }
@@ -68,7 +68,7 @@ struct Fleet {
 enum Server {
     Well,
     /// The news that there are too many is on its way.
-    Unaware(Ticket),
+    Unaware(EventHandle),
     OutOfThreads,
 }
 
@@ -95,27 +95,29 @@ impl Fleet {
 
     fn tell(&self, env: &mut Env<'_, '_>) {
         let failing = self.servers.values().filter(|server| matches!(server, Server::OutOfThreads));
-        env.tell(PEERS, self.peers());
-        env.tell(OUT_OF_THREADS, failing.count() as u64);
+        env.emit(PEERS, self.peers());
+        env.emit(OUT_OF_THREADS, failing.count() as u64);
     }
 }
 
-impl Bracket for Fleet {
-    fn enter(&mut self, _: &mut Env<'_, '_>, user: &User) -> Answer {
+impl ComponentModel for Fleet {
+    fn enter(&mut self, _: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
         match self.servers.get(&user.replica) {
-            Some(Server::OutOfThreads) => Answer::Fail(Outcome::Error),
-            _ => Answer::PassOver,
+            Some(Server::OutOfThreads) => Admission::Fail(Outcome::Error),
+            _ => Admission::PassOver,
         }
     }
 
-    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: Program) {
-        if !matches!(program, Program::Listens | Program::Ended) || !self.users.contains(&env.upstream(replica).0) {
+    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: ProcessEvent) {
+        if !matches!(program, ProcessEvent::Listens | ProcessEvent::Ended)
+            || !self.users.contains(&env.upstream(replica).0)
+        {
             return;
         }
         if let Some(Server::Unaware(news)) = self.servers.remove(&replica) {
             env.cancel(news);
         }
-        if program == Program::Listens {
+        if program == ProcessEvent::Listens {
             self.join(env, replica);
         }
         self.tell(env);

@@ -34,12 +34,12 @@ pub mod stream;
 mod timer;
 
 use dyn_clone::DynClone;
-use sim_core::strategy::Lever;
-use sim_core::{Draws, Ratio, Seed, Span, Time, strategies};
+use sim_core::strategy::CandidateChange;
+use sim_core::{Ratio, RequestRng, Seed, SimDuration, Time, strategies};
 
 pub use cache::Cache;
 pub use database::{Database, Migration};
-pub use effect::{Deed, Effect};
+pub use effect::{Effect, SideEffect};
 pub use env::Env;
 pub use ledger::Ledger;
 pub use lock::Lock;
@@ -50,7 +50,7 @@ pub use queue::Queue;
 pub use store::{AtFollower, Store};
 pub use stream::Stream;
 
-use crate::council::{Council, CouncilSettings, RaftGroup};
+use crate::council::{ConsensusGroup, CouncilSettings, RaftGroup};
 pub use crate::ids::ComponentId;
 use crate::ids::{EndpointId, ReplicaId, ReplicaSetId, ServiceId, SiteId, TaskId};
 use crate::outcome::Outcome;
@@ -167,7 +167,7 @@ pub trait Settings {
     }
 
     /// Changes worth trying.
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         Vec::new()
     }
 
@@ -177,12 +177,12 @@ pub trait Settings {
     }
 
     /// The running component; the settings have been checked.
-    fn build(&self, surroundings: Surroundings) -> Box<dyn Bracket>;
+    fn build(&self, surroundings: BuildContext) -> Box<dyn ComponentModel>;
 }
 
 /// What the surroundings offer to a component that is being built.
 #[derive(Clone, Debug)]
-pub struct Surroundings {
+pub struct BuildContext {
     /// A call site for each of [`Settings::calls`].
     pub sites: Vec<SiteId>,
     /// The services whose endpoints use it.
@@ -190,7 +190,7 @@ pub struct Surroundings {
     /// The service of [`Settings::connects_to`].
     pub connects_to: Option<ServiceId>,
     /// Who keeps its data, if anybody does.
-    pub kept_by: Option<Keeper>,
+    pub kept_by: Option<DataOwner>,
     /// The services that let it elect a leader.
     pub electorates: Vec<ServiceId>,
     /// The members of [`Settings::group`], each in its place.
@@ -220,9 +220,9 @@ pub struct Footprint {
     /// The share of their memory.
     pub memory: Option<Ratio>,
     /// How long it takes to load.
-    pub load_time: Option<Span>,
+    pub load_time: Option<SimDuration>,
     /// How long it stays when nobody uses it, if not as long as others.
-    pub keep_alive: Option<Span>,
+    pub keep_alive: Option<SimDuration>,
 }
 
 /// How the servers are divided that keep the data of a component.
@@ -244,7 +244,7 @@ pub struct Division<'a> {
 
 /// The service whose servers keep the data of a component.
 #[derive(Clone, Debug)]
-pub struct Keeper {
+pub struct DataOwner {
     /// Which.
     pub service: ServiceId,
     /// Its endpoints that change some of it.
@@ -282,19 +282,19 @@ impl Use {
 }
 
 /// A running component. What it does to the world, it does through [`Env`].
-pub trait Bracket: DynClone {
+pub trait ComponentModel: DynClone {
     /// A task comes to a step that uses it.
-    fn enter(&mut self, env: &mut Env<'_, '_>, user: &User) -> Answer;
+    fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission;
 
     /// A task has done the steps inside.
-    fn leave(&mut self, _env: &mut Env<'_, '_>, _user: &User) {}
+    fn leave(&mut self, _env: &mut Env<'_, '_>, _user: &AccessContext) {}
 
     /// A task has ended, as a step failed or its server died: while it waited to come in, or else inside.
-    fn abandon(&mut self, _env: &mut Env<'_, '_>, _user: &User, _waited: bool) {}
+    fn abandon(&mut self, _env: &mut Env<'_, '_>, _user: &AccessContext, _waited: bool) {}
 
     /// A step inside has failed. True if there is an answer all the same: the task goes on behind, with less than was asked for. An
     /// [errand](User::is_errand) needs none.
-    fn fail(&mut self, env: &mut Env<'_, '_>, user: &User, _outcome: Outcome) -> bool {
+    fn fail(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, _outcome: Outcome) -> bool {
         self.abandon(env, user, false);
         false
     }
@@ -306,7 +306,7 @@ pub trait Bracket: DynClone {
     fn answered(&mut self, _env: &mut Env<'_, '_>, _number: u32, _outcome: Outcome) {}
 
     /// A replica's program begins to listen, stops to, or ends.
-    fn changed(&mut self, _env: &mut Env<'_, '_>, _replica: ReplicaId, _program: Program) {}
+    fn changed(&mut self, _env: &mut Env<'_, '_>, _replica: ReplicaId, _program: ProcessEvent) {}
 
     /// So many models compute by turns on a replica's GPUs from now on, this one among them; 0 if it is no longer in their memory.
     fn take_turns(&mut self, _env: &mut Env<'_, '_>, _replica: ReplicaId, _models: u32) {}
@@ -318,25 +318,25 @@ pub trait Bracket: DynClone {
     fn restore(&mut self, _env: &mut Env<'_, '_>) {}
 
     /// Its data get the form that a version of a service needs. How long that takes from now on.
-    fn migrate(&mut self, _env: &mut Env<'_, '_>, _version: ReplicaSetId, _how: &Migration) -> Span {
-        Span::ZERO
+    fn migrate(&mut self, _env: &mut Env<'_, '_>, _version: ReplicaSetId, _how: &Migration) -> SimDuration {
+        SimDuration::ZERO
     }
 
     /// Who reaches whom has changed, or whose program stands still.
     fn disturbed(&mut self, _env: &mut Env<'_, '_>) {}
 
     /// Which shard of its data a call is about, and who may answer it there.
-    fn answers(&mut self, _env: &mut Env<'_, '_>, _ask: &Ask) -> (u16, Answers) {
-        (0, Answers::Any)
+    fn answers(&mut self, _env: &mut Env<'_, '_>, _ask: &RoutingQuery) -> (u16, EligibleReplicas) {
+        (0, EligibleReplicas::Any)
     }
 
     /// The members that keep it, if any do.
-    fn council(&self) -> Option<&Council> {
+    fn council(&self) -> Option<&ConsensusGroup> {
         None
     }
 
     /// The same, for what befalls them.
-    fn council_mut(&mut self) -> Option<&mut Council> {
+    fn council_mut(&mut self) -> Option<&mut ConsensusGroup> {
         None
     }
 
@@ -347,7 +347,7 @@ pub trait Bracket: DynClone {
     fn cut(&mut self, _env: &mut Env<'_, '_>, _replica: ReplicaId) {}
 
     /// What has begun and not ended by now: the reading that will tell how long it took, and how long it has taken already.
-    fn unfinished(&self, _now: Time) -> Vec<(u8, Span)> {
+    fn unfinished(&self, _now: Time) -> Vec<(u8, SimDuration)> {
         Vec::new()
     }
 
@@ -363,14 +363,14 @@ pub trait Bracket: DynClone {
     fn check(&self) {}
 
     /// Panics unless all is well again this long after the last trouble; for tests.
-    fn check_recovered(&self, _now: Time, _long: Span) {}
+    fn check_recovered(&self, _now: Time, _long: SimDuration) {}
 }
 
-dyn_clone::clone_trait_object!(Bracket);
+dyn_clone::clone_trait_object!(ComponentModel);
 
 /// A task that uses a component.
 #[derive(Clone, Copy, Debug)]
-pub struct User {
+pub struct AccessContext {
     /// Which; an id that outlives its task names nobody.
     pub task: TaskId,
     /// What it does: an index in [`Settings::uses`].
@@ -384,9 +384,9 @@ pub struct User {
     /// Whether what the steps inside have answered is wrong. Nobody can tell; so whoever keeps it gives it to others.
     pub is_wrong: bool,
     /// What all chance derives from that follows from this use.
-    pub seed: Draws,
+    pub seed: RequestRng,
     /// The customer's request that it is part of: the same for every attempt, whoever tries again.
-    pub(crate) request: Draws,
+    pub(crate) request: RequestRng,
     /// On whose behalf.
     pub(crate) customer: Customer,
     /// Where the step is that uses the component.
@@ -395,7 +395,7 @@ pub struct User {
 
 /// What is asked of data.
 #[derive(Clone, Copy, Debug)]
-pub struct Ask {
+pub struct RoutingQuery {
     /// The key of the request.
     pub key: u64,
     /// The shard that is meant whatever the key is, if one is.
@@ -408,7 +408,7 @@ pub struct Ask {
 
 /// Who may answer a call.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answers {
+pub enum EligibleReplicas {
     /// Whom the balancer chooses.
     Any,
     /// Whom the balancer chooses, but none of these.
@@ -421,7 +421,7 @@ pub enum Answers {
 
 /// What has become of a replica's program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Program {
+pub enum ProcessEvent {
     /// It listens.
     Listens,
     /// It takes nothing new, and ends when it has done what it has.
@@ -436,7 +436,7 @@ pub enum Program {
 
 /// What a task does that has come to a component.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum Admission {
     /// The steps inside.
     GoIn,
     /// What comes behind them.
@@ -446,3 +446,39 @@ pub enum Answer {
     /// It fails.
     Fail(Outcome),
 }
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `ComponentModel`")]
+pub use self::ComponentModel as Bracket;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `SideEffect`")]
+pub use self::SideEffect as Deed;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `BuildContext`")]
+pub use self::BuildContext as Surroundings;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `DataOwner`")]
+pub use self::DataOwner as Keeper;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `AccessContext`")]
+pub use self::AccessContext as User;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `Admission`")]
+pub use self::Admission as Answer;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `EligibleReplicas`")]
+pub use self::EligibleReplicas as Answers;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `RoutingQuery`")]
+pub use self::RoutingQuery as Ask;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `ProcessEvent`")]
+pub use self::ProcessEvent as Program;

@@ -1,12 +1,12 @@
 //! When a component wants to be woken next.
 
-use sim_core::{Ticket, Time};
+use sim_core::{EventHandle, Time};
 
 use super::Env;
 
 /// Wakes a component at one time, which may change.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Timer(Option<(Time, Ticket)>);
+pub(super) struct Timer(Option<(Time, EventHandle)>);
 
 impl Timer {
     /// It wakes the component with this number at this time and no other; or not at all.

@@ -12,9 +12,9 @@
 //!
 //! Left out: how long it takes to copy a large state, and new places. The new member has the name of the old one.
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
-use super::{Council, Trouble};
+use super::{ConsensusGroup, MemberFault};
 use crate::chaos::Target;
 use crate::place::Place;
 use crate::raft::{Configuration, Input, MemberId, Members};
@@ -24,7 +24,7 @@ use crate::raft::{Configuration, Input, MemberId, Members};
 pub(super) struct Replacement {
     id: MemberId,
     /// How long the new machine takes until it runs.
-    boot: Span,
+    boot: SimDuration,
     step: Step,
 }
 
@@ -39,9 +39,9 @@ enum Step {
     Joins,
 }
 
-impl Council {
+impl ConsensusGroup {
     /// Has a new member take the place of this one, after those for whom that was said before.
-    pub(super) fn replace(&mut self, id: MemberId, boot: Span) {
+    pub(super) fn replace(&mut self, id: MemberId, boot: SimDuration) {
         self.replacing.push_back(Replacement { id, boot, step: Step::Leaves });
     }
 
@@ -60,8 +60,9 @@ impl Council {
     pub(super) fn go_on_replacing(&mut self, now: Time) -> Option<MemberId> {
         let Replacement { id, boot, step } = *self.replacing.front()?;
         if let Step::Boots(at) = step {
-            let is_silent =
-                |(_, other, trouble): &(_, MemberId, Trouble)| *other == id && matches!(trouble, Trouble::Silence(_));
+            let is_silent = |(_, other, trouble): &(_, MemberId, MemberFault)| {
+                *other == id && matches!(trouble, MemberFault::Silence(_))
+            };
             if at <= now && !self.troubles.iter().any(is_silent) {
                 self.blank = self.blank.without(id);
                 self.group.start(id);

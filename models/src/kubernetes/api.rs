@@ -16,8 +16,8 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::strategy::Lever;
-use sim_core::{Draw, Span, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{Draw, SimDuration, Time};
 
 use crate::support::refuse::refuse;
 
@@ -34,11 +34,11 @@ pub struct ApiSettings {
     /// Requests that each works on at once (`--max-requests-inflight` and `--max-mutating-requests-inflight`). Default 600.
     pub at_once: u32,
     /// How long a request takes. Default 10ms.
-    pub request: Span,
+    pub request: SimDuration,
     /// How much longer for each object that it lists, and each node that is told of a change. Default 50us.
-    pub object: Span,
+    pub object: SimDuration,
     /// How long a request waits for its turn before it is refused. Default 15s.
-    pub patience: Span,
+    pub patience: SimDuration,
     /// Whether nodes, controllers and all others have a share of their own. Default true.
     pub priorities: bool,
     /// Nodes of the cluster besides those of this scenario. Default none.
@@ -56,32 +56,32 @@ pub struct ApiSettings {
 pub struct DnsCache {
     /// How long name servers answer without the API, such as until their pods are restarted. Default not at all: they ask it
     /// for each name.
-    pub without_api: Span,
+    pub without_api: SimDuration,
     /// How long a name is used before the name server is asked again. Default 30s.
-    pub ttl: Span,
+    pub ttl: SimDuration,
     /// How much longer it is used if nobody answers. Default not at all.
-    pub serve_stale: Span,
+    pub serve_stale: SimDuration,
 }
 
 impl Default for DnsCache {
     fn default() -> DnsCache {
-        DnsCache { without_api: Span::ZERO, ttl: Span::from_secs(30), serve_stale: Span::ZERO }
+        DnsCache { without_api: SimDuration::ZERO, ttl: SimDuration::from_secs(30), serve_stale: SimDuration::ZERO }
     }
 }
 
 impl DnsCache {
     /// A change worth trying.
-    pub fn levers(&self) -> Vec<Lever> {
-        vec![Lever::new("", "None", "all names kept in memory")]
+    pub fn levers(&self) -> Vec<CandidateChange> {
+        vec![CandidateChange::new("", "None", "all names kept in memory")]
     }
 
     /// How long all names are known after the API has fallen silent.
-    pub fn lasts(self) -> Span {
+    pub fn lasts(self) -> SimDuration {
         self.without_api + self.serve_stale
     }
 
     /// The share of names that are known no longer, so long after the API has fallen silent.
-    pub fn forgotten(self, after: Span) -> f64 {
+    pub fn forgotten(self, after: SimDuration) -> f64 {
         after.saturating_sub(self.lasts()).as_secs_f64() / self.ttl.as_secs_f64()
     }
 }
@@ -91,9 +91,9 @@ impl Default for ApiSettings {
         ApiSettings {
             servers: 3,
             at_once: 600,
-            request: Span::from_millis(10),
-            object: Span::from_micros(50),
-            patience: Span::from_secs(15),
+            request: SimDuration::from_millis(10),
+            object: SimDuration::from_micros(50),
+            patience: SimDuration::from_secs(15),
             priorities: true,
             other_nodes: 0,
             other_pods: 0,
@@ -107,21 +107,21 @@ impl ApiSettings {
     pub fn check(&self) -> Result<(), String> {
         refuse!(self.servers == 0, "servers: without one nothing is ever decided");
         refuse!(self.at_once == 0, "at_once: a server that works on no request is no use");
-        refuse!(self.request == Span::ZERO, "request: a request takes some time");
-        refuse!(self.patience == Span::ZERO, "patience: a request waits at least for a moment");
+        refuse!(self.request == SimDuration::ZERO, "request: a request takes some time");
+        refuse!(self.patience == SimDuration::ZERO, "patience: a request waits at least for a moment");
         refuse!(
-            self.dns.is_some_and(|dns| dns.ttl == Span::ZERO),
+            self.dns.is_some_and(|dns| dns.ttl == SimDuration::ZERO),
             "dns.ttl: a name that is not kept would be asked for by each call"
         );
         Ok(())
     }
 
     /// Changes worth trying.
-    pub fn levers(&self) -> Vec<Lever> {
+    pub fn levers(&self) -> Vec<CandidateChange> {
         let more = self.servers.saturating_mul(3);
-        let mut levers = vec![Lever::new("servers", more, format!("{more} API servers"))];
+        let mut levers = vec![CandidateChange::new("servers", more, format!("{more} API servers"))];
         if !self.priorities {
-            levers.push(Lever::new("priorities", true, "shares of their own for nodes and controllers"));
+            levers.push(CandidateChange::new("priorities", true, "shares of their own for nodes and controllers"));
         }
         levers
     }
@@ -185,9 +185,9 @@ struct Line {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Answer {
     /// It is done.
-    Done(Span),
+    Done(SimDuration),
     /// Its turn has not come in time.
-    Refused(Span),
+    Refused(SimDuration),
 }
 
 /// How the servers fared since they were last read.
@@ -196,7 +196,7 @@ pub struct Reading {
     /// The share of seats that were taken.
     pub load: f64,
     /// The longest that anybody waited.
-    pub wait: Span,
+    pub wait: SimDuration,
     /// Requests that were refused.
     pub refused: f64,
 }
@@ -255,11 +255,11 @@ impl ApiServers {
     }
 
     /// How long a newcomer waits.
-    pub fn wait(&self, level: Level) -> Span {
+    pub fn wait(&self, level: Level) -> SimDuration {
         let line = self.line(level);
         match self.lines[line].heard {
             Some(_) => self.settings.patience,
-            None => Span::from_secs_f64(self.lines[line].backlog / self.pace(line)),
+            None => SimDuration::from_secs_f64(self.lines[line].backlog / self.pace(line)),
         }
     }
 
@@ -337,15 +337,15 @@ fn divide(seats: f64, wants: [f64; LEVELS]) -> [f64; LEVELS] {
 
 #[cfg(test)]
 mod tests {
-    use sim_core::Draws;
+    use sim_core::RequestRng;
 
     use super::*;
 
-    const SECOND: Span = Span::from_secs(1);
+    const SECOND: SimDuration = SimDuration::from_secs(1);
 
     /// One server with 245 seats, of which each level has its share.
     fn servers(priorities: bool) -> ApiServers {
-        let request = Span::from_millis(100);
+        let request = SimDuration::from_millis(100);
         ApiServers::new(ApiSettings { servers: 1, at_once: 245, request, priorities, ..ApiSettings::default() })
     }
 
@@ -374,8 +374,8 @@ mod tests {
             servers.work_until(Time::ZERO + SECOND * seconds);
             [servers.wait(Level::Nodes), servers.wait(Level::Workloads)]
         };
-        assert_eq!(wait(4), [Span::ZERO, SECOND * 4]);
-        assert_eq!(wait(60), [Span::ZERO, SECOND * 15]);
+        assert_eq!(wait(4), [SimDuration::ZERO, SECOND * 4]);
+        assert_eq!(wait(60), [SimDuration::ZERO, SECOND * 15]);
         let reading = servers.read(Time::ZERO + SECOND * 60);
         assert!((reading.load - 1.0).abs() < 1e-9 && reading.refused > 5_000.0, "{reading:?}");
     }
@@ -385,7 +385,7 @@ mod tests {
         let mut servers = servers(false);
         flood(&mut servers, Level::Workloads, 490.0);
         (1..=40).for_each(|second| servers.work_until(Time::ZERO + SECOND * second));
-        let mut chance = Draws::new(1);
+        let mut chance = RequestRng::new(1);
         let at = Time::ZERO + SECOND * 40;
         let answers: Vec<Answer> = (0..1_000).map(|_| servers.ask(at, Level::System, 0.1, &mut chance)).collect();
         let done = answers.iter().filter(|answer| matches!(answer, Answer::Done(_))).count();
@@ -394,15 +394,15 @@ mod tests {
         // The flood is over, and the line is worked off.
         servers.clear(at);
         servers.work_until(at + SECOND * 15);
-        assert_eq!(servers.wait(Level::System), Span::ZERO);
+        assert_eq!(servers.wait(Level::System), SimDuration::ZERO);
     }
 
     #[test]
     fn a_crowd_at_one_instant_waits_for_each_other() {
         let mut servers = servers(false);
-        let mut ask = || servers.ask(Time::ZERO, Level::System, 24.5, &mut Draws::new(1));
+        let mut ask = || servers.ask(Time::ZERO, Level::System, 24.5, &mut RequestRng::new(1));
         let waits: Vec<Answer> = (0..3).map(|_| ask()).collect();
-        let after = |millis| Answer::Done(Span::from_millis(millis));
+        let after = |millis| Answer::Done(SimDuration::from_millis(millis));
         assert_eq!(waits, [after(100), after(200), after(300)]);
         assert_eq!((0..200).map(|_| ask()).last(), Some(Answer::Refused(SECOND * 15)));
     }

@@ -1,6 +1,6 @@
 //! Healing: what goes wrong with pods and nodes, and what was done about it.
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use crate::ids::ReplicaSetId;
 use crate::place::NodeId;
@@ -85,5 +85,5 @@ pub struct Recovery {
     /// Whether that helped.
     pub success: bool,
     /// From the trouble to this end.
-    pub took: Span,
+    pub took: SimDuration,
 }

@@ -15,7 +15,7 @@
 
 use std::fmt;
 
-use sim_core::Span;
+use sim_core::SimDuration;
 
 /// A city that a region can be placed in: its number in the table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -154,13 +154,13 @@ impl City {
     }
 
     /// How long a message takes from one city to the other; `None` within a city.
-    pub fn one_way(self, other: City) -> Option<Span> {
+    pub fn one_way(self, other: City) -> Option<SimDuration> {
         if self == other {
             return None;
         }
         let micros = measured(self.row(), other.row()).map(|micros| micros as f64);
         let micros = micros.unwrap_or_else(|| estimated(self, other, self.nearest(), other.nearest()));
-        Some(Span::from_micros(micros.round() as u64))
+        Some(SimDuration::from_micros(micros.round() as u64))
     }
 
     /// Its row among the measured ones, if it has one.
@@ -234,7 +234,7 @@ mod tests {
 
     /// Milliseconds from each city (row) to each.
     fn ways() -> Vec<Vec<f64>> {
-        let way = |from: City, to: City| from.one_way(to).map_or(0.0, Span::as_millis_f64);
+        let way = |from: City, to: City| from.one_way(to).map_or(0.0, SimDuration::as_millis_f64);
         City::all().map(|from| City::all().map(|to| way(from, to)).collect()).collect()
     }
 
@@ -287,7 +287,7 @@ mod tests {
     fn lagos_follows_its_formula() {
         let lagos = named("lagos");
         for to in ["tokyo", "mumbai", "london", "new-york", "sao-paulo", "toronto", "cape-town"].map(named) {
-            let millis = lagos.one_way(to).map_or(0.0, Span::as_millis_f64);
+            let millis = lagos.one_way(to).map_or(0.0, SimDuration::as_millis_f64);
             assert!((millis - kilometres(lagos, to) / 100.0).abs() < 0.2, "{to}: {millis} ms");
         }
     }

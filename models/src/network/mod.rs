@@ -17,7 +17,7 @@ use sim_core::dist::{Distribution, Recordings, Sampler};
 use sim_core::rng::hash_name;
 use sim_core::units::Ratio;
 use sim_core::ziggurat::exponential;
-use sim_core::{Draws, Span};
+use sim_core::{RequestRng, SimDuration};
 
 use crate::place::{Place, RegionId};
 pub use city::City;
@@ -50,18 +50,18 @@ pub struct Network {
 #[derive(Clone, Debug)]
 struct Path {
     latency: Sampler,
-    mean: Span,
+    mean: SimDuration,
     /// The latency, if nothing about it is random.
-    fixed: Option<Span>,
+    fixed: Option<SimDuration>,
 }
 
 impl Path {
     fn new(latency: &Distribution, settings: &NetworkSettings, recordings: &Recordings) -> Path {
         // An infinite mean cannot be waited for; it only serves as a round-trip estimate here.
-        let mean = latency.mean(recordings).map_or(Span::MAX, Span::from_secs_f64);
+        let mean = latency.mean(recordings).map_or(SimDuration::MAX, SimDuration::from_secs_f64);
         let fixed = match latency {
             Distribution::Constant(span) if settings.loss == Ratio::ZERO => {
-                (settings.jitter == Ratio::ZERO || *span == Span::ZERO).then_some(*span)
+                (settings.jitter == Ratio::ZERO || *span == SimDuration::ZERO).then_some(*span)
             }
             _ => None,
         };
@@ -72,7 +72,7 @@ impl Path {
 impl Network {
     /// The network of a scenario without regions: nothing takes any time or gets lost.
     pub fn instant() -> Network {
-        let zero = Distribution::Constant(Span::ZERO);
+        let zero = Distribution::Constant(SimDuration::ZERO);
         let settings = NetworkSettings {
             same_node: zero.clone(),
             same_zone: zero.clone(),
@@ -124,13 +124,13 @@ impl Network {
 
     /// The latency of every message on this route, if it is the same for all; zero needs no event.
     #[inline]
-    pub fn fixed(&self, route: Route) -> Option<Span> {
+    pub fn fixed(&self, route: Route) -> Option<SimDuration> {
         self.path(route).fixed
     }
 
     /// How long this message takes; `None` if it is lost more often than the transport tries, of
     /// which the sender hears after [`Network::patience`].
-    pub fn delay(&self, route: Route, draws: &mut Draws) -> Option<Span> {
+    pub fn delay(&self, route: Route, draws: &mut RequestRng) -> Option<SimDuration> {
         let path = self.path(route);
         if path.fixed.is_some() {
             return path.fixed;
@@ -143,18 +143,18 @@ impl Network {
     }
 
     /// The mean time there and back.
-    pub(crate) fn round_trip(&self, route: Route) -> Span {
+    pub(crate) fn round_trip(&self, route: Route) -> SimDuration {
         self.path(route).mean * 2
     }
 
     /// How long after sending a message the transport gives it up.
-    pub fn patience(&self, route: Route) -> Span {
+    pub fn patience(&self, route: Route) -> SimDuration {
         transport::patience(self.path(route).mean * 2)
     }
 
     /// The mean latency between regions, one way, from (row) and to (column), without jitter and loss;
     /// the diagonal is between zones of a region.
-    pub fn distances(&self) -> Vec<Vec<Span>> {
+    pub fn distances(&self) -> Vec<Vec<SimDuration>> {
         let count = self.regions.max(1) as usize;
         let between = &self.paths[BETWEEN_REGIONS as usize..];
         let row = |from: usize| (0..count).map(move |to| (from, to));

@@ -8,7 +8,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Span;
+use sim_core::SimDuration;
 use sim_core::dist::Distribution;
 use sim_core::units::Ratio;
 
@@ -63,9 +63,9 @@ pub struct Link {
 impl Default for NetworkSettings {
     fn default() -> NetworkSettings {
         NetworkSettings {
-            same_node: Distribution::Constant(Span::from_micros(20)),
-            same_zone: Distribution::Constant(Span::from_micros(100)),
-            same_region: Distribution::Constant(Span::from_micros(500)),
+            same_node: Distribution::Constant(SimDuration::from_micros(20)),
+            same_zone: Distribution::Constant(SimDuration::from_micros(100)),
+            same_region: Distribution::Constant(SimDuration::from_micros(500)),
             wan: Vec::new(),
             jitter: Ratio::ZERO,
             loss: Ratio::ZERO,

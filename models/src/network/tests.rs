@@ -12,7 +12,7 @@ fn region(name: &str, city: Option<&str>) -> (String, Region) {
 }
 
 fn constant(millis: u64) -> Distribution {
-    Distribution::Constant(Span::from_millis(millis))
+    Distribution::Constant(SimDuration::from_millis(millis))
 }
 
 fn near(millis: u64) -> NetworkSettings {
@@ -38,12 +38,12 @@ fn latency_follows_from_where_the_places_are() {
         (place(1, 3, 9), 40_000),
         (place(2, 6, 18), 38_500),
     ] {
-        let expected = Some(Span::from_micros(micros));
+        let expected = Some(SimDuration::from_micros(micros));
         for (from, to) in [(home, other), (other, home)] {
             let route = network.route(from, to);
             assert!(network.routes().any(|known| known == route));
             assert_eq!(network.fixed(route), expected, "{from:?} to {to:?}");
-            assert_eq!(network.delay(route, &mut Draws::new(1)), expected);
+            assert_eq!(network.delay(route, &mut RequestRng::new(1)), expected);
         }
     }
     let micros: Vec<Vec<u64>> =
@@ -54,14 +54,14 @@ fn latency_follows_from_where_the_places_are() {
 #[test]
 fn without_regions_nothing_takes_time_or_draws() {
     let network = Network::instant();
-    let mut draws = Draws::new(7);
+    let mut draws = RequestRng::new(7);
     for other in [place(0, 0, 0), place(0, 0, 5), place(0, 2, 9)] {
         let route = network.route(place(0, 0, 0), other);
-        assert_eq!(network.fixed(route), Some(Span::ZERO));
-        assert_eq!(network.delay(route, &mut draws), Some(Span::ZERO));
+        assert_eq!(network.fixed(route), Some(SimDuration::ZERO));
+        assert_eq!(network.delay(route, &mut draws), Some(SimDuration::ZERO));
     }
-    assert_eq!(draws, Draws::new(7));
-    assert_eq!(network.distances(), [[Span::ZERO]]);
+    assert_eq!(draws, RequestRng::new(7));
+    assert_eq!(network.distances(), [[SimDuration::ZERO]]);
 }
 
 #[test]
@@ -69,7 +69,7 @@ fn jitter_adds_its_share_on_average_and_never_less_than_nothing() {
     let network = network(&NetworkSettings { jitter: Ratio::new(0.25), ..near(8) });
     let route = network.route(place(0, 0, 0), place(0, 0, 1));
     assert_eq!(network.fixed(route), None);
-    let mut draws = Draws::new(3);
+    let mut draws = RequestRng::new(3);
     let delays: Vec<f64> = (0..100_000).map(|_| network.delay(route, &mut draws).unwrap().as_millis_f64()).collect();
     assert!(delays.iter().all(|&delay| delay >= 8.0));
     let mean = delays.iter().sum::<f64>() / delays.len() as f64;
@@ -83,7 +83,7 @@ fn a_lost_message_costs_a_round_trip_and_the_least_timeout() {
     let mut draws = Seed::new(1).stream("loss");
     let mut counts = [0; 3];
     for _ in 0..10_000 {
-        let delay = network.delay(route, &mut Draws::new(sim_core::Draw::next_u64(&mut draws))).unwrap();
+        let delay = network.delay(route, &mut RequestRng::new(sim_core::Draw::next_u64(&mut draws))).unwrap();
         // 216 ms, then 432 ms, then 864 ms on top of the 8 ms that got through.
         match delay.as_nanos() / 1_000_000 {
             8 => counts[0] += 1,
@@ -118,7 +118,7 @@ fn settings_read_with_defaults() {
     let settings: NetworkSettings =
         ron::from_str(r#"(same_zone: Exponential(mean: "1ms"), jitter: "10%", wan: [(between: ("a", "b"), latency: Constant("9ms"))])"#)
             .unwrap();
-    assert_eq!(settings.same_zone, Distribution::Exponential { mean: Span::from_millis(1) });
+    assert_eq!(settings.same_zone, Distribution::Exponential { mean: SimDuration::from_millis(1) });
     assert_eq!(settings.same_node, NetworkSettings::default().same_node);
     assert_eq!(ron::from_str::<Region>("()").unwrap().zones, 3);
     assert!(ron::from_str::<Region>("(citty: None)").is_err());

@@ -7,21 +7,21 @@
 //!
 //! Left out: fast retransmit, which needs more data behind the lost segment than a call has.
 
-use sim_core::{Draw, Span, Time};
+use sim_core::{Draw, SimDuration, Time};
 
-const RTO_MIN: Span = Span::from_millis(200);
-const RTO_MAX: Span = Span::from_secs(120);
+const RTO_MIN: SimDuration = SimDuration::from_millis(200);
+const RTO_MAX: SimDuration = SimDuration::from_secs(120);
 const RETRANSMISSIONS: u32 = 15;
 
 /// The pause before the first retransmission on a path of that round-trip time.
-fn pause_first(round_trip: Span) -> Span {
+fn pause_first(round_trip: SimDuration) -> SimDuration {
     (round_trip + RTO_MIN).min(RTO_MAX)
 }
 
 /// How long a message is held up before a transmission gets through, if each is lost with
 /// probability `loss`; `None` if the sender gives up.
-pub(crate) fn hold_up(loss: f64, round_trip: Span, draws: &mut impl Draw) -> Option<Span> {
-    let mut held_up = Span::ZERO;
+pub(crate) fn hold_up(loss: f64, round_trip: SimDuration, draws: &mut impl Draw) -> Option<SimDuration> {
+    let mut held_up = SimDuration::ZERO;
     let mut pause = pause_first(round_trip);
     for _ in 0..=RETRANSMISSIONS {
         if !draws.chance(loss) {
@@ -34,20 +34,20 @@ pub(crate) fn hold_up(loss: f64, round_trip: Span, draws: &mut impl Draw) -> Opt
 }
 
 /// When a message that is sent at `sent` is transmitted, again and again, until the sender gives up.
-fn transmissions(round_trip: Span, sent: Time) -> impl Iterator<Item = Time> {
+fn transmissions(round_trip: SimDuration, sent: Time) -> impl Iterator<Item = Time> {
     let pauses = std::iter::successors(Some(pause_first(round_trip)), |pause| Some((*pause * 2).min(RTO_MAX)));
     let times = pauses.scan(sent, |at, pause| Some(std::mem::replace(at, *at + pause)));
     times.take(RETRANSMISSIONS as usize + 1)
 }
 
 /// The first transmission after `now` of what was sent first at `sent`, if there is one.
-pub(crate) fn transmission_after(round_trip: Span, sent: Time, now: Time) -> Option<Time> {
+pub(crate) fn transmission_after(round_trip: SimDuration, sent: Time, now: Time) -> Option<Time> {
     transmissions(round_trip, sent).find(|at| *at > now)
 }
 
 /// How long after sending a message the sender gives up.
-pub(super) fn patience(round_trip: Span) -> Span {
-    let mut total = Span::ZERO;
+pub(super) fn patience(round_trip: SimDuration) -> SimDuration {
+    let mut total = SimDuration::ZERO;
     let mut pause = pause_first(round_trip);
     for _ in 0..=RETRANSMISSIONS {
         total += pause;
@@ -63,15 +63,15 @@ mod tests {
 
     #[test]
     fn patience_is_what_the_linux_manual_says() {
-        assert_eq!(patience(Span::ZERO), Span::from_millis(924_600));
+        assert_eq!(patience(SimDuration::ZERO), SimDuration::from_millis(924_600));
     }
 
     #[test]
     fn everything_lost_is_given_up_and_nothing_lost_draws_nothing() {
         let mut rng = Seed::new(1).stream("transport");
         let before = rng.clone().next_u64();
-        assert_eq!(hold_up(0.0, Span::ZERO, &mut rng), Some(Span::ZERO));
-        assert_eq!(hold_up(1.0, Span::ZERO, &mut rng), None);
+        assert_eq!(hold_up(0.0, SimDuration::ZERO, &mut rng), Some(SimDuration::ZERO));
+        assert_eq!(hold_up(1.0, SimDuration::ZERO, &mut rng), None);
         assert_eq!(rng.next_u64(), before);
     }
 
@@ -84,7 +84,8 @@ mod tests {
             .sum();
         let mut rng = Seed::new(2).stream("transport");
         let runs = 400_000;
-        let held_up: Span = (0..runs).filter_map(|_| hold_up(loss, Span::from_millis(100), &mut rng)).sum();
+        let held_up: SimDuration =
+            (0..runs).filter_map(|_| hold_up(loss, SimDuration::from_millis(100), &mut rng)).sum();
         let mean = held_up.as_secs_f64() / f64::from(runs);
         assert!((mean - expected).abs() < 0.02 * expected, "{mean} s, not {expected} s");
     }

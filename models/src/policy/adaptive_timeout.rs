@@ -10,10 +10,10 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::stats::Histogram;
-use sim_core::strategy::Lever;
-use sim_core::{Ratio, Span, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{Ratio, SimDuration, Time};
 
-use super::{Admit, Passage, Policy, Report, Settings, Settle, Wake, check_limit};
+use super::{Admit, CallContext, Policy, Report, Settings, Settle, Wake, check_limit};
 use crate::outcome::Outcome;
 use crate::reading::{Kind, Reading};
 use crate::support::refuse::refuse;
@@ -27,9 +27,9 @@ pub struct AdaptiveTimeout {
     /// So many times what it took. Default 1.5.
     pub times: f64,
     /// The shortest limit. Default 10ms.
-    pub min: Span,
+    pub min: SimDuration,
     /// The longest, and that before the first lesson. Default 30s.
-    pub max: Span,
+    pub max: SimDuration,
     /// How many calls make a lesson. Default 100.
     pub calls: u32,
 }
@@ -39,8 +39,8 @@ impl Default for AdaptiveTimeout {
         AdaptiveTimeout {
             percentile: Ratio::new(0.95),
             times: 1.5,
-            min: Span::from_millis(10),
-            max: Span::from_secs(30),
+            min: SimDuration::from_millis(10),
+            max: SimDuration::from_secs(30),
             calls: 100,
         }
     }
@@ -65,8 +65,12 @@ impl Settings for AdaptiveTimeout {
         ]
     }
 
-    fn levers(&self) -> Vec<Lever> {
-        vec![Lever::new("times", 2.0 * self.times, format!("a timeout of {} times what most take", 2.0 * self.times))]
+    fn levers(&self) -> Vec<CandidateChange> {
+        vec![CandidateChange::new(
+            "times",
+            2.0 * self.times,
+            format!("a timeout of {} times what most take", 2.0 * self.times),
+        )]
     }
 
     fn build(&self) -> Box<dyn Policy> {
@@ -77,32 +81,32 @@ impl Settings for AdaptiveTimeout {
 #[derive(Clone)]
 struct Following {
     settings: AdaptiveTimeout,
-    limit: Span,
+    limit: SimDuration,
     ended: u64,
     seen: Histogram,
 }
 
 impl Policy for Following {
-    fn admit(&mut self, now: Time, call: &mut Passage<'_>) -> Admit {
+    fn admit(&mut self, now: Time, call: &mut CallContext<'_>) -> Admit {
         call.memo.span = now.since(Time::ZERO);
         Admit::PassThenWake(self.limit)
     }
 
-    fn settle(&mut self, now: Time, call: &mut Passage<'_>, outcome: Outcome) -> Settle {
+    fn settle(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome) -> Settle {
         // What failed at once says nothing of how long an answer takes.
         if outcome.is_ok() || outcome == Outcome::Timeout {
             self.seen.record(now.since(Time::ZERO + call.memo.span).as_nanos());
         }
         let AdaptiveTimeout { percentile, times, min, max, calls } = self.settings;
         if self.seen.count() >= u64::from(calls) {
-            let most = Span::from_nanos(self.seen.quantile(percentile.fraction()));
+            let most = SimDuration::from_nanos(self.seen.quantile(percentile.fraction()));
             self.limit = most.scale(times).clamp(min, max);
             self.seen.clear();
         }
         Settle::Deliver(outcome)
     }
 
-    fn wake(&mut self, _now: Time, _call: &mut Passage<'_>) -> Wake {
+    fn wake(&mut self, _now: Time, _call: &mut CallContext<'_>) -> Wake {
         self.ended += 1;
         Wake::End(Outcome::Timeout)
     }
@@ -118,14 +122,14 @@ mod tests {
     use crate::policy::tests::Passing;
 
     /// The limit after lessons of calls that would take so long, most of them exactly that.
-    fn limit_after(lessons: u32, millis: u64, settings: AdaptiveTimeout) -> Span {
+    fn limit_after(lessons: u32, millis: u64, settings: AdaptiveTimeout) -> SimDuration {
         let mut policy = settings.build();
-        let (mut now, mut limit) = (Time::ZERO, Span::ZERO);
+        let (mut now, mut limit) = (Time::ZERO, SimDuration::ZERO);
         for number in 0..=lessons * settings.calls {
             let mut call = Passing::new(number.into());
             let Admit::PassThenWake(after) = policy.admit(now, &mut call.passage()) else { panic!("it is not woken") };
             limit = after;
-            let takes = Span::from_millis(millis);
+            let takes = SimDuration::from_millis(millis);
             now = now + takes.min(limit);
             policy.settle(now, &mut call.passage(), if takes < limit { Outcome::Ok } else { Outcome::Timeout });
         }
@@ -134,12 +138,12 @@ mod tests {
 
     #[test]
     fn it_follows_the_calls_within_its_bounds() {
-        let near = |limit: Span, millis: f64| (limit.as_millis_f64() / millis - 1.0).abs() < 0.01;
-        assert_eq!(limit_after(0, 100, AdaptiveTimeout::default()), Span::from_secs(30));
+        let near = |limit: SimDuration, millis: f64| (limit.as_millis_f64() / millis - 1.0).abs() < 0.01;
+        assert_eq!(limit_after(0, 100, AdaptiveTimeout::default()), SimDuration::from_secs(30));
         assert!(near(limit_after(1, 100, AdaptiveTimeout::default()), 150.0));
-        assert_eq!(limit_after(1, 1, AdaptiveTimeout::default()), Span::from_millis(10));
+        assert_eq!(limit_after(1, 1, AdaptiveTimeout::default()), SimDuration::from_millis(10));
         // Calls that are all cut short still say that the limit is too low: it grows until they fit.
-        let tight = AdaptiveTimeout { max: Span::from_secs(1), ..AdaptiveTimeout::default() };
-        assert_eq!(limit_after(3, 5_000, tight), Span::from_secs(1));
+        let tight = AdaptiveTimeout { max: SimDuration::from_secs(1), ..AdaptiveTimeout::default() };
+        assert_eq!(limit_after(3, 5_000, tight), SimDuration::from_secs(1));
     }
 }

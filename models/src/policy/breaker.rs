@@ -22,10 +22,10 @@ use std::collections::VecDeque;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::strategy::Lever;
-use sim_core::{Ratio, Span, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{Ratio, SimDuration, Time};
 
-use super::{Admit, Effect, Passage, Policy, Report, Settings, Settle, Turn};
+use super::{Admit, CallContext, Effect, Policy, Report, Settings, Settle, Turn};
 use crate::outcome::Outcome;
 use crate::reading::{Kind, Reading};
 use crate::support::refuse::refuse;
@@ -43,9 +43,9 @@ pub struct CircuitBreaker {
     /// It opens when this share of them was slow. Default 100%.
     pub slow_calls: Ratio,
     /// What takes longer is slow. Default 1min.
-    pub slow: Span,
+    pub slow: SimDuration,
     /// How long it stays open. Default 1min.
-    pub wait: Span,
+    pub wait: SimDuration,
     /// How many calls may then try whether all is well. Default 10.
     pub trials: u32,
 }
@@ -65,7 +65,7 @@ pub enum Window {
 
 impl Default for CircuitBreaker {
     fn default() -> CircuitBreaker {
-        let minute = Span::from_secs(60);
+        let minute = SimDuration::from_secs(60);
         CircuitBreaker {
             window: Window::Calls(100),
             minimum_calls: 100,
@@ -95,7 +95,7 @@ impl Settings for CircuitBreaker {
         refuse!(self.slow_calls == Ratio::ZERO, "slow_calls: at 0% it opens though nothing is slow");
         refuse!(self.failures > Ratio::ONE, "failures: {} is more than all of them", self.failures);
         refuse!(self.slow_calls > Ratio::ONE, "slow_calls: {} is more than all of them", self.slow_calls);
-        refuse!(self.wait == Span::ZERO, "wait: who is left alone for no time is not left alone");
+        refuse!(self.wait == SimDuration::ZERO, "wait: who is left alone for no time is not left alone");
         refuse!(self.trials == 0, "trials: without any it never closes again");
         Ok(())
     }
@@ -112,8 +112,8 @@ impl Settings for CircuitBreaker {
         ]
     }
 
-    fn levers(&self) -> Vec<Lever> {
-        vec![Lever::new("wait", self.wait / 4, format!("a breaker that tries again after {}", self.wait / 4))]
+    fn levers(&self) -> Vec<CandidateChange> {
+        vec![CandidateChange::new("wait", self.wait / 4, format!("a breaker that tries again after {}", self.wait / 4))]
     }
 
     fn build(&self) -> Box<dyn Policy> {
@@ -228,7 +228,7 @@ impl Breaker {
 
     /// Tells if its state is another than before.
     #[inline]
-    fn tell(&self, before: State, call: &mut Passage<'_>) {
+    fn tell(&self, before: State, call: &mut CallContext<'_>) {
         if matches!((before, self.state), (State::Closed, State::Closed)) {
             return;
         }
@@ -277,7 +277,7 @@ impl Breaker {
     }
 
     /// A call that was permitted has ended, after so long.
-    pub fn ended(&mut self, now: Time, failed: bool, took: Span) {
+    pub fn ended(&mut self, now: Time, failed: bool, took: SimDuration) {
         if let Window::InARow(most) = self.settings.window {
             return self.ended_in_a_row(now, failed, most);
         }
@@ -328,7 +328,7 @@ impl Breaker {
 }
 
 impl Policy for Breaker {
-    fn admit(&mut self, now: Time, call: &mut Passage<'_>) -> Admit {
+    fn admit(&mut self, now: Time, call: &mut CallContext<'_>) -> Admit {
         // When it began is all that is needed of a call.
         call.memo.span = now.since(Time::ZERO);
         let (before, permits) = (self.state, self.permits(now));
@@ -342,7 +342,7 @@ impl Policy for Breaker {
         }
     }
 
-    fn settle(&mut self, now: Time, call: &mut Passage<'_>, outcome: Outcome) -> Settle {
+    fn settle(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome) -> Settle {
         let before = self.state;
         match outcome {
             Outcome::Cancelled => self.called_off(),
@@ -370,9 +370,9 @@ mod tests {
         let mut now = Time::ZERO;
         let mut ends = |breaker: &mut Breaker, calls: &str| {
             for call in calls.chars() {
-                now = now + Span::from_secs(1);
+                now = now + SimDuration::from_secs(1);
                 if breaker.permits(now) {
-                    breaker.ended(now, call == 'x', Span::ZERO);
+                    breaker.ended(now, call == 'x', SimDuration::ZERO);
                 }
             }
             breaker.state()

@@ -7,7 +7,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, Span, Time};
+use sim_core::{Ratio, SimDuration, Time};
 
 use crate::support::refuse::refuse;
 
@@ -54,7 +54,7 @@ fn three() -> u32 {
 
 /// Slices of Finagle's ten seconds.
 const SLICES: usize = 10;
-const WINDOW: Span = Span::from_secs(10);
+const WINDOW: SimDuration = SimDuration::from_secs(10);
 /// What a call brings there, and a retry costs at 100 %.
 const UNIT: i64 = 1_000;
 /// Retries that are there without any call.
@@ -79,18 +79,27 @@ impl Budget {
     }
 
     /// What there is in the beginning.
-    pub(super) fn open(self) -> Purse {
+    pub(super) fn open(self) -> BudgetBalance {
         let left = match self {
             Budget::Tokens { size, .. } | Budget::Throttle { size, .. } => i64::from(size) * UNIT,
             Budget::Share(_) | Budget::Failures(_) | Budget::AtOnce { .. } => 0,
         };
-        Purse { budget: self, left, slices: [0; SLICES], slice: 0, attempts: 0, failures: 0, calls: 0, retries: 0 }
+        BudgetBalance {
+            budget: self,
+            left,
+            slices: [0; SLICES],
+            slice: 0,
+            attempts: 0,
+            failures: 0,
+            calls: 0,
+            retries: 0,
+        }
     }
 }
 
 /// What is left of a budget; tokens in thousandths.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Purse {
+pub(super) struct BudgetBalance {
     budget: Budget,
     left: i64,
     /// What came and went in each slice of the last ten seconds, and which is the present one.
@@ -103,7 +112,7 @@ pub(super) struct Purse {
     retries: u32,
 }
 
-impl Purse {
+impl BudgetBalance {
     /// A call begins.
     pub(super) fn began(&mut self, now: Time) {
         self.calls += 1;

@@ -9,10 +9,10 @@ use std::collections::BTreeMap;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::strategy::Lever;
-use sim_core::{Span, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{SimDuration, Time};
 
-use super::{Admit, Effect, Passage, Policy, Report, Settings, Settle, Wake};
+use super::{Admit, CallContext, Effect, Policy, Report, Settings, Settle, Wake};
 use crate::ids::CallId;
 use crate::outcome::Outcome;
 use crate::reading::{Kind, Reading};
@@ -27,7 +27,7 @@ pub struct Bulkhead {
     /// So many more may wait. Default 0.
     pub queue: u32,
     /// How long one waits at most. Default as long as it takes.
-    pub wait: Option<Span>,
+    pub wait: Option<SimDuration>,
 }
 
 impl Default for Bulkhead {
@@ -39,7 +39,7 @@ impl Default for Bulkhead {
 impl Settings for Bulkhead {
     fn check(&self) -> Result<(), String> {
         refuse!(self.at_once == 0, "at_once: nobody ever gets through");
-        refuse!(self.wait == Some(Span::ZERO), "wait: who waits for no time does not wait; set the queue to 0");
+        refuse!(self.wait == Some(SimDuration::ZERO), "wait: who waits for no time does not wait; set the queue to 0");
         refuse!(self.wait.is_some() && self.queue == 0, "wait: nobody waits without a queue");
         Ok(())
     }
@@ -60,9 +60,9 @@ impl Settings for Bulkhead {
         ]
     }
 
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         let half = (self.at_once / 2).max(1);
-        vec![Lever::new("at_once", half, format!("at most {half} calls at once"))]
+        vec![CandidateChange::new("at_once", half, format!("at most {half} calls at once"))]
     }
 
     fn build(&self) -> Box<dyn Policy> {
@@ -86,7 +86,7 @@ struct Places {
 }
 
 impl Policy for Places {
-    fn admit(&mut self, _now: Time, call: &mut Passage<'_>) -> Admit {
+    fn admit(&mut self, _now: Time, call: &mut CallContext<'_>) -> Admit {
         if self.taken < self.settings.at_once {
             self.taken += 1;
             return Admit::Pass;
@@ -105,11 +105,11 @@ impl Policy for Places {
             call.effects.push(Effect::Frees(displaced, Some(Outcome::Throttled)));
         }
         self.line.insert(turn, call.id);
-        call.memo.span = Span::from_nanos(self.came);
+        call.memo.span = SimDuration::from_nanos(self.came);
         Admit::Hold(self.settings.wait)
     }
 
-    fn settle(&mut self, _now: Time, call: &mut Passage<'_>, outcome: Outcome) -> Settle {
+    fn settle(&mut self, _now: Time, call: &mut CallContext<'_>, outcome: Outcome) -> Settle {
         if let Some(index) = self.left.iter().position(|left| *left == call.id) {
             self.left.swap_remove(index);
         } else if self.line.remove(&(std::cmp::Reverse(call.priority), call.memo.span.as_nanos())).is_none() {
@@ -122,7 +122,7 @@ impl Policy for Places {
         Settle::Deliver(outcome)
     }
 
-    fn wake(&mut self, _now: Time, _call: &mut Passage<'_>) -> Wake {
+    fn wake(&mut self, _now: Time, _call: &mut CallContext<'_>) -> Wake {
         self.refused += 1;
         Wake::End(Outcome::Throttled)
     }

@@ -5,24 +5,24 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::strategy::Lever;
-use sim_core::{Span, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{SimDuration, Time};
 
-use super::{Admit, Memo, Passage, Policy, Settings, Settle, Wake, check_limit, other_limits};
+use super::{Admit, CallContext, CallState, Policy, Settings, Settle, Wake, check_limit, other_limits};
 use crate::outcome::Outcome;
 
 /// Ends a call with [`Outcome::DeadlineExceeded`] after this span, here and further down; written
 /// `Deadline("250ms")`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
-pub struct Deadline(pub Span);
+pub struct Deadline(pub SimDuration);
 
 impl Settings for Deadline {
     fn check(&self) -> Result<(), String> {
         check_limit(self.0)
     }
 
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         other_limits("Deadline", self.0).into()
     }
 
@@ -32,24 +32,24 @@ impl Settings for Deadline {
 }
 
 impl Policy for Deadline {
-    fn admit(&mut self, now: Time, call: &mut Passage<'_>) -> Admit {
+    fn admit(&mut self, now: Time, call: &mut CallContext<'_>) -> Admit {
         // Kept for what is outside this layer: a retry around it gives each attempt its own limit.
         call.memo.span = call.deadline.since(Time::ZERO);
         *call.deadline = (*call.deadline).min(now + self.0);
         let left = call.deadline.since(now);
-        if left == Span::ZERO { Admit::Reject(Outcome::DeadlineExceeded) } else { Admit::PassThenWake(left) }
+        if left == SimDuration::ZERO { Admit::Reject(Outcome::DeadlineExceeded) } else { Admit::PassThenWake(left) }
     }
 
-    fn settle(&mut self, _now: Time, call: &mut Passage<'_>, outcome: Outcome) -> Settle {
+    fn settle(&mut self, _now: Time, call: &mut CallContext<'_>, outcome: Outcome) -> Settle {
         *call.deadline = Time::ZERO + call.memo.span;
         Settle::Deliver(outcome)
     }
 
-    fn wake(&mut self, _now: Time, _call: &mut Passage<'_>) -> Wake {
+    fn wake(&mut self, _now: Time, _call: &mut CallContext<'_>) -> Wake {
         Wake::End(Outcome::DeadlineExceeded)
     }
 
-    fn deadline_before(&self, memo: &Memo) -> Option<Time> {
+    fn deadline_before(&self, memo: &CallState) -> Option<Time> {
         Some(Time::ZERO + memo.span)
     }
 }

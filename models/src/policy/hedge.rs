@@ -10,9 +10,9 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::stats::Histogram;
-use sim_core::{Ratio, Span, Time};
+use sim_core::{Ratio, SimDuration, Time};
 
-use super::{Admit, Passage, Policy, Report, Settings, Settle, To, Wake, check_limit};
+use super::{Admit, CallContext, Policy, Report, Settings, Settle, To, Wake, check_limit};
 use crate::outcome::Outcome;
 use crate::reading::{Kind, Reading};
 use crate::support::refuse::refuse;
@@ -22,7 +22,7 @@ use crate::support::refuse::refuse;
 #[serde(default, deny_unknown_fields)]
 pub struct Hedge {
     /// How long to wait before each further attempt. Default as long as `share` of the calls take.
-    pub after: Option<Span>,
+    pub after: Option<SimDuration>,
     /// The share of calls that are fast enough, learnt from each thousand of them. Default 95%.
     pub share: Ratio,
     /// Attempts in all. Default 2.
@@ -73,7 +73,7 @@ impl Settings for Hedge {
 struct Hedging {
     settings: Hedge,
     /// Not known until there was a first lesson.
-    after: Option<Span>,
+    after: Option<SimDuration>,
     hedges: u64,
     seen: Histogram,
 }
@@ -86,29 +86,29 @@ struct Attempts {
 }
 
 impl Attempts {
-    fn of(call: &Passage<'_>) -> Attempts {
+    fn of(call: &CallContext<'_>) -> Attempts {
         Attempts { made: (call.memo.count >> 16) as u16, out: call.memo.count as u16 }
     }
 
-    fn keep(self, call: &mut Passage<'_>) {
+    fn keep(self, call: &mut CallContext<'_>) {
         call.memo.count = u32::from(self.made) << 16 | u32::from(self.out);
     }
 }
 
 impl Policy for Hedging {
-    fn admit(&mut self, now: Time, call: &mut Passage<'_>) -> Admit {
+    fn admit(&mut self, now: Time, call: &mut CallContext<'_>) -> Admit {
         Attempts { made: 1, out: 1 }.keep(call);
         call.memo.span = now.since(Time::ZERO);
         self.after.map_or(Admit::Pass, Admit::PassThenWake)
     }
 
-    fn settle(&mut self, now: Time, call: &mut Passage<'_>, outcome: Outcome) -> Settle {
+    fn settle(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome) -> Settle {
         let Attempts { made, out } = Attempts::of(call);
         if outcome.is_failure() && made < self.settings.attempts {
             Attempts { made: made + 1, out }.keep(call);
             self.hedges += 1;
             let to = if self.settings.elsewhere { To::Another } else { To::Any };
-            return Settle::Retry { after: Span::ZERO, to, is_told: false };
+            return Settle::Retry { after: SimDuration::ZERO, to, is_told: false };
         }
         if outcome.is_failure() && out > 1 {
             Attempts { made, out: out - 1 }.keep(call);
@@ -117,14 +117,14 @@ impl Policy for Hedging {
         if self.settings.after.is_none() && !outcome.is_failure() {
             self.seen.record(now.since(Time::ZERO + call.memo.span).as_nanos());
             if self.seen.count() >= LESSON {
-                self.after = Some(Span::from_nanos(self.seen.quantile(self.settings.share.fraction()).max(1)));
+                self.after = Some(SimDuration::from_nanos(self.seen.quantile(self.settings.share.fraction()).max(1)));
                 self.seen.clear();
             }
         }
         Settle::Deliver(outcome)
     }
 
-    fn wake(&mut self, _now: Time, call: &mut Passage<'_>) -> Wake {
+    fn wake(&mut self, _now: Time, call: &mut CallContext<'_>) -> Wake {
         let Attempts { made, out } = Attempts::of(call);
         if made >= self.settings.attempts {
             return Wake::Stay;

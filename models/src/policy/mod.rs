@@ -12,7 +12,7 @@
 //! the layer that sent it delivers: that ends what else it has under way, and it is not told of each.
 //!
 //! A policy is shared by all calls of its call site, or by those of one server if it goes by what it has seen of others; what
-//! belongs to one call is kept in its [`Memo`].
+//! belongs to one call is kept in its [`CallState`].
 
 mod adaptive_timeout;
 mod breaker;
@@ -30,8 +30,8 @@ mod tests;
 mod timeout;
 
 use dyn_clone::DynClone;
-use sim_core::strategy::Lever;
-use sim_core::{Draws, Span, Time, strategies};
+use sim_core::strategy::CandidateChange;
+use sim_core::{RequestRng, SimDuration, Time, strategies};
 
 pub use adaptive_timeout::AdaptiveTimeout;
 pub use breaker::{Breaker, CircuitBreaker, State, Window};
@@ -52,18 +52,18 @@ use crate::reading::Reading;
 /// A layer around calls.
 pub trait Policy: DynClone {
     /// What it does to every call that goes well, if that is always the same: then it is not asked.
-    fn habit(&self) -> Habit {
-        Habit::None
+    fn habit(&self) -> FastPathHint {
+        FastPathHint::None
     }
 
     /// The call comes down to this layer.
-    fn admit(&mut self, now: Time, call: &mut Passage<'_>) -> Admit;
+    fn admit(&mut self, now: Time, call: &mut CallContext<'_>) -> Admit;
 
     /// What this layer let pass has ended.
-    fn settle(&mut self, now: Time, call: &mut Passage<'_>, outcome: Outcome) -> Settle;
+    fn settle(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome) -> Settle;
 
     /// The time has come that this layer asked for.
-    fn wake(&mut self, _now: Time, _call: &mut Passage<'_>) -> Wake {
+    fn wake(&mut self, _now: Time, _call: &mut CallContext<'_>) -> Wake {
         Wake::Stay
     }
 
@@ -79,7 +79,7 @@ pub trait Policy: DynClone {
     }
 
     /// The deadline that a call had before this layer changed it, if it has.
-    fn deadline_before(&self, _memo: &Memo) -> Option<Time> {
+    fn deadline_before(&self, _memo: &CallState) -> Option<Time> {
         None
     }
 }
@@ -106,13 +106,13 @@ impl std::ops::Add for Report {
 
 /// What a layer does to calls that go well.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Habit {
+pub enum FastPathHint {
     /// It has to be asked.
     None,
     /// It lets all pass, and hands on that they went well.
     Passes,
     /// The same, and it wants to be woken after this span.
-    Wakes(Span),
+    Wakes(SimDuration),
 }
 
 /// Whether a call may pass a layer.
@@ -121,11 +121,11 @@ pub enum Admit {
     /// It may.
     Pass,
     /// It may, and the layer wants to be woken after this span unless it has settled by then.
-    PassThenWake(Span),
+    PassThenWake(SimDuration),
     /// It may after this span.
-    PassAfter(Span),
+    PassAfter(SimDuration),
     /// It waits until it is [freed](Effect::Frees); the layer wants to be woken if that takes longer than this.
-    Hold(Option<Span>),
+    Hold(Option<SimDuration>),
     /// It may not; it ends so.
     Reject(Outcome),
 }
@@ -171,7 +171,7 @@ pub enum Wake {
     /// It sends the call down once more, beside what is under way.
     Fork {
         /// When it wants to be woken again, if at all.
-        then: Option<Span>,
+        then: Option<SimDuration>,
         /// Whether the backends that have it already are avoided.
         elsewhere: bool,
     },
@@ -187,7 +187,7 @@ pub enum Settle {
     /// The call goes down from this layer once more.
     Retry {
         /// How long to wait before; where a fork has ended, the next one is sent at once.
-        after: Span,
+        after: SimDuration,
         /// Where it goes.
         to: To,
         /// Whether a server that had no room or no time may say how long.
@@ -208,7 +208,7 @@ pub enum To {
 
 /// A call as a policy sees it.
 #[derive(Debug)]
-pub struct Passage<'a> {
+pub struct CallContext<'a> {
     /// The call.
     pub id: CallId,
     /// Which server makes it; 0 for customers.
@@ -222,20 +222,20 @@ pub struct Passage<'a> {
     /// The instant after which nobody wants the answer; travels with the call.
     pub deadline: &'a mut Time,
     /// The call's own randomness.
-    pub draws: &'a mut Draws,
+    pub draws: &'a mut RequestRng,
     /// What this layer remembers of this call; default when the call begins.
-    pub memo: &'a mut Memo,
+    pub memo: &'a mut CallState,
     /// What this means for others.
     pub effects: &'a mut Vec<Effect>,
 }
 
 /// What a layer remembers of one call.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Memo {
+pub struct CallState {
     /// A number, such as attempts so far.
     pub count: u32,
     /// A span, such as the last wait.
-    pub span: Span,
+    pub span: SimDuration,
 }
 
 /// What a policy is set to.
@@ -269,7 +269,7 @@ pub trait Settings {
     }
 
     /// Changes worth trying.
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         Vec::new()
     }
 
@@ -312,15 +312,28 @@ impl CallPolicy {
 }
 
 /// Half and twice a `limit` of that name.
-fn other_limits(name: &str, limit: Span) -> [Lever; 2] {
-    let lever = |span| Lever::new("", format!("{name}(\"{span}\")"), format!("a {} of {span}", name.to_lowercase()));
+fn other_limits(name: &str, limit: SimDuration) -> [CandidateChange; 2] {
+    let lever =
+        |span| CandidateChange::new("", format!("{name}(\"{span}\")"), format!("a {} of {span}", name.to_lowercase()));
     [limit / 2, limit * 2].map(lever)
 }
 
 /// A span after which a call ends.
-fn check_limit(limit: Span) -> Result<(), String> {
+fn check_limit(limit: SimDuration) -> Result<(), String> {
     match limit {
-        Span::ZERO => Err("a limit of zero ends every call before it begins".to_owned()),
+        SimDuration::ZERO => Err("a limit of zero ends every call before it begins".to_owned()),
         _ => Ok(()),
     }
 }
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `FastPathHint`")]
+pub use self::FastPathHint as Habit;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `CallContext`")]
+pub use self::CallContext as Passage;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `CallState`")]
+pub use self::CallState as Memo;

@@ -8,7 +8,7 @@ use std::ops::Add;
 
 use sim_core::Time;
 
-use super::{Admit, Memo, Passage, Policy, Report, Settle, Wake};
+use super::{Admit, CallContext, CallState, Policy, Report, Settle, Wake};
 use crate::outcome::Outcome;
 
 /// An instance for each caller.
@@ -34,7 +34,7 @@ impl PerCaller {
     }
 
     #[inline]
-    fn of(&mut self, call: &Passage<'_>) -> &mut dyn Policy {
+    fn of(&mut self, call: &CallContext<'_>) -> &mut dyn Policy {
         let caller = call.caller as usize;
         if !matches!(self.own.get(caller), Some(Some(_))) {
             self.meet(caller);
@@ -44,15 +44,15 @@ impl PerCaller {
 }
 
 impl Policy for PerCaller {
-    fn admit(&mut self, now: Time, call: &mut Passage<'_>) -> Admit {
+    fn admit(&mut self, now: Time, call: &mut CallContext<'_>) -> Admit {
         self.of(call).admit(now, call)
     }
 
-    fn settle(&mut self, now: Time, call: &mut Passage<'_>, outcome: Outcome) -> Settle {
+    fn settle(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome) -> Settle {
         self.of(call).settle(now, call, outcome)
     }
 
-    fn wake(&mut self, now: Time, call: &mut Passage<'_>) -> Wake {
+    fn wake(&mut self, now: Time, call: &mut CallContext<'_>) -> Wake {
         self.of(call).wake(now, call)
     }
 
@@ -68,7 +68,7 @@ impl Policy for PerCaller {
         )
     }
 
-    fn deadline_before(&self, memo: &Memo) -> Option<Time> {
+    fn deadline_before(&self, memo: &CallState) -> Option<Time> {
         self.new.deadline_before(memo)
     }
 }

@@ -9,11 +9,11 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::strategy::Lever;
-use sim_core::{Draw, Ratio, Span, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{Draw, Ratio, SimDuration, Time};
 
-use super::budget::{Budget, Purse};
-use super::{Admit, Habit, Passage, Policy, Report, Settings, Settle, To};
+use super::budget::{Budget, BudgetBalance};
+use super::{Admit, CallContext, FastPathHint, Policy, Report, Settings, Settle, To};
 use crate::outcome::Outcome;
 use crate::reading::{Kind, Reading};
 use crate::support::refuse::refuse;
@@ -25,11 +25,11 @@ pub struct Retry {
     /// Attempts in total, the first included.
     pub attempts: u32,
     /// The wait before the first retry.
-    pub first: Span,
+    pub first: SimDuration,
     /// How much longer each further wait is; 1 keeps it fixed.
     pub factor: f64,
     /// The longest wait.
-    pub max: Span,
+    pub max: SimDuration,
     /// How a wait is spread.
     pub jitter: Jitter,
     /// Whether `max` bounds the wait before or after the jitter.
@@ -91,9 +91,9 @@ impl Default for Retry {
     fn default() -> Retry {
         Retry {
             attempts: 3,
-            first: Span::from_millis(100),
+            first: SimDuration::from_millis(100),
             factor: 2.0,
-            max: Span::from_secs(10),
+            max: SimDuration::from_secs(10),
             jitter: Jitter::Full,
             cap: CapAt::BeforeJitter,
             memory: Memory::PerCall,
@@ -119,7 +119,7 @@ impl Default for Retry {
 impl Retry {
     /// The wait before retry number `retry` (from 1). `last` is what the jitter remembers: zero
     /// before the first wait, and then the last one.
-    pub fn wait(&self, retry: u32, last: &mut Span, draws: &mut impl Draw) -> Span {
+    pub fn wait(&self, retry: u32, last: &mut SimDuration, draws: &mut impl Draw) -> SimDuration {
         let plain = self.first.scale(libm::pow(self.factor, f64::from(retry.saturating_sub(1))));
         let capped = match self.cap {
             CapAt::BeforeJitter => plain.min(self.max),
@@ -187,16 +187,16 @@ impl Settings for Retry {
         ]
     }
 
-    fn levers(&self) -> Vec<Lever> {
-        let mut levers = vec![Lever::new("attempts", 1, "no retries")];
+    fn levers(&self) -> Vec<CandidateChange> {
+        let mut levers = vec![CandidateChange::new("attempts", 1, "no retries")];
         if self.attempts > 2 {
-            levers.push(Lever::new("attempts", 2, "one retry only"));
+            levers.push(CandidateChange::new("attempts", 2, "one retry only"));
         }
-        for wait in [Span::from_secs(1), self.max].into_iter().filter(|wait| *wait > self.first) {
-            levers.push(Lever::new("first", format!("\"{wait}\""), format!("{wait} before the first retry")));
+        for wait in [SimDuration::from_secs(1), self.max].into_iter().filter(|wait| *wait > self.first) {
+            levers.push(CandidateChange::new("first", format!("\"{wait}\""), format!("{wait} before the first retry")));
         }
         if !self.elsewhere {
-            levers.push(Lever::new("elsewhere", true, "retries that go to another server").of_choice());
+            levers.push(CandidateChange::new("elsewhere", true, "retries that go to another server").of_choice());
         }
         levers
     }
@@ -221,16 +221,16 @@ impl Settings for Retry {
 struct Retrying {
     settings: Retry,
     retried: [bool; Outcome::ALL.len()],
-    last_by_client: Vec<Span>,
+    last_by_client: Vec<SimDuration>,
     /// The budget of all, or by client.
-    purses: Vec<Purse>,
+    purses: Vec<BudgetBalance>,
     retries: u64,
     over_budget: u64,
 }
 
 impl Retrying {
     /// What a call may spend, if that is limited.
-    fn purse(&mut self, client: u32) -> Option<&mut Purse> {
+    fn purse(&mut self, client: u32) -> Option<&mut BudgetBalance> {
         let budget = self.settings.budget?;
         let index = if self.settings.memory == Memory::PerClient { client as usize } else { 0 };
         if self.purses.len() <= index {
@@ -241,22 +241,22 @@ impl Retrying {
 }
 
 impl Policy for Retrying {
-    fn habit(&self) -> Habit {
+    fn habit(&self) -> FastPathHint {
         let is_simple = self.settings.memory == Memory::PerCall && self.settings.budget.is_none();
-        if is_simple { Habit::Passes } else { Habit::None }
+        if is_simple { FastPathHint::Passes } else { FastPathHint::None }
     }
 
-    fn admit(&mut self, now: Time, call: &mut Passage<'_>) -> Admit {
+    fn admit(&mut self, now: Time, call: &mut CallContext<'_>) -> Admit {
         if let Some(purse) = self.purse(call.client) {
             purse.began(now);
         }
         if self.settings.memory == Memory::PerClient {
-            call.memo.span = self.last_by_client.get(call.client as usize).copied().unwrap_or(Span::ZERO);
+            call.memo.span = self.last_by_client.get(call.client as usize).copied().unwrap_or(SimDuration::ZERO);
         }
         Admit::Pass
     }
 
-    fn settle(&mut self, now: Time, call: &mut Passage<'_>, outcome: Outcome) -> Settle {
+    fn settle(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome) -> Settle {
         call.memo.count += 1;
         let is_retried = self.retried[outcome as usize];
         let may = is_retried && call.memo.count < self.settings.attempts;
@@ -282,7 +282,7 @@ impl Policy for Retrying {
         if self.settings.memory == Memory::PerClient {
             let client = call.client as usize;
             if self.last_by_client.len() <= client {
-                self.last_by_client.resize(client + 1, Span::ZERO);
+                self.last_by_client.resize(client + 1, SimDuration::ZERO);
             }
             self.last_by_client[client] = call.memo.span;
         }
@@ -301,30 +301,30 @@ impl Policy for Retrying {
 
 #[cfg(test)]
 mod tests {
-    use sim_core::{Seed, Span};
+    use sim_core::{Seed, SimDuration};
 
     use super::*;
 
-    fn waits(retry: &Retry, count: u32) -> Vec<Span> {
+    fn waits(retry: &Retry, count: u32) -> Vec<SimDuration> {
         let mut rng = Seed::new(1).stream("test");
-        let mut last = Span::ZERO;
+        let mut last = SimDuration::ZERO;
         (1..=count).map(|n| retry.wait(n, &mut last, &mut rng)).collect()
     }
 
-    fn millis(values: &[u64]) -> Vec<Span> {
-        values.iter().copied().map(Span::from_millis).collect()
+    fn millis(values: &[u64]) -> Vec<SimDuration> {
+        values.iter().copied().map(SimDuration::from_millis).collect()
     }
 
     #[test]
     fn waits_grow_to_the_cap() {
-        let retry = Retry { jitter: Jitter::None, max: Span::from_millis(500), ..Retry::default() };
+        let retry = Retry { jitter: Jitter::None, max: SimDuration::from_millis(500), ..Retry::default() };
         assert_eq!(waits(&retry, 5), millis(&[100, 200, 400, 500, 500]));
         assert_eq!(waits(&Retry { factor: 1.0, ..retry }, 3), millis(&[100, 100, 100]));
     }
 
     #[test]
     fn jitter_keeps_each_kind_to_its_range() {
-        let ms = |retry: &Retry, n| waits(retry, n).into_iter().map(Span::as_millis_f64).collect::<Vec<_>>();
+        let ms = |retry: &Retry, n| waits(retry, n).into_iter().map(SimDuration::as_millis_f64).collect::<Vec<_>>();
         let fixed = Retry { factor: 1.0, ..Retry::default() };
         let within = |jitter, low: f64, high: f64| {
             let all = ms(&Retry { jitter, ..fixed.clone() }, 10_000);
@@ -340,7 +340,7 @@ mod tests {
 
     #[test]
     fn decorrelated_waits_build_on_the_last_one() {
-        let retry = Retry { jitter: Jitter::Decorrelated, max: Span::from_millis(2_000), ..Retry::default() };
+        let retry = Retry { jitter: Jitter::Decorrelated, max: SimDuration::from_millis(2_000), ..Retry::default() };
         let mut last = retry.first;
         for wait in waits(&retry, 1_000) {
             assert!(wait >= retry.first && wait <= (last * 3).min(retry.max));
@@ -351,7 +351,7 @@ mod tests {
     #[test]
     fn the_cap_holds_before_or_after_the_jitter() {
         let jitter = Jitter::PlusMinus(Ratio::new(0.2));
-        let grpc = Retry { jitter, max: Span::from_millis(100), ..Retry::default() };
+        let grpc = Retry { jitter, max: SimDuration::from_millis(100), ..Retry::default() };
         assert!(waits(&grpc, 1_000).into_iter().any(|wait| wait > grpc.max));
         let resilience4j = Retry { cap: CapAt::AfterJitter, ..grpc };
         assert!(waits(&resilience4j, 1_000).into_iter().all(|wait| wait <= resilience4j.max));
@@ -359,7 +359,7 @@ mod tests {
 
     #[test]
     fn settings_that_mean_nothing_are_refused() {
-        let secs = Span::from_secs;
+        let secs = SimDuration::from_secs;
         assert_eq!(Retry { first: secs(20), max: secs(20), ..Retry::default() }.check(), Ok(()));
         let refused = [
             ("attempts", Retry { attempts: 0, ..Retry::default() }),

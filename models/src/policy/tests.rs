@@ -2,10 +2,10 @@
 
 use proptest::prelude::{Strategy, any, prop_assert_eq, proptest};
 use proptest::{collection, option};
-use sim_core::{Draws, Rate, Ratio, Span, Time};
+use sim_core::{Rate, Ratio, RequestRng, SimDuration, Time};
 
 use super::limit::{FixedWindow, LimitSettings, SlidingWindow, TokenBucket};
-use super::{Admit, Budget, Bulkhead, Effect, Jitter, Memo, Passage, Retry, Settings, Settle};
+use super::{Admit, Budget, Bulkhead, CallContext, CallState, Effect, Jitter, Retry, Settings, Settle};
 use crate::ids::CallId;
 use crate::outcome::Outcome;
 
@@ -14,21 +14,21 @@ pub(super) struct Passing {
     id: CallId,
     priority: u8,
     deadline: Time,
-    draws: Draws,
-    memo: Memo,
+    draws: RequestRng,
+    memo: CallState,
     effects: Vec<Effect>,
 }
 
 impl Passing {
     pub(super) fn new(number: u64) -> Passing {
         let id = CallId::from_word(number);
-        let (deadline, draws, memo) = (Time::MAX, Draws::new(number), Memo::default());
+        let (deadline, draws, memo) = (Time::MAX, RequestRng::new(number), CallState::default());
         Passing { id, priority: 0, deadline, draws, memo, effects: Vec::new() }
     }
 
-    pub(super) fn passage(&mut self) -> Passage<'_> {
+    pub(super) fn passage(&mut self) -> CallContext<'_> {
         let Passing { id, priority, deadline, draws, memo, effects } = self;
-        Passage { id: *id, caller: 0, priority: *priority, client: 0, key: 0, deadline, draws, memo, effects }
+        CallContext { id: *id, caller: 0, priority: *priority, client: 0, key: 0, deadline, draws, memo, effects }
     }
 }
 
@@ -47,13 +47,13 @@ fn instants() -> impl Strategy<Value = Vec<u64>> {
 }
 
 fn at(millis: u64) -> Time {
-    Time::ZERO + Span::from_millis(millis)
+    Time::ZERO + SimDuration::from_millis(millis)
 }
 
 proptest! {
     #[test]
     fn windows_let_pass_what_a_list_of_all_calls_does(asked in instants(), limit in 1u32..9, window in 1u64..300) {
-        let (span, mut passed) = (Span::from_millis(window), [Vec::new(), Vec::new()]);
+        let (span, mut passed) = (SimDuration::from_millis(window), [Vec::new(), Vec::new()]);
         let mut fixed = FixedWindow { limit, window: span }.build();
         let mut sliding = SlidingWindow { limit, window: span, estimated: false }.build();
         for now in asked {

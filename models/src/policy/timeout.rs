@@ -5,25 +5,25 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::strategy::Lever;
-use sim_core::{Span, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{SimDuration, Time};
 
-use super::{Admit, Habit, Passage, Policy, Settings, Settle, Wake, check_limit, other_limits};
+use super::{Admit, CallContext, FastPathHint, Policy, Settings, Settle, Wake, check_limit, other_limits};
 use crate::outcome::Outcome;
 
 /// Ends a call with [`Outcome::Timeout`] after this span; written `Timeout("250ms")`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
-pub struct Timeout(pub Span);
+pub struct Timeout(pub SimDuration);
 
 impl Settings for Timeout {
     fn check(&self) -> Result<(), String> {
         check_limit(self.0)
     }
 
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         let travels = "a deadline that travels along";
-        let deadline = Lever::new("", format!("Deadline(\"{}\")", self.0), travels);
+        let deadline = CandidateChange::new("", format!("Deadline(\"{}\")", self.0), travels);
         std::iter::once(deadline).chain(other_limits("Timeout", self.0)).collect()
     }
 
@@ -33,19 +33,19 @@ impl Settings for Timeout {
 }
 
 impl Policy for Timeout {
-    fn habit(&self) -> Habit {
-        Habit::Wakes(self.0)
+    fn habit(&self) -> FastPathHint {
+        FastPathHint::Wakes(self.0)
     }
 
-    fn admit(&mut self, _now: Time, _call: &mut Passage<'_>) -> Admit {
+    fn admit(&mut self, _now: Time, _call: &mut CallContext<'_>) -> Admit {
         Admit::PassThenWake(self.0)
     }
 
-    fn settle(&mut self, _now: Time, _call: &mut Passage<'_>, outcome: Outcome) -> Settle {
+    fn settle(&mut self, _now: Time, _call: &mut CallContext<'_>, outcome: Outcome) -> Settle {
         Settle::Deliver(outcome)
     }
 
-    fn wake(&mut self, _now: Time, _call: &mut Passage<'_>) -> Wake {
+    fn wake(&mut self, _now: Time, _call: &mut CallContext<'_>) -> Wake {
         Wake::End(Outcome::Timeout)
     }
 }

@@ -6,13 +6,13 @@
 //! ```
 //! use models::raft::group::{Group, GroupSettings};
 //! use models::raft::{Input, Output};
-//! use sim_core::{Seed, Span, Time};
+//! use sim_core::{Seed, SimDuration, Time};
 //!
 //! let mut group = Group::new(&GroupSettings::default(), Seed::new(1), ());
-//! group.run_until(Time::ZERO + Span::from_secs(5));
+//! group.run_until(Time::ZERO + SimDuration::from_secs(5));
 //! let leader = group.leader().expect("five seconds are enough to elect one");
 //! group.step(leader, Input::Propose(&[7]));
-//! while let Some((member, output)) = group.next(Time::ZERO + Span::from_secs(6)) {
+//! while let Some((member, output)) = group.next(Time::ZERO + SimDuration::from_secs(6)) {
 //!     if let Output::Apply(index) = output {
 //!         // Here the owner does what the entries up to `index` say.
 //!         group.step(member, Input::Applied(index));
@@ -29,7 +29,7 @@
 //! whenever it looks ([`Group::next_at`] says when that is worth while). Left out: bandwidth.
 
 use sim_core::queue::Queue;
-use sim_core::{Distribution, Draw, Draws, Recordings, Sampler, Seed, Span, Ticket, Time};
+use sim_core::{Distribution, Draw, EventHandle, Recordings, RequestRng, Sampler, Seed, SimDuration, Time};
 
 use super::configuration::{Configuration, MemberId, Members};
 use super::journal::{Loss, WriteId};
@@ -72,12 +72,12 @@ impl Default for GroupSettings {
             members: 5,
             voters: 5,
             raft: Settings::default(),
-            delay: Distribution::Uniform { low: Span::from_micros(100), high: Span::from_micros(300) },
+            delay: Distribution::Uniform { low: SimDuration::from_micros(100), high: SimDuration::from_micros(300) },
             loss: 0.0,
             duplicates: 0.0,
             ordered: true,
-            write: Distribution::Constant(Span::ZERO),
-            sync: Distribution::Constant(Span::from_micros(500)),
+            write: Distribution::Constant(SimDuration::ZERO),
+            sync: Distribution::Constant(SimDuration::from_micros(500)),
             sync_candidate: None,
             rests: true,
         }
@@ -188,7 +188,7 @@ impl Clock {
     fn when(&self, time: Time) -> Time {
         match self.rate == 1.0 {
             true => self.since + time.since(self.showed),
-            false => self.since + time.since(self.showed).scale(1.0 / self.rate) + Span::from_nanos(1),
+            false => self.since + time.since(self.showed).scale(1.0 / self.rate) + SimDuration::from_nanos(1),
         }
     }
 }
@@ -199,7 +199,7 @@ pub struct Host {
     member: Member,
     is_up: bool,
     clock: Clock,
-    wake: Option<Ticket>,
+    wake: Option<EventHandle>,
     /// By how much its disk is slower than it should be.
     disk_slowness: f64,
 }
@@ -231,9 +231,9 @@ pub struct Group<W = ()> {
     network: Network,
     /// How long disks take for each of [`Disk`].
     disks: [Sampler; 3],
-    disk_draws: Draws,
+    disk_draws: RequestRng,
     rests: bool,
-    heartbeat: Span,
+    heartbeat: SimDuration,
     /// When the first heartbeat was left out, if the group rests.
     resting: Option<Time>,
     watch: W,
@@ -244,11 +244,11 @@ struct Network {
     delay: Sampler,
     loss: f64,
     duplicates: f64,
-    draws: Draws,
+    draws: RequestRng,
     /// Whom each member cannot reach.
     cut: Vec<Members>,
     /// What a message takes longer from one to another: a row for each sender.
-    distances: Vec<Span>,
+    distances: Vec<SimDuration>,
     /// When the last message of each pair arrives, where messages stay in order.
     arrivals: Vec<Time>,
 }
@@ -280,7 +280,7 @@ impl<W: Watch> Group<W> {
             let is_voter = index < settings.voters;
             let voters = if is_voter { Members::first(settings.voters) } else { Members::NONE };
             let id = MemberId(index as u8);
-            let member = Member::new(id, settings.raft, Configuration::of(voters), Draws::new(number));
+            let member = Member::new(id, settings.raft, Configuration::of(voters), RequestRng::new(number));
             Host { member, is_up: false, clock: Clock::RIGHT, wake: None, disk_slowness: 1.0 }
         };
         let hosts: Vec<Host> = (0..count).map(|index| host(index, draws.next_u64())).collect();
@@ -296,14 +296,14 @@ impl<W: Watch> Group<W> {
                 delay: sampler(&settings.delay),
                 loss: settings.loss,
                 duplicates: settings.duplicates,
-                draws: Draws::new(draws.next_u64()),
+                draws: RequestRng::new(draws.next_u64()),
                 cut: vec![Members::NONE; count],
-                distances: vec![Span::ZERO; count * count],
+                distances: vec![SimDuration::ZERO; count * count],
                 arrivals: if settings.ordered { vec![Time::ZERO; count * count] } else { Vec::new() },
             },
             disks: [&settings.write, &settings.sync, settings.sync_candidate.as_ref().unwrap_or(&settings.sync)]
                 .map(sampler),
-            disk_draws: Draws::new(draws.next_u64()),
+            disk_draws: RequestRng::new(draws.next_u64()),
             rests: settings.rests,
             heartbeat: settings.raft.heartbeat,
             resting: None,
@@ -459,7 +459,7 @@ impl<W: Watch> Group<W> {
     fn rouse(&mut self) {
         let Some(since) = self.resting.take() else { return };
         let every = self.heartbeat.as_nanos();
-        let last = since + Span::from_nanos(self.now.since(since).as_nanos() / every * every);
+        let last = since + SimDuration::from_nanos(self.now.since(since).as_nanos() / every * every);
         for id in Members::first(self.hosts.len()).iter() {
             let heartbeat = self.hosts[id.index()].clock.shows(last);
             self.step(id, Input::Rested(heartbeat));
@@ -483,7 +483,7 @@ impl<W: Watch> Group<W> {
                 match output {
                     Output::Send(to, message) => self.send(id, to, message),
                     Output::Write { write, .. } => match self.disk(id, Disk::Write) {
-                        Span::ZERO => next = Some(Input::Written(write)),
+                        SimDuration::ZERO => next = Some(Input::Written(write)),
                         delay => _ = self.queue.push(self.now + delay, Event::Written { id, write }),
                     },
                     Output::Sync(write) => {
@@ -500,7 +500,7 @@ impl<W: Watch> Group<W> {
     }
 
     /// How long a member's disk takes.
-    fn disk(&mut self, id: MemberId, what: Disk) -> Span {
+    fn disk(&mut self, id: MemberId, what: Disk) -> SimDuration {
         let span = self.disks[what as usize].draw(&mut self.disk_draws);
         match self.hosts[id.index()].disk_slowness {
             1.0 => span,
@@ -588,7 +588,7 @@ impl<W: Watch> Group<W> {
     }
 
     /// What a message takes longer between two members, in both directions.
-    pub fn set_distance(&mut self, one: MemberId, other: MemberId, distance: Span) {
+    pub fn set_distance(&mut self, one: MemberId, other: MemberId, distance: SimDuration) {
         let count = self.hosts.len();
         self.network.distances[one.index() * count + other.index()] = distance;
         self.network.distances[other.index() * count + one.index()] = distance;

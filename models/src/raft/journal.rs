@@ -135,7 +135,7 @@ impl Journal {
 
 #[cfg(test)]
 mod tests {
-    use sim_core::{Draws, Time};
+    use sim_core::{RequestRng, Time};
 
     use super::super::{Configuration, Input, Member, MemberId, Members, Message, Position, Settings};
     use super::*;
@@ -144,7 +144,7 @@ mod tests {
     /// A follower whose disk has three entries of term 1 and is told, in two writes, to replace the last by two of term 2.
     fn overwritten() -> Member {
         let configuration = Configuration::of(Members::first(3));
-        let mut member = Member::new(MemberId(0), Settings::default(), configuration, Draws::new(1));
+        let mut member = Member::new(MemberId(0), Settings::default(), configuration, RequestRng::new(1));
         let mut append = |term, previous, count| {
             let entries = vec![Entry { term, payload: Payload::Blank }; count];
             let message = Message { term, body: Body::Append { previous, entries, commit: 0 } };

@@ -23,7 +23,7 @@
 
 use std::collections::VecDeque;
 
-use sim_core::{Draw, Draws, Span, Time};
+use sim_core::{Draw, RequestRng, SimDuration, Time};
 
 use super::configuration::{Configuration, MemberId, Members};
 use super::journal::{Ballot, Journal, Loss, Undo, WriteId};
@@ -143,7 +143,7 @@ struct Cx<'a> {
 pub struct Member {
     id: MemberId,
     settings: Settings,
-    draws: Draws,
+    draws: RequestRng,
 
     // What the disk keeps.
     ballot: Ballot,
@@ -193,7 +193,7 @@ pub struct Member {
 impl Member {
     /// A member of a group that begins with `configuration`. One that joins later begins with the default: it hears
     /// from the leader who belongs to the group.
-    pub fn new(id: MemberId, settings: Settings, configuration: Configuration, draws: Draws) -> Member {
+    pub fn new(id: MemberId, settings: Settings, configuration: Configuration, draws: RequestRng) -> Member {
         Member {
             id,
             settings,
@@ -379,7 +379,7 @@ impl Member {
     fn await_leader(&mut self, cx: &Cx<'_>) {
         let (shortest, longest) = self.settings.election_timeout;
         let more = self.draws.below((longest - shortest).as_nanos() as usize + 1);
-        self.election_at = cx.now + shortest + Span::from_nanos(more as u64);
+        self.election_at = cx.now + shortest + SimDuration::from_nanos(more as u64);
     }
 
     fn wake(&mut self, cx: &mut Cx<'_>) {

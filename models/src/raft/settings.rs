@@ -2,7 +2,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use super::mutant::Mutant;
 use crate::support::refuse::refuse;
@@ -15,7 +15,7 @@ pub enum Reads {
     Confirmed,
     /// For so long after a quorum has last heard of it, the leader takes that for granted: quicker, and wrong where
     /// clocks run so differently that another leader may be elected meanwhile.
-    Lease(Span),
+    Lease(SimDuration),
 }
 
 /// What all members of a group are set to.
@@ -23,9 +23,9 @@ pub enum Reads {
 #[serde(default, deny_unknown_fields)]
 pub struct Settings {
     /// A member that has not heard of a leader for a time between these two, drawn each time, stands for election.
-    pub election_timeout: (Span, Span),
+    pub election_timeout: (SimDuration, SimDuration),
     /// How often a leader tells that it still leads.
-    pub heartbeat: Span,
+    pub heartbeat: SimDuration,
     /// Whether a member first asks if it would be elected, and raises the term only then: one that was cut off does no
     /// harm when it comes back.
     pub pre_vote: bool,
@@ -56,8 +56,8 @@ pub struct Settings {
 impl Default for Settings {
     fn default() -> Settings {
         Settings {
-            election_timeout: (Span::from_secs(1), Span::from_secs(2)),
-            heartbeat: Span::from_millis(100),
+            election_timeout: (SimDuration::from_secs(1), SimDuration::from_secs(2)),
+            heartbeat: SimDuration::from_millis(100),
             pre_vote: true,
             check_quorum: true,
             wait_on_new_term: false,
@@ -94,7 +94,7 @@ impl Settings {
     pub fn check(&self) -> Result<(), String> {
         let (shortest, longest) = self.election_timeout;
         refuse!(shortest > longest, "election_timeout: {shortest} is longer than {longest}");
-        refuse!(self.heartbeat == Span::ZERO, "heartbeat: a leader cannot tell all the time that it leads");
+        refuse!(self.heartbeat == SimDuration::ZERO, "heartbeat: a leader cannot tell all the time that it leads");
         refuse!(
             self.heartbeat >= shortest,
             "heartbeat: every {} is too rare for members who wait {shortest} for one",

@@ -7,7 +7,7 @@ mod upstream;
 use std::collections::VecDeque;
 
 use sim_core::sim::Cx;
-use sim_core::{Draws, Span, Ticket, Time};
+use sim_core::{EventHandle, RequestRng, SimDuration, Time};
 
 use crate::balance::{Choice, Picked, Settled};
 use crate::chaos::{Message, Side};
@@ -15,7 +15,7 @@ pub use crate::ids::{Call, CallId};
 use crate::ids::{ComponentId, PodId, PolicyId, ReplicaId, SiteId, TaskId, WorkloadId};
 use crate::outcome::Outcome;
 use crate::place::{Place, RegionId};
-use crate::policy::{Admit, Effect, Habit, Memo, Passage, Settle, To, Wake};
+use crate::policy::{Admit, CallContext, CallState, Effect, FastPathHint, Settle, To, Wake};
 use crate::requests::Requests;
 use crate::requests::plan::{CallSite, Position, SitePolicy};
 use crate::requests::setback::{Kind, Repeat};
@@ -40,11 +40,11 @@ pub(crate) struct CallRecord {
     pub(crate) deadline: Time,
     pub(crate) began: Time,
     /// What all further chance in this call derives from.
-    pub(crate) seed: Draws,
+    pub(crate) seed: RequestRng,
     /// The customer's request that it is part of: the same for every attempt, whoever tries again.
-    pub(crate) request: Draws,
+    pub(crate) request: RequestRng,
     /// What its policies and balancer draw from.
-    pub(crate) draws: Draws,
+    pub(crate) draws: RequestRng,
     /// How many layers it has passed and not settled, those above a fork included.
     pub(crate) open: u8,
     /// The layers that are not its own: of a fork, those of the call that it belongs to.
@@ -107,8 +107,8 @@ pub(crate) enum Origin {
 /// What a policy keeps of a call, and the event that it waits for.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Layer {
-    memo: Memo,
-    timer: Option<Ticket>,
+    memo: CallState,
+    timer: Option<EventHandle>,
 }
 
 impl World {
@@ -123,7 +123,7 @@ impl World {
             // What a policy remembered of an earlier passage is over, where one further out tries again.
             *state = Layer::default();
             let admitted = match *habit {
-                Habit::None => {
+                FastPathHint::None => {
                     let admitted = policy.admit(cx.now, &mut passage(id, call, state, &mut self.requests.effects));
                     follow(
                         &mut self.agenda,
@@ -132,8 +132,8 @@ impl World {
                     );
                     admitted
                 }
-                Habit::Passes => Admit::Pass,
-                Habit::Wakes(after) => Admit::PassThenWake(after),
+                FastPathHint::Passes => Admit::Pass,
+                FastPathHint::Wakes(after) => Admit::PassThenWake(after),
             };
             match admitted {
                 Admit::Pass => {}
@@ -186,7 +186,7 @@ impl World {
             };
             replica
         } else if let Origin::Component { to, .. } = call.origin {
-            cx.tell(Fact::Sent { service: site.service, call: id });
+            cx.emit(Fact::Sent { service: site.service, call: id });
             to
         } else {
             service.asked += 1;
@@ -208,13 +208,13 @@ impl World {
                 }
                 return self.settle(cx, id, Outcome::NoBackend);
             };
-            cx.tell(Fact::Sent { service: site.service, call: id });
+            cx.emit(Fact::Sent { service: site.service, call: id });
             call.picked = Some(picked);
             service.replica(call.upstream, picked.backend)
         };
         call.attempts += 1;
         (call.sent, call.in_flight) = (cx.now, true);
-        self.set_out(cx, id, replica);
+        self.dispatch(cx, id, replica);
     }
 
     /// Sends one attempt of a call to the backend that had the last one, whatever the balancer knows of it.
@@ -233,18 +233,18 @@ impl World {
         call.picked = Some(picked);
         call.attempts += 1;
         (call.sent, call.in_flight) = (cx.now, true);
-        cx.tell(Fact::Sent { service: service_id, call: id });
-        self.set_out(cx, id, replica);
+        cx.emit(Fact::Sent { service: service_id, call: id });
+        self.dispatch(cx, id, replica);
     }
 
     /// An attempt sets out for its replica.
     #[inline(always)]
-    pub(super) fn set_out(&mut self, cx: &mut Cx<'_, World>, id: CallId, replica: ReplicaId) {
+    pub(super) fn dispatch(&mut self, cx: &mut Cx<'_, World>, id: CallId, replica: ReplicaId) {
         let (mut call, to) = (&self.requests.calls[id], self.servers[replica].settings.place);
         let route = self.network.route(call.from, to);
         if call.attempts > 1 {
             let by = if let Origin::Fork(..) = call.origin { Repeat::Hedge } else { Repeat::Retry };
-            cx.tell(Fact::Repeated { site: call.site, by });
+            cx.emit(Fact::Repeated { site: call.site, by });
         }
         if call.from.region != to.region {
             self.requests.note_delay(id, Kind::Distance, self.network.round_trip(route));
@@ -256,7 +256,7 @@ impl World {
             return self.carry(cx, message, cx.now);
         }
         let transit = self.transits[route.index()];
-        let mut delay = Span::ZERO;
+        let mut delay = SimDuration::ZERO;
         if let Transit::Drawn = transit {
             let Some(drawn) = self.network.delay(route, &mut seed) else {
                 // Given up by the transport: the caller learns of it as of an answer.
@@ -272,7 +272,7 @@ impl World {
         let task = self.requests.tasks.insert_with(|| TaskRecord::new(call, id, replica, route, start, seed));
         match transit {
             Transit::Fixed(lane) => _ = cx.after_lane(lane, Event::Reach(task)),
-            Transit::Drawn if delay > Span::ZERO => _ = cx.after(delay, Event::Reach(task)),
+            Transit::Drawn if delay > SimDuration::ZERO => _ = cx.after(delay, Event::Reach(task)),
             Transit::Instant | Transit::Drawn => self.reach(cx, task),
         }
     }
@@ -283,7 +283,7 @@ impl World {
         if !self.requests.calls.get(id).is_some_and(|call| call.awaits(attempt)) {
             return self.forget_attempt(cx.now, id, attempt);
         }
-        if outcome == Outcome::Ok && self.fast_path && self.settle_plainly(cx, id) {
+        if outcome == Outcome::Ok && self.fast_path && self.settle_fast_path(cx, id) {
             return;
         }
         if outcome == Outcome::Lost {
@@ -306,7 +306,7 @@ impl World {
             let state = &mut self.requests.layers[first + index];
             let SitePolicy { policy, habit, .. } = &mut site.policies[index];
             let settled = match habit {
-                Habit::Passes | Habit::Wakes(_) if outcome.is_ok() => Settle::Deliver(outcome),
+                FastPathHint::Passes | FastPathHint::Wakes(_) if outcome.is_ok() => Settle::Deliver(outcome),
                 _ => {
                     let settled =
                         policy.settle(cx.now, &mut passage(id, call, state, &mut self.requests.effects), outcome);
@@ -333,7 +333,7 @@ impl World {
                         None
                     };
                     let after = told.unwrap_or(after);
-                    if after == Span::ZERO {
+                    if after == SimDuration::ZERO {
                         self.agenda.push_back(Due::Admit(id, layer));
                     } else {
                         stop_timer(cx, state);
@@ -462,7 +462,7 @@ impl World {
             _ => None,
         };
         let asked_by = if let Origin::Workload(workload) = origin { Some((workload, from.region)) } else { None };
-        cx.tell(Fact::Returned {
+        cx.emit(Fact::Returned {
             site,
             service,
             endpoint,
@@ -496,7 +496,7 @@ impl World {
 impl CallRecord {
     /// A call that begins now, of a customer without a number or a priority.
     #[inline]
-    pub(crate) fn new(origin: Origin, site: SiteId, from: Place, seed: Draws, now: Time) -> CallRecord {
+    pub(crate) fn new(origin: Origin, site: SiteId, from: Place, seed: RequestRng, now: Time) -> CallRecord {
         CallRecord {
             origin,
             site,
@@ -539,8 +539,8 @@ fn passage<'a>(
     call: &'a mut CallRecord,
     layer: &'a mut Layer,
     effects: &'a mut Vec<Effect>,
-) -> Passage<'a> {
-    Passage {
+) -> CallContext<'a> {
+    CallContext {
         id,
         caller: call.caller,
         priority: call.customer.priority,
@@ -594,13 +594,13 @@ impl Requests {
         let first = id.index() * self.depth;
         let mut open = 0;
         for SitePolicy { habit, timer, .. } in &mut self.plan.sites[site].policies {
-            let timer = if let Habit::Wakes(after) = *habit {
+            let timer = if let FastPathHint::Wakes(after) = *habit {
                 let (_, lane) = *timer.get_or_insert_with(|| (after, cx.lane(after)));
                 Some(cx.after_lane(lane, Event::Wake { call: id, layer: open }))
             } else {
                 None
             };
-            self.layers[first + usize::from(open)] = Layer { memo: Memo::default(), timer };
+            self.layers[first + usize::from(open)] = Layer { memo: CallState::default(), timer };
             open += 1;
         }
         self.calls[id].open = open;
@@ -616,7 +616,7 @@ impl Requests {
     }
 
     /// A message arrives after this delay, as an attempt or as its answer.
-    pub(crate) fn arrive_after(&mut self, cx: &mut Cx<'_, World>, message: Message, delay: Span) {
+    pub(crate) fn arrive_after(&mut self, cx: &mut Cx<'_, World>, message: Message, delay: SimDuration) {
         let Message { call: id, attempt, replica, route, seed, answer } = message;
         if let Some(outcome) = answer {
             cx.after(delay, Event::Reply { call: id, attempt, outcome });

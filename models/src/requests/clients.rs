@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 
 use sim_core::dist::Sampler;
 use sim_core::sim::Cx;
-use sim_core::{Draw, Span, Time};
+use sim_core::{Draw, SimDuration, Time};
 
 use super::call::CallRecord;
 use super::workload::{BREATH, Customer, Who};
@@ -26,7 +26,7 @@ use crate::world::{Due, Event, Fact, World};
 
 /// The readings of [`Clients`](crate::traffic::Clients::READINGS), in their order.
 #[derive(Clone, Copy)]
-enum Told {
+enum ClientMetric {
     Connected,
     Fullest,
     Cut,
@@ -37,7 +37,7 @@ enum Told {
 #[derive(Clone)]
 pub struct Clients {
     wait: Sampler,
-    heartbeat: Span,
+    heartbeat: SimDuration,
     /// By client: since when it has been without a connection, if it is.
     away_since: Vec<Option<Time>>,
     /// Those connected to each replica.
@@ -47,7 +47,7 @@ pub struct Clients {
 
 impl Clients {
     /// So many clients, none of them connected yet.
-    pub fn new(count: u32, wait: Sampler, heartbeat: Span) -> Clients {
+    pub fn new(count: u32, wait: Sampler, heartbeat: SimDuration) -> Clients {
         let away_since = vec![Some(Time::ZERO); count as usize];
         Clients { wait, heartbeat, away_since, at: BTreeMap::new(), connected: 0 }
     }
@@ -79,7 +79,7 @@ impl Clients {
 
 impl World {
     /// How long those have been without a connection who have none now, by workload.
-    pub fn clients_away(&self, now: Time) -> impl Iterator<Item = (WorkloadId, Span)> {
+    pub fn clients_away(&self, now: Time) -> impl Iterator<Item = (WorkloadId, SimDuration)> {
         self.requests.workloads().entries().flat_map(move |(workload, of)| {
             let away = of.clients().into_iter().flat_map(|clients| clients.away_since.iter().flatten());
             away.map(move |since| (workload, now.since(*since)))
@@ -91,8 +91,8 @@ impl World {
         for (id, workload) in self.requests.workloads().entries() {
             if let Some(clients) = workload.clients() {
                 let fullest = clients.at.values().map(Vec::len).max().unwrap_or(0);
-                cx.tell(tell(id, Told::Connected, u64::from(clients.connected)));
-                cx.tell(tell(id, Told::Fullest, fullest as u64));
+                cx.emit(tell(id, ClientMetric::Connected, u64::from(clients.connected)));
+                cx.emit(tell(id, ClientMetric::Fullest, fullest as u64));
             }
         }
     }
@@ -109,7 +109,7 @@ impl World {
                 let call = self.requests.begin(cx, || Clients::own(call));
                 match self.place(cx, call).filter(|replica| self.servers[*replica].has_room()) {
                     Some(replica) => self.connect(cx, id, client, replica),
-                    None => self.return_later(cx, id, client, Span::ZERO),
+                    None => self.return_later(cx, id, client, SimDuration::ZERO),
                 }
                 self.requests.calls.remove(call);
             }
@@ -130,13 +130,18 @@ impl World {
         &mut self,
         cx: &mut Cx<'_, World>,
         (id, client): (WorkloadId, Customer),
-        (outcome, latency): (Outcome, Span),
+        (outcome, latency): (Outcome, SimDuration),
         at: Option<ReplicaId>,
     ) {
         // The server may have ended while its answer was on the way, or have got too many others.
         match at.filter(|replica| outcome.is_ok() && self.servers[*replica].has_room()) {
             Some(replica) => self.connect(cx, id, client.user(), replica),
-            None => self.return_later(cx, id, client.user(), if latency == Span::ZERO { BREATH } else { Span::ZERO }),
+            None => self.return_later(
+                cx,
+                id,
+                client.user(),
+                if latency == SimDuration::ZERO { BREATH } else { SimDuration::ZERO },
+            ),
         }
     }
 
@@ -146,8 +151,8 @@ impl World {
         let connected = clients.connected;
         self.servers.connect(to);
         if cx.now > Time::ZERO {
-            cx.tell(tell(id, Told::Connected, u64::from(connected)));
-            cx.tell(tell(id, Told::Away, cx.now.since(since).as_nanos()));
+            cx.emit(tell(id, ClientMetric::Connected, u64::from(connected)));
+            cx.emit(tell(id, ClientMetric::Away, cx.now.since(since).as_nanos()));
         }
     }
 
@@ -166,11 +171,12 @@ impl World {
             if cut.is_empty() {
                 continue;
             }
-            cx.tell(tell(id, Told::Connected, u64::from(clients.connected)));
-            cx.tell(tell(id, Told::Cut, cut.len() as u64));
+            cx.emit(tell(id, ClientMetric::Connected, u64::from(clients.connected)));
+            cx.emit(tell(id, ClientMetric::Cut, cut.len() as u64));
             self.servers.disconnect_clients(of, cut.len() as u32);
             for client in cut {
-                let noticed = if silently { heartbeat.scale(self.requests.next_seed(id).unit()) } else { Span::ZERO };
+                let noticed =
+                    if silently { heartbeat.scale(self.requests.next_seed(id).unit()) } else { SimDuration::ZERO };
                 self.return_later(cx, id, client, noticed);
             }
         }
@@ -178,13 +184,13 @@ impl World {
     }
 
     /// A client without a connection asks for one when it has waited, and for so long besides.
-    fn return_later(&mut self, cx: &mut Cx<'_, World>, id: WorkloadId, client: u32, besides: Span) {
+    fn return_later(&mut self, cx: &mut Cx<'_, World>, id: WorkloadId, client: u32, besides: SimDuration) {
         let mut seed = self.requests.next_seed(id);
         let clients = self.requests.workloads[id].clients().expect("only clients come back");
         cx.after(clients.wait.draw(&mut seed) + besides, Event::Think { workload: id, user: client });
     }
 }
 
-fn tell(workload: WorkloadId, what: Told, value: u64) -> Fact {
+fn tell(workload: WorkloadId, what: ClientMetric, value: u64) -> Fact {
     Fact::Client { workload, reading: what as u8, value }
 }

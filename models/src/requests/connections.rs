@@ -170,9 +170,9 @@ impl World {
         let Replica { backend, upstream, .. } = self.servers[over.to];
         (call.upstream, call.picked) = (upstream, Some(self.servers.pool_of(over.to).count(cx.now, backend)));
         self.servers[over.service].asked += 1;
-        cx.tell(Fact::Sent { service: over.service, call: id });
+        cx.emit(Fact::Sent { service: over.service, call: id });
         (call.sent, call.in_flight) = (cx.now, true);
-        self.set_out(cx, id, over.to);
+        self.dispatch(cx, id, over.to);
     }
 
     /// A request that has come over a connection is in its place, where places are limited.

@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use self::call::{CallRecord, Layer};
 use self::connections::Connections;
 use self::plan::Plan;
-use self::setback::{Setback, Trail};
+use self::setback::{DegradationCause, Trail};
 use self::task::TaskRecord;
 use self::workload::Workload;
 use crate::balance::{BackendId, Picked};
@@ -54,7 +54,7 @@ pub(crate) struct Requests {
     /// For each call's slot, what it has met.
     trails: Vec<Trail>,
     /// Attempts that have failed since the last census, whether a customer was served badly, and customers' requests until then.
-    failures: BTreeMap<(SiteId, Setback), u64>,
+    failures: BTreeMap<(SiteId, DegradationCause), u64>,
     is_troubled: bool,
     begun_at_census: u64,
     /// Keys that customers have added, whatever their workload.

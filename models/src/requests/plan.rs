@@ -4,12 +4,12 @@
 
 use sim_core::dist::Sampler;
 use sim_core::stats::answers::Skill;
-use sim_core::{Draws, KeySampler, Lane, Span};
+use sim_core::{KeySampler, Lane, RequestRng, SimDuration};
 
 use crate::ids::{ComponentId, ServiceId};
 pub use crate::ids::{EndpointId, PolicyId, SiteId};
 use crate::outcome::Outcome;
-use crate::policy::{Habit, Policy};
+use crate::policy::{FastPathHint, Policy};
 use crate::support::table::Table;
 
 /// An operation's position in the world's [`Plan`].
@@ -136,7 +136,7 @@ pub(crate) enum Op {
         does: u8,
         before: u32,
     },
-    Door {
+    AwaitAdmission {
         behind: Position,
     },
     Leave,
@@ -177,7 +177,7 @@ const KEYS: u64 = 1 << 35;
 impl Asks {
     /// The key of a call that follows from a request with this one.
     #[inline]
-    pub(crate) fn key(&self, own: u64, seed: Draws, new: &mut u64) -> u64 {
+    pub(crate) fn key(&self, own: u64, seed: RequestRng, new: &mut u64) -> u64 {
         match self {
             Asks::Another(keys) => keys.draw(&mut seed.branch(KEYS), new),
             Asks::Own | Asks::EachShard => own,
@@ -197,9 +197,9 @@ impl CallSite {
 pub(crate) struct SitePolicy {
     pub(crate) policy: Box<dyn Policy>,
     /// What it does to calls that go well.
-    pub(crate) habit: Habit,
+    pub(crate) habit: FastPathHint,
     /// The span for which it first asked to be woken, and the lane of that span.
-    pub(crate) timer: Option<(Span, Lane)>,
+    pub(crate) timer: Option<(SimDuration, Lane)>,
 }
 
 impl SitePolicy {
@@ -208,7 +208,7 @@ impl SitePolicy {
     }
 
     fn has_habit(&self) -> bool {
-        self.habit != Habit::None
+        self.habit != FastPathHint::None
     }
 }
 
@@ -324,7 +324,7 @@ impl Plan {
         self.ops.push(Op::End);
         self.append(steps);
         self.ops.push(Op::Leave);
-        self.ops[enter + 1] = Op::Door { behind: self.position() };
+        self.ops[enter + 1] = Op::AwaitAdmission { behind: self.position() };
         // What is inside of an inner use has been marked by it.
         self.entered.resize(self.ops.len(), None);
         self.entered[enter + 1..].iter_mut().for_each(|inside| _ = inside.get_or_insert(enter as Position));

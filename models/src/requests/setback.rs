@@ -11,7 +11,7 @@
 mod census;
 
 use sim_core::sim::Cx;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 pub use census::{Held, Holder, Lines};
 
@@ -87,7 +87,7 @@ pub enum Part {
 
 /// What went wrong, where, and on whose behalf.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Setback {
+pub struct DegradationCause {
     /// What.
     pub kind: Kind,
     /// Where.
@@ -111,7 +111,7 @@ labelled! {
 }
 
 /// Time that was lost, and to what; the longer is the greater.
-type Delay = (Span, Setback);
+type Delay = (SimDuration, DegradationCause);
 
 /// The things that have cost the most time; a fifth gets in only if it costs more at once than one of them.
 type Lost = [Option<Delay>; 4];
@@ -122,13 +122,13 @@ pub(super) struct Trail {
     /// Whose: its slot goes to others.
     call: Option<CallId>,
     /// What spoilt the first attempt that failed. All below is of the present attempt.
-    first: Option<Setback>,
+    first: Option<DegradationCause>,
     /// What it fails of, unless it goes on.
-    failing: Option<Setback>,
+    failing: Option<DegradationCause>,
 
     lost: Lost,
     /// What it waits for, and since when.
-    waiting: Option<(Time, Setback)>,
+    waiting: Option<(Time, DegradationCause)>,
     /// The calls of its present step, and what the last to end has met: that is the one that it has waited for.
     calls: Vec<CallId>,
     heard: Option<Delay>,
@@ -155,7 +155,7 @@ impl Trail {
 /// Many calls that each lose a little to the same thing add up.
 fn add(lost: &mut Lost, (span, setback): Delay) {
     if let Some((sum, _)) =
-        lost.iter_mut().flatten().find(|(_, known)| Setback { site: setback.site, ..*known } == setback)
+        lost.iter_mut().flatten().find(|(_, known)| DegradationCause { site: setback.site, ..*known } == setback)
     {
         *sum += span;
     } else if let Some(least) = lost.iter_mut().min() {
@@ -190,15 +190,15 @@ impl Requests {
     }
 
     /// Something of this kind at the service that a call goes to.
-    fn setback(&self, id: CallId, kind: Kind) -> Setback {
+    fn setback(&self, id: CallId, kind: Kind) -> DegradationCause {
         let site = self.calls[id].site;
-        Setback { kind, at: Part::Service(self.plan.sites[site].service), site: Some(site), version: None }
+        DegradationCause { kind, at: Part::Service(self.plan.sites[site].service), site: Some(site), version: None }
     }
 
     /// A call loses so much time.
     #[cold]
-    pub(crate) fn note_delay(&mut self, id: CallId, kind: Kind, span: Span) {
-        if span > Span::ZERO && self.calls.get(id).is_some() {
+    pub(crate) fn note_delay(&mut self, id: CallId, kind: Kind, span: SimDuration) {
+        if span > SimDuration::ZERO && self.calls.get(id).is_some() {
             let setback = self.setback(id, kind);
             add(&mut self.trail_mut(id).lost, (span, setback));
         }
@@ -259,13 +259,13 @@ impl Requests {
     }
 
     /// The same, if that explains how long it has taken.
-    fn held_up_by(&self, now: Time, id: CallId) -> Option<Setback> {
+    fn held_up_by(&self, now: Time, id: CallId) -> Option<DegradationCause> {
         let taken = now.since(self.calls[id].began);
         self.delay(now, id).filter(|(lost, _)| *lost >= taken / EXPLAINS).map(|(_, setback)| setback)
     }
 
     /// Why a call has taken as long as it has.
-    pub(crate) fn slow_of(&self, now: Time, id: CallId) -> Setback {
+    pub(crate) fn slow_of(&self, now: Time, id: CallId) -> DegradationCause {
         self.held_up_by(now, id).unwrap_or_else(|| {
             let most = |(span, _): &Delay| *span >= now.since(self.calls[id].began) / 2;
             let below = self.trail(id).and_then(|trail| trail.longest).filter(most);
@@ -275,7 +275,7 @@ impl Requests {
 
     /// A call is over: a customer who was served badly is told of, a task that waits for it learns what it met.
     #[inline(always)]
-    pub(super) fn note_end(&mut self, cx: &mut Cx<'_, World>, id: CallId, origin: Origin, end: (Outcome, Span)) {
+    pub(super) fn note_end(&mut self, cx: &mut Cx<'_, World>, id: CallId, origin: Origin, end: (Outcome, SimDuration)) {
         let (outcome, latency) = end;
         match origin {
             Origin::Workload(workload) if !outcome.is_served() || latency > self.workloads[workload].limit => {
@@ -294,20 +294,20 @@ impl Requests {
         cx: &mut Cx<'_, World>,
         id: CallId,
         of: WorkloadId,
-        (outcome, latency): (Outcome, Span),
+        (outcome, latency): (Outcome, SimDuration),
     ) {
         let setback = self.failed_of(id, outcome).unwrap_or_else(|| self.slow_of(cx.now, id));
         let customer = (of, self.calls[id].from.region);
-        cx.tell(Fact::ServedBadly { customer, failed: !outcome.is_served(), latency, setback });
+        cx.emit(Fact::ServedBadly { customer, failed: !outcome.is_served(), latency, setback });
         self.is_troubled = true;
     }
 
-    fn failed_of(&self, id: CallId, outcome: Outcome) -> Option<Setback> {
+    fn failed_of(&self, id: CallId, outcome: Outcome) -> Option<DegradationCause> {
         self.trail(id).filter(|_| !outcome.is_served())?.first
     }
 
     #[inline(never)]
-    fn hand_up(&mut self, now: Time, id: CallId, to: TaskId, (outcome, latency): (Outcome, Span)) {
+    fn hand_up(&mut self, now: Time, id: CallId, to: TaskId, (outcome, latency): (Outcome, SimDuration)) {
         let Some(parent) = self.waiting_for(to) else { return };
         let failure = self.failed_of(id, outcome);
         // A fallback would not have been asked, had the first choice not failed.
@@ -325,9 +325,9 @@ impl Requests {
 
 /// What a task meets on its server.
 #[derive(Clone, Copy)]
-pub(super) enum Meets {
+pub(super) enum WaitOrFailure {
     /// It loses so much time.
-    Delay(Kind, Span),
+    Delay(Kind, SimDuration),
     /// It loses the time from then on until it goes on.
     Wait(Kind, Time),
     /// It fails.
@@ -337,47 +337,49 @@ pub(super) enum Meets {
 impl World {
     /// A task meets something: at the component whose door it is at, or else at its server.
     #[inline(never)]
-    pub(super) fn note(&mut self, id: TaskId, meets: Meets, component: Option<ComponentId>) {
+    pub(super) fn note(&mut self, id: TaskId, meets: WaitOrFailure, component: Option<ComponentId>) {
         let Some(call) = self.requests.waiting_for(id) else { return };
-        let (Meets::Delay(kind, _) | Meets::Wait(kind, _) | Meets::Failure(kind)) = meets;
+        let (WaitOrFailure::Delay(kind, _) | WaitOrFailure::Wait(kind, _) | WaitOrFailure::Failure(kind)) = meets;
         let mut setback = self.setback_on(self.requests.tasks[id].replica, kind);
         setback.at = component.map_or(setback.at, Part::Component);
         setback.site = Some(self.requests.calls[call].site);
         let trail = self.requests.trail_mut(call);
         match meets {
-            Meets::Delay(_, span) => add(&mut trail.lost, (span, setback)),
-            Meets::Wait(_, since) => (trail.lost, trail.waiting) = (trail.lost_until(since), Some((since, setback))),
-            Meets::Failure(_) => _ = trail.failing.get_or_insert(setback),
+            WaitOrFailure::Delay(_, span) => add(&mut trail.lost, (span, setback)),
+            WaitOrFailure::Wait(_, since) => {
+                (trail.lost, trail.waiting) = (trail.lost_until(since), Some((since, setback)))
+            }
+            WaitOrFailure::Failure(_) => _ = trail.failing.get_or_insert(setback),
         }
     }
 
     /// A step of a task takes so long instead of what is usual.
     #[inline]
-    pub(super) fn note_longer(&mut self, id: TaskId, kind: Kind, usual: Span, takes: Span) {
+    pub(super) fn note_longer(&mut self, id: TaskId, kind: Kind, usual: SimDuration, takes: SimDuration) {
         if takes > usual {
-            self.note(id, Meets::Delay(kind, takes.saturating_sub(usual)), None);
+            self.note(id, WaitOrFailure::Delay(kind, takes.saturating_sub(usual)), None);
         }
     }
 
     /// A task could go on, but its program stands still or has stood.
     #[cold]
     pub(super) fn note_held(&mut self, now: Time, id: TaskId) {
-        self.note(id, Meets::Wait(Kind::Paused, now), None);
+        self.note(id, WaitOrFailure::Wait(Kind::Paused, now), None);
     }
 
     /// Something of this kind on a replica. No line moves in front of a program that stands still.
-    fn setback_on(&self, id: ReplicaId, kind: Kind) -> Setback {
+    fn setback_on(&self, id: ReplicaId, kind: Kind) -> DegradationCause {
         let replica = &self.servers[id];
         let kind =
             if replica.is_paused() && matches!(kind, Kind::Queue | Kind::FullQueue) { Kind::Paused } else { kind };
         let is_own = matches!(kind, Kind::Error | Kind::SlowServer) && self.servers[replica.service].versions.is_some();
         let version = replica.pod.filter(|_| is_own).and_then(|pod| self.cluster.pod(pod)).map(|pod| pod.replica_set);
-        Setback { kind, at: Part::Service(replica.service), site: None, version }
+        DegradationCause { kind, at: Part::Service(replica.service), site: None, version }
     }
 
     /// A message of a call travels for so long: beyond a whole round trip that is more than jitter.
     #[inline]
-    pub(crate) fn note_transit(&mut self, id: CallId, route: Route, delay: Span) {
+    pub(crate) fn note_transit(&mut self, id: CallId, route: Route, delay: SimDuration) {
         let usual = self.network.round_trip(route);
         if delay > usual {
             self.requests.note_delay(id, Kind::Network, delay.saturating_sub(usual / 2));
@@ -388,7 +390,7 @@ impl World {
     #[cold]
     pub(super) fn note_answer(&mut self, id: TaskId, outcome: Outcome) {
         if let Some(kind) = told_by(outcome) {
-            self.note(id, Meets::Failure(kind), None);
+            self.note(id, WaitOrFailure::Failure(kind), None);
         }
     }
 
@@ -399,7 +401,7 @@ impl World {
         let trail = requests.trail_mut(id);
         // Who fails at the door of a component, and not for want of time, was turned away by it.
         let door = trail.waiting.map(|(_, setback)| setback).filter(|setback| setback.kind == Kind::Wait);
-        let (door, failing) = (door.map(|door| Setback { kind: Kind::Rejected, ..door }), trail.failing);
+        let (door, failing) = (door.map(|door| DegradationCause { kind: Kind::Rejected, ..door }), trail.failing);
         let setback = match told_by(outcome) {
             Some(Kind::Reset) => requests.setback(id, Kind::Reset),
             Some(kind) => door.or(failing).unwrap_or_else(|| requests.setback(id, kind)),
@@ -430,3 +432,7 @@ fn told_by(outcome: Outcome) -> Option<Kind> {
         _ => Kind::Error,
     })
 }
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `DegradationCause`")]
+pub use self::DegradationCause as Setback;

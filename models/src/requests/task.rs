@@ -5,9 +5,9 @@ mod hearing;
 mod plain;
 mod uses;
 
-use hearing::{Heard, Hearing};
+use hearing::{Heard, JoinState};
 use sim_core::sim::Cx;
-use sim_core::{Draw, Draws, Span, Time};
+use sim_core::{Draw, RequestRng, SimDuration, Time};
 
 use crate::ids::{CallId, ReplicaId, ServiceId, SiteId, WorkloadId};
 pub use crate::ids::{Task, TaskId};
@@ -17,7 +17,7 @@ use crate::place::{Reachability, RegionId};
 use crate::requests::Requests;
 use crate::requests::call::{CallRecord, Origin};
 use crate::requests::plan::{Asks, By, CallSite, Op, Position, Wanted};
-use crate::requests::setback::{Kind, Meets};
+use crate::requests::setback::{Kind, WaitOrFailure};
 use crate::requests::workload::Customer;
 use crate::service::Processor;
 use crate::world::{Due, Event, Fact, IN_FLIGHT_MAX, World};
@@ -40,7 +40,7 @@ pub(crate) struct TaskRecord {
     route: Route,
     at: Position,
     /// What it has of its present calls.
-    hearing: Hearing,
+    hearing: JoinState,
     /// Whether it is using the processor.
     working: bool,
     /// Whether it waits for a worker.
@@ -57,11 +57,11 @@ pub(crate) struct TaskRecord {
     deadline: Time,
     reached: Time,
     /// What the calls it makes derive their chance from.
-    seed: Draws,
+    seed: RequestRng,
     /// The customer's request that it is part of.
-    request: Draws,
+    request: RequestRng,
     /// What its own work is drawn from.
-    pub(crate) draws: Draws,
+    pub(crate) draws: RequestRng,
 }
 
 impl TaskRecord {
@@ -72,7 +72,7 @@ impl TaskRecord {
         replica: ReplicaId,
         route: Route,
         at: Position,
-        seed: Draws,
+        seed: RequestRng,
     ) -> TaskRecord {
         TaskRecord {
             call: id,
@@ -80,7 +80,7 @@ impl TaskRecord {
             replica,
             route,
             at,
-            hearing: Hearing::default(),
+            hearing: JoinState::default(),
             working: false,
             in_line: false,
             quality: Outcome::Ok,
@@ -115,7 +115,7 @@ impl TaskRecord {
     }
 
     /// The chance that decides whether an answer is right, by which of its endpoint's judgements that is.
-    fn judgement(&self, number: u32) -> Draws {
+    fn judgement(&self, number: u32) -> RequestRng {
         self.seed.branch(JUDGEMENT | u64::from(number))
     }
 
@@ -178,7 +178,7 @@ impl World {
         let task = &mut self.requests.tasks[id];
         task.reached = cx.now;
         self.servers[task.replica].reached += 1;
-        if !(self.fast_path && self.begin_plainly(cx, id)) {
+        if !(self.fast_path && self.start_fast_path(cx, id)) {
             self.receive(cx, id);
         }
     }
@@ -202,21 +202,21 @@ impl World {
         if replica.held_max != u32::MAX && replica.held() >= replica.held_max {
             return match service.settings.connections.is_some_and(|most| replica.connected + replica.held() >= most) {
                 true => {
-                    self.note(id, Meets::Failure(Kind::NoConnection), None);
+                    self.note(id, WaitOrFailure::Failure(Kind::NoConnection), None);
                     self.answer(cx, id, Outcome::Refused);
                 }
                 false => self.run_out_of_memory(cx, id),
             };
         }
         if replica.has_free_worker() && !replica.is_paused() {
-            return self.take_up(cx, id);
+            return self.start_task(cx, id);
         }
         task.in_line = true;
         if replica.line.len() >= replica.room() {
             let least = match replica.line.make_room(task.customer.priority) {
                 Some(least) => {
                     replica.line.push(id, task.customer.priority);
-                    self.note(id, Meets::Wait(Kind::Queue, cx.now), None);
+                    self.note(id, WaitOrFailure::Wait(Kind::Queue, cx.now), None);
                     least
                 }
                 None => id,
@@ -225,12 +225,12 @@ impl World {
         }
         replica.line.push(id, task.customer.priority);
         service.levels.waiting.rise(cx.now);
-        self.note(id, Meets::Wait(Kind::Queue, cx.now), None);
+        self.note(id, WaitOrFailure::Wait(Kind::Queue, cx.now), None);
     }
 
     /// A worker takes a task up.
     #[inline]
-    fn take_up(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
+    fn start_task(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
         let task = &mut self.requests.tasks[id];
         task.in_line = false;
         let (replica, service) = self.servers.with_service(task.replica);
@@ -238,7 +238,7 @@ impl World {
         replica.taken += 1;
         service.levels.busy.rise(cx.now);
         let (service, replica, waited) = (replica.service, task.replica, cx.now.since(task.reached));
-        cx.tell(Fact::Started { service, replica, call: task.call, waited });
+        cx.emit(Fact::Started { service, replica, call: task.call, waited });
         self.run(cx, id);
     }
 
@@ -313,7 +313,7 @@ impl World {
                         return;
                     }
                 }
-                Op::Door { .. } => unreachable!("who waits at a door is told when to go on"),
+                Op::AwaitAdmission { .. } => unreachable!("who waits at a door is told when to go on"),
                 Op::End => {
                     let replica = &mut self.servers[task.replica];
                     // A script is for requests: probes do not use it up.
@@ -340,7 +340,7 @@ impl World {
 
     /// The processor begins a piece of work.
     #[inline]
-    fn work(&mut self, cx: &mut Cx<'_, World>, id: TaskId, usual: Span) {
+    fn work(&mut self, cx: &mut Cx<'_, World>, id: TaskId, usual: SimDuration) {
         let task = &mut self.requests.tasks[id];
         let (replica, service) = self.servers.with_service(task.replica);
         let crowded = usual + service.settings.contention * u64::from(replica.busy - 1);
@@ -360,7 +360,7 @@ impl World {
                 sharing.join(cx.now, id, work);
                 let of = task.replica;
                 self.servers.share_on(cx, of);
-                self.note(id, Meets::Wait(Kind::Contention, cx.now + work), None);
+                self.note(id, WaitOrFailure::Wait(Kind::Contention, cx.now + work), None);
             }
         }
         self.note_longer(id, Kind::Contention, usual, crowded);
@@ -378,7 +378,7 @@ impl World {
         }
         let task = &mut self.requests.tasks[id];
         task.at += 1;
-        if works && self.fast_path && self.end_plainly(cx, id) {
+        if works && self.fast_path && self.finish_fast_path(cx, id) {
             return;
         }
         let task = &mut self.requests.tasks[id];
@@ -413,7 +413,7 @@ impl World {
             unreachable!("the others make one call at a time")
         };
         let calls = sites.len() as u16;
-        task.hearing = Hearing::of(calls, needed);
+        task.hearing = JoinState::of(calls, needed);
         let (task, before) = (*task, *before);
         for arm in 0..calls {
             let Op::Call { sites, .. } = &self.requests.plan.ops[task.at as usize] else { unreachable!("as above") };
@@ -440,7 +440,7 @@ impl World {
             ..CallRecord::new(Origin::Task(id, task.at), site, from, seed, now)
         });
         let (parent, number) = (Some(task.call), seed.number());
-        cx.tell(Fact::Called { site, service, customer: None, call, parent, number });
+        cx.emit(Fact::Called { site, service, customer: None, call, parent, number });
         self.requests.note_call(id, call);
         self.agenda.push_back(Due::Admit(call, 0));
     }
@@ -471,7 +471,7 @@ impl World {
             return self.finish_task(cx, id, Outcome::Dependency);
         }
         task.lower(Outcome::Degraded);
-        task.hearing = Hearing::default();
+        task.hearing = JoinState::default();
         task.at += 1;
         self.run(cx, id);
     }
@@ -503,7 +503,7 @@ impl World {
         match task.hear((sites, wanted, *before), site, answer) {
             Heard::TooLittle => {}
             Heard::Enough => {
-                task.hearing = Hearing::default();
+                task.hearing = JoinState::default();
                 task.at += 1;
                 self.run(cx, id);
             }
@@ -565,7 +565,7 @@ impl World {
             {
                 self.answer(cx, next, Outcome::Shed);
             } else {
-                self.take_up(cx, next);
+                self.start_task(cx, next);
                 return true;
             }
         }
@@ -575,9 +575,9 @@ impl World {
     /// Reads the gauges, and the CPU for balancers that look at it.
     pub(crate) fn sample(&mut self, cx: &mut Cx<'_, World>) {
         // What is counted belongs to the time before, which ends with the gauges.
-        self.reports().for_each(|fact| cx.tell(fact));
+        self.reports().for_each(|fact| cx.emit(fact));
         self.take_census(cx);
-        self.gauges(cx.now).for_each(|fact| cx.tell(fact));
+        self.gauges(cx.now).for_each(|fact| cx.emit(fact));
         if cx.now > Time::ZERO {
             self.servers.read_signals(cx.now, self.sample_every);
         }

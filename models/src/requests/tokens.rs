@@ -5,7 +5,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::dist::{Distribution, Recordings, Sampler};
-use sim_core::{Draws, Span};
+use sim_core::{RequestRng, SimDuration};
 
 use crate::support::refuse::refuse;
 
@@ -21,7 +21,7 @@ pub struct Tokens {
 }
 
 /// The length that stands for a token where a distribution is one of lengths.
-const TOKEN: Span = Span::from_millis(1);
+const TOKEN: SimDuration = SimDuration::from_millis(1);
 
 impl Tokens {
     /// Of a prompt, as people chatted in Azure in 2023.
@@ -59,7 +59,7 @@ impl Lengths {
     }
 
     /// Those of a request, the prompt first.
-    pub(super) fn of(&self, request: Draws) -> (u32, u32) {
+    pub(super) fn of(&self, request: RequestRng) -> (u32, u32) {
         let mut draws = request.branch(TOKENS);
         let mut count = |sampler: &Sampler| {
             let tokens = (sampler.draw(&mut draws).as_nanos() + TOKEN.as_nanos() / 2) / TOKEN.as_nanos();

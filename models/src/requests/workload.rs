@@ -6,7 +6,7 @@
 
 use sim_core::dist::Sampler;
 use sim_core::sim::Cx;
-use sim_core::{Draw, Draws, KeySampler, Rng, Span, Time};
+use sim_core::{Draw, KeySampler, RequestRng, Rng, SimDuration, Time};
 
 pub use crate::ids::WorkloadId;
 use crate::ids::{InjectionId, SiteId};
@@ -21,14 +21,14 @@ use crate::world::{Event, Fact, World};
 
 /// The least that a user takes who was answered in no time at all, by a refusal, say. A user who takes
 /// no time either would ask for ever at one instant.
-pub(super) const BREATH: Span = Span::from_millis(1);
+pub(super) const BREATH: SimDuration = SimDuration::from_millis(1);
 
 /// Keeps the chance of whether somebody stays apart from that of the request before.
 const VISIT: u64 = 1 << 34;
 
 /// The part of a request's chance that says whom it brings along under another load, and the time within which they come.
 const LOAD: u64 = (1 << 34) + 1;
-const BROUGHT_WITHIN: Span = Span::from_secs(1);
+const BROUGHT_WITHIN: SimDuration = SimDuration::from_secs(1);
 
 /// On whose behalf a call is made. It goes along with all calls further down.
 #[derive(Clone, Copy, Debug)]
@@ -90,7 +90,7 @@ pub struct Workload {
     /// How likely somebody stays who has an answer, and how long they think.
     stays: Option<(f64, Sampler)>,
     /// How soon a good answer comes.
-    pub(super) limit: Span,
+    pub(super) limit: SimDuration,
     /// The shares that people have turned it to; the last counts.
     loads: Vec<(InjectionId, f64)>,
 }
@@ -157,7 +157,7 @@ impl<T: Copy> Shares<T> {
     }
 
     /// One of them; draws nothing when there is no choice.
-    pub(crate) fn pick(&self, draws: &mut Draws) -> T {
+    pub(crate) fn pick(&self, draws: &mut RequestRng) -> T {
         let (last, others) = self.0.split_last().expect("shares are never empty");
         if others.is_empty() {
             return last.1;
@@ -184,7 +184,7 @@ impl Workload {
             works,
             lengths: Lengths::default(),
             stays: None,
-            limit: Span::MAX,
+            limit: SimDuration::MAX,
             loads: Vec::new(),
         }
     }
@@ -215,7 +215,7 @@ impl Workload {
     }
 
     /// Answers that take longer than this are late, and it is told why.
-    pub fn with_limit(self, limit: Span) -> Workload {
+    pub fn with_limit(self, limit: SimDuration) -> Workload {
         Workload { limit, ..self }
     }
 
@@ -243,7 +243,7 @@ impl Workload {
 
     /// What a customer asks for, from where, and with which key; new ones are counted in `new_keys`.
     #[inline(always)]
-    pub(super) fn call(&self, id: WorkloadId, who: Who, seed: Draws, now: Time, new_keys: &mut u64) -> CallRecord {
+    pub(super) fn call(&self, id: WorkloadId, who: Who, seed: RequestRng, now: Time, new_keys: &mut u64) -> CallRecord {
         let mut draws = seed.branch(0);
         let region = self.origins.pick(&mut draws);
         let site = self.targets.pick(&mut draws);
@@ -281,11 +281,11 @@ impl World {
 
     /// Whether a customer comes, now that the load is turned up or down; those whom it brings along are scheduled.
     #[cold]
-    fn comes_under_load(&self, cx: &mut Cx<'_, World>, workload: WorkloadId, seed: Draws) -> bool {
+    fn comes_under_load(&self, cx: &mut Cx<'_, World>, workload: WorkloadId, seed: RequestRng) -> bool {
         let mut draws = seed.branch(LOAD);
         let coming = (self.load(workload) + draws.unit()) as u32;
         for _ in 1..coming {
-            let seed = Draws::new(draws.next_u64());
+            let seed = RequestRng::new(draws.next_u64());
             cx.after(BROUGHT_WITHIN.scale(draws.unit()), Event::AskAgain { workload, seed });
         }
         coming > 0
@@ -297,7 +297,7 @@ impl World {
     }
 
     /// A customer's request begins.
-    pub(crate) fn ask(&mut self, cx: &mut Cx<'_, World>, id: WorkloadId, who: Who, seed: Draws) {
+    pub(crate) fn ask(&mut self, cx: &mut Cx<'_, World>, id: WorkloadId, who: Who, seed: RequestRng) {
         let workload = &mut self.requests.workloads[id];
         let call = workload.call(id, who, seed, cx.now, &mut self.requests.new_keys);
         workload.asked += 1;
@@ -308,8 +308,8 @@ impl World {
         let call = if has_clients { Clients::own(call) } else { call };
         let (site, customer, number) = (call.site, Some((id, call.from.region)), call.seed.number());
         let call = self.requests.begin(cx, || call);
-        cx.tell(Fact::Called { site, service, customer, call, parent: None, number });
-        if is_plain { self.ask_plainly(cx, call) } else { self.admit(cx, call, 0) }
+        cx.emit(Fact::Called { site, service, customer, call, parent: None, number });
+        if is_plain { self.dispatch_fast_path(cx, call) } else { self.admit(cx, call, 0) }
     }
 }
 
@@ -336,19 +336,19 @@ impl Requests {
                 cx.at(first, Event::Arrive(id));
             }
             if let Source::Closed { users, .. } = self.workloads[id].source {
-                (0..users).for_each(|user| self.think(cx, id, user, Span::ZERO));
+                (0..users).for_each(|user| self.think(cx, id, user, SimDuration::ZERO));
             }
         }
     }
 
     /// What the request cost that is behind a call, as it was recorded.
-    pub(crate) fn recorded_work(&self, of: Customer) -> Span {
+    pub(crate) fn recorded_work(&self, of: Customer) -> SimDuration {
         let work = of.recorded().and_then(|number| self.workloads[of.workload].works.get(number));
         work.expect("recorded work is asked for only where a recording brings it")
     }
 
     /// How many tokens the prompt and the answer have of a customer's request. Who only probes asks for a single one.
-    pub(crate) fn tokens(&self, of: Customer, request: Draws) -> (u32, u32) {
+    pub(crate) fn tokens(&self, of: Customer, request: RequestRng) -> (u32, u32) {
         if of.workload == Customer::NOBODY.workload {
             return (1, 1);
         }
@@ -358,8 +358,8 @@ impl Requests {
 
     /// The number of the next request of a workload.
     #[inline(always)]
-    pub(crate) fn next_seed(&mut self, of: WorkloadId) -> Draws {
-        Draws::new(self.workloads[of].requests.next_u64())
+    pub(crate) fn next_seed(&mut self, of: WorkloadId) -> RequestRng {
+        RequestRng::new(self.workloads[of].requests.next_u64())
     }
 
     /// A customer has the answer to a request of this number: who waits for answers thinks, and asks again.
@@ -369,16 +369,23 @@ impl Requests {
         cx: &mut Cx<'_, World>,
         id: WorkloadId,
         customer: Customer,
-        latency: Span,
-        seed: Draws,
+        latency: SimDuration,
+        seed: RequestRng,
     ) {
         let workload = &self.workloads[id];
         if workload.stays.is_some() || matches!(workload.source, Source::Closed { .. }) {
-            self.stay(cx, id, customer, if latency == Span::ZERO { BREATH } else { Span::ZERO }, seed);
+            self.stay(cx, id, customer, if latency == SimDuration::ZERO { BREATH } else { SimDuration::ZERO }, seed);
         }
     }
 
-    fn stay(&mut self, cx: &mut Cx<'_, World>, id: WorkloadId, customer: Customer, least: Span, seed: Draws) {
+    fn stay(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        id: WorkloadId,
+        customer: Customer,
+        least: SimDuration,
+        seed: RequestRng,
+    ) {
         let Some((stay, think)) = &self.workloads[id].stays else {
             return self.think(cx, id, customer.user(), least);
         };
@@ -389,7 +396,7 @@ impl Requests {
         }
     }
 
-    fn think(&mut self, cx: &mut Cx<'_, World>, id: WorkloadId, user: u32, least: Span) {
+    fn think(&mut self, cx: &mut Cx<'_, World>, id: WorkloadId, user: u32, least: SimDuration) {
         let workload = &mut self.workloads[id];
         let Source::Closed { think, .. } = &workload.source else { unreachable!("only closed workloads think") };
         let span = think.draw(&mut workload.requests).max(least);

@@ -6,7 +6,7 @@
 //! A replica without effects has no condition, which is what the hot path looks at.
 
 use sim_core::sim::Cx;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::{Processor, Replica, ReplicaSettings, Servers, ServiceSettings};
 use crate::chaos::{ClockSkew, Script};
@@ -47,9 +47,9 @@ pub(crate) struct Condition {
     /// Since when it stands still, and how many workers were at work.
     stopped: Option<(Time, u64)>,
     /// Steps that fell due while it stood still, and how much was left of them.
-    held: Vec<(TaskId, Span)>,
+    held: Vec<(TaskId, SimDuration)>,
     /// How much longer work takes that it had in hand when it was stopped.
-    owed: Vec<(TaskId, Span)>,
+    owed: Vec<(TaskId, SimDuration)>,
     /// What its tasks learnt meanwhile.
     later: Vec<Due>,
 }
@@ -126,7 +126,7 @@ impl Replica {
 
     /// How long a wait without the processor takes.
     #[inline]
-    pub(crate) fn sleep(&self, span: Span) -> Span {
+    pub(crate) fn sleep(&self, span: SimDuration) -> SimDuration {
         self.condition.as_ref().map_or(span, |condition| span.scale(condition.disk))
     }
 
@@ -315,8 +315,8 @@ impl Servers {
         let owed = owed.map(|index| condition.owed.swap_remove(index).1);
         let held_up = match (condition.stopped, owed) {
             (Some((since, _)), owed) => {
-                let left = if works { cx.now.since(since) } else { Span::ZERO };
-                condition.held.push((id, left + owed.unwrap_or(Span::ZERO)));
+                let left = if works { cx.now.since(since) } else { SimDuration::ZERO };
+                condition.held.push((id, left + owed.unwrap_or(SimDuration::ZERO)));
                 true
             }
             (None, Some(owed)) => {

@@ -6,7 +6,7 @@ use crate::ids::TaskId;
 
 /// Tasks that wait for a worker.
 #[derive(Clone, Debug)]
-pub(crate) enum Line {
+pub(crate) enum WaitQueue {
     /// First come, first served.
     Fifo(VecDeque<TaskId>),
     /// Last come, first served.
@@ -15,29 +15,29 @@ pub(crate) enum Line {
     Priority(BTreeMap<u8, VecDeque<TaskId>>),
 }
 
-impl Line {
+impl WaitQueue {
     pub(crate) fn push(&mut self, task: TaskId, priority: u8) {
         match self {
-            Line::Fifo(line) => line.push_back(task),
-            Line::Lifo(line) => line.push(task),
-            Line::Priority(lines) => lines.entry(priority).or_default().push_back(task),
+            WaitQueue::Fifo(line) => line.push_back(task),
+            WaitQueue::Lifo(line) => line.push(task),
+            WaitQueue::Priority(lines) => lines.entry(priority).or_default().push_back(task),
         }
     }
 
     pub(crate) fn pop(&mut self) -> Option<TaskId> {
         match self {
-            Line::Fifo(line) => line.pop_front(),
-            Line::Lifo(line) => line.pop(),
-            Line::Priority(lines) => lines.values_mut().rev().find_map(VecDeque::pop_front),
+            WaitQueue::Fifo(line) => line.pop_front(),
+            WaitQueue::Lifo(line) => line.pop(),
+            WaitQueue::Priority(lines) => lines.values_mut().rev().find_map(VecDeque::pop_front),
         }
     }
 
     /// Who would be taken up next, of the least important.
     pub(crate) fn next(&self) -> Option<TaskId> {
         match self {
-            Line::Fifo(line) => line.front().copied(),
-            Line::Lifo(line) => line.last().copied(),
-            Line::Priority(lines) => lines.values().find_map(|line| line.front().copied()),
+            WaitQueue::Fifo(line) => line.front().copied(),
+            WaitQueue::Lifo(line) => line.last().copied(),
+            WaitQueue::Priority(lines) => lines.values().find_map(|line| line.front().copied()),
         }
     }
 
@@ -45,41 +45,41 @@ impl Line {
     /// where the newcomer is no more important than any.
     pub(crate) fn make_room(&mut self, priority: u8) -> Option<TaskId> {
         match self {
-            Line::Fifo(_) | Line::Lifo(_) => None,
-            Line::Priority(lines) => lines.range_mut(..priority).find_map(|(_, line)| line.pop_back()),
+            WaitQueue::Fifo(_) | WaitQueue::Lifo(_) => None,
+            WaitQueue::Priority(lines) => lines.range_mut(..priority).find_map(|(_, line)| line.pop_back()),
         }
     }
 
     /// Which line somebody of this `priority` has stood in, where there are several, and whether nobody is left there.
     pub(crate) fn behind(&self, priority: u8) -> (u8, bool) {
         match self {
-            Line::Fifo(_) | Line::Lifo(_) => (0, self.is_empty()),
-            Line::Priority(lines) => (priority, lines.get(&priority).is_none_or(VecDeque::is_empty)),
+            WaitQueue::Fifo(_) | WaitQueue::Lifo(_) => (0, self.is_empty()),
+            WaitQueue::Priority(lines) => (priority, lines.get(&priority).is_none_or(VecDeque::is_empty)),
         }
     }
 
     pub(crate) fn clear(&mut self) {
         match self {
-            Line::Fifo(line) => line.clear(),
-            Line::Lifo(line) => line.clear(),
-            Line::Priority(lines) => lines.values_mut().for_each(VecDeque::clear),
+            WaitQueue::Fifo(line) => line.clear(),
+            WaitQueue::Lifo(line) => line.clear(),
+            WaitQueue::Priority(lines) => lines.values_mut().for_each(VecDeque::clear),
         }
     }
 
     #[inline]
     pub(crate) fn is_empty(&self) -> bool {
         match self {
-            Line::Fifo(line) => line.is_empty(),
-            Line::Lifo(line) => line.is_empty(),
-            Line::Priority(_) => self.len() == 0,
+            WaitQueue::Fifo(line) => line.is_empty(),
+            WaitQueue::Lifo(line) => line.is_empty(),
+            WaitQueue::Priority(_) => self.len() == 0,
         }
     }
 
     pub(crate) fn len(&self) -> usize {
         match self {
-            Line::Fifo(line) => line.len(),
-            Line::Lifo(line) => line.len(),
-            Line::Priority(lines) => lines.values().map(VecDeque::len).sum(),
+            WaitQueue::Fifo(line) => line.len(),
+            WaitQueue::Lifo(line) => line.len(),
+            WaitQueue::Priority(lines) => lines.values().map(VecDeque::len).sum(),
         }
     }
 }

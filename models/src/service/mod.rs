@@ -17,11 +17,11 @@ use std::collections::{BTreeMap, VecDeque};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::stats::TimeWeighted;
-use sim_core::{Bytes, Span, Ticket, Time};
+use sim_core::{Bytes, EventHandle, SimDuration, Time};
 
 pub(crate) use condition::Condition;
 pub use condition::Effect;
-pub(crate) use line::Line;
+pub(crate) use line::WaitQueue;
 pub(crate) use servers::Servers;
 pub(crate) use sharing::Sharing;
 use shed::Shedder;
@@ -102,7 +102,7 @@ pub struct ServiceSettings {
     /// The order of service.
     pub discipline: Discipline,
     /// Added to the work of a request for each request already in service on the replica.
-    pub contention: Span,
+    pub contention: SimDuration,
     /// Connections that a replica can have, of clients who stay and of requests that it holds; `None` sets no limit.
     pub connections: Option<u32>,
     /// The memory of each replica, if it is known.
@@ -112,7 +112,7 @@ pub struct ServiceSettings {
     /// What is turned away to have time for others.
     pub shedding: Option<Shedding>,
     /// When those are told to come back for whom there was no room or no time.
-    pub retry_after: Option<Span>,
+    pub retry_after: Option<SimDuration>,
 }
 
 impl ServiceSettings {
@@ -235,7 +235,7 @@ impl Service {
             Some(backend) => pool.take(now, backend),
         }?;
         // It is counted when it is there.
-        pool.settle(now, picked, Settled { outcome: Outcome::Ok, latency: Span::ZERO, from: choice.region });
+        pool.settle(now, picked, Settled { outcome: Outcome::Ok, latency: SimDuration::ZERO, from: choice.region });
         Some(self.replica(upstream, picked.backend))
     }
 
@@ -294,7 +294,7 @@ pub(crate) struct Replica {
     /// Whether its balancer takes it for ready.
     pub(crate) is_ready_endpoint: bool,
     /// When the checks of a proxy will have found out how it is, if they do not know yet.
-    pub(crate) finds_out: Option<Ticket>,
+    pub(crate) finds_out: Option<EventHandle>,
     /// What injections do to it, if any does.
     pub(crate) condition: Option<Box<Condition>>,
     /// The pod that runs it, if a replica set does.
@@ -306,7 +306,7 @@ pub(crate) struct Replica {
     /// Bytes that its program has leaked.
     pub(crate) leaked: u64,
     pub(crate) busy: u32,
-    pub(crate) line: Line,
+    pub(crate) line: WaitQueue,
     /// What it turns away though it could take it up: lines of their own are judged on their own.
     shedders: BTreeMap<u8, Shedder>,
     pub(crate) processor: Processor,
@@ -326,7 +326,7 @@ pub(crate) enum Processor {
     PerWorker,
     /// The cores are shared; the next job to end has this ticket. Boxed, so that replicas without,
     /// of which there may be thousands, stay small.
-    Shared(Box<Sharing<TaskId>>, Option<Ticket>),
+    Shared(Box<Sharing<TaskId>>, Option<EventHandle>),
 }
 
 impl Replica {
@@ -338,9 +338,9 @@ impl Replica {
     ) -> Replica {
         assert!(settings.speed > 0.0, "a replica needs a speed above zero");
         let line = match common.discipline {
-            Discipline::Fifo | Discipline::Sharing { .. } => Line::Fifo(VecDeque::new()),
-            Discipline::Lifo => Line::Lifo(Vec::new()),
-            Discipline::Priority => Line::Priority(BTreeMap::new()),
+            Discipline::Fifo | Discipline::Sharing { .. } => WaitQueue::Fifo(VecDeque::new()),
+            Discipline::Lifo => WaitQueue::Lifo(Vec::new()),
+            Discipline::Priority => WaitQueue::Priority(BTreeMap::new()),
         };
         let processor = match common.discipline {
             Discipline::Sharing { cores } => Processor::Shared(Box::new(Sharing::new(cores)), None),
@@ -425,7 +425,7 @@ impl Replica {
     }
 
     /// Whether it turns away who has come out of the line just now, having waited so long.
-    pub(crate) fn sheds(&mut self, now: Time, by: Shedding, waited: Span, priority: u8) -> bool {
+    pub(crate) fn sheds(&mut self, now: Time, by: Shedding, waited: SimDuration, priority: u8) -> bool {
         let (line, is_last) = self.line.behind(priority);
         self.shedders.entry(line).or_insert_with(|| Shedder::new(by)).drops(now, waited, is_last)
     }
@@ -449,7 +449,7 @@ impl Replica {
     }
 
     /// The mean share of its cores in use since this was last asked.
-    pub(crate) fn scrape_cpu(&mut self, now: Time, every: Span, common: &ServiceSettings) -> f64 {
+    pub(crate) fn scrape_cpu(&mut self, now: Time, every: SimDuration, common: &ServiceSettings) -> f64 {
         let integral = self.working.integral(now);
         let used = (integral - self.scraped) as f64 / every.as_nanos() as f64;
         self.scraped = integral;

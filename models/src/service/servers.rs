@@ -1,7 +1,7 @@
 //! All services and their replicas.
 
 use sim_core::sim::Cx;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::{Pool, Processor, Replica, ReplicaSettings, Service, Shedding, Upstream, Versions};
 use crate::balance::{Balance, Checks};
@@ -161,7 +161,7 @@ impl Servers {
     }
 
     /// Balancers are shown how much processor and memory each of their backends uses.
-    pub(crate) fn read_signals(&mut self, now: Time, every: Span) {
+    pub(crate) fn read_signals(&mut self, now: Time, every: SimDuration) {
         let Servers { services, replicas } = self;
         for service in services {
             for Upstream { pool, replicas: own, .. } in &mut service.upstreams {

@@ -7,7 +7,7 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 /// Fractions of a nanosecond kept by the shared clock.
 const FRACTION_BITS: u32 = 32;
@@ -32,7 +32,7 @@ impl<J: Copy + Ord> Sharing<J> {
     }
 
     /// A job with this much work joins.
-    pub(crate) fn join(&mut self, now: Time, job: J, work: Span) {
+    pub(crate) fn join(&mut self, now: Time, job: J, work: SimDuration) {
         self.advance(now);
         self.entries += 1;
         let finish = self.received + (u128::from(work.as_nanos()) << FRACTION_BITS);
@@ -55,7 +55,7 @@ impl<J: Copy + Ord> Sharing<J> {
     }
 
     /// How long until the next job is done, if none comes or goes before.
-    pub(crate) fn next(&self) -> Option<Span> {
+    pub(crate) fn next(&self) -> Option<SimDuration> {
         let &Reverse((finish, _, _)) = self.jobs.peek()?;
         let left = finish.saturating_sub(self.received);
         if self.left == 0 {
@@ -66,7 +66,7 @@ impl<J: Copy + Ord> Sharing<J> {
         // Rounding up, and one more for the truncation in `advance`, so that it is done by then.
         let exact = self.crowd() == u128::from(self.left);
         let nanos = u64::try_from(nanos).unwrap_or(u64::MAX);
-        Some(Span::from_nanos(nanos.saturating_add(u64::from(!exact && nanos > 0))))
+        Some(SimDuration::from_nanos(nanos.saturating_add(u64::from(!exact && nanos > 0))))
     }
 
     /// Cores in use.
@@ -102,35 +102,35 @@ mod tests {
     use super::*;
 
     fn millis(ms: u64) -> Time {
-        Time::ZERO + Span::from_millis(ms)
+        Time::ZERO + SimDuration::from_millis(ms)
     }
 
     #[test]
     fn two_jobs_on_one_core_each_run_at_half_speed() {
         let mut sharing = Sharing::new(1);
-        sharing.join(millis(0), 'a', Span::from_millis(30));
+        sharing.join(millis(0), 'a', SimDuration::from_millis(30));
         // Alone for 10 ms, then shared: a has 20 ms left and needs 40, b needs 10 and takes 20.
-        sharing.join(millis(10), 'b', Span::from_millis(10));
+        sharing.join(millis(10), 'b', SimDuration::from_millis(10));
         let next = millis(10) + sharing.next().unwrap();
-        assert!(next.since(millis(30)) <= Span::from_nanos(2), "{next}");
+        assert!(next.since(millis(30)) <= SimDuration::from_nanos(2), "{next}");
         assert_eq!(sharing.finished(next), Some('b'));
         let last = next + sharing.next().unwrap();
-        assert!(last.since(millis(40)) <= Span::from_nanos(2), "{last}");
+        assert!(last.since(millis(40)) <= SimDuration::from_nanos(2), "{last}");
         assert_eq!((sharing.finished(last), sharing.next()), (Some('a'), None));
     }
 
     #[test]
     fn work_that_outlasts_all_time_is_never_done() {
         let mut sharing = Sharing::new(1);
-        ['a', 'b'].into_iter().for_each(|job| sharing.join(millis(0), job, Span::from_nanos(u64::MAX - 1)));
-        assert_eq!(sharing.next(), Some(Span::MAX));
+        ['a', 'b'].into_iter().for_each(|job| sharing.join(millis(0), job, SimDuration::from_nanos(u64::MAX - 1)));
+        assert_eq!(sharing.next(), Some(SimDuration::MAX));
     }
 
     #[test]
     fn jobs_on_enough_cores_do_not_notice_each_other() {
         let mut sharing = Sharing::new(4);
-        (0..3).for_each(|job| sharing.join(millis(0), job, Span::from_millis(5)));
-        assert_eq!(sharing.next(), Some(Span::from_millis(5)));
+        (0..3).for_each(|job| sharing.join(millis(0), job, SimDuration::from_millis(5)));
+        assert_eq!(sharing.next(), Some(SimDuration::from_millis(5)));
         assert_eq!(sharing.cores_busy(), 3);
     }
 }

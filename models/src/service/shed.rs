@@ -7,7 +7,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use crate::support::refuse::refuse;
 
@@ -16,33 +16,33 @@ use crate::support::refuse::refuse;
 #[serde(deny_unknown_fields)]
 pub enum Shedding {
     /// Whatever has waited for longer than this.
-    Waited(Span),
+    Waited(SimDuration),
     /// So much of it that the wait stays short, by the rule of CoDel.
     CoDel {
         /// How long a request may wait where there is always a line. Default 5ms.
         #[serde(default = "target")]
-        target: Span,
+        target: SimDuration,
         /// How long a longer wait is borne: some times what a request takes. Default 100ms.
         #[serde(default = "interval")]
-        interval: Span,
+        interval: SimDuration,
     },
 }
 
-fn target() -> Span {
-    Span::from_millis(5)
+fn target() -> SimDuration {
+    SimDuration::from_millis(5)
 }
 
-fn interval() -> Span {
-    Span::from_millis(100)
+fn interval() -> SimDuration {
+    SimDuration::from_millis(100)
 }
 
 impl Shedding {
     /// Says what is wrong with the settings, if anything.
     pub fn check(&self) -> Result<(), String> {
         match *self {
-            Shedding::Waited(span) => refuse!(span == Span::ZERO, "who waited for no time has not waited"),
+            Shedding::Waited(span) => refuse!(span == SimDuration::ZERO, "who waited for no time has not waited"),
             Shedding::CoDel { target, interval } => {
-                refuse!(target == Span::ZERO, "target: at least some time");
+                refuse!(target == SimDuration::ZERO, "target: at least some time");
                 refuse!(target >= interval, "target: {target} is no less than the interval, {interval}");
             }
         }
@@ -88,7 +88,7 @@ impl Shedder {
     }
 
     /// Whether a request is turned away that has waited so long, and behind which there are others or not.
-    pub(crate) fn drops(&mut self, now: Time, waited: Span, is_last: bool) -> bool {
+    pub(crate) fn drops(&mut self, now: Time, waited: SimDuration, is_last: bool) -> bool {
         let (target, interval) = match self.settings {
             Shedding::Waited(span) => return waited > span,
             Shedding::CoDel { target, interval } => (target, interval),
@@ -133,17 +133,17 @@ mod tests {
     use super::*;
 
     /// Requests of 10 ms each come to one worker at twice its rate; how long do those wait that it serves?
-    fn waits(shedding: Option<Shedding>) -> Vec<Span> {
+    fn waits(shedding: Option<Shedding>) -> Vec<SimDuration> {
         let mut shedder = shedding.map(Shedder::new);
         let (mut now, mut waits, mut came) = (Time::ZERO, Vec::new(), 0);
         while waits.len() < 2_000 {
-            let arrived = Time::ZERO + Span::from_millis(5) * came;
+            let arrived = Time::ZERO + SimDuration::from_millis(5) * came;
             came += 1;
             now = now.max(arrived);
-            let (waited, is_last) = (now.since(arrived), now < arrived + Span::from_millis(5));
+            let (waited, is_last) = (now.since(arrived), now < arrived + SimDuration::from_millis(5));
             if !shedder.as_mut().is_some_and(|shedder| shedder.drops(now, waited, is_last)) {
                 waits.push(waited);
-                now = now + Span::from_millis(10);
+                now = now + SimDuration::from_millis(10);
             }
         }
         waits.split_off(1_000)
@@ -152,8 +152,8 @@ mod tests {
     #[test]
     fn who_is_served_has_not_waited_for_long() {
         let longest = |shedding| waits(shedding).into_iter().max().expect("a thousand");
-        assert!(longest(None) > Span::from_secs(5));
-        assert!(longest(Some(Shedding::Waited(Span::from_millis(50)))) <= Span::from_millis(50));
+        assert!(longest(None) > SimDuration::from_secs(5));
+        assert!(longest(Some(Shedding::Waited(SimDuration::from_millis(50)))) <= SimDuration::from_millis(50));
     }
 
     /// The rule of RFC 8289 as it is written there, with its two loops.
@@ -171,7 +171,7 @@ mod tests {
 
     impl Rfc {
         fn law(from: u64, count: u32) -> u64 {
-            (Time::from_nanos(from) + Span::from_nanos(INTERVAL).scale(1.0 / f64::from(count).sqrt())).as_nanos()
+            (Time::from_nanos(from) + SimDuration::from_nanos(INTERVAL).scale(1.0 / f64::from(count).sqrt())).as_nanos()
         }
 
         fn late(&mut self, now: u64, packet: (u64, bool)) -> bool {
@@ -221,7 +221,7 @@ mod tests {
             let mut steps = line.iter().map(|step| step.1 * 1_000_000);
             while let Some(dropped) = rfc.dequeue(now, &mut packets) {
                 let verdicts: Vec<bool> = again.by_ref().take(dropped + 1)
-                    .map(|(waited, last)| shedder.drops(Time::from_nanos(now), Span::from_nanos(waited), last)).collect();
+                    .map(|(waited, last)| shedder.drops(Time::from_nanos(now), SimDuration::from_nanos(waited), last)).collect();
                 let expected: Vec<bool> = (0..=dropped).map(|index| index < dropped).collect();
                 proptest::prop_assert_eq!(verdicts, expected);
                 now += steps.next().unwrap_or(1);

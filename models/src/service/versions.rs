@@ -5,7 +5,7 @@
 //! own and stays the same when it is tried again. Versions take turns in the two subsets.
 
 use sim_core::rng::hash_words;
-use sim_core::{Draw, Draws, Span};
+use sim_core::{Draw, RequestRng, SimDuration};
 
 use crate::delivery::rollout::canary::WEIGHT_MAX;
 use crate::delivery::rollout::{Observed, Traffic};
@@ -24,7 +24,7 @@ pub(crate) struct Versions {
     pub(crate) traffic: Traffic,
     /// Whether what fails is to be told, and from which latency on an answer harms.
     pub(crate) watched: bool,
-    pub(crate) slow: Option<Span>,
+    pub(crate) slow: Option<SimDuration>,
     /// By version.
     pub(crate) meters: Vec<Meter>,
     pub(crate) draws: SplitDraws,
@@ -64,7 +64,7 @@ impl Versions {
     }
 
     /// The subset that a call with this key and chance goes to; one that was divided before does not count again.
-    pub(crate) fn choose(&mut self, key: u64, seed: Draws, is_again: bool) -> u8 {
+    pub(crate) fn choose(&mut self, key: u64, seed: RequestRng, is_again: bool) -> u8 {
         let Traffic { canary, users, .. } = self.traffic;
         let takes_part = |share: u32| hash_words(&[key, USERS]) % 1_000_000 < u64::from(share);
         if canary == 0 || !users.is_none_or(takes_part) {
@@ -86,7 +86,7 @@ impl Versions {
     }
 
     /// Counts an attempt that a version was sent and that has ended.
-    pub(crate) fn observe(&mut self, version: u8, is_retry: bool, outcome: Outcome, latency: Span) {
+    pub(crate) fn observe(&mut self, version: u8, is_retry: bool, outcome: Outcome, latency: SimDuration) {
         let meter = &mut self.meters[usize::from(version)];
         meter.recent.retries += u64::from(is_retry);
         meter.recent.record(outcome, latency);

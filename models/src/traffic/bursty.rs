@@ -12,10 +12,10 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::units::Ratio;
 use sim_core::ziggurat::exponential;
-use sim_core::{Draw, Rng, Span, Time};
+use sim_core::{Draw, Rng, SimDuration, Time};
 
 use super::curve::Clock;
-use super::{Arrive, Settings, Surroundings, clock};
+use super::{Arrive, BuildContext, Settings, clock};
 use crate::support::refuse::refuse;
 
 /// Settings of bursty arrivals.
@@ -33,7 +33,7 @@ pub struct Phase {
     /// The rate of this phase, relative to the others: only their proportions matter.
     pub factor: Ratio,
     /// How long it lasts, on average.
-    pub mean: Span,
+    pub mean: SimDuration,
 }
 
 impl Bursty {
@@ -82,7 +82,7 @@ impl Running {
 
     fn enter(&mut self, phase: usize, begin: u64, rng: &mut Rng) {
         self.phase = Some(phase);
-        let sojourn = Span::from_nanos_f64(self.levels[phase].mean * exponential(rng));
+        let sojourn = SimDuration::from_nanos_f64(self.levels[phase].mean * exponential(rng));
         self.clock.halt_at(begin.saturating_add(sojourn.as_nanos()));
     }
 }
@@ -107,9 +107,9 @@ impl Arrive for Running {
 }
 
 impl Settings for Bursty {
-    fn check(&self, _: &Surroundings) -> Result<(), String> {
+    fn check(&self, _: &BuildContext) -> Result<(), String> {
         refuse!(self.phases.is_empty(), "phases: at least one is needed");
-        if let Some(index) = self.phases.iter().position(|phase| phase.mean == Span::ZERO) {
+        if let Some(index) = self.phases.iter().position(|phase| phase.mean == SimDuration::ZERO) {
             return Err(format!("phases[{index}].mean: must be longer than 0s"));
         }
         refuse!(
@@ -119,7 +119,7 @@ impl Settings for Bursty {
         Ok(())
     }
 
-    fn build(&self, surroundings: &Surroundings) -> Box<dyn Arrive> {
+    fn build(&self, surroundings: &BuildContext) -> Box<dyn Arrive> {
         let scale = self.scale();
         let level =
             |phase: &Phase| Level { factor: phase.factor.fraction() * scale, mean: phase.mean.as_nanos() as f64 };

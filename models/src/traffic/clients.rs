@@ -4,10 +4,10 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Span;
+use sim_core::SimDuration;
 use sim_core::dist::Distribution;
 use sim_core::figure::Better;
-use sim_core::strategy::Lever;
+use sim_core::strategy::CandidateChange;
 
 use crate::reading::{Kind, Reading};
 use crate::support::refuse::refuse;
@@ -24,15 +24,15 @@ pub struct Clients {
     pub wait: Distribution,
     /// How often each asks its server for a sign of life: so it notices when a machine has fallen silent. Default 30s.
     #[serde(default = "half_a_minute")]
-    pub heartbeat: Span,
+    pub heartbeat: SimDuration,
 }
 
 fn a_second() -> Distribution {
-    Distribution::Constant(Span::from_secs(1))
+    Distribution::Constant(SimDuration::from_secs(1))
 }
 
-fn half_a_minute() -> Span {
-    Span::from_secs(30)
+fn half_a_minute() -> SimDuration {
+    SimDuration::from_secs(30)
 }
 
 impl Clients {
@@ -45,8 +45,8 @@ impl Clients {
     ];
 
     /// Changes worth trying.
-    pub fn levers(&self) -> Vec<Lever> {
-        vec![Lever::new("wait", r#"Uniform(low: "0s", high: "1min")"#, "reconnections spread over 1min")]
+    pub fn levers(&self) -> Vec<CandidateChange> {
+        vec![CandidateChange::new("wait", r#"Uniform(low: "0s", high: "1min")"#, "reconnections spread over 1min")]
     }
 
     /// Says what is wrong with the settings, if anything.

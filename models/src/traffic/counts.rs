@@ -17,11 +17,11 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::units::Ratio;
 use sim_core::ziggurat::exponential;
-use sim_core::{Rng, Span, Time};
+use sim_core::{Rng, SimDuration, Time};
 
 use super::curve::Slope;
 use super::traces::CountTrace;
-use super::{Arrive, Settings, Surroundings};
+use super::{Arrive, BuildContext, Settings};
 use crate::support::refuse::refuse;
 
 /// A float counts no further.
@@ -44,7 +44,7 @@ pub struct Counts {
     /// How far into the recording the run begins. In the middle of an interval, that interval's
     /// arrivals are drawn and those before `from` are left out.
     #[serde(default)]
-    pub from: Span,
+    pub from: SimDuration,
 }
 
 pub(crate) fn column_default() -> String {
@@ -176,7 +176,7 @@ fn exp_minus(x: f64) -> f64 {
 }
 
 impl Settings for Counts {
-    fn check(&self, Surroundings { traces, .. }: &Surroundings) -> Result<(), String> {
+    fn check(&self, BuildContext { traces, .. }: &BuildContext) -> Result<(), String> {
         let trace = traces.counts(&self.file, &self.column);
         let trace = trace.ok_or_else(|| format!("file: {:?} has not been read", self.file))?;
         let length = trace.interval * trace.counts.len() as u64;
@@ -191,7 +191,7 @@ impl Settings for Counts {
         true
     }
 
-    fn build(&self, surroundings: &Surroundings) -> Box<dyn Arrive> {
+    fn build(&self, surroundings: &BuildContext) -> Box<dyn Arrive> {
         let trace = surroundings.traces.counts(&self.file, &self.column);
         let trace = Arc::clone(trace.expect("a recording of counts has not been read"));
         Box::new(Running::new(trace, self.scale.fraction(), self.from.as_nanos()))

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{Rng, Time};
 
 use super::curve::Clock;
-use super::{Arrive, Settings, Surroundings, clock};
+use super::{Arrive, BuildContext, Settings, clock};
 
 /// Settings of evenly spaced arrivals: none.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -25,7 +25,7 @@ impl Arrive for Running {
 }
 
 impl Settings for Deterministic {
-    fn build(&self, surroundings: &Surroundings) -> Box<dyn Arrive> {
+    fn build(&self, surroundings: &BuildContext) -> Box<dyn Arrive> {
         Box::new(Running(clock(surroundings)))
     }
 }

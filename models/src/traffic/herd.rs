@@ -4,9 +4,9 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, Rng, Span, Time};
+use sim_core::{Draw, Rng, SimDuration, Time};
 
-use super::{Arrive, Settings, Surroundings};
+use super::{Arrive, BuildContext, Settings};
 use crate::support::refuse::refuse;
 
 /// Backstops against typing errors.
@@ -18,28 +18,28 @@ const TIMES_MAX: u64 = 1_000_000;
 #[serde(deny_unknown_fields)]
 pub struct Herd {
     /// When they come.
-    pub at: Span,
+    pub at: SimDuration,
     /// How many.
     pub count: u32,
     /// Over how long they are spread. Default not at all.
     #[serde(default)]
-    pub within: Span,
+    pub within: SimDuration,
     /// After how long they come again. Default never.
     #[serde(default)]
-    pub every: Option<Span>,
+    pub every: Option<SimDuration>,
 }
 
 impl Settings for Herd {
-    fn check(&self, surroundings: &Surroundings) -> Result<(), String> {
+    fn check(&self, surroundings: &BuildContext) -> Result<(), String> {
         refuse!(self.count == 0, "count: nobody comes");
         refuse!(self.count > COUNT_MAX, "count: {} at once are more than {COUNT_MAX}", self.count);
         let left = surroundings.end.map(|end| end.since(Time::ZERO + self.at));
-        refuse!(left == Some(Span::ZERO), "at: {} never comes in this run", self.at);
-        if let (Some(left), Some(every)) = (left, self.every.filter(|every| *every > Span::ZERO)) {
+        refuse!(left == Some(SimDuration::ZERO), "at: {} never comes in this run", self.at);
+        if let (Some(left), Some(every)) = (left, self.every.filter(|every| *every > SimDuration::ZERO)) {
             let times = left.as_nanos() / every.as_nanos();
             refuse!(times > TIMES_MAX, "every: {every} would be {times} times in this run, more than {TIMES_MAX}");
         }
-        refuse!(self.every == Some(Span::ZERO), "every: they would come for ever at once");
+        refuse!(self.every == Some(SimDuration::ZERO), "every: they would come for ever at once");
         refuse!(
             self.every.is_some_and(|every| every < self.within),
             "within: they come again before all have come; `every` is less"
@@ -51,7 +51,7 @@ impl Settings for Herd {
         true
     }
 
-    fn build(&self, surroundings: &Surroundings) -> Box<dyn Arrive> {
+    fn build(&self, surroundings: &BuildContext) -> Box<dyn Arrive> {
         let end = surroundings.end.unwrap_or(Time::MAX);
         Box::new(Running { herd: self.clone(), next: Some(Time::ZERO + self.at), end, coming: Vec::new() })
     }
@@ -74,7 +74,7 @@ impl Arrive for Running {
             let begin = self.next.filter(|next| *next < self.end)?;
             self.next = every.map(|every| begin + every);
             // Just after, so that who comes when a measurement begins is measured.
-            let begin = begin + Span::from_nanos(1);
+            let begin = begin + SimDuration::from_nanos(1);
             self.coming.extend((0..count).map(|_| begin + within.scale(rng.unit())));
             self.coming.sort_unstable_by(|one, other| other.cmp(one));
         }

@@ -53,7 +53,7 @@ dyn_clone::clone_trait_object!(Arrive);
 
 /// What an arrival process is built from, besides its own settings.
 #[derive(Clone, Debug, Default)]
-pub struct Surroundings {
+pub struct BuildContext {
     /// The workload's rate.
     pub profile: Option<Profile>,
     /// What has been read of the files that workloads name.
@@ -65,7 +65,7 @@ pub struct Surroundings {
 /// What an arrival process is set to.
 pub trait Settings {
     /// What is wrong with the settings themselves, if anything is: "field: complaint".
-    fn check(&self, _surroundings: &Surroundings) -> Result<(), String> {
+    fn check(&self, _surroundings: &BuildContext) -> Result<(), String> {
         Ok(())
     }
 
@@ -85,12 +85,12 @@ pub trait Settings {
     }
 
     /// What is recorded of the requests.
-    fn works(&self, _surroundings: &Surroundings) -> Works {
+    fn works(&self, _surroundings: &BuildContext) -> Works {
         Works::default()
     }
 
     /// The running process; the settings have been checked, and their recording has been read.
-    fn build(&self, surroundings: &Surroundings) -> Box<dyn Arrive>;
+    fn build(&self, surroundings: &BuildContext) -> Box<dyn Arrive>;
 }
 
 strategies! {
@@ -120,7 +120,7 @@ impl Default for Arrivals {
 
 impl Arrivals {
     /// Says what is wrong with the settings in these surroundings, if anything: "rate: complaint" of the workload's.
-    pub fn check(&self, surroundings: &Surroundings) -> Result<(), String> {
+    pub fn check(&self, surroundings: &BuildContext) -> Result<(), String> {
         match (self.have_own_times(), &surroundings.profile) {
             (true, None) => {}
             (true, Some(_)) => {
@@ -176,10 +176,14 @@ impl Visit {
 }
 
 /// The clock of a process that follows the workload's rate; panics if there is none, see [`Arrivals::check`].
-fn clock(surroundings: &Surroundings) -> curve::Clock {
+fn clock(surroundings: &BuildContext) -> curve::Clock {
     let profile = surroundings.profile.as_ref().expect("arrivals at a rate were built without one");
     curve::Clock::new(profile.curve(), surroundings.end.unwrap_or(Time::MAX))
 }
 
 #[cfg(test)]
 mod tests;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `BuildContext`")]
+pub use self::BuildContext as Surroundings;

@@ -9,7 +9,7 @@ use sim_core::ziggurat::exponential;
 use sim_core::{Rng, Time};
 
 use super::curve::Clock;
-use super::{Arrive, Settings, Surroundings, clock};
+use super::{Arrive, BuildContext, Settings, clock};
 
 /// Settings of Poisson arrivals: none.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -26,7 +26,7 @@ impl Arrive for Running {
 }
 
 impl Settings for Poisson {
-    fn build(&self, surroundings: &Surroundings) -> Box<dyn Arrive> {
+    fn build(&self, surroundings: &BuildContext) -> Box<dyn Arrive> {
         Box::new(Running(clock(surroundings)))
     }
 }

@@ -16,7 +16,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::units::{Rate, Ratio};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::curve::{Curve, Factor, Knot, Term};
 use crate::support::refuse::refuse;
@@ -28,9 +28,9 @@ pub enum Profile {
     /// The same rate always: `Constant("1000/s")`.
     Constant(Rate),
     /// Each rate from its time on: `Steps([("0s", "1000/s"), ("5min", "14000/s")])`.
-    Steps(Vec<(Span, Rate)>),
+    Steps(Vec<(SimDuration, Rate)>),
     /// Straight lines between the points, level before the first and after the last.
-    Ramp(Vec<(Span, Rate)>),
+    Ramp(Vec<(SimDuration, Rate)>),
     /// From `base` up to `peak` and back.
     Spike {
         /// The rate before and after.
@@ -38,15 +38,15 @@ pub enum Profile {
         /// The rate at the top.
         peak: Rate,
         /// When it leaves the base.
-        at: Span,
+        at: SimDuration,
         /// How long it takes to the top; at once by default.
         #[serde(default)]
-        rise: Span,
+        rise: SimDuration,
         /// How long it stays there.
-        hold: Span,
+        hold: SimDuration,
         /// How long it takes back to the base; at once by default.
         #[serde(default)]
-        fall: Span,
+        fall: SimDuration,
     },
     /// A cosine around `mean`: a day, a week.
     Wave {
@@ -55,10 +55,10 @@ pub enum Profile {
         /// How far it swings to either side, as a share of the mean; at most 100 %.
         amplitude: Ratio,
         /// From peak to peak.
-        period: Span,
+        period: SimDuration,
         /// When a peak is; at the beginning by default.
         #[serde(default)]
-        peak_at: Span,
+        peak_at: SimDuration,
     },
     /// A rate times each of the shapes.
     Shaped {
@@ -76,33 +76,33 @@ pub enum Profile {
 #[serde(deny_unknown_fields)]
 pub enum Shape {
     /// Each share from its time on.
-    Steps(Vec<(Span, Ratio)>),
+    Steps(Vec<(SimDuration, Ratio)>),
     /// Straight lines between the points, level before the first and after the last.
-    Ramp(Vec<(Span, Ratio)>),
+    Ramp(Vec<(SimDuration, Ratio)>),
     /// From 100 % to `peak` and back.
     Spike {
         /// The share at the top; below 100 % it is a dip.
         peak: Ratio,
         /// When it leaves 100 %.
-        at: Span,
+        at: SimDuration,
         /// How long it takes to the top; at once by default.
         #[serde(default)]
-        rise: Span,
+        rise: SimDuration,
         /// How long it stays there.
-        hold: Span,
+        hold: SimDuration,
         /// How long it takes back to 100 %; at once by default.
         #[serde(default)]
-        fall: Span,
+        fall: SimDuration,
     },
     /// A cosine around 100 %.
     Wave {
         /// How far it swings to either side; at most 100 %.
         amplitude: Ratio,
         /// From peak to peak.
-        period: Span,
+        period: SimDuration,
         /// When a peak is; at the beginning by default.
         #[serde(default)]
-        peak_at: Span,
+        peak_at: SimDuration,
     },
 }
 
@@ -115,7 +115,7 @@ impl Profile {
     /// The mean rate, in arrivals a second, between `begin` and `end`; zero if that is no time.
     pub fn rate_mean(&self, begin: Time, end: Time) -> f64 {
         let length = end.since(begin);
-        if length == Span::ZERO { 0.0 } else { self.curve().area(begin, end) / length.as_secs_f64() }
+        if length == SimDuration::ZERO { 0.0 } else { self.curve().area(begin, end) / length.as_secs_f64() }
     }
 
     /// A rate, in arrivals a second, that it never exceeds.
@@ -124,7 +124,7 @@ impl Profile {
     }
 
     /// The shortest time in which it repeats itself, if it does.
-    pub fn period_min(&self) -> Option<Span> {
+    pub fn period_min(&self) -> Option<SimDuration> {
         match self {
             Profile::Wave { period, .. } => Some(*period),
             Profile::Shaped { by, .. } => by.iter().filter_map(Shape::period).min(),
@@ -138,7 +138,7 @@ impl Profile {
         self.times().into_iter().for_each(|time| *time = time.scale(factor));
     }
 
-    fn times(&mut self) -> Vec<&mut Span> {
+    fn times(&mut self) -> Vec<&mut SimDuration> {
         match self {
             Profile::Constant(_) => Vec::new(),
             Profile::Steps(points) | Profile::Ramp(points) => points.iter_mut().map(|(at, _)| at).collect(),
@@ -194,7 +194,7 @@ impl Profile {
 }
 
 impl Shape {
-    fn times(&mut self) -> Vec<&mut Span> {
+    fn times(&mut self) -> Vec<&mut SimDuration> {
         match self {
             Shape::Steps(points) | Shape::Ramp(points) => points.iter_mut().map(|(at, _)| at).collect(),
             Shape::Spike { at, rise, hold, fall, .. } => vec![at, rise, hold, fall],
@@ -202,7 +202,7 @@ impl Shape {
         }
     }
 
-    fn period(&self) -> Option<Span> {
+    fn period(&self) -> Option<SimDuration> {
         if let Shape::Wave { period, .. } = self { Some(*period) } else { None }
     }
 
@@ -225,9 +225,9 @@ impl Shape {
     }
 }
 
-fn steps<T: Copy>(points: &[(Span, T)], value: impl Fn(T) -> f64) -> Factor {
+fn steps<T: Copy>(points: &[(SimDuration, T)], value: impl Fn(T) -> f64) -> Factor {
     let mut before = points.first().map_or(0.0, |&(_, first)| value(first));
-    let knot = |&(at, level): &(Span, T)| {
+    let knot = |&(at, level): &(SimDuration, T)| {
         let knot = Knot { at: at.as_nanos(), before, after: value(level) };
         before = knot.after;
         knot
@@ -235,12 +235,12 @@ fn steps<T: Copy>(points: &[(Span, T)], value: impl Fn(T) -> f64) -> Factor {
     Factor::Line(points.iter().map(knot).collect())
 }
 
-fn ramp<T: Copy>(points: &[(Span, T)], value: impl Fn(T) -> f64) -> Factor {
-    let knot = |&(at, level): &(Span, T)| Knot { at: at.as_nanos(), before: value(level), after: value(level) };
+fn ramp<T: Copy>(points: &[(SimDuration, T)], value: impl Fn(T) -> f64) -> Factor {
+    let knot = |&(at, level): &(SimDuration, T)| Knot { at: at.as_nanos(), before: value(level), after: value(level) };
     Factor::Line(points.iter().map(knot).collect())
 }
 
-fn spike([base, peak]: [f64; 2], at: Span, [rise, hold, fall]: [Span; 3]) -> Factor {
+fn spike([base, peak]: [f64; 2], at: SimDuration, [rise, hold, fall]: [SimDuration; 3]) -> Factor {
     let mut knots: Vec<Knot> = Vec::with_capacity(4);
     for (at, value) in [(at, base), (at + rise, peak), (at + rise + hold, peak), (at + rise + hold + fall, base)] {
         let at = at.as_nanos();
@@ -253,7 +253,7 @@ fn spike([base, peak]: [f64; 2], at: Span, [rise, hold, fall]: [Span; 3]) -> Fac
     Factor::Line(knots)
 }
 
-fn wave(amplitude: Ratio, period: Span, peak_at: Span) -> Factor {
+fn wave(amplitude: Ratio, period: SimDuration, peak_at: SimDuration) -> Factor {
     Factor::Wave { amplitude: amplitude.fraction(), period: period.as_nanos(), peak_at: peak_at.as_nanos() }
 }
 
@@ -267,15 +267,15 @@ fn check_each<T>(name: &str, parts: &[T], check: impl Fn(&T) -> Result<(), Strin
     })
 }
 
-fn check_steps<T>(points: &[(Span, T)]) -> Result<(), String> {
+fn check_steps<T>(points: &[(SimDuration, T)]) -> Result<(), String> {
     check_points(points)?;
     match points[0].0 {
-        Span::ZERO => Ok(()),
+        SimDuration::ZERO => Ok(()),
         later => Err(format!("[0]: the first step must be at 0s, not at {later}: what comes before it?")),
     }
 }
 
-fn check_points<T>(points: &[(Span, T)]) -> Result<(), String> {
+fn check_points<T>(points: &[(SimDuration, T)]) -> Result<(), String> {
     refuse!(points.is_empty(), "[0]: at least one point is needed");
     let unordered = points.windows(2).position(|pair| pair[1].0 <= pair[0].0);
     unordered.map_or(Ok(()), |index| {
@@ -284,14 +284,14 @@ fn check_points<T>(points: &[(Span, T)]) -> Result<(), String> {
     })
 }
 
-fn check_spike(at: Span, rise: Span, hold: Span, fall: Span) -> Result<(), String> {
-    refuse!(rise + hold + fall == Span::ZERO, "hold: a spike that neither rises, holds nor falls is none");
-    refuse!(at + rise + hold + fall == Span::MAX, "at: the spike ends after the end of time");
+fn check_spike(at: SimDuration, rise: SimDuration, hold: SimDuration, fall: SimDuration) -> Result<(), String> {
+    refuse!(rise + hold + fall == SimDuration::ZERO, "hold: a spike that neither rises, holds nor falls is none");
+    refuse!(at + rise + hold + fall == SimDuration::MAX, "at: the spike ends after the end of time");
     Ok(())
 }
 
-fn check_wave(amplitude: Ratio, period: Span) -> Result<(), String> {
+fn check_wave(amplitude: Ratio, period: SimDuration) -> Result<(), String> {
     refuse!(amplitude > Ratio::ONE, "amplitude: {amplitude} is above 100%: the rate would fall below zero");
-    refuse!(period == Span::ZERO, "period: must be longer than 0s");
+    refuse!(period == SimDuration::ZERO, "period: must be longer than 0s");
     Ok(())
 }

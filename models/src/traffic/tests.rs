@@ -2,11 +2,11 @@ use std::f64::consts::TAU;
 
 use proptest::prelude::*;
 use sim_core::units::{Rate, Ratio};
-use sim_core::{Rng, Seed, Span, Time};
+use sim_core::{Rng, Seed, SimDuration, Time};
 
 use super::*;
 
-fn span(text: &str) -> Span {
+fn span(text: &str) -> SimDuration {
     text.parse().unwrap()
 }
 
@@ -22,12 +22,12 @@ fn rng() -> Rng {
     Seed::new(1).stream("arrivals")
 }
 
-fn at(profile: &Profile) -> Surroundings {
-    Surroundings { profile: Some(profile.clone()), ..Surroundings::default() }
+fn at(profile: &Profile) -> BuildContext {
+    BuildContext { profile: Some(profile.clone()), ..BuildContext::default() }
 }
 
 /// Arrival times in seconds, up to `limit` of them.
-fn times(arrivals: &impl Settings, surroundings: &Surroundings, limit: usize) -> Vec<f64> {
+fn times(arrivals: &impl Settings, surroundings: &BuildContext, limit: usize) -> Vec<f64> {
     let mut running = arrivals.build(surroundings);
     let mut rng = rng();
     std::iter::from_fn(|| running.next(&mut rng)).take(limit).map(Time::as_secs_f64).collect()
@@ -45,7 +45,7 @@ fn busy() -> Profile {
                 at: span("30s"),
                 rise: span("2s"),
                 hold: span("10s"),
-                fall: Span::ZERO,
+                fall: SimDuration::ZERO,
             },
         ],
     }
@@ -87,7 +87,7 @@ fn kolmogorov_smirnov(mut values: Vec<f64>, cumulative: impl Fn(f64) -> f64) -> 
 
 #[test]
 fn a_stretched_course_is_the_same_but_slower() {
-    let steps = Profile::Steps(vec![(Span::ZERO, rate(5.0)), (span("7s"), rate(9.0))]);
+    let steps = Profile::Steps(vec![(SimDuration::ZERO, rate(5.0)), (span("7s"), rate(9.0))]);
     let wave = Profile::Wave { mean: rate(8.0), amplitude: percent(50.0), period: span("60s"), peak_at: span("9s") };
     let (base, peak) = (rate(1.0), rate(7.0));
     let spike = Profile::Spike { base, peak, at: span("20s"), rise: span("3s"), hold: span("9s"), fall: span("5s") };
@@ -95,7 +95,7 @@ fn a_stretched_course_is_the_same_but_slower() {
     let mut slower = profile.clone();
     slower.stretch(2.5);
     for second in (0..100).map(f64::from) {
-        let at = |second| Time::ZERO + Span::from_secs_f64(second);
+        let at = |second| Time::ZERO + SimDuration::from_secs_f64(second);
         let (then, now) = (profile.rate_at(at(second)), slower.rate_at(at(second * 2.5)));
         assert!((then - now).abs() < 1e-6, "{second}: {then} and {now}");
     }
@@ -103,7 +103,7 @@ fn a_stretched_course_is_the_same_but_slower() {
 
 #[test]
 fn evenly_spaced_arrivals_come_where_the_integral_reaches_whole_numbers() {
-    let ramp = Profile::Ramp(vec![(Span::ZERO, rate(0.0)), (span("100s"), rate(100.0))]);
+    let ramp = Profile::Ramp(vec![(SimDuration::ZERO, rate(0.0)), (span("100s"), rate(100.0))]);
     for (index, time) in times(&Deterministic {}, &at(&ramp), 5_000).into_iter().enumerate() {
         let expected = (2.0 * (index + 1) as f64).sqrt();
         assert!((time - expected).abs() < 1e-8, "arrival {index}: {time}, not {expected}");
@@ -145,8 +145,8 @@ fn a_sum_adds_and_a_zero_part_ends() {
     let night = Profile::Shaped {
         rate: rate(20.0),
         by: vec![
-            Shape::Wave { amplitude: percent(100.0), period: span("1ms"), peak_at: Span::ZERO },
-            Shape::Steps(vec![(Span::ZERO, percent(100.0)), (span("10s"), percent(0.0))]),
+            Shape::Wave { amplitude: percent(100.0), period: span("1ms"), peak_at: SimDuration::ZERO },
+            Shape::Steps(vec![(SimDuration::ZERO, percent(100.0)), (span("10s"), percent(0.0))]),
         ],
     };
     let bursty = Bursty { phases: vec![phase(0.0, "10ms"), phase(100.0, "10ms")] };
@@ -184,8 +184,8 @@ fn bursts_keep_the_mean_and_have_the_dispersion_of_theory() {
 
 #[test]
 fn recorded_times_are_replayed_from_the_middle_and_faster() {
-    let mut surroundings = Surroundings::default();
-    let recorded = [0, 681, 681, 4_995, 9_000].map(|ms| Time::ZERO + Span::from_millis(ms));
+    let mut surroundings = BuildContext::default();
+    let recorded = [0, 681, 681, 4_995, 9_000].map(|ms| Time::ZERO + SimDuration::from_millis(ms));
     surroundings.traces.insert_times("a.csv", "t_ms", TimeTrace { times: recorded.to_vec() });
     let settings = |from: &str, speed| Times {
         repeat: false,
@@ -201,18 +201,18 @@ fn recorded_times_are_replayed_from_the_middle_and_faster() {
     assert_eq!(settings("9s", 100.0).check(&surroundings), Ok(()));
     assert!(settings("10s", 100.0).check(&surroundings).unwrap_err().starts_with("from: 10s is after"));
     // Logs count from 1970 or so: a run that ends before its first request needs to be told where to begin.
-    surroundings.end = Some(Time::ZERO + Span::from_secs(4));
+    surroundings.end = Some(Time::ZERO + SimDuration::from_secs(4));
     assert_eq!(settings("1s", 100.0).check(&surroundings), Ok(()));
     assert!(settings("5s", 90.0).check(&surroundings).unwrap_err().contains("write `from: \"9s\"`"));
 }
 
 #[test]
 fn a_recording_repeats_as_fast_as_its_rate() {
-    let mut surroundings = Surroundings::default();
-    let recorded = [0, 100, 100, 400].map(|ms| Time::ZERO + Span::from_millis(ms));
+    let mut surroundings = BuildContext::default();
+    let recorded = [0, 100, 100, 400].map(|ms| Time::ZERO + SimDuration::from_millis(ms));
     surroundings.traces.insert_times("a.csv", "t_ms", TimeTrace { times: recorded.to_vec() });
     surroundings.profile = Some(Profile::Constant(rate(2.0)));
-    surroundings.end = Some(Time::ZERO + Span::from_secs(5));
+    surroundings.end = Some(Time::ZERO + SimDuration::from_secs(5));
     let text = r#"(file: "a.csv", column: "t_ms", repeat: true)"#;
     let settings: Times = ron::from_str(text).unwrap();
     assert_eq!(settings.check(&surroundings), Ok(()));
@@ -271,7 +271,7 @@ fn mistakes_are_named_with_their_place() {
         let wrong = read(text).check().unwrap_err();
         assert!(wrong.starts_with(complaint), "{text}: {wrong}");
     }
-    let wrong = Arrivals::default().check(&Surroundings::default()).unwrap_err();
+    let wrong = Arrivals::default().check(&BuildContext::default()).unwrap_err();
     assert_eq!(wrong, "rate: Poisson arrivals need one");
     let bursty = Arrivals::Bursty(Bursty { phases: vec![phase(0.0, "1s")] });
     assert!(bursty.check(&at(&busy())).unwrap_err().starts_with("phases: one of them"));
@@ -282,7 +282,7 @@ fn profiles() -> impl Strategy<Value = Profile> {
     let points = prop::collection::vec((1..5_000_u64, 0..3_u32), 1..6).prop_map(|points| {
         let mut now = 0;
         let point = |(gap, level)| {
-            let at = Span::from_millis(now);
+            let at = SimDuration::from_millis(now);
             now += gap;
             (at, Ratio::new(f64::from(level)))
         };
@@ -290,8 +290,8 @@ fn profiles() -> impl Strategy<Value = Profile> {
     });
     let wave = (1..10_000_u64, 0..=100_u32, 0..20_000_u64).prop_map(|(period, amplitude, peak_at)| Shape::Wave {
         amplitude: percent(f64::from(amplitude)),
-        period: Span::from_millis(period),
-        peak_at: Span::from_millis(peak_at),
+        period: SimDuration::from_millis(period),
+        peak_at: SimDuration::from_millis(peak_at),
     });
     let shape = prop_oneof![points.clone().prop_map(Shape::Steps), points.prop_map(Shape::Ramp), wave.boxed()].boxed();
     let shaped = (0.1..1e3_f64, prop::collection::vec(shape, 0..3))
@@ -305,7 +305,7 @@ proptest! {
     #[test]
     fn arrivals_never_go_back_and_are_as_many_as_expected(profile in profiles(), seed: u64) {
         prop_assert_eq!(profile.check(), Ok(()));
-        let end = Time::ZERO + Span::from_secs(20);
+        let end = Time::ZERO + SimDuration::from_secs(20);
         let expected = profile.rate_mean(Time::ZERO, end) * 20.0;
         let kinds = [
             (Arrivals::Deterministic(Deterministic {}), 1.0),

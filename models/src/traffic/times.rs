@@ -9,12 +9,12 @@ use std::sync::Arc;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::units::Ratio;
-use sim_core::{Rng, Span, Time};
+use sim_core::{Rng, SimDuration, Time};
 
 use super::clock;
 use super::curve::Clock;
 use super::traces::{TimeTrace, Works};
-use super::{Arrive, Settings, Surroundings};
+use super::{Arrive, BuildContext, Settings};
 use crate::support::refuse::refuse;
 
 /// Settings of recorded arrival times.
@@ -36,7 +36,7 @@ pub struct Times {
     pub tokens: Option<(String, String)>,
     /// The time in the recording at which the run begins; earlier arrivals are left out.
     #[serde(default)]
-    pub from: Span,
+    pub from: SimDuration,
     /// How much faster than recorded; 200% halves every gap.
     #[serde(default = "speed_default")]
     pub speed: Ratio,
@@ -109,7 +109,7 @@ fn replayed(recorded: Time, from: Time, speed: f64) -> Time {
 }
 
 impl Settings for Times {
-    fn check(&self, surroundings: &Surroundings) -> Result<(), String> {
+    fn check(&self, surroundings: &BuildContext) -> Result<(), String> {
         let traces = &surroundings.traces;
         refuse!(self.speed == Ratio::ZERO, "speed: must be above 0%");
         let trace = traces.times(&self.file, &self.column);
@@ -130,13 +130,13 @@ impl Settings for Times {
             );
             return Ok(());
         }
-        let last = trace.times.last().map_or(Span::ZERO, |last| last.since(Time::ZERO));
+        let last = trace.times.last().map_or(SimDuration::ZERO, |last| last.since(Time::ZERO));
         refuse!(self.from > last, "from: {} is after the last arrival of {:?}, at {last}", self.from, self.file);
         let first = trace.times[self.first(trace)].since(Time::ZERO);
         if surroundings.end.is_some_and(|end| {
             replayed(trace.times[self.first(trace)], Time::ZERO + self.from, self.speed.fraction()) > end
         }) {
-            let whole = Span::from_secs(first.as_nanos() / 1_000_000_000);
+            let whole = SimDuration::from_secs(first.as_nanos() / 1_000_000_000);
             return Err(format!(
                 "from: the first arrival of {:?} is at {whole}, after the run's end; write `from: \"{whole}\"`",
                 self.file
@@ -159,7 +159,7 @@ impl Settings for Times {
     }
 
     /// What is recorded of the requests, from the first that comes on; nothing if the scenario does not say where that stands.
-    fn works(&self, Surroundings { traces, .. }: &Surroundings) -> Works {
+    fn works(&self, BuildContext { traces, .. }: &BuildContext) -> Works {
         let mut works = Works::default();
         if let Some(work) = &self.work {
             works = traces.works(&self.file, work).expect(UNREAD).clone();
@@ -173,7 +173,7 @@ impl Settings for Times {
         works.skip(self.first(traces.times(&self.file, &self.column).expect(UNREAD))).repeated(self.repeat)
     }
 
-    fn build(&self, surroundings: &Surroundings) -> Box<dyn Arrive> {
+    fn build(&self, surroundings: &BuildContext) -> Box<dyn Arrive> {
         let trace = surroundings.traces.times(&self.file, &self.column);
         let trace = Arc::clone(trace.expect(UNREAD));
         let next = self.first(&trace);

@@ -4,13 +4,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 /// Requests counted per interval; the intervals are of one length and follow each other.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CountTrace {
     /// The length of an interval, longer than zero.
-    pub interval: Span,
+    pub interval: SimDuration,
     /// Requests in each interval; at most 2^53 in all.
     pub counts: Vec<u64>,
 }
@@ -26,7 +26,7 @@ pub struct TimeTrace {
 #[derive(Clone, Debug, Default)]
 pub struct Works {
     /// What each costs.
-    all: Arc<[Span]>,
+    all: Arc<[SimDuration]>,
     /// The tokens of each one's prompt and answer.
     tokens: Arc<[(u32, u32)]>,
     /// How many are left out at the beginning.
@@ -54,7 +54,7 @@ impl Works {
     }
 
     /// That of the request that comes after `index` others.
-    pub(crate) fn get(&self, index: usize) -> Option<Span> {
+    pub(crate) fn get(&self, index: usize) -> Option<SimDuration> {
         self.all.get(self.skipped + index).copied()
     }
 
@@ -94,7 +94,7 @@ impl Traces {
     }
 
     /// Keeps what requests cost by `column` in `file`, one for each arrival time.
-    pub fn insert_works(&mut self, file: &str, column: &str, works: Vec<Span>) {
+    pub fn insert_works(&mut self, file: &str, column: &str, works: Vec<SimDuration>) {
         self.works.insert((file.to_owned(), column.to_owned()), Works { all: works.into(), ..Works::default() });
     }
 

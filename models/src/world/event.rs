@@ -2,7 +2,7 @@
 
 use std::hash::{Hash, Hasher};
 
-use sim_core::Draws;
+use sim_core::RequestRng;
 
 use crate::chaos::ResendId;
 use crate::ids::{
@@ -22,7 +22,7 @@ pub enum Event {
     /// A user of a closed workload has thought.
     Think { workload: WorkloadId, user: u32 },
     /// Somebody who has come before has thought, and asks again.
-    AskAgain { workload: WorkloadId, seed: Draws },
+    AskAgain { workload: WorkloadId, seed: RequestRng },
     /// An attempt reaches its replica.
     Reach(TaskId),
     /// A task's work or sleep has ended.

@@ -1,13 +1,13 @@
 //! What happened and is worth telling: all that observers learn of.
 
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use crate::council::Status;
 use crate::delivery::pipeline::News;
 use crate::delivery::rollout::{Phase, Reason as RolloutReason};
 use crate::ids::{
-    CallId, CheckId, ComponentId, CouncilId, EndpointId, FaultId, InjectionId, PipelineId, PolicyId, PoolId, ReleaseId,
-    ReplicaId, ReplicaSetId, ServiceId, SiteId, WorkloadId,
+    CallId, CheckId, ComponentId, ConsensusGroupId, EndpointId, FaultId, InjectionId, PipelineId, PolicyId, PoolId,
+    ReleaseId, ReplicaId, ReplicaSetId, ServiceId, SiteId, WorkloadId,
 };
 use crate::kubernetes::api;
 use crate::kubernetes::cluster::{ClusterGauge, Command};
@@ -19,7 +19,7 @@ use crate::place::{NodeId, RegionId};
 use crate::policy::{Report, Turn};
 use crate::raft::MemberId;
 use crate::raft::check::Rule;
-use crate::requests::setback::{Holder, Lines, Repeat, Setback};
+use crate::requests::setback::{DegradationCause, Holder, Lines, Repeat};
 
 /// What happened and is worth telling.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -43,14 +43,14 @@ pub enum Fact {
     /// A call was sent once more as `fork`, beside what is under way of it.
     Forked { call: CallId, fork: CallId },
     /// A replica took up an attempt that had stood in line for as long as it `waited`; its call may have ended meanwhile.
-    Started { service: ServiceId, replica: ReplicaId, call: CallId, waited: Span },
+    Started { service: ServiceId, replica: ReplicaId, call: CallId, waited: SimDuration },
     /// A call ended, as its caller sees it: network, retries and all.
     Returned {
         site: SiteId,
         service: ServiceId,
         endpoint: EndpointId,
         outcome: Outcome,
-        latency: Span,
+        latency: SimDuration,
         /// Its id, which goes to another call from now on.
         call: CallId,
         /// The call on whose behalf it was made, which may have ended; none if a customer made it, or nobody
@@ -62,7 +62,7 @@ pub enum Fact {
         number: u64,
     },
     /// A customer's request has `failed`, or else was answered late, and what that is put down to.
-    ServedBadly { customer: (WorkloadId, RegionId), failed: bool, latency: Span, setback: Setback },
+    ServedBadly { customer: (WorkloadId, RegionId), failed: bool, latency: SimDuration, setback: DegradationCause },
     /// An attempt was sent beyond the one that was asked for.
     Repeated { site: SiteId, by: Repeat },
     /// A reading: so many hold something that others may wait for.
@@ -77,7 +77,7 @@ pub enum Fact {
         /// Whether it changed anything.
         effective: bool,
         /// From the decision.
-        after: Span,
+        after: SimDuration,
     },
     /// Something was healed, or could not be.
     Recovered(Recovery),
@@ -122,23 +122,23 @@ pub enum Fact {
     /// Name servers hear from the API again, or no longer.
     NamesRenewed(bool),
     /// A member leads its council from now on, or none.
-    Led { of: CouncilId, leader: Option<MemberId> },
+    Led { of: ConsensusGroupId, leader: Option<MemberId> },
     /// A new member has taken the place of one that was replaced, and votes.
-    Replaced { of: CouncilId, member: MemberId },
+    Replaced { of: ConsensusGroupId, member: MemberId },
     /// A replica leads its service, or its shard, from now on.
     Elected { leader: Affected },
     /// The leader of a service, or of a shard, could not renew its lease, and leads no more.
     SteppedDown { leader: Affected },
     /// A council has broken a promise of Raft's.
-    Broken { of: CouncilId, rule: Rule },
+    Broken { of: ConsensusGroupId, rule: Rule },
     /// A reading of a member.
-    Asked { of: CouncilId, member: MemberId, status: Status },
+    Asked { of: ConsensusGroupId, member: MemberId, status: Status },
     /// The control plane has not heard from a node for too long.
     NodeLost { node: NodeId },
     /// So many nodes were asked for, and the provider has none left.
     SoldOut { count: u32 },
     /// A node was asked for, and the provider begins with it after so long.
-    Launched { after: Span },
+    Launched { after: SimDuration },
     /// The program of a pod starts, and counts from zero. So much has its replica worked for others, in nanoseconds of one core.
     Booted { replica: ReplicaId, worked: u64 },
     /// The program of a pod could not start without this service.

@@ -4,7 +4,7 @@ use models::balance::*;
 use models::outcome::Outcome;
 use models::place::{NodeId, Place, RegionId, ZoneId};
 use proptest::prelude::*;
-use sim_core::{Draw, Draws, Span, Time};
+use sim_core::{Draw, RequestRng, SimDuration, Time};
 
 /// One of each, and of each way in which it can be built.
 fn samples() -> Vec<Balancer> {
@@ -55,9 +55,9 @@ fn file() -> ron::Options {
     ron::Options::default().with_default_extension(ron::extensions::Extensions::UNWRAP_VARIANT_NEWTYPES)
 }
 
-fn surroundings() -> Surroundings {
-    let far = |a: u64, b: u64| Span::from_millis(10 * a.abs_diff(b));
-    Surroundings {
+fn surroundings() -> BuildContext {
+    let far = |a: u64, b: u64| SimDuration::from_millis(10 * a.abs_diff(b));
+    BuildContext {
         shared: None,
         health: Some(PassiveHealth::default()),
         regions: ["a", "b", "c"].map(str::to_owned).into(),
@@ -111,11 +111,11 @@ fn pool(balancer: &Balancer, weights: &[u32]) -> Pool {
 }
 
 fn after(millis: u64) -> Settled {
-    Settled { latency: Span::from_millis(millis), ..ended(Outcome::Ok) }
+    Settled { latency: SimDuration::from_millis(millis), ..ended(Outcome::Ok) }
 }
 
 fn ended(outcome: Outcome) -> Settled {
-    Settled { outcome, latency: Span::from_millis(5), from: RegionId(0) }
+    Settled { outcome, latency: SimDuration::from_millis(5), from: RegionId(0) }
 }
 
 #[test]
@@ -159,7 +159,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 /// Runs the script, checks the contract at each step, and returns where the calls went.
 fn run(balancer: &Balancer, weights: &[u32], steps: &[Step]) -> Vec<Option<BackendId>> {
     let mut pool = pool(balancer, weights);
-    let (mut now, mut draws) = (Time::ZERO, Draws::new(7));
+    let (mut now, mut draws) = (Time::ZERO, RequestRng::new(7));
     let (mut in_flight, mut transcript) = (Vec::new(), Vec::new());
     for step in steps {
         let len = pool.backends().len();
@@ -182,7 +182,7 @@ fn run(balancer: &Balancer, weights: &[u32], steps: &[Step]) -> Vec<Option<Backe
             Step::Add(weight) => {
                 pool.add(*weight, place(len), 1000 + len as u64);
             }
-            Step::Wait(secs) => now = now + Span::from_secs(*secs),
+            Step::Wait(secs) => now = now + SimDuration::from_secs(*secs),
         }
     }
     for picked in in_flight.drain(..) {
@@ -211,12 +211,12 @@ fn parse(text: &str) -> Balancer {
 struct Bench {
     pool: Pool,
     now: Time,
-    draws: Draws,
+    draws: RequestRng,
 }
 
 impl Bench {
     fn new(balancer: &str, weights: &[u32]) -> Bench {
-        Bench { pool: pool(&parse(balancer), weights), now: Time::ZERO, draws: Draws::new(11) }
+        Bench { pool: pool(&parse(balancer), weights), now: Time::ZERO, draws: RequestRng::new(11) }
     }
 
     fn hold(&mut self, region: u16, tried: &[u32]) -> Option<Picked> {
@@ -241,7 +241,7 @@ impl Bench {
         let mut counts = vec![0; self.pool.backends().len()];
         for _ in 0..count {
             let picked = self.hold(0, &[]).expect("somebody is open");
-            self.now = self.now + Span::from_millis(1);
+            self.now = self.now + SimDuration::from_millis(1);
             self.pool.settle(self.now, picked, settle(picked.backend.index()));
             counts[picked.backend.index()] += 1;
         }
@@ -278,7 +278,7 @@ fn passive_health_shuts_out_and_tries_again() {
     let mut bench = Bench::new("RoundRobin()", &[1, 1, 1]);
     let mut story = String::new();
     for (at, up) in [(0, false), (1, false), (10, false), (11, false), (12, false), (22, true), (23, true)] {
-        bench.now = Time::ZERO + Span::from_secs(at);
+        bench.now = Time::ZERO + SimDuration::from_secs(at);
         let calls: String = (0..6)
             .map(|_| {
                 let picked = bench.hold(0, &[]).expect("somebody is open");
@@ -304,7 +304,7 @@ fn passive_health_shuts_out_and_tries_again() {
 #[test]
 fn backends_that_were_shut_out_within_a_second_come_back_together() {
     let mut bench = Bench::new("RoundRobin()", &[1, 1, 1]);
-    let at = |millis| Time::ZERO + Span::from_millis(millis);
+    let at = |millis| Time::ZERO + SimDuration::from_millis(millis);
     for (id, millis) in [(0, 3_100), (1, 3_900)] {
         let others: Vec<u32> = (0..3).filter(|&other| other != id).collect();
         bench.now = at(millis);
@@ -323,7 +323,7 @@ fn one_call_at_a_time_tries_a_backend_that_was_shut_out() {
     let mut bench = Bench::new("RoundRobin()", &[1, 1]);
     let first = bench.hold(0, &[]).unwrap();
     bench.pool.settle(bench.now, first, ended(Outcome::Timeout));
-    bench.now = Time::ZERO + Span::from_secs(11);
+    bench.now = Time::ZERO + SimDuration::from_secs(11);
     let held: Vec<Picked> = (0..6).map(|_| bench.hold(0, &[]).unwrap()).collect();
     assert_eq!(held.iter().filter(|picked| picked.backend == first.backend).count(), 1);
     // Its success ends the shut-out for everybody.
@@ -402,7 +402,7 @@ proptest! {
             for (index, &weight) in weights.iter().enumerate() {
                 pool.add(weight, place(index), 0);
             }
-            let (mut held, mut draws) = (Vec::new(), Draws::new(3));
+            let (mut held, mut draws) = (Vec::new(), RequestRng::new(3));
             for step in &steps {
                 match step {
                     Step::Pick { tried, .. } => {
@@ -454,7 +454,7 @@ fn a_backend_that_turns_slow_is_left_and_tried_again() {
         let mut bench = Bench::new(balancer, &[1; 4]);
         let counts = bench.shares(1_000, slow);
         assert!(counts[2] < 20, "{balancer}: {counts:?}");
-        bench.now = bench.now + Span::from_secs(60);
+        bench.now = bench.now + SimDuration::from_secs(60);
         let counts = bench.shares(1_000, ok);
         assert!(counts[2] > 100, "{balancer}: {counts:?}");
     }
@@ -469,7 +469,7 @@ fn callers_of_each_region_remember_how_long_their_own_calls_took() {
             let region = call % 3;
             let picked = bench.hold(region, &[]).unwrap();
             let is_near = picked.backend.0 == u32::from(region);
-            bench.now = bench.now + Span::from_millis(5);
+            bench.now = bench.now + SimDuration::from_millis(5);
             let settled = after(if is_near { 5 } else { 150 });
             bench.pool.settle(bench.now, picked, Settled { from: RegionId(region), ..settled });
             near += usize::from(is_near);
@@ -489,7 +489,7 @@ fn peak_ewma_falls_back_as_finagle_computes() {
         bench.pool.settle(bench.now, picked, settled);
     };
     answer(&mut bench, 1, 100);
-    bench.now = Time::ZERO + Span::from_secs(10);
+    bench.now = Time::ZERO + SimDuration::from_secs(10);
     answer(&mut bench, 0, 40);
     assert_eq!(bench.turns(1), "A");
     // That call's 5 ms at 10 s: 36.8 e^0 + 5 (1 - e^0) = 36.8; with one in flight A costs 73.6.

@@ -1,6 +1,6 @@
 //! Each fault in the smallest world that shows what it does, and that nothing of it is left afterwards.
 
-use models::balance::{Balancer, Pool, Surroundings};
+use models::balance::{Balancer, BuildContext, Pool};
 use models::chaos::{
     Answer, At, Bandwidth, BrownOut, ClockSkew, CpuStress, DiskStress, Disruption, DnsFailure, Duplication, Errors,
     Every, Fault, InjectionId, Latency, Loss, MemoryStress, Monkey, On, Partition, Random, Reclaim, Reordering,
@@ -19,15 +19,15 @@ use models::service::{Discipline, Memory, ServiceId, ServiceSettings};
 use models::traffic::{self, Arrivals, Profile};
 use models::world::{Fact, World};
 use sim_core::sim::Sim;
-use sim_core::{Bytes, Distribution, Observer, Rate, Ratio, Recordings, Sampler, Seed, Span, Time};
+use sim_core::{Bytes, Distribution, Observer, Rate, Ratio, Recordings, Sampler, Seed, SimDuration, Time};
 
-const SECOND: Span = Span::from_secs(1);
+const SECOND: SimDuration = SimDuration::from_secs(1);
 
-fn ms(millis: u64) -> Span {
-    Span::from_millis(millis)
+fn ms(millis: u64) -> SimDuration {
+    SimDuration::from_millis(millis)
 }
 
-fn constant(span: Span) -> Sampler {
+fn constant(span: SimDuration) -> Sampler {
     Distribution::Constant(span).sampler(&Recordings::default())
 }
 
@@ -84,7 +84,7 @@ impl Small {
         let mut world =
             World::new(Network::instant(), plan, SECOND).with_cluster(ClusterSettings::default(), Seed::new(1));
         let (workers, discipline, memory) = (self.workers, self.discipline, self.memory);
-        let contention = Span::ZERO;
+        let contention = SimDuration::ZERO;
         let settings = ServiceSettings {
             identity: 0,
             workers,
@@ -97,12 +97,12 @@ impl Small {
             shedding: None,
             retry_after: None,
         };
-        let balancer = Balancer::RoundRobin(Default::default()).build(&Surroundings::default());
+        let balancer = Balancer::RoundRobin(Default::default()).build(&BuildContext::default());
         world.add_service(settings, Pool::new(balancer, None));
         world.add_replica_set(ServiceId(0), self.pods, template());
         let profile = Some(Profile::Constant(Rate::per_second(10.0)));
         let arrivals =
-            Arrivals::Deterministic(Default::default()).build(&traffic::Surroundings { profile, ..Default::default() });
+            Arrivals::Deterministic(Default::default()).build(&traffic::BuildContext { profile, ..Default::default() });
         let stream = |name| Seed::new(1).stream(name);
         let one = "a weight above zero";
         world.add_workload(Workload::new(
@@ -119,10 +119,10 @@ fn at(seconds: u64) -> Schedule {
     Schedule::At(At(SECOND * seconds))
 }
 
-fn names() -> models::chaos::Surroundings {
+fn names() -> models::chaos::BuildContext {
     let list = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
     let (services, faults, checks) = (list(&["shop"]), list(&["first", "second"]), list(&["good", "enough"]));
-    models::chaos::Surroundings { services, faults, checks, ..Default::default() }
+    models::chaos::BuildContext { services, faults, checks, ..Default::default() }
 }
 
 /// A fault on one pod, from `begin` for `lasts` seconds.
@@ -139,7 +139,7 @@ fn on_all(what: Disruption, begin: u64, lasts: u64) -> Fault {
 /// What was told.
 #[derive(Default)]
 struct Notes {
-    answers: Vec<(Time, Outcome, Span)>,
+    answers: Vec<(Time, Outcome, SimDuration)>,
     sent: u32,
     started: u32,
     injections: Vec<(f64, InjectionId, u32)>,
@@ -341,7 +341,7 @@ fn wrong_clocks_misjudge_deadlines() {
     assert_near(notes.share(Outcome::Ok, 21, 30), 1.0);
     let (_, notes) = run(small().world(), vec![on_all(skew(300, true), 10, 10)], 30);
     assert_near(notes.share(Outcome::Ok, 0, 30), 1.0);
-    let drift = Disruption::ClockSkew(ClockSkew { offset: Span::ZERO, drift: Ratio::new(0.05), behind: false });
+    let drift = Disruption::ClockSkew(ClockSkew { offset: SimDuration::ZERO, drift: Ratio::new(0.05), behind: false });
     // Wrong by 5 % of the time: 200 ms after 4 s.
     let (_, notes) = run(small().world(), vec![on_all(drift, 10, 10)], 30);
     assert_near(notes.share(Outcome::Ok, 10, 14), 1.0);
@@ -451,7 +451,7 @@ fn messages_are_late_lost_doubled_and_held_back() {
     assert!((20..60).contains(&overtaken), "{overtaken} were overtaken");
 }
 
-fn began(answer: &(Time, Outcome, Span)) -> u64 {
+fn began(answer: &(Time, Outcome, SimDuration)) -> u64 {
     answer.0.as_nanos() - answer.2.as_nanos()
 }
 

@@ -1,7 +1,7 @@
 //! Members of the control plane agree on every command: in order, once each, and not without a quorum.
 
-use models::balance::{Balancer, Pool, Surroundings};
-use models::chaos::people::{Deed, Replace};
+use models::balance::{Balancer, BuildContext, Pool};
+use models::chaos::people::{OperatorAction, Replace};
 use models::chaos::{At, Disk, Disruption, Fault, LoseMembers, Schedule, Settings, Target};
 use models::cluster::{ClusterSettings, Command, ControlPlane, Needs, ReplicaSetId, Template};
 use models::council::CouncilSettings;
@@ -14,9 +14,9 @@ use models::scale::{Decision, Reading, Reason, Scale};
 use models::service::{Discipline, ServiceId, ServiceSettings};
 use models::world::{Fact, World};
 use sim_core::sim::Sim;
-use sim_core::{Observer, Seed, Span, Time};
+use sim_core::{Observer, Seed, SimDuration, Time};
 
-const SECOND: Span = Span::from_secs(1);
+const SECOND: SimDuration = SimDuration::from_secs(1);
 
 /// Wants a pod more each second.
 #[derive(Clone)]
@@ -28,7 +28,7 @@ impl Scale for Greedy {
         Decision::new(self.0, Reason::Schedule)
     }
 
-    fn period(&self) -> Span {
+    fn period(&self) -> SimDuration {
         SECOND
     }
 }
@@ -37,7 +37,7 @@ impl Scale for Greedy {
 #[derive(Clone, Default)]
 struct Notes {
     decided: Vec<Command>,
-    applied: Vec<(Time, Command, Span)>,
+    applied: Vec<(Time, Command, SimDuration)>,
     leaders: Vec<(Time, bool)>,
 }
 
@@ -56,11 +56,11 @@ impl Observer<World> for Notes {
 fn sim(members: usize, faults: Vec<Fault>) -> Sim<World, Notes> {
     let places = (0..members as u16).map(|zone| Place { zone: ZoneId(zone), ..Place::default() }).collect();
     let group = GroupSettings { members, voters: members, ..GroupSettings::default() };
-    let distances = vec![vec![Span::from_millis(1); members]; members];
+    let distances = vec![vec![SimDuration::from_millis(1); members]; members];
     let control_plane = ControlPlane::Agreed(Box::new(CouncilSettings { group, places, distances, checked: false }));
     let settings = ClusterSettings { control_plane, ..ClusterSettings::default() };
     let mut world = World::new(Network::instant(), Plan::default(), SECOND).with_cluster(settings, Seed::new(1));
-    let (discipline, contention) = (Discipline::Fifo, Span::ZERO);
+    let (discipline, contention) = (Discipline::Fifo, SimDuration::ZERO);
     let service = ServiceSettings {
         identity: 0,
         workers: Some(1),
@@ -73,7 +73,7 @@ fn sim(members: usize, faults: Vec<Fault>) -> Sim<World, Notes> {
         shedding: None,
         retry_after: None,
     };
-    let balancer = Balancer::RoundRobin(Default::default()).build(&Surroundings::default());
+    let balancer = Balancer::RoundRobin(Default::default()).build(&BuildContext::default());
     world.add_service(service, Pool::new(balancer, None));
     let template = Template {
         weight: 1,
@@ -118,7 +118,7 @@ fn seconds(from: u64, to: u64) -> std::ops::Range<Time> {
 /// Runs for 40.5 seconds, so that nothing that was decided is still on its way.
 fn run(mut sim: Sim<World, Notes>) -> Notes {
     for tenth in 0..=405 {
-        sim.run_until(Time::ZERO + Span::from_millis(100 * tenth));
+        sim.run_until(Time::ZERO + SimDuration::from_millis(100 * tenth));
         sim.world().check();
     }
     let notes = sim.into_parts().1;
@@ -128,7 +128,7 @@ fn run(mut sim: Sim<World, Notes>) -> Notes {
     notes
 }
 
-fn longest_wait(notes: &Notes) -> Span {
+fn longest_wait(notes: &Notes) -> SimDuration {
     notes.applied.iter().map(|(.., after)| *after).max().expect("something took effect")
 }
 
@@ -138,8 +138,8 @@ fn commands_take_effect_in_order_after_a_few_milliseconds() {
         let notes = run(sim(members, Vec::new()));
         let (least, most) = if members == 1 { (0, 1) } else { (2, 6) };
         let waits = notes.applied.iter().map(|(.., after)| *after);
-        assert!(waits.clone().min().unwrap() >= Span::from_millis(least), "{members} members");
-        assert!(waits.max().unwrap() <= Span::from_millis(most), "{members} members");
+        assert!(waits.clone().min().unwrap() >= SimDuration::from_millis(least), "{members} members");
+        assert!(waits.max().unwrap() <= SimDuration::from_millis(most), "{members} members");
         assert_eq!(notes.leaders, [(Time::ZERO, true)]);
     }
 }
@@ -174,7 +174,7 @@ fn who_has_been_replaced_can_be_relied_on() {
         Fault::new("", what, &Schedule::At(At(SECOND * seconds)), &Default::default(), Seed::new(1))
     };
     let lose = |disk| Disruption::LoseMembers(LoseMembers { disk });
-    let replace = at(8, &*Deed::Replace(Replace { boot: SECOND * 5 }));
+    let replace = at(8, &*OperatorAction::Replace(Replace { boot: SECOND * 5 }));
     // The second would be one too many if the first were still away.
     let (first, second) = (at(5, &*lose(Disk::Empty)), at(25, &*lose(Disk::Torn)));
     let notes = run(sim(3, vec![first, replace, second]));
@@ -187,7 +187,7 @@ fn a_clone_goes_on_alike() {
     // Before the loss, while nobody leads, and just after a decision.
     for millis in [5_000, 12_345, 35_002] {
         let mut sim = sim(3, vec![lose_members(2)]);
-        sim.run_until(Time::ZERO + Span::from_millis(millis));
+        sim.run_until(Time::ZERO + SimDuration::from_millis(millis));
         let mut clone = sim.clone();
         let end = Time::ZERO + SECOND * 60;
         sim.run_until(end);

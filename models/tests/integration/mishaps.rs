@@ -1,7 +1,7 @@
 //! What random clusters (tests/swarm) have stumbled over, each in the smallest world that shows it.
 
 use models::amount::Amount;
-use models::balance::{Balancer, Pool, Surroundings};
+use models::balance::{Balancer, BuildContext, Pool};
 use models::chaos::{At, Disruption, Fault, Reclaim, Schedule};
 use models::cluster::{ClusterSettings, ControlPlane, Needs, ProbeCheck, ProbeTemplate, ReplicaSetId, Template};
 use models::incident::{Action, Cause, Recovery};
@@ -17,11 +17,11 @@ use models::scale::{Decision, Reading, Reason, Scale};
 use models::service::{Discipline, ServiceId, ServiceSettings};
 use models::world::{Fact, World};
 use sim_core::sim::Sim;
-use sim_core::{Distribution, Observer, Recordings, Sampler, Seed, Span, Time};
+use sim_core::{Distribution, Observer, Recordings, Sampler, Seed, SimDuration, Time};
 
-const SECOND: Span = Span::from_secs(1);
+const SECOND: SimDuration = SimDuration::from_secs(1);
 
-fn constant(span: Span) -> Sampler {
+fn constant(span: SimDuration) -> Sampler {
     Distribution::Constant(span).sampler(&Recordings::default())
 }
 
@@ -47,14 +47,14 @@ fn template() -> Template {
 }
 
 /// A world with one service, whose endpoint works for a second, and no pods yet; and its call site.
-fn world(discipline: Discipline, control_plane: Span) -> (World, SiteId) {
+fn world(discipline: Discipline, control_plane: SimDuration) -> (World, SiteId) {
     let mut plan = Plan::default();
     let endpoint = plan.endpoint(ServiceId(0));
     plan.define(endpoint, vec![Step::Work(constant(SECOND))]);
     let site = plan.site(endpoint, vec![CallPolicy::Timeout(Timeout(SECOND * 5)).build()]);
     let settings = ClusterSettings { control_plane: ControlPlane::After(control_plane), ..ClusterSettings::default() };
     let mut world = World::new(Network::instant(), plan, SECOND).with_cluster(settings, Seed::new(1));
-    let contention = Span::ZERO;
+    let contention = SimDuration::ZERO;
     let service = ServiceSettings {
         identity: 0,
         workers: Some(4),
@@ -67,7 +67,7 @@ fn world(discipline: Discipline, control_plane: Span) -> (World, SiteId) {
         shedding: None,
         retry_after: None,
     };
-    let pool = Pool::new(Balancer::RoundRobin(Default::default()).build(&Surroundings::default()), None);
+    let pool = Pool::new(Balancer::RoundRobin(Default::default()).build(&BuildContext::default()), None);
     world.add_service(service, pool);
     (world, site)
 }
@@ -96,7 +96,7 @@ struct Notes {
 
 impl Notes {
     /// How often something of this kind ended, and how.
-    fn ended(&self, cause: Cause, action: Action) -> Vec<(bool, Span)> {
+    fn ended(&self, cause: Cause, action: Action) -> Vec<(bool, SimDuration)> {
         let alike = self.recovered.iter().filter(|one| (one.incident.cause, one.incident.action) == (cause, action));
         alike.map(|one| (one.success, one.took)).collect()
     }
@@ -134,7 +134,7 @@ impl Scale for Script {
         Decision::new(wanted, Reason::Schedule)
     }
 
-    fn period(&self) -> Span {
+    fn period(&self) -> SimDuration {
         SECOND
     }
 }
@@ -151,7 +151,7 @@ fn pods_that_are_needed_no_longer_are_not_created_and_no_other_dies_for_them() {
 
 #[test]
 fn a_node_that_is_taken_back_takes_its_pods_along_even_if_it_was_silent() {
-    let (mut world, _) = world(Discipline::Fifo, Span::ZERO);
+    let (mut world, _) = world(Discipline::Fifo, SimDuration::ZERO);
     let budget = Some(DisruptionBudget::MinAvailable(Amount::Count(1)));
     world.add_replica_set(ServiceId(0), 1, Template { budget, ..template() });
     world.add_fault(fault(Disruption::Reclaim(Reclaim(SECOND * 40)), 10, None));
@@ -174,7 +174,7 @@ fn a_node_that_is_taken_back_takes_its_pods_along_even_if_it_was_silent() {
 #[test]
 fn a_probe_may_end_the_server_amid_what_else_ends_there() {
     for discipline in [Discipline::Sharing { cores: 4 }, Discipline::Fifo] {
-        let (mut world, site) = world(discipline, Span::ZERO);
+        let (mut world, site) = world(discipline, SimDuration::ZERO);
         let settings = ProbeSettings { failure_threshold: 1, ..ProbeSettings::default() };
         let probe = ProbeTemplate { kind: ProbeKind::Liveness, settings, check: ProbeCheck::Request(site) };
         let termination = Termination { on_term: OnTerm::Exit, ..Termination::default() };
@@ -194,17 +194,17 @@ fn a_probe_may_end_the_server_amid_what_else_ends_there() {
 
 #[test]
 fn a_machine_of_ones_own_is_drained_when_its_pod_is_gone() {
-    let (mut world, _) = world(Discipline::Fifo, Span::ZERO);
+    let (mut world, _) = world(Discipline::Fifo, SimDuration::ZERO);
     world.add_replica_set(ServiceId(0), 3, template());
     world.add_fault(fault(drain(), 10, None));
     let (world, notes) = run(world, 20);
-    assert_eq!(notes.ended(Cause::Drained, Action::Drain), [(true, Span::ZERO); 3]);
+    assert_eq!(notes.ended(Cause::Drained, Action::Drain), [(true, SimDuration::ZERO); 3]);
     assert_eq!(world.incidents().count(), 0);
 }
 
 #[test]
 fn a_machine_that_is_back_before_anybody_noticed_is_well_again() {
-    let (mut world, _) = world(Discipline::Fifo, Span::ZERO);
+    let (mut world, _) = world(Discipline::Fifo, SimDuration::ZERO);
     world.add_replica_set(ServiceId(0), 3, template());
     world.add_fault(fault(lose_nodes(), 10, Some(5)));
     let (world, notes) = run(world, 60);
@@ -214,7 +214,7 @@ fn a_machine_that_is_back_before_anybody_noticed_is_well_again() {
 
 #[test]
 fn the_groups_of_a_service_share_its_budget() {
-    let (mut world, _) = world(Discipline::Fifo, Span::ZERO);
+    let (mut world, _) = world(Discipline::Fifo, SimDuration::ZERO);
     let budget = Some(DisruptionBudget::MinAvailable(Amount::Count(3)));
     let startup = Some(constant(SECOND * 2));
     let readiness = ProbeTemplate {

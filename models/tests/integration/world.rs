@@ -3,15 +3,15 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use models::balance::{Balancer, Pool, Surroundings};
+use models::balance::{Balancer, BuildContext, Pool};
 use models::network::Network;
 use models::outcome::Outcome;
 use models::place::{Place, RegionId};
 use models::policy::concurrency::{Estimator, Vegas};
 use models::policy::limit::{LeakyBucket, Limiter};
 use models::policy::{
-    AdaptiveConcurrency, AdaptiveTimeout, Admit, Bulkhead, CallPolicy, CircuitBreaker, Deadline, Hedge, Jitter,
-    Passage, Policy, RateLimit, Retry, Settle, Timeout, Window,
+    AdaptiveConcurrency, AdaptiveTimeout, Admit, Bulkhead, CallContext, CallPolicy, CircuitBreaker, Deadline, Hedge,
+    Jitter, Policy, RateLimit, Retry, Settle, Timeout, Window,
 };
 use models::requests::plan::{Plan, SiteId, Step, Wanted};
 use models::requests::workload::{ArrivalStream, Shares, Source, Workload};
@@ -19,16 +19,16 @@ use models::service::{Discipline, ReplicaSettings, ServiceId, ServiceSettings};
 use models::traffic::{self, Arrivals, Profile};
 use models::world::{Fact, World};
 use sim_core::sim::Sim;
-use sim_core::{Distribution, Observer, Rate, Ratio, Recordings, Sampler, Seed, Span, Time};
+use sim_core::{Distribution, Observer, Rate, Ratio, Recordings, Sampler, Seed, SimDuration, Time};
 
 const WORK_MS: u64 = 100;
 
 fn constant(ms: u64) -> Sampler {
-    Distribution::Constant(Span::from_millis(ms)).sampler(&Recordings::default())
+    Distribution::Constant(SimDuration::from_millis(ms)).sampler(&Recordings::default())
 }
 
 fn settings(workers: u32, queue: u32) -> ServiceSettings {
-    let (workers, contention) = (Some(workers), Span::ZERO);
+    let (workers, contention) = (Some(workers), SimDuration::ZERO);
     ServiceSettings {
         identity: 0,
         workers,
@@ -48,12 +48,12 @@ fn replica(error_rate: f64, down: bool) -> ReplicaSettings {
 }
 
 fn pool() -> Pool {
-    Pool::new(Balancer::RoundRobin(Default::default()).build(&Surroundings::default()), None)
+    Pool::new(Balancer::RoundRobin(Default::default()).build(&BuildContext::default()), None)
 }
 
 /// A world of `plan` with one service for each of these, of one replica each.
 fn world(plan: Plan, services: &[(ServiceSettings, ReplicaSettings)]) -> World {
-    let mut world = World::new(Network::instant(), plan, Span::from_secs(1_000));
+    let mut world = World::new(Network::instant(), plan, SimDuration::from_secs(1_000));
     for (index, (settings, replica)) in services.iter().enumerate() {
         let service = world.add_service(*settings, pool());
         world.add_replica(service, 1, index as u64, *replica);
@@ -64,7 +64,7 @@ fn world(plan: Plan, services: &[(ServiceSettings, ReplicaSettings)]) -> World {
 /// Evenly spaced requests from one region.
 fn requests(per_second: f64, site: SiteId) -> Workload {
     let profile = Some(Profile::Constant(Rate::per_second(per_second)));
-    let surroundings = traffic::Surroundings { profile, ..Default::default() };
+    let surroundings = traffic::BuildContext { profile, ..Default::default() };
     let arrivals = Arrivals::Deterministic(Default::default()).build(&surroundings);
     let stream = |name| Seed::new(1).stream(name);
     let one = "a weight above zero";
@@ -97,7 +97,7 @@ impl Observer<World> for Transcript {
     }
 }
 
-fn transcript(world: World, end: Span) -> String {
+fn transcript(world: World, end: SimDuration) -> String {
     let mut sim = Sim::new(world, Transcript::default());
     sim.prime(World::start);
     sim.run_until(Time::ZERO + end);
@@ -115,7 +115,7 @@ fn single(policies: Vec<CallPolicy>, per_second: f64, of: (ServiceSettings, Repl
     world
 }
 
-fn retry(attempts: u32, first: Span) -> CallPolicy {
+fn retry(attempts: u32, first: SimDuration) -> CallPolicy {
     CallPolicy::Retry(Retry { attempts, first, factor: 1.0, jitter: Jitter::None, ..Retry::default() })
 }
 
@@ -123,7 +123,7 @@ fn retry(attempts: u32, first: Span) -> CallPolicy {
 fn a_full_line_refuses_and_a_worker_takes_up_the_next() {
     // One worker, one place to wait, a request each 40 ms that needs 100.
     let world = single(vec![], 25.0, (settings(1, 1), replica(0.0, false)));
-    insta::assert_snapshot!(transcript(world, Span::from_millis(170)), @r#"
+    insta::assert_snapshot!(transcript(world, SimDuration::from_millis(170)), @r#"
      40ms arrived
      40ms   sent to 0
      40ms   started at 0 after 0s
@@ -166,7 +166,7 @@ fn a_full_line_of_unimportant_requests_refuses_no_important_one() {
     world.add_workload(requests(100.0, site));
     let mut sim = Sim::new(world, Refused::default());
     sim.prime(World::start);
-    sim.run_until(Time::ZERO + Span::from_secs(10));
+    sim.run_until(Time::ZERO + SimDuration::from_secs(10));
     let Refused([important, unimportant]) = sim.into_parts().1;
     assert_eq!(important, 0);
     assert!((940..=960).contains(&unimportant), "{unimportant}");
@@ -174,16 +174,17 @@ fn a_full_line_of_unimportant_requests_refuses_no_important_one() {
 
 #[test]
 fn retries_around_retries_multiply() {
-    let policies = vec![retry(3, Span::ZERO), retry(3, Span::ZERO)];
-    let told = transcript(single(policies, 1.0, (settings(1, 1), replica(0.0, true))), Span::from_millis(1_500));
+    let policies = vec![retry(3, SimDuration::ZERO), retry(3, SimDuration::ZERO)];
+    let told = transcript(single(policies, 1.0, (settings(1, 1), replica(0.0, true))), SimDuration::from_millis(1_500));
     assert_eq!(told.matches("sent to 0").count(), 9, "{told}");
 }
 
 #[test]
 fn a_retry_waits_and_an_outer_timeout_ends_it() {
-    let policies = vec![CallPolicy::Timeout(Timeout(Span::from_millis(250))), retry(9, Span::from_millis(20))];
+    let policies =
+        vec![CallPolicy::Timeout(Timeout(SimDuration::from_millis(250))), retry(9, SimDuration::from_millis(20))];
     let world = single(policies, 1.0, (settings(1, 1), replica(1.0, false)));
-    insta::assert_snapshot!(transcript(world, Span::from_millis(1_400)), @r#"
+    insta::assert_snapshot!(transcript(world, SimDuration::from_millis(1_400)), @r#"
         1s arrived
         1s   sent to 0
         1s   started at 0 after 0s
@@ -198,9 +199,9 @@ fn a_retry_waits_and_an_outer_timeout_ends_it() {
 
 #[test]
 fn a_timeout_inside_a_retry_leaves_the_server_working() {
-    let policies = vec![retry(2, Span::ZERO), CallPolicy::Timeout(Timeout(Span::from_millis(60)))];
+    let policies = vec![retry(2, SimDuration::ZERO), CallPolicy::Timeout(Timeout(SimDuration::from_millis(60)))];
     let world = single(policies, 1.0, (settings(1, 9), replica(0.0, false)));
-    insta::assert_snapshot!(transcript(world, Span::from_millis(1_300)), @r#"
+    insta::assert_snapshot!(transcript(world, SimDuration::from_millis(1_300)), @r#"
         1s arrived
         1s   sent to 0
         1s   started at 0 after 0s
@@ -213,9 +214,9 @@ fn a_timeout_inside_a_retry_leaves_the_server_working() {
 
 #[test]
 fn a_deadline_drops_what_is_overdue() {
-    let policies = vec![CallPolicy::Deadline(Deadline(Span::from_millis(150)))];
+    let policies = vec![CallPolicy::Deadline(Deadline(SimDuration::from_millis(150)))];
     let world = single(policies, 25.0, (settings(1, 9), replica(0.0, false)));
-    insta::assert_snapshot!(transcript(world, Span::from_millis(330)), @r#"
+    insta::assert_snapshot!(transcript(world, SimDuration::from_millis(330)), @r#"
      40ms arrived
      40ms   sent to 0
      40ms   started at 0 after 0s
@@ -249,10 +250,10 @@ fn a_deadline_drops_what_is_overdue() {
 #[test]
 fn a_deadline_inside_a_retry_is_each_attempts_own() {
     let again = Retry { on: vec![Outcome::DeadlineExceeded], ..Retry::default() };
-    let again = Retry { attempts: 2, first: Span::from_millis(50), factor: 1.0, jitter: Jitter::None, ..again };
-    let policies = vec![CallPolicy::Retry(again), CallPolicy::Deadline(Deadline(Span::from_millis(60)))];
+    let again = Retry { attempts: 2, first: SimDuration::from_millis(50), factor: 1.0, jitter: Jitter::None, ..again };
+    let policies = vec![CallPolicy::Retry(again), CallPolicy::Deadline(Deadline(SimDuration::from_millis(60)))];
     let world = single(policies, 1.0, (settings(2, 9), replica(0.0, false)));
-    insta::assert_snapshot!(transcript(world, Span::from_millis(1_300)), @r#"
+    insta::assert_snapshot!(transcript(world, SimDuration::from_millis(1_300)), @r#"
         1s arrived
         1s   sent to 0
         1s   started at 0 after 0s
@@ -265,8 +266,8 @@ fn a_deadline_inside_a_retry_is_each_attempts_own() {
 
 #[test]
 fn a_refused_connection_costs_no_time() {
-    let world = single(vec![retry(2, Span::ZERO)], 1.0, (settings(1, 1), replica(0.0, true)));
-    insta::assert_snapshot!(transcript(world, Span::from_millis(1_000)), @r#"
+    let world = single(vec![retry(2, SimDuration::ZERO)], 1.0, (settings(1, 1), replica(0.0, true)));
+    insta::assert_snapshot!(transcript(world, SimDuration::from_millis(1_000)), @r#"
     1s arrived
     1s   sent to 0
     1s   sent to 0
@@ -296,7 +297,7 @@ fn fan_out(need: u16, broken: usize) -> World {
 #[test]
 fn parallel_calls_wait_for_as_many_as_they_need() {
     let answered = |need, broken| {
-        let text = transcript(fan_out(need, broken), Span::from_millis(1_900));
+        let text = transcript(fan_out(need, broken), SimDuration::from_millis(1_900));
         text.lines().find(|line| line.contains("answered")).map(|line| line.trim().to_owned())
     };
     let got: Vec<_> = [(3, 0), (2, 0), (1, 0), (2, 1), (2, 2)].map(|(need, broken)| answered(need, broken)).into();
@@ -324,14 +325,14 @@ struct Ledger {
 struct Auditor(Rc<RefCell<Ledger>>);
 
 impl Policy for Auditor {
-    fn admit(&mut self, _now: Time, _call: &mut Passage<'_>) -> Admit {
+    fn admit(&mut self, _now: Time, _call: &mut CallContext<'_>) -> Admit {
         let mut ledger = self.0.borrow_mut();
         ledger.open += 1;
         ledger.passages += 1;
         Admit::Pass
     }
 
-    fn settle(&mut self, _now: Time, _call: &mut Passage<'_>, outcome: Outcome) -> Settle {
+    fn settle(&mut self, _now: Time, _call: &mut CallContext<'_>, outcome: Outcome) -> Settle {
         let mut ledger = self.0.borrow_mut();
         ledger.open -= 1;
         ledger.cancelled += u64::from(outcome == Outcome::Cancelled);
@@ -343,12 +344,12 @@ impl Policy for Auditor {
 #[test]
 fn every_passage_meets_exactly_one_settle() {
     let samples = [
-        CallPolicy::Timeout(Timeout(Span::from_millis(170))),
-        CallPolicy::Deadline(Deadline(Span::from_millis(230))),
-        retry(3, Span::from_millis(15)),
-        retry(2, Span::ZERO),
+        CallPolicy::Timeout(Timeout(SimDuration::from_millis(170))),
+        CallPolicy::Deadline(Deadline(SimDuration::from_millis(230))),
+        retry(3, SimDuration::from_millis(15)),
+        retry(2, SimDuration::ZERO),
         CallPolicy::Hedge(Hedge {
-            after: Some(Span::from_millis(150)),
+            after: Some(SimDuration::from_millis(150)),
             attempts: 3,
             elsewhere: false,
             ..Hedge::default()
@@ -357,11 +358,11 @@ fn every_passage_meets_exactly_one_settle() {
             window: Window::Calls(10),
             minimum_calls: 5,
             failures: Ratio::new(0.7),
-            wait: Span::from_millis(300),
+            wait: SimDuration::from_millis(300),
             trials: 3,
             ..CircuitBreaker::default()
         }),
-        CallPolicy::Bulkhead(Bulkhead { at_once: 2, queue: 3, wait: Some(Span::from_millis(120)) }),
+        CallPolicy::Bulkhead(Bulkhead { at_once: 2, queue: 3, wait: Some(SimDuration::from_millis(120)) }),
         CallPolicy::AdaptiveTimeout(AdaptiveTimeout { percentile: Ratio::new(0.3), times: 1.0, ..Default::default() }),
         CallPolicy::AdaptiveConcurrency(AdaptiveConcurrency {
             by: Estimator::Vegas(Vegas { first: 2, max: 5, ..Default::default() }),
@@ -392,7 +393,7 @@ fn every_passage_meets_exactly_one_settle() {
             world.add_workload(requests(12.0, site));
             let mut sim = Sim::new(world, ());
             sim.prime(World::start);
-            sim.run_until(Time::ZERO + Span::from_secs(60));
+            sim.run_until(Time::ZERO + SimDuration::from_secs(60));
             let in_flight = sim.world().calls_in_flight() as i64;
             let ledgers: Vec<_> = ledgers.iter().map(|ledger| ledger.borrow()).collect();
             let pair = (outer.name(), inner.name());
@@ -438,11 +439,12 @@ impl Observer<World> for Count {
 
 #[test]
 fn requests_are_conserved() {
-    let policies = vec![CallPolicy::Timeout(Timeout(Span::from_millis(250))), retry(3, Span::from_millis(5))];
+    let policies =
+        vec![CallPolicy::Timeout(Timeout(SimDuration::from_millis(250))), retry(3, SimDuration::from_millis(5))];
     let mut sim = Sim::new(single(policies, 37.0, (settings(2, 4), replica(0.3, false))), Count::default());
     sim.prime(World::start);
     for second in 1..200 {
-        sim.run_until(Time::ZERO + Span::from_secs(second));
+        sim.run_until(Time::ZERO + SimDuration::from_secs(second));
         let count = sim.observer();
         assert_eq!(count.arrived, count.answered + sim.world().calls_in_flight());
         assert_eq!(count.arrived as u64, sim.world().requests());

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use sim_core::figure::Figure;
+use sim_core::figure::MetricValue;
 use sim_core::results::Results;
 
 use super::table::{Column, table, titled};
@@ -60,7 +60,7 @@ fn released(page: &mut String, releases: &[Release<'_>]) {
 }
 
 fn replicas(page: &mut String, fleets: &[Fleet<'_>]) {
-    let figure = |figure: Option<&Figure>| figure.map_or(words::NOTHING.to_owned(), cluster::count);
+    let figure = |figure: Option<&MetricValue>| figure.map_or(words::NOTHING.to_owned(), cluster::count);
     let mut columns = vec![Column::names("service", fleets.iter().map(|fleet| fleet.service.to_owned()).collect())];
     for (at, (_, heading)) in FLEET.iter().enumerate() {
         columns.push(Column::numbers(heading, fleets.iter().map(|fleet| figure(fleet.figures[at])).collect()));

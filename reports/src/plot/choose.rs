@@ -284,7 +284,7 @@ impl<'a> Chooser<'a> {
         let notes = busiest_of(found.len(), BARS, kind);
         found.truncate(BARS);
         found.order_by(|a, b| b.value.total_cmp(&a.value));
-        let bar = |figure: &&sim_core::figure::Figure| Bar {
+        let bar = |figure: &&sim_core::figure::MetricValue| Bar {
             label: figure.metric.subject.clone(),
             value: figure.value,
             interval: figures::interval(figure),

@@ -1,6 +1,6 @@
 //! The cluster in sentences: how far services grew, what was healed, what it cost.
 
-use sim_core::figure::Figure;
+use sim_core::figure::MetricValue;
 use sim_core::results::Results;
 
 use crate::cluster::{self, Fleet, Healed};
@@ -69,7 +69,7 @@ fn release_told(release: &Release<'_>) -> String {
     format!("{}: {}{reason}, {harmed}{detected}.", release.name, release.outcome())
 }
 
-fn times_of(figure: &Figure) -> String {
+fn times_of(figure: &MetricValue) -> String {
     words::plural(figure.value, "time")
 }
 
@@ -127,7 +127,7 @@ fn slow_provider(results: &Results) -> Option<String> {
 
 /// "Nobody led config for 6.1 s in all, 2.4 s at most." One for each store whose members had to elect.
 fn leaderless(results: &Results) -> Vec<String> {
-    let sentence = |figure: &Figure| {
+    let sentence = |figure: &MetricValue| {
         let name = &figure.metric.subject;
         let longest = results.figure("component", name, "leaderless.max")?.value;
         let all = words::lasting(figure.value);

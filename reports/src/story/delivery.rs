@@ -53,14 +53,14 @@ fn place(seconds: f64, limits: [f64; 3]) -> &'static str {
 
 #[cfg(test)]
 mod tests {
-    use sim_core::figure::Figure;
+    use sim_core::figure::MetricValue;
 
     use super::*;
     use crate::sample;
 
     #[test]
     fn a_pipeline_is_told_beside_others() {
-        let figure = |name: &str, unit: &str, value| Figure::new("pipeline", "shop", name, unit, value);
+        let figure = |name: &str, unit: &str, value| MetricValue::new("pipeline", "shop", name, unit, value);
         let figures = vec![
             figure("pushes", "pushes", 9.0),
             figure("deployments", "deployments", 7.0),

@@ -1,20 +1,20 @@
 //! Settings that people change while the system runs.
 
 use language::layout::each_call;
-use language::schema::{Scenario, Strike};
+use language::schema::{InjectionSpec, Scenario};
 use models::chaos::Named;
 use models::chaos::people::{Change, Changes};
 use models::policy::CallPolicy;
 use models::requests::plan::SiteId;
 use models::service::ServiceId;
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use super::Assembly;
 
 impl Assembly<'_> {
     /// What each list of new values changes.
-    pub(super) fn changes(&self, distances: &[Vec<Span>]) -> Changes {
-        let change = |strike: Strike<'_>| {
+    pub(super) fn changes(&self, distances: &[Vec<SimDuration>]) -> Changes {
+        let change = |strike: InjectionSpec<'_>| {
             let Named::Values(set) = strike.what.names() else { return None };
             let then = self.inputs.changed(&set.values).expect("new values have been checked");
             let (new, old) =
@@ -25,7 +25,7 @@ impl Assembly<'_> {
     }
 
     /// What makes a system that is set as one scenario says behave as the other says.
-    fn between(&self, now: &Scenario, then: &Scenario, distances: &[Vec<Span>]) -> Vec<Change> {
+    fn between(&self, now: &Scenario, then: &Scenario, distances: &[Vec<SimDuration>]) -> Vec<Change> {
         let mut changes = Vec::new();
         for (index, (old, new)) in now.services.values().zip(then.services.values()).enumerate() {
             let service = ServiceId(index as u16);

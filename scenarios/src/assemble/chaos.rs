@@ -1,18 +1,18 @@
 //! Faults and the checks of the steady state of a world.
 
 use language::schema::{SteadyState, Target};
-use models::chaos::{self, Surroundings};
+use models::chaos::{self, BuildContext};
 use models::place::{NodeId, RegionId, ZoneId};
 use models::world::World;
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use super::Assembly;
 
 impl Assembly<'_> {
     /// Adds faults, and behind them what people do.
-    pub(super) fn add_faults(&self, world: &mut World, distances: &[Vec<Span>]) {
+    pub(super) fn add_faults(&self, world: &mut World, distances: &[Vec<SimDuration>]) {
         let changes = self.changes(distances);
-        let surroundings = Surroundings { changes, ..self.layout.chaos_surroundings(self.inputs) };
+        let surroundings = BuildContext { changes, ..self.layout.chaos_surroundings(self.inputs) };
         for (strike, title) in self.scenario.strikes().zip(&self.layout.faults) {
             // By what it is, not by where it stands: another fault before it changes nothing.
             let mut fault = chaos::Fault::new(title, strike.what, strike.when, &surroundings, self.seed);

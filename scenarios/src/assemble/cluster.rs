@@ -9,7 +9,7 @@ use models::requests::plan::SiteId;
 use models::scale::{Autoscaler, Scale, ScaleSurroundings, Signal};
 use models::service::ServiceId;
 use models::world::World;
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use super::Assembly;
 
@@ -18,11 +18,11 @@ pub(super) type ProbeSites = Vec<Option<SiteId>>;
 
 impl Assembly<'_> {
     /// How the cluster works, where regions are so far from each other.
-    pub(super) fn cluster_settings(&self, distances: &[Vec<Span>]) -> ClusterSettings {
+    pub(super) fn cluster_settings(&self, distances: &[Vec<SimDuration>]) -> ClusterSettings {
         let cluster = self.scenario.cluster();
         ClusterSettings {
             control_plane: match &cluster.control_plane {
-                ControlPlane::Instant => cluster::ControlPlane::After(Span::ZERO),
+                ControlPlane::Instant => cluster::ControlPlane::After(SimDuration::ZERO),
                 ControlPlane::Delay(delay) => cluster::ControlPlane::After(*delay),
                 ControlPlane::Raft(group) => {
                     // It has so little to decide that watching it costs nothing.
@@ -40,12 +40,12 @@ impl Assembly<'_> {
     }
 
     /// Members that agree, each in its place.
-    pub(super) fn council(&self, group: &RaftGroup, distances: &[Vec<Span>]) -> CouncilSettings {
+    pub(super) fn council(&self, group: &RaftGroup, distances: &[Vec<SimDuration>]) -> CouncilSettings {
         let seats = self.layout.seats(group);
         let count = seats.len();
         let distance = |one: &Option<(RegionId, ZoneId)>, other: &Option<(RegionId, ZoneId)>| match (one, other) {
             (Some(one), Some(other)) if one != other => distances[usize::from(one.0.0)][usize::from(other.0.0)],
-            _ => Span::ZERO,
+            _ => SimDuration::ZERO,
         };
         // Without regions, in a zone that nothing else is in, and that is never lost.
         let nowhere = (RegionId(0), ZoneId(u16::MAX));

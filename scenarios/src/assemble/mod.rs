@@ -11,8 +11,8 @@ mod releases;
 use language::inputs::Inputs;
 use language::layout::Layout;
 use language::schema::{LIMIT_DEFAULT, Scenario, Service, Step, Workload, by_name};
-use models::balance::{Balance, Pool, Surroundings};
-use models::component::{self, Component, Guest, Keeper};
+use models::balance::{Balance, BuildContext, Pool};
+use models::component::{self, Component, DataOwner, Guest};
 use models::network::{Network, Region};
 use models::place::RegionId;
 use models::requests::clients::Clients;
@@ -23,7 +23,7 @@ use models::service::{ServiceId, ServiceSettings};
 use models::traffic::Works;
 use models::world::World;
 use sim_core::rng::hash_name;
-use sim_core::{Draw, Ratio, Seed, Span};
+use sim_core::{Draw, Ratio, Seed, SimDuration};
 
 use self::plan::Planned;
 
@@ -90,7 +90,7 @@ impl Assembly<'_> {
             let users = self.users(name);
             let connects_to = component.connects_to().map(|to| self.layout.service(to));
             let keeper = services().find(|(_, service)| scenario.keeps(service, name));
-            let kept_by = keeper.map(|(id, service)| Keeper {
+            let kept_by = keeper.map(|(id, service)| DataOwner {
                 service: id,
                 writes: self.changing(id, service, name),
                 regions: self.regions_of(service),
@@ -102,7 +102,7 @@ impl Assembly<'_> {
             };
             let guests = scenario.guests(name).into_iter().map(guest).collect();
             let surroundings =
-                component::Surroundings { sites, users, kept_by, connects_to, electorates, council, guests, seed };
+                component::BuildContext { sites, users, kept_by, connects_to, electorates, council, guests, seed };
             world.add_component(component.build(surroundings));
         }
         for ((name, workload), entries) in scenario.workloads.iter().zip(entries) {
@@ -136,8 +136,8 @@ impl Assembly<'_> {
         services.filter(|(_, service)| service.endpoints.values().any(|steps| uses(steps))).map(|(id, _)| id).collect()
     }
 
-    fn balancer(&self, service: &Service, distances: &[Vec<Span>]) -> Box<dyn Balance> {
-        service.balancer.build(&Surroundings {
+    fn balancer(&self, service: &Service, distances: &[Vec<SimDuration>]) -> Box<dyn Balance> {
+        service.balancer.build(&BuildContext {
             health: service.health.clone(),
             regions: self.scenario.regions.keys().cloned().collect(),
             distances: distances.to_vec(),

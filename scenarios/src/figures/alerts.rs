@@ -6,8 +6,8 @@ use language::schema::Monitoring;
 use monitoring::alertmanager::Notification;
 use monitoring::rules::Alert;
 use sim_core::Time;
-use sim_core::figure::Figure;
-use sim_core::results::{Alarm, Group, Notice, Series, Table, Trouble};
+use sim_core::figure::MetricValue;
+use sim_core::results::{Alarm, DegradedPeriod, Group, Notice, Series, Table};
 
 use super::Replication;
 use crate::monitor::{Alerts, Budget};
@@ -16,7 +16,11 @@ use crate::monitor::{Alerts, Budget};
 const AFTER: f64 = 600.0;
 
 /// The figures of all pages, of each objective, and of each alert that there could be.
-pub(super) fn figures(settings: &Monitoring, replication: &Replication, troubles: &[Trouble]) -> Vec<Figure> {
+pub(super) fn figures(
+    settings: &Monitoring,
+    replication: &Replication,
+    troubles: &[DegradedPeriod],
+) -> Vec<MetricValue> {
     let (end, alerts) = (replication.end.as_secs_f64(), replication.alerts.as_ref());
     let told = alerts.into_iter().flat_map(|alerts| &alerts.notifications);
     let delay = troubles.iter().filter_map(|trouble| match notice(alerts?, trouble, end) {
@@ -26,17 +30,17 @@ pub(super) fn figures(settings: &Monitoring, replication: &Replication, troubles
     let delay = delay.reduce(f64::max).unwrap_or(f64::NAN);
     let pages = told.filter(|told| !told.firing.is_empty()).count();
     let mut list = vec![
-        Figure::new("pager", "", "messages", "messages", pages as f64).counted(),
-        Figure::new("pager", "", "delay", "s", delay).lower(),
+        MetricValue::new("pager", "", "messages", "messages", pages as f64).counted(),
+        MetricValue::new("pager", "", "delay", "s", delay).lower(),
     ];
     for (index, name) in settings.slos.keys().enumerate() {
         let left = alerts.and_then(|alerts| Some(alerts.budgets[index].left.last()?.1));
         let spent = left.map_or(f64::NAN, |left| 100.0 * (1.0 - left));
-        list.push(Figure::new("objective", name, "budget_spent", "%", spent).lower());
+        list.push(MetricValue::new("objective", name, "budget_spent", "%", spent).lower());
     }
     let Some(alerts) = alerts else { return list };
     for name in &alerts.names {
-        let figure = |metric: &str, unit, value| Figure::new("alert", name, metric, unit, value);
+        let figure = |metric: &str, unit, value| MetricValue::new("alert", name, metric, unit, value);
         let fired: Vec<(f64, f64)> = fired(alerts, name).map(|alert| span(alert, end)).collect();
         let for_nothing = fired.iter().filter(|fired| !troubles.iter().any(|trouble| is_about(fired, trouble))).count();
         list.push(figure("rang", "times", fired.len() as f64).counted());
@@ -47,7 +51,7 @@ pub(super) fn figures(settings: &Monitoring, replication: &Replication, troubles
 }
 
 /// Puts down to each trouble who noticed it.
-pub(super) fn notice_all(replication: &Replication, troubles: &mut [Trouble]) {
+pub(super) fn notice_all(replication: &Replication, troubles: &mut [DegradedPeriod]) {
     let Some(alerts) = &replication.alerts else { return };
     let end = replication.end.as_secs_f64();
     troubles.iter_mut().for_each(|trouble| trouble.notice = notice(alerts, trouble, end));
@@ -64,7 +68,7 @@ pub(super) fn budgets(replication: &Replication) -> Option<Series> {
     Some(Series::new("error_budget", "objective", &[("left", "%")], budgets.iter().map(group).collect()))
 }
 
-fn notice(alerts: &Alerts, trouble: &Trouble, end: f64) -> Notice {
+fn notice(alerts: &Alerts, trouble: &DegradedPeriod, end: f64) -> Notice {
     let from = trouble.from_s.unwrap_or(0.0);
     let about = alerts.all.iter().filter(|alert| alert.firing_since.is_some() && is_about(&span(alert, end), trouble));
     let (before, about): (Vec<_>, Vec<_>) = about.partition(|alert| span(alert, end).0 < from);
@@ -96,7 +100,7 @@ fn span(alert: &Alert, end: f64) -> (f64, f64) {
     (seconds(alert.firing_since), seconds(alert.ended))
 }
 
-fn is_about(&(from, to): &(f64, f64), trouble: &Trouble) -> bool {
+fn is_about(&(from, to): &(f64, f64), trouble: &DegradedPeriod) -> bool {
     to > trouble.from_s.unwrap_or(0.0) && from < trouble.to_s.unwrap_or(f64::INFINITY) + AFTER
 }
 

@@ -2,10 +2,10 @@
 
 use language::layout::Layout;
 use models::incident::Affected;
-use sim_core::figure::Figure;
+use sim_core::figure::MetricValue;
 use sim_core::order::Order;
 use sim_core::results::Table;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::{Replication, mean};
 use crate::measure::Measure;
@@ -16,13 +16,13 @@ use crate::measure::cluster::RecoveryEnd;
 const NAMED: usize = 5;
 
 /// The figures of each fault and each check.
-pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Figure> {
+pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<MetricValue> {
     let chaos = &replication.measure.chaos;
     let mut list = Vec::new();
     for (index, title) in layout.faults[..layout.scenario.faults.len()].iter().enumerate() {
         let injections: Vec<&InjectionRecord> =
             chaos.injections.iter().filter(|record| usize::from(record.fault.0) == index).collect();
-        let figure = |metric: &str, unit, value| Figure::new("fault", title, metric, unit, value);
+        let figure = |metric: &str, unit, value| MetricValue::new("fault", title, metric, unit, value);
         let since = |of: fn(&InjectionRecord) -> Option<Time>| {
             mean(injections.iter().filter_map(|record| of(record).map(|at| at.since(record.begun).as_secs_f64())))
         };
@@ -38,7 +38,7 @@ pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Fig
         }
     }
     for (index, name) in layout.scenario.steady_state.keys().enumerate() {
-        let figure = |metric: &str, unit, value| Figure::new("check", name, metric, unit, value);
+        let figure = |metric: &str, unit, value| MetricValue::new("check", name, metric, unit, value);
         let (times, span) = chaos.broken(index, replication.end);
         list.push(figure("breaks", "times", times as f64).lower());
         list.push(figure("broken", "s", span.as_secs_f64()).lower());
@@ -191,8 +191,8 @@ pub(crate) fn journal(layout: &Layout<'_>, measure: &Measure) -> Table {
         };
         let incident = recovery.incident;
         // Nobody reads the nanoseconds of six minutes; healing.csv has them.
-        let grain = if recovery.took < Span::from_secs(60) { 1_000_000 } else { 1_000_000_000 };
-        let took = Span::from_nanos(recovery.took.as_nanos() / grain * grain);
+        let grain = if recovery.took < SimDuration::from_secs(60) { 1_000_000 } else { 1_000_000_000 };
+        let took = SimDuration::from_nanos(recovery.took.as_nanos() / grain * grain);
         let how = format!("{} ({}), {took}", incident.action.label(), incident.cause.label());
         note(*time, 4, what, &affected(layout, incident.affected), how);
     }

@@ -15,12 +15,12 @@ use std::collections::BTreeMap;
 
 use language::layout::Layout;
 use language::schema::{Bound, During, Expect, Scenario, Service};
-use models::council::CouncilId;
+use models::council::ConsensusGroupId;
 use models::raft::check::Rule;
-use sim_core::figure::{Figure, Metric};
+use sim_core::figure::{Metric, MetricValue};
 use sim_core::results::{Check, Verdict, possible};
 use sim_core::stats::Interval;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::{CHANCE, LEVEL, Replication, find, load, stream, troubles};
 use crate::measure::windows::{Covered, Windows};
@@ -29,7 +29,7 @@ use crate::measure::{Measure, Meter, Readings, ServiceMeter, Tally};
 /// What became of everything that `scenario` expects.
 pub(crate) fn checks(layout: &Layout<'_>, replications: &[Replication]) -> Vec<Check> {
     // Several checks usually look at the same part.
-    let mut parts: Vec<(During, Vec<Vec<Figure>>)> = Vec::new();
+    let mut parts: Vec<(During, Vec<Vec<MetricValue>>)> = Vec::new();
     let mut checks = broken_promises(layout, replications);
     for expect in &layout.scenario.expect {
         let known = parts.iter().position(|(during, _)| *during == expect.during).unwrap_or_else(|| {
@@ -45,13 +45,13 @@ pub(crate) fn checks(layout: &Layout<'_>, replications: &[Replication]) -> Vec<C
 /// What members have promised and not kept is a failed check that no file has to ask for: nothing is worse.
 fn broken_promises(layout: &Layout<'_>, replications: &[Replication]) -> Vec<Check> {
     let of_run = |replication: &Replication| replication.measure.cluster.broken.0.clone();
-    let mut runs: BTreeMap<CouncilId, Vec<(Time, Rule)>> = BTreeMap::new();
+    let mut runs: BTreeMap<ConsensusGroupId, Vec<(Time, Rule)>> = BTreeMap::new();
     for (at, (of, rule)) in replications.iter().flat_map(of_run) {
         runs.entry(of).or_default().push((at, rule));
     }
-    let check = |(of, broken): (CouncilId, Vec<(Time, Rule)>)| {
+    let check = |(of, broken): (ConsensusGroupId, Vec<(Time, Rule)>)| {
         let (at, rule) = broken[0];
-        let at = Span::from_secs(at.as_nanos() / 1_000_000_000);
+        let at = SimDuration::from_secs(at.as_nanos() / 1_000_000_000);
         let what = match rule {
             Rule::Linearizable => "an answer missed a write that was known before: a stale read, or a lost write",
             Rule::Acknowledged => "a write that was acknowledged is lost",
@@ -77,7 +77,12 @@ fn broken_promises(layout: &Layout<'_>, replications: &[Replication]) -> Vec<Che
     runs.into_iter().map(check).collect()
 }
 
-fn check(layout: &Layout<'_>, expect: &Expect, figures: &[Vec<Figure>], replications: &[Replication]) -> Option<Check> {
+fn check(
+    layout: &Layout<'_>,
+    expect: &Expect,
+    figures: &[Vec<MetricValue>],
+    replications: &[Replication],
+) -> Option<Check> {
     let scenario = layout.scenario;
     let (bounds, mut seen): (Bounds, Vec<(f64, Vec<f64>)>) = match &expect.slo {
         Some(workload) => {
@@ -175,9 +180,9 @@ pub(crate) fn over_replications(values: &[f64], unit: &str) -> Option<Interval> 
 }
 
 /// The figure at `at`. Where there were requests and none was answered, latency has no end.
-fn observed(list: &[Figure], at: usize) -> f64 {
-    let Figure { metric, value, .. } = &list[at];
-    let none_served = |other: &Figure| {
+fn observed(list: &[MetricValue], at: usize) -> f64 {
+    let MetricValue { metric, value, .. } = &list[at];
+    let none_served = |other: &MetricValue| {
         let Metric { kind, subject, name, .. } = &other.metric;
         (kind, subject, name.as_str()) == (&metric.kind, &metric.subject, "ok_share") && other.value == 0.0
     };
@@ -206,7 +211,7 @@ fn tallies<'a>(meter: &'a Meter, windows: &Windows, during: During) -> &'a [Tall
 }
 
 /// The figures of a part of the run: of streams of requests, and of what services were loaded with.
-fn figures_of_part(layout: &Layout<'_>, replication: &Replication, during: During) -> Vec<Figure> {
+fn figures_of_part(layout: &Layout<'_>, replication: &Replication, during: During) -> Vec<MetricValue> {
     let (scenario, measure) = (layout.scenario, &replication.measure);
     let Some((_, covered)) = measure.windows.find(during) else { return super::figures(layout, replication) };
     let predicts = scenario.predicts();
@@ -226,7 +231,7 @@ fn figures_of_part(layout: &Layout<'_>, replication: &Replication, during: Durin
     list
 }
 
-fn gauges(name: &str, service: &Service, meter: &ServiceMeter, covered: &Covered) -> Vec<Figure> {
+fn gauges(name: &str, service: &Service, meter: &ServiceMeter, covered: &Covered) -> Vec<MetricValue> {
     let gauges = meter.gauges.each_ref().map(|readings| readings.of_steps(&covered.ends));
     let mean = |readings: &Readings| super::mean(readings.steps.iter().map(|(_, mean)| *mean));
     load(name, &gauges, service, &mean)

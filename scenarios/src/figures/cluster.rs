@@ -5,19 +5,19 @@ use language::schema::{NodePool, Scenario};
 use models::api::Reading;
 use models::cluster::ClusterGauge;
 use models::component::model_server::OUTPUT_TOKENS;
-use models::council::{CouncilId, Status};
+use models::council::{ConsensusGroupId, Status};
 use models::incident::{Action, Cause};
 use models::raft::{MemberId, Role};
 use models::service::ServiceId;
 use sim_core::Time;
-use sim_core::figure::Figure;
+use sim_core::figure::MetricValue;
 use sim_core::results::{Group, Series, Table};
 
 use super::{Replication, chaos};
 use crate::measure::cluster::{ClusterMeter, RecoveryEnd, ReplicaSetMeter};
 
 /// The figures of a service's replicas, where their number can change.
-pub(super) fn service(layout: &Layout<'_>, replication: &Replication, index: usize) -> Vec<Figure> {
+pub(super) fn service(layout: &Layout<'_>, replication: &Replication, index: usize) -> Vec<MetricValue> {
     let scenario = layout.scenario;
     if !scenario.has_cluster() {
         return Vec::new();
@@ -25,7 +25,7 @@ pub(super) fn service(layout: &Layout<'_>, replication: &Replication, index: usi
     let (name, service) = scenario.services.get_index(index).expect("a service of the scenario");
     let measure = &replication.measure;
     let meters: Vec<&ReplicaSetMeter> = pods_of(layout, index, &measure.cluster).collect();
-    let figure = |metric: &str, unit, value| Figure::new("service", name, metric, unit, value);
+    let figure = |metric: &str, unit, value| MetricValue::new("service", name, metric, unit, value);
     let counts = totals(&meters);
     let most = |of: fn(&(Time, u32, u32)) -> u32| counts.iter().map(of).max().map_or(f64::NAN, f64::from);
     let running = &measure.services[index].gauges[3];
@@ -60,12 +60,12 @@ pub(super) fn service(layout: &Layout<'_>, replication: &Replication, index: usi
 }
 
 /// The figures of the cluster as a whole.
-pub(super) fn whole(scenario: &Scenario, replication: &Replication) -> Vec<Figure> {
+pub(super) fn whole(scenario: &Scenario, replication: &Replication) -> Vec<MetricValue> {
     if !scenario.has_cluster() {
         return Vec::new();
     }
     let cluster = &replication.measure.cluster;
-    let figure = |metric: &str, unit: &str, value| Figure::new("cluster", "", metric, unit, value);
+    let figure = |metric: &str, unit: &str, value| MetricValue::new("cluster", "", metric, unit, value);
     let mean =
         |gauge: ClusterGauge| super::mean(cluster.census.iter().map(|(_, values)| values[gauge as usize] as f64));
     let share = |of: ClusterGauge, whole: ClusterGauge| {
@@ -91,7 +91,7 @@ pub(super) fn whole(scenario: &Scenario, replication: &Replication) -> Vec<Figur
         figure("unschedulable", "attempts", cluster.unschedulable as f64).lower(),
     ];
     if scenario.raft_group().is_some() {
-        list.extend(leaders(replication, CouncilId::ControlPlane, figure));
+        list.extend(leaders(replication, ConsensusGroupId::ControlPlane, figure));
     }
     if scenario.api().is_some() {
         let readings = || cluster.api.iter().map(|(_, reading)| reading);
@@ -151,9 +151,9 @@ fn cost(scenario: &Scenario, until: Time, on_demand_hours: &[f64]) -> f64 {
 /// How often members had another leader, and for how long none, in all and at a time.
 pub(super) fn leaders(
     replication: &Replication,
-    of: CouncilId,
-    figure: impl Fn(&str, &str, f64) -> Figure,
-) -> [Figure; 3] {
+    of: ConsensusGroupId,
+    figure: impl Fn(&str, &str, f64) -> MetricValue,
+) -> [MetricValue; 3] {
     let leaders = replication.measure.cluster.leaders.get(&of).cloned().unwrap_or_default();
     [
         figure("leader_changes", "times", leaders.changes as f64).lower(),
@@ -164,7 +164,7 @@ pub(super) fn leaders(
 
 /// What members answered who were asked how they are, as one would ask them.
 pub(super) fn members(layout: &Layout<'_>, replication: &Replication) -> Option<Table> {
-    let row = |&(time, of, member, status): &(Time, CouncilId, MemberId, Status)| {
+    let row = |&(time, of, member, status): &(Time, ConsensusGroupId, MemberId, Status)| {
         let Status { role, term, commit } = status;
         let (member, role) = (layout.member(of, member), role.map_or("down", Role::label).to_owned());
         vec![time.as_secs_f64().to_string(), member, role, term.to_string(), commit.to_string()]

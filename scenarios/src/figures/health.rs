@@ -13,12 +13,12 @@
 
 use language::layout::Layout;
 use models::component::ComponentId;
-use models::council::CouncilId;
+use models::council::ConsensusGroupId;
 use models::reading::Kind;
 use sim_core::figure::Better;
 use sim_core::order::Order;
 use sim_core::results::Table;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::{Replication, reading};
 use crate::measure::StepFigures;
@@ -96,7 +96,7 @@ pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Table {
                 (meter, values, usual)
             })
             .collect();
-        let leaders = measure.cluster.leaders.get(&CouncilId::Component(ComponentId(index as u16)));
+        let leaders = measure.cluster.leaders.get(&ConsensusGroupId::Component(ComponentId(index as u16)));
         board.add("component", name, |at| {
             let step = &measure.run.steps[at];
             let told = told.iter().filter_map(|(meter, values, usual)| unusual(meter, *values.get(at)?, *usual));
@@ -202,10 +202,10 @@ fn leaderless(leaders: &LeaderMeter, step: &StepFigures, end: Time) -> Option<Fi
     let without = leaders.log.0.iter().zip(ends).filter(|((_, leader), _)| leader.is_none());
     let in_step =
         without.map(|((since, _), until)| until.min(step.end).since((*since).max(from).min(until.min(step.end))));
-    let missing = in_step.fold(Span::ZERO, |sum, span| sum + span);
+    let missing = in_step.fold(SimDuration::ZERO, |sum, span| sum + span);
     let share = missing.as_secs_f64() / step.length.as_secs_f64();
     let state = if share >= BADLY[1] { State::Down } else { State::Degraded };
-    (missing > Span::ZERO).then(|| (state, share, format!("nobody led for {} s", short(missing.as_secs_f64()))))
+    (missing > SimDuration::ZERO).then(|| (state, share, format!("nobody led for {} s", short(missing.as_secs_f64()))))
 }
 
 fn p95(step: &StepFigures) -> Option<f64> {

@@ -27,10 +27,10 @@ use language::schema::{Scenario, Service};
 use models::cluster::ReplicaSetId;
 use models::outcome::Outcome;
 use models::schedule::Unfit;
-use sim_core::figure::{Attention, Figure};
+use sim_core::figure::{Attention, MetricValue};
 use sim_core::results::{Distribution, Group, Series, Table};
 use sim_core::stats::Histogram;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 pub(crate) use chaos::journal;
 pub(crate) use checks::{checks, known, over_replications};
@@ -51,7 +51,7 @@ const LEVEL: f64 = 0.95;
 pub(crate) const CHANCE: &str = "of 1";
 
 /// What no answer counts as among latencies. Longer than anybody waits, and the same however long a run is.
-const ENDLESS: Span = Span::from_secs(3_600);
+const ENDLESS: SimDuration = SimDuration::from_secs(3_600);
 
 /// Services with at most this many replicas get figures for each of them.
 const REPLICAS_LISTED: usize = 32;
@@ -79,10 +79,10 @@ pub(crate) struct Replication {
 }
 
 /// The figures of all replications: each over those in which it makes sense, if there are any.
-pub(crate) fn over_all(layout: &Layout<'_>, replications: &[Replication]) -> Vec<Figure> {
-    let each: Vec<Vec<Figure>> = replications.iter().map(|replication| figures(layout, replication)).collect();
+pub(crate) fn over_all(layout: &Layout<'_>, replications: &[Replication]) -> Vec<MetricValue> {
+    let each: Vec<Vec<MetricValue>> = replications.iter().map(|replication| figures(layout, replication)).collect();
     let Some(first) = each.first() else { return Vec::new() };
-    let over_all = |(index, figure): (usize, &Figure)| {
+    let over_all = |(index, figure): (usize, &MetricValue)| {
         let values: Vec<f64> = each.iter().map(|list| list[index].value).filter(|value| !value.is_nan()).collect();
         let is_rare = figure.metric.attention == Attention::Rare;
         if values.is_empty() || (is_rare && values.iter().all(|value| *value == 0.0)) {
@@ -91,7 +91,7 @@ pub(crate) fn over_all(layout: &Layout<'_>, replications: &[Replication]) -> Vec
         let metric = figure.metric.clone();
         let (value, interval) = checks::estimate(&values, &figure.sections, replications.len(), &metric.unit);
         let (low, high) = (interval.map(|ends| ends.0), interval.map(|ends| ends.1));
-        Some(Figure { metric, value: value?, low, high, sections: Vec::new() })
+        Some(MetricValue { metric, value: value?, low, high, sections: Vec::new() })
     };
     first.iter().enumerate().filter_map(over_all).collect()
 }
@@ -108,7 +108,7 @@ pub(crate) fn requests_in_system(layout: &Layout<'_>, replication: &Replication)
 
 /// The figures of one replication: the same in the same order whatever happened, without intervals; NaN where one
 /// makes no sense.
-pub(crate) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Figure> {
+pub(crate) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<MetricValue> {
     let (scenario, measure) = (layout.scenario, &replication.measure);
     let (span, predicts) = (measure.measured(replication.end), scenario.predicts());
     let mut list = Vec::new();
@@ -116,7 +116,7 @@ pub(crate) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Fig
         let total = meter.total();
         let unfinished = (total.begun - total.ended()) as f64;
         let mut list = stream(kind, subject, &meter.sections, span, predicts);
-        list.push(Figure::new(kind, subject, "unfinished", "requests", unfinished).counted().lower().rare());
+        list.push(MetricValue::new(kind, subject, "unfinished", "requests", unfinished).counted().lower().rare());
         list
     };
     list.extend(stream("run", "", &measure.run));
@@ -129,7 +129,7 @@ pub(crate) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Fig
     for (index, (name, service)) in scenario.services.iter().enumerate() {
         let meter = &measure.services[index];
         list.extend(stream("service", name, &meter.calls));
-        list.push(Figure::new("service", name, "attempts", "requests", meter.attempts as f64).counted());
+        list.push(MetricValue::new("service", name, "attempts", "requests", meter.attempts as f64).counted());
         list.extend(load(name, &meter.gauges, service, &Readings::mean));
         list.extend(waits(name, meter));
         list.extend(cluster::service(layout, replication, index));
@@ -137,7 +137,7 @@ pub(crate) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Fig
         if replicas.len() <= REPLICAS_LISTED && !scenario.has_cluster() {
             list.extend(replicas.iter().enumerate().flat_map(|(number, &(taken, working))| {
                 let subject = format!("{name}[{number}]");
-                let figure = |metric: &str, unit, value| Figure::new("server", &subject, metric, unit, value);
+                let figure = |metric: &str, unit, value| MetricValue::new("server", &subject, metric, unit, value);
                 [figure("taken", "requests", taken as f64), figure("working", "cores", working)]
             }));
         }
@@ -155,9 +155,9 @@ pub(crate) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Fig
 }
 
 /// The figures of a stream of requests, counted in these sections of `span`; `predicts` says whether answers can be wrong.
-fn stream(kind: &str, subject: &str, sections: &[Tally], span: Span, predicts: bool) -> Vec<Figure> {
+fn stream(kind: &str, subject: &str, sections: &[Tally], span: SimDuration, predicts: bool) -> Vec<MetricValue> {
     let total = Tally::total(sections);
-    let count = |name: &str, value: u64| Figure::new(kind, subject, name, "requests", value as f64).counted();
+    let count = |name: &str, value: u64| MetricValue::new(kind, subject, name, "requests", value as f64).counted();
     let mut list =
         vec![count("requests", total.begun), count("ok", total.ok()).higher(), count("failed", total.failed()).lower()];
     let failures = Outcome::ALL.into_iter().filter(|outcome| !outcome.is_served());
@@ -166,13 +166,13 @@ fn stream(kind: &str, subject: &str, sections: &[Tally], span: Span, predicts: b
     );
     list.push(count("degraded", total.of(Outcome::Degraded)).lower().rare());
     list.push(count("invalid", total.of(Outcome::Invalid)).rare());
-    list.push(Figure::new(kind, subject, "rate", "1/s", total.begun as f64 / span.as_secs_f64()));
-    let spread = |name: &str, unit, of: &dyn Fn(&Tally) -> Option<f64>| Figure {
+    list.push(MetricValue::new(kind, subject, "rate", "1/s", total.begun as f64 / span.as_secs_f64()));
+    let spread = |name: &str, unit, of: &dyn Fn(&Tally) -> Option<f64>| MetricValue {
         sections: sections.iter().filter_map(of).collect(),
-        ..Figure::new(kind, subject, name, unit, of(&total).unwrap_or(f64::NAN))
+        ..MetricValue::new(kind, subject, name, unit, of(&total).unwrap_or(f64::NAN))
     };
     // Of the whole run, studies report it.
-    let headline = |figure: Figure| if kind == "run" { figure.headline() } else { figure };
+    let headline = |figure: MetricValue| if kind == "run" { figure.headline() } else { figure };
     if kind != "service" {
         list.push(headline(spread("good_share", "%", &|tally| tally.good().map(|share| 100.0 * share)).higher()));
         for (name, q) in [("latency_all.p50", 0.5), ("latency_all.p99", 0.99)] {
@@ -210,15 +210,15 @@ fn quantile_ms(histogram: &Histogram, q: f64) -> Option<f64> {
 
 /// How much a service and its line were loaded, as its gauges show; `mean` is that of a gauge over the
 /// time that is looked at.
-fn load(name: &str, gauges: &[Readings; 4], service: &Service, mean: &dyn Fn(&Readings) -> f64) -> Vec<Figure> {
+fn load(name: &str, gauges: &[Readings; 4], service: &Service, mean: &dyn Fn(&Readings) -> f64) -> Vec<MetricValue> {
     let [busy, working, waiting, running] = gauges;
-    let number = |metric: &str, readings: &Readings| Figure {
+    let number = |metric: &str, readings: &Readings| MetricValue {
         sections: chunk_means(&readings.steps),
-        ..Figure::new("service", name, metric, "requests", mean(readings))
+        ..MetricValue::new("service", name, metric, "requests", mean(readings))
     };
-    let share = |metric: &str, readings: &Readings, of_one: f64| Figure {
+    let share = |metric: &str, readings: &Readings, of_one: f64| MetricValue {
         sections: chunk_means(&shares(readings, running, of_one)),
-        ..Figure::new("service", name, metric, "%", 100.0 * mean(readings) / (of_one * mean(running)))
+        ..MetricValue::new("service", name, metric, "%", 100.0 * mean(readings) / (of_one * mean(running)))
     };
     let mut list = Vec::new();
     list.extend(service.workers.map(f64::from).map(|workers| share("utilisation", busy, workers)));
@@ -229,10 +229,11 @@ fn load(name: &str, gauges: &[Readings; 4], service: &Service, mean: &dyn Fn(&Re
 }
 
 /// How long attempts at a service waited in line.
-fn waits(name: &str, meter: &ServiceMeter) -> [Figure; 2] {
+fn waits(name: &str, meter: &ServiceMeter) -> [MetricValue; 2] {
     let mean = if meter.waits.is_empty() { f64::NAN } else { meter.waits.mean() / 1e6 };
     let p99 = quantile_ms(&meter.waits, 0.99).unwrap_or(f64::NAN);
-    [("wait.mean", mean), ("wait.p99", p99)].map(|(metric, of)| Figure::new("service", name, metric, "ms", of).lower())
+    [("wait.mean", mean), ("wait.p99", p99)]
+        .map(|(metric, of)| MetricValue::new("service", name, metric, "ms", of).lower())
 }
 
 /// What is in use, in percent of what the running replicas have, each `of_one`.
@@ -324,7 +325,7 @@ fn stepped(
     kind: &str,
     columns: [(&str, &str); 3],
     streams: &Streams<'_>,
-    row: impl Fn(Span, &StepFigures) -> [f64; 3],
+    row: impl Fn(SimDuration, &StepFigures) -> [f64; 3],
 ) -> Series {
     let group = |(subject, meter): &(&String, &Meter)| {
         let mut values = vec![Vec::new(); 3];

@@ -90,7 +90,7 @@ fn unknown(text: &str, known: &[Metric]) -> Unclear {
 
 #[cfg(test)]
 mod tests {
-    use sim_core::figure::Figure;
+    use sim_core::figure::MetricValue;
 
     use super::*;
 
@@ -105,7 +105,7 @@ mod tests {
             ("fault", "Crash web", "detect.mean", "s"),
             ("cluster", "", "cost", "$"),
         ];
-        figures.map(|(kind, subject, name, unit)| Figure::new(kind, subject, name, unit, 0.0).metric).into()
+        figures.map(|(kind, subject, name, unit)| MetricValue::new(kind, subject, name, unit, 0.0).metric).into()
     }
 
     #[test]

@@ -11,7 +11,7 @@ use language::schema::Pipeline;
 use models::cluster::ReleaseId;
 use models::pipeline::PipelineId;
 use sim_core::Time;
-use sim_core::figure::Figure;
+use sim_core::figure::MetricValue;
 use sim_core::order::Order;
 use sim_core::results::Table;
 
@@ -19,12 +19,18 @@ use super::{Replication, mean};
 use crate::measure::pipeline::Push;
 
 /// The figures of each pipeline.
-pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Figure> {
+pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<MetricValue> {
     let pipelines = layout.scenario.pipelines.iter().enumerate();
     pipelines.flat_map(|(index, (name, pipeline))| one(layout, replication, index, name, pipeline)).collect()
 }
 
-fn one(layout: &Layout<'_>, replication: &Replication, index: usize, name: &str, pipeline: &Pipeline) -> Vec<Figure> {
+fn one(
+    layout: &Layout<'_>,
+    replication: &Replication,
+    index: usize,
+    name: &str,
+    pipeline: &Pipeline,
+) -> Vec<MetricValue> {
     let measure = &replication.measure;
     let of = PipelineId(index as u16);
     let pushes: Vec<&Push> = measure.pushes.range((of, 0)..=(of, u32::MAX)).map(|(_, push)| push).collect();
@@ -38,7 +44,7 @@ fn one(layout: &Layout<'_>, replication: &Replication, index: usize, name: &str,
     let changes: BTreeSet<usize> =
         changes.filter_map(|change| layout.releases.iter().position(|release| release == change)).collect();
     let harmed = changes.iter().filter_map(|index| measure.releases.releases.get(&ReleaseId(*index as u16)));
-    let figure = |metric: &str, unit, value| Figure::new("pipeline", name, metric, unit, value);
+    let figure = |metric: &str, unit, value| MetricValue::new("pipeline", name, metric, unit, value);
     vec![
         figure("pushes", "pushes", pushes.len() as f64).counted(),
         figure("deployments", "deployments", deployed.len() as f64).counted().higher(),

@@ -2,10 +2,10 @@
 
 use language::layout::Layout;
 use models::component::{Component, ComponentId};
-use models::council::CouncilId;
+use models::council::ConsensusGroupId;
 use models::reading::{Kind, Reading};
 use sim_core::Time;
-use sim_core::figure::{Better, Figure};
+use sim_core::figure::{Better, MetricValue};
 use sim_core::results::{Group, Series};
 
 use super::{Replication, chunk_means, cluster, quantile_ms};
@@ -13,12 +13,12 @@ use crate::measure::StepFigures;
 use crate::measure::reading::{PolicyMeter, ReadingMeter, Sum};
 
 /// What components and policies told of themselves.
-pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Figure> {
+pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<MetricValue> {
     let meters = replication.measure.components.iter().enumerate();
     let components = layout.scenario.components.iter().zip(meters);
     let of_component = |((name, component), (index, meters)): ((&String, &Component), (usize, &Vec<ReadingMeter>))| {
-        let figure = |metric: &str, unit: &str, value| Figure::new("component", name, metric, unit, value);
-        let of = CouncilId::Component(ComponentId(index as u16));
+        let figure = |metric: &str, unit: &str, value| MetricValue::new("component", name, metric, unit, value);
+        let of = ConsensusGroupId::Component(ComponentId(index as u16));
         let leaders = component.group().map(|_| cluster::leaders(replication, of, figure));
         let told = meters.iter().flat_map(|meter| of_reading("component", name, meter));
         told.chain(leaders.into_iter().flatten()).collect::<Vec<_>>()
@@ -34,13 +34,13 @@ pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Fig
         // What does not happen around most calls needs no mention.
         let told = meters.iter().flat_map(|meter| of_reading("policy", name, meter));
         // One run tells nothing of how much these scatter: it is when they are told that differs.
-        told.map(|figure| Figure { sections: Vec::new(), ..figure.rare() }).collect::<Vec<_>>()
+        told.map(|figure| MetricValue { sections: Vec::new(), ..figure.rare() }).collect::<Vec<_>>()
     };
     let clients = layout.scenario.workloads.keys().zip(&replication.measure.clients);
     let of_clients = |(name, meters): (&String, &Vec<ReadingMeter>)| {
         let longest = meters.iter().filter(|meter| meter.reading.kind == Kind::Span).map(|meter| {
             let longest = if meter.spans.is_empty() { f64::NAN } else { meter.spans.max() as f64 / 1e6 };
-            Figure::new("workload", name, &format!("{}.max", meter.reading.name), "ms", longest).lower()
+            MetricValue::new("workload", name, &format!("{}.max", meter.reading.name), "ms", longest).lower()
         });
         meters.iter().flat_map(|meter| of_reading("workload", name, meter)).chain(longest).collect::<Vec<_>>()
     };
@@ -48,10 +48,10 @@ pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Fig
     components.chain(replication.measure.policies.values().flat_map(of_policy)).collect()
 }
 
-fn of_reading(of: &str, subject: &str, meter: &ReadingMeter) -> Vec<Figure> {
+fn of_reading(of: &str, subject: &str, meter: &ReadingMeter) -> Vec<MetricValue> {
     let &Reading { name, kind, better } = meter.reading;
     let figure = |name: &str, unit: &str, value: f64| {
-        let figure = Figure::new(of, subject, name, unit, value);
+        let figure = MetricValue::new(of, subject, name, unit, value);
         match better {
             Better::Lower => figure.lower(),
             Better::Higher => figure.higher(),
@@ -60,7 +60,7 @@ fn of_reading(of: &str, subject: &str, meter: &ReadingMeter) -> Vec<Figure> {
     };
     let steps: Vec<_> = meter.steps.iter().map(|(end, sum)| (*end, scaled(kind, sum))).collect();
     let told: Vec<_> = steps.into_iter().filter(|(_, mean)| !mean.is_nan()).collect();
-    let mean = |name: &str, unit: &str| Figure {
+    let mean = |name: &str, unit: &str| MetricValue {
         sections: chunk_means(&told),
         ..figure(name, unit, scaled(kind, &meter.all))
     };

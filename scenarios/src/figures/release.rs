@@ -4,14 +4,14 @@ use language::layout::Layout;
 use models::cluster::ReleaseId;
 use models::rollout::Phase;
 use models::service::ServiceId;
-use sim_core::figure::Figure;
+use sim_core::figure::MetricValue;
 use sim_core::results::{Group, Series, Table};
 
 use super::{CHANCE, Replication};
 use crate::measure::release::{ReleaseMeter, VersionCount};
 
 /// The figures of each release.
-pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Figure> {
+pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<MetricValue> {
     let meters = &replication.measure.releases.releases;
     let of = |(index, name): (usize, &String)| {
         let meter = meters.get(&ReleaseId(index as u16)).cloned().unwrap_or_default();
@@ -22,8 +22,8 @@ pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Fig
     alone.flat_map(of).collect()
 }
 
-fn one(name: &str, meter: &ReleaseMeter) -> Vec<Figure> {
-    let figure = |metric: &str, unit, value| Figure::new("release", name, metric, unit, value);
+fn one(name: &str, meter: &ReleaseMeter) -> Vec<MetricValue> {
+    let figure = |metric: &str, unit, value| MetricValue::new("release", name, metric, unit, value);
     let ended = |phase| f64::from(meter.ended.is_some_and(|(_, end)| end == phase));
     let harmed_since = meter.harmed_first.or(meter.began);
     let seconds = |from: Option<sim_core::Time>, to: Option<sim_core::Time>| match (from, to) {

@@ -1,19 +1,19 @@
 //! What is left of requests: which of them can be looked into afterwards, and at what expense.
 
 use language::layout::Layout;
-use sim_core::figure::Figure;
+use sim_core::figure::MetricValue;
 
 use super::Replication;
 use crate::telemetry::Part;
 
 /// The figures of traces and logs, if the scenario has any.
-pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Figure> {
+pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<MetricValue> {
     let Some(monitoring) = &layout.scenario.monitoring else { return Vec::new() };
     let (left, seconds) = (&replication.left, replication.measure.measured(replication.end).as_secs_f64());
     let share = |some: u64, all: u64| 100.0 * some as f64 / all as f64;
     let mut list = Vec::new();
     if monitoring.tracing.is_some() {
-        let figure = |name: &str, unit, value| Figure::new("telemetry", "traces", name, unit, value);
+        let figure = |name: &str, unit, value| MetricValue::new("telemetry", "traces", name, unit, value);
         let of_requests = ["traced", "traced_of_failed", "traced_of_late", "whole"].into_iter();
         let parts = left.traced.iter().chain([&left.whole]);
         list.extend(of_requests.zip(parts).map(|(name, part)| figure(name, "%", share(part.some, part.all)).higher()));
@@ -27,7 +27,7 @@ pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Fig
         }));
     }
     if let Some(logs) = &monitoring.logs {
-        let figure = |name: &str, unit, value| Figure::new("telemetry", "logs", name, unit, value);
+        let figure = |name: &str, unit, value| MetricValue::new("telemetry", "logs", name, unit, value);
         let [ok, failed] = left.lines;
         let (some, all) = (ok.some + failed.some, ok.all + failed.all);
         list.push(figure("lines", "1/s", all as f64 / seconds));

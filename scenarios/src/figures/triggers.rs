@@ -6,14 +6,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use language::layout::{Caller, Layout};
-use language::schema::{LIMIT_DEFAULT, Service, Step, Strike, walk};
+use language::schema::{InjectionSpec, LIMIT_DEFAULT, Service, Step, walk};
 use language::text::key;
 use models::chaos::{FaultId, Hits, Named};
 use models::incident::Affected;
 use models::requests::setback::Part;
 use sim_core::order::Order;
-use sim_core::results::Trouble;
-use sim_core::{Span, Time};
+use sim_core::results::DegradedPeriod;
+use sim_core::{SimDuration, Time};
 
 use super::Replication;
 use super::troubles::{BAD, PAUSE, Served, served};
@@ -26,9 +26,14 @@ const HARMLESS: usize = 5;
 /// Says of each trouble what happened just before it, and of one that did not end what people have done and not taken back.
 ///
 /// `roots` are what the first of them go back to.
-pub(super) fn find(layout: &Layout<'_>, replication: &Replication, troubles: &mut [Trouble], roots: &[Option<Part>]) {
+pub(super) fn find(
+    layout: &Layout<'_>,
+    replication: &Replication,
+    troubles: &mut [DegradedPeriod],
+    roots: &[Option<Part>],
+) {
     let harmless = harmless(&replication.measure.chaos.injections, troubles);
-    let strikes: Vec<Strike<'_>> = layout.scenario.strikes().collect();
+    let strikes: Vec<InjectionSpec<'_>> = layout.scenario.strikes().collect();
     for (index, trouble) in troubles.iter_mut().enumerate() {
         let parts = Parts::of(layout, replication, trouble);
         let trigger = |parts: &Parts<'_>| parts.trigger(replication, trouble.from_s?, &strikes, &harmless);
@@ -41,11 +46,11 @@ pub(super) fn find(layout: &Layout<'_>, replication: &Replication, troubles: &mu
 }
 
 /// The faults that have struck so often without any trouble that they are not the cause of one.
-fn harmless(injections: &[InjectionRecord], troubles: &[Trouble]) -> Vec<FaultId> {
+fn harmless(injections: &[InjectionRecord], troubles: &[DegradedPeriod]) -> Vec<FaultId> {
     let mut without: BTreeMap<FaultId, usize> = BTreeMap::new();
     for record in injections {
         let at = record.begun.as_secs_f64();
-        let is_near = |trouble: &Trouble| {
+        let is_near = |trouble: &DegradedPeriod| {
             trouble.from_s.unwrap_or(0.0) - trouble.limit_s - PAUSE.1 <= at
                 && at <= trouble.to_s.unwrap_or(f64::INFINITY)
         };
@@ -57,7 +62,7 @@ fn harmless(injections: &[InjectionRecord], troubles: &[Trouble]) -> Vec<FaultId
 /// Whom a trouble met, and the parts that may have brought it.
 struct Parts<'a> {
     layout: &'a Layout<'a>,
-    trouble: &'a Trouble,
+    trouble: &'a DegradedPeriod,
     /// By service: whether those whom it met depend on it, and whether its calls went badly too.
     reached: Vec<bool>,
     troubled: Vec<bool>,
@@ -70,7 +75,7 @@ const DEED: u8 = 3;
 const FAULT: u8 = 4;
 
 impl<'a> Parts<'a> {
-    fn of(layout: &'a Layout<'a>, replication: &Replication, trouble: &'a Trouble) -> Parts<'a> {
+    fn of(layout: &'a Layout<'a>, replication: &Replication, trouble: &'a DegradedPeriod) -> Parts<'a> {
         let (reached, used) = reached(layout, trouble);
         let (from, to) = (trouble.from_s.unwrap_or(0.0), trouble.to_s.unwrap_or(f64::INFINITY));
         let is_troubled = |(index, is_reached): (usize, &bool)| {
@@ -100,7 +105,7 @@ impl<'a> Parts<'a> {
     }
 
     /// Whether a fault, or what people did, was about any of them.
-    fn concerns(&self, strike: &Strike<'_>) -> bool {
+    fn concerns(&self, strike: &InjectionSpec<'_>) -> bool {
         let is_hers = |workload: &str| self.trouble.kind != "workload" || workload == self.trouble.subject;
         let named = match strike.what.names() {
             Named::Emptied(component) | Named::Divided(component) | Named::Restored(component) => {
@@ -136,7 +141,7 @@ impl<'a> Parts<'a> {
     }
 
     /// Whether a fault hit any of them.
-    fn were_hit(&self, strike: &Strike<'_>, record: &InjectionRecord) -> bool {
+    fn were_hit(&self, strike: &InjectionSpec<'_>, record: &InjectionRecord) -> bool {
         let is_part = |victim: &Affected| match victim {
             Affected::Pod(replica_set, _) => {
                 self.troubled[usize::from(self.layout.pods[usize::from(replica_set.0)].service.0)]
@@ -157,7 +162,7 @@ impl<'a> Parts<'a> {
         &self,
         replication: &Replication,
         from: f64,
-        strikes: &[Strike<'_>],
+        strikes: &[InjectionSpec<'_>],
         harmless: &[FaultId],
     ) -> Option<String> {
         let (layout, measure) = (self.layout, &replication.measure);
@@ -225,7 +230,7 @@ impl<'a> Parts<'a> {
     }
 
     /// What people have done to them and not taken back.
-    fn in_force(&self, replication: &Replication, strikes: &[Strike<'_>]) -> Vec<String> {
+    fn in_force(&self, replication: &Replication, strikes: &[InjectionSpec<'_>]) -> Vec<String> {
         let deeds = replication.measure.chaos.deeds.iter().filter(|deed| deed.ended.is_none());
         deeds.filter(|deed| self.concerns(&strikes[usize::from(deed.action.0)])).map(|deed| self.action(deed)).collect()
     }
@@ -236,7 +241,7 @@ impl<'a> Parts<'a> {
 }
 
 /// When names of services began to run out, since the API renewed none, and who had drowned it.
-fn nameless(layout: &Layout<'_>, replication: &Replication, strikes: &[Strike<'_>]) -> Vec<(Time, String)> {
+fn nameless(layout: &Layout<'_>, replication: &Replication, strikes: &[InjectionSpec<'_>]) -> Vec<(Time, String)> {
     let Some(dns) = layout.scenario.api().and_then(|api| api.dns) else { return Vec::new() };
     let measure = &replication.measure;
     let silences = measure.cluster.names.0.iter().filter(|(_, renewed)| !renewed);
@@ -249,14 +254,14 @@ fn nameless(layout: &Layout<'_>, replication: &Replication, strikes: &[Strike<'_
         let by = by
             .map_or_else(String::new, |record| format!(" (the fault {})", layout.faults[usize::from(record.fault.0)]));
         let lasted = dns.lasts();
-        let for_long = if lasted > Span::ZERO { format!(" after {lasted}") } else { String::new() };
+        let for_long = if lasted > SimDuration::ZERO { format!(" after {lasted}") } else { String::new() };
         (*since + lasted, format!("names of services ran out{for_long}, since the API was drowned{by}"))
     });
     told.collect()
 }
 
 /// By service: whether those whom a trouble met depend on it; and the components that they use.
-pub(super) fn reached<'a>(layout: &'a Layout<'a>, trouble: &Trouble) -> (Vec<bool>, BTreeSet<&'a str>) {
+pub(super) fn reached<'a>(layout: &'a Layout<'a>, trouble: &DegradedPeriod) -> (Vec<bool>, BTreeSet<&'a str>) {
     let scenario = layout.scenario;
     let mut reached = vec![trouble.kind != "workload"; scenario.services.len()];
     let customers = (trouble.kind == "workload").then(|| Caller::Workload(layout.workload(&trouble.subject)));

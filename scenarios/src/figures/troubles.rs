@@ -10,9 +10,9 @@
 
 use language::layout::Layout;
 use language::schema::LIMIT_DEFAULT;
-use sim_core::Span;
+use sim_core::SimDuration;
 use sim_core::order::Order;
-use sim_core::results::{Notice, Trouble};
+use sim_core::results::{DegradedPeriod, Notice};
 
 use super::{Replication, alerts};
 use crate::measure::{Meter, StepFigures};
@@ -61,9 +61,9 @@ impl Served {
 }
 
 /// The troubles of a replication, the worst first; not yet [explained](super::explain).
-pub(crate) fn troubles(layout: &Layout<'_>, replication: &Replication) -> Vec<Trouble> {
+pub(crate) fn troubles(layout: &Layout<'_>, replication: &Replication) -> Vec<DegradedPeriod> {
     let (scenario, measure) = (layout.scenario, &replication.measure);
-    let mut found: Vec<(f64, Trouble)> = Vec::new();
+    let mut found: Vec<(f64, DegradedPeriod)> = Vec::new();
     for (name, meter) in scenario.workloads.keys().zip(&measure.workloads) {
         found.extend(of_stream("workload", name, scenario.limit(name), meter));
     }
@@ -78,7 +78,7 @@ pub(crate) fn troubles(layout: &Layout<'_>, replication: &Replication) -> Vec<Tr
     }
     // Stable: of equals a workload comes before a region.
     found.order_by(|a, b| b.0.total_cmp(&a.0));
-    let mut told: Vec<Trouble> = Vec::new();
+    let mut told: Vec<DegradedPeriod> = Vec::new();
     for (_, trouble) in found {
         // Customers belong to a workload and to a region: what met them is told once, of whom it says more.
         if !told.iter().any(|known| known.kind != trouble.kind && overlap(known, &trouble)) {
@@ -89,13 +89,14 @@ pub(crate) fn troubles(layout: &Layout<'_>, replication: &Replication) -> Vec<Tr
     told
 }
 
-fn overlap(a: &Trouble, b: &Trouble) -> bool {
-    let begins_before_end = |a: &Trouble, b: &Trouble| a.from_s.unwrap_or(0.0) < b.to_s.unwrap_or(f64::INFINITY);
+fn overlap(a: &DegradedPeriod, b: &DegradedPeriod) -> bool {
+    let begins_before_end =
+        |a: &DegradedPeriod, b: &DegradedPeriod| a.from_s.unwrap_or(0.0) < b.to_s.unwrap_or(f64::INFINITY);
     begins_before_end(a, b) && begins_before_end(b, a)
 }
 
 /// The troubles of one stream of requests, each with its weight.
-fn of_stream(kind: &str, subject: &str, limit: Option<Span>, meter: &Meter) -> Vec<(f64, Trouble)> {
+fn of_stream(kind: &str, subject: &str, limit: Option<SimDuration>, meter: &Meter) -> Vec<(f64, DegradedPeriod)> {
     let within = limit.unwrap_or(LIMIT_DEFAULT);
     let stretches = |late_from: f64| stretches(kind, subject, within, &served(meter, within, late_from));
     if limit.is_some() {
@@ -109,7 +110,7 @@ fn of_stream(kind: &str, subject: &str, limit: Option<Span>, meter: &Meter) -> V
 
 /// Steps as customers met them; late answers count where they are at least `late_from` of a step's. Who is never
 /// answered is late where he asked.
-pub(super) fn served(meter: &Meter, limit: Span, late_from: f64) -> Vec<Served> {
+pub(super) fn served(meter: &Meter, limit: SimDuration, late_from: f64) -> Vec<Served> {
     let mut silent_from = None;
     let step = |step: &StepFigures| {
         let (from, to) = (step.end.as_secs_f64() - step.length.as_secs_f64(), step.end.as_secs_f64());
@@ -124,7 +125,7 @@ pub(super) fn served(meter: &Meter, limit: Span, late_from: f64) -> Vec<Served> 
     meter.steps.iter().map(step).collect()
 }
 
-fn stretches(kind: &str, subject: &str, limit: Span, steps: &[Served]) -> Vec<(f64, Trouble)> {
+fn stretches(kind: &str, subject: &str, limit: SimDuration, steps: &[Served]) -> Vec<(f64, DegradedPeriod)> {
     let (Some(first), Some(last)) = (steps.first(), steps.last()) else { return Vec::new() };
     let two_steps = 2.0 * (first.to - first.from) + 1e-9;
     let pause = (PAUSE.0 * (last.to - first.from)).min(PAUSE.1).max(two_steps);
@@ -161,7 +162,7 @@ fn stretches(kind: &str, subject: &str, limit: Span, steps: &[Served]) -> Vec<(f
         let (begins, ends) = (steps[from].from, steps[to].to);
         // The first answer that is late comes after the limit.
         let unknown = if late > failed { limit.as_secs_f64() } else { 0.0 };
-        let trouble = Trouble {
+        let trouble = DegradedPeriod {
             kind: kind.to_owned(),
             subject: subject.to_owned(),
             from_s: (begins - first.from > quiet + unknown).then_some(steps[from].from),

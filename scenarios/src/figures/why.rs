@@ -15,9 +15,9 @@ use std::ops::Range;
 use language::layout::{Caller, Layout};
 use models::chaos::Named;
 use models::requests::plan::SiteId;
-use models::requests::setback::{Held, Holder, Kind, Part, Setback};
+use models::requests::setback::{DegradationCause, Held, Holder, Kind, Part};
 use sim_core::order::Order;
-use sim_core::results::{Group, Series, Table, Trouble};
+use sim_core::results::{DegradedPeriod, Group, Series, Table};
 use sim_core::why::Why;
 
 use super::{Replication, triggers};
@@ -36,7 +36,11 @@ const EXPLAINED: usize = 20;
 const CURVES: usize = 6;
 
 /// Says of the troubles of a replication why they were, and what happened just before.
-pub(crate) fn explain(layout: &Layout<'_>, replication: &Replication, mut troubles: Vec<Trouble>) -> Vec<Trouble> {
+pub(crate) fn explain(
+    layout: &Layout<'_>,
+    replication: &Replication,
+    mut troubles: Vec<DegradedPeriod>,
+) -> Vec<DegradedPeriod> {
     let mut roots = Vec::new();
     for trouble in troubles.iter_mut().take(EXPLAINED) {
         let (why, root) = Inquiry::of(layout, &replication.measure, trouble).why(trouble);
@@ -60,14 +64,14 @@ struct Inquiry<'a> {
 #[derive(Clone)]
 struct Link {
     /// The most frequent of them.
-    setback: Setback,
+    setback: DegradationCause,
     /// Their share of all that was seen.
     share: f64,
     is_certain: bool,
 }
 
 /// What setbacks have in common that are one thing: those who wait and those who find no room meet the same overload.
-fn subject(setback: &Setback) -> (Kind, Part, Option<SiteId>) {
+fn subject(setback: &DegradationCause) -> (Kind, Part, Option<SiteId>) {
     match setback.kind {
         kind if is_overload(kind) => (Kind::Queue, setback.at, None),
         Kind::LostNode | Kind::Refused | Kind::Reset | Kind::NoBackend => (Kind::NoBackend, setback.at, None),
@@ -90,7 +94,7 @@ fn ranked<K: Ord>(counts: impl IntoIterator<Item = (K, f64)>) -> Vec<(K, f64)> {
 }
 
 /// What was met, or nothing, so many times: thing by thing, the most frequent first.
-fn links(seen: impl Iterator<Item = (Option<Setback>, f64)>) -> Vec<Link> {
+fn links(seen: impl Iterator<Item = (Option<DegradationCause>, f64)>) -> Vec<Link> {
     let seen = ranked(seen);
     let all: f64 = seen.iter().map(|(_, count)| count).sum();
     let met = || seen.iter().filter_map(|(setback, count)| Some(((*setback)?, *count)));
@@ -98,7 +102,7 @@ fn links(seen: impl Iterator<Item = (Option<Setback>, f64)>) -> Vec<Link> {
         let alike = || met().filter(|(setback, _)| subject(setback) == of);
         let (mut setback, _) = alike().next().expect("it was counted");
         // A version or a caller is named only where it is nearly always that one.
-        let is_usual = |same: &dyn Fn(&Setback) -> bool| {
+        let is_usual = |same: &dyn Fn(&DegradationCause) -> bool| {
             alike().filter(|(other, _)| same(other)).map(|(_, count)| count).sum::<f64>() >= (1.0 - MENTIONED) * count
         };
         setback.version = setback.version.filter(|version| is_usual(&|other| other.version == Some(*version)));
@@ -108,7 +112,7 @@ fn links(seen: impl Iterator<Item = (Option<Setback>, f64)>) -> Vec<Link> {
 }
 
 impl<'a> Inquiry<'a> {
-    fn of(layout: &'a Layout<'a>, measure: &'a Measure, trouble: &Trouble) -> Inquiry<'a> {
+    fn of(layout: &'a Layout<'a>, measure: &'a Measure, trouble: &DegradedPeriod) -> Inquiry<'a> {
         let steps = &measure.run.steps;
         let at = |seconds: f64| {
             steps.partition_point(|step| step.end.as_secs_f64() - step.length.as_secs_f64() / 2.0 < seconds)
@@ -118,7 +122,7 @@ impl<'a> Inquiry<'a> {
     }
 
     /// The causes, and the part at their root.
-    fn why(mut self, trouble: &Trouble) -> (Why, Option<Part>) {
+    fn why(mut self, trouble: &DegradedPeriod) -> (Why, Option<Part>) {
         let until_s = self.leave_out_throttling();
         let scenario = self.layout.scenario;
         let workload = (trouble.kind == "workload").then(|| self.layout.workload(&trouble.subject));
@@ -196,7 +200,7 @@ impl<'a> Inquiry<'a> {
     }
 
     /// What kept most of those who held what others could not have.
-    fn behind(&self, setback: &Setback) -> Option<Link> {
+    fn behind(&self, setback: &DegradationCause) -> Option<Link> {
         let held = match setback.kind {
             Kind::OpenBreaker => Held::Failure(setback.site?),
             Kind::Throttled => Held::Call(setback.site.filter(|site| self.limits_concurrency(*site))?),
@@ -219,9 +223,9 @@ impl<'a> Inquiry<'a> {
             |at: Part| seen.iter().filter_map(|(met, _)| *met).any(|met| met.at == at && is_overload(met.kind));
         let is_full =
             |at: Part| held != Held::Place(at) && matches!(at, Part::Service(id) if self.overloaded(id).is_some());
-        let as_one = |setback: Setback| match setback.kind {
+        let as_one = |setback: DegradationCause| match setback.kind {
             Kind::SlowServer if is_crowded(setback.at) && is_full(setback.at) => {
-                Setback { kind: Kind::Queue, version: None, ..setback }
+                DegradationCause { kind: Kind::Queue, version: None, ..setback }
             }
             _ => setback,
         };
@@ -265,13 +269,13 @@ fn name<'a>(layout: &Layout<'a>, part: Part) -> &'a str {
 }
 
 /// The same with its version, where one is to blame: "stock v2".
-fn place(layout: &Layout<'_>, setback: &Setback) -> String {
+fn place(layout: &Layout<'_>, setback: &DegradationCause) -> String {
     let name = name(layout, setback.at);
     setback.version.map_or_else(|| name.to_owned(), |id| format!("{name} {}", layout.pods[usize::from(id.0)].version))
 }
 
 /// On whose behalf: who called the service, or used the component.
-fn caller<'a>(layout: &Layout<'a>, setback: &Setback) -> &'a str {
+fn caller<'a>(layout: &Layout<'a>, setback: &DegradationCause) -> &'a str {
     setback.site.map(|site| layout.sites[usize::from(site.0)]).map_or("", |site| match setback.at {
         Part::Service(_) => layout.caller(site.caller),
         Part::Component(_) => name(layout, Part::Service(site.callee)),

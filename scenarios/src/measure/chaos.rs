@@ -14,13 +14,13 @@ use models::chaos::{CheckId, FaultId, InjectionId};
 use models::cluster::Command;
 use models::incident::Affected;
 use models::world::Fact;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::cluster::Log;
 
 /// How long after its end an injection is still what a broken check is put down to, and how much time
 /// before and after it is compared with it.
-pub(crate) const AROUND: Span = Span::from_secs(60);
+pub(crate) const AROUND: SimDuration = SimDuration::from_secs(60);
 
 /// Injections of which a record is kept; what comes after is only counted.
 const STRIKES_MAX: usize = 10_000;
@@ -35,7 +35,7 @@ pub(crate) struct ChaosMeter {
     on: bool,
     checked: bool,
     /// The most time that a good answer takes, by workload.
-    within: Vec<Span>,
+    within: Vec<SimDuration>,
     /// Good requests and all, by the second in which they ended; those in which none did are left out.
     seconds: Vec<(u32, u32, u32)>,
     pub(crate) injections: Vec<InjectionRecord>,
@@ -66,7 +66,7 @@ pub(crate) struct DeedRecord {
 struct CheckRecord {
     since: Option<Time>,
     breaks: u64,
-    broken: Span,
+    broken: SimDuration,
 }
 
 /// What was seen of an injection.
@@ -120,7 +120,7 @@ impl ChaosMeter {
 
     /// A customer's request has ended.
     #[inline]
-    pub(super) fn answered(&mut self, now: Time, workload: usize, ok: bool, latency: Span) {
+    pub(super) fn answered(&mut self, now: Time, workload: usize, ok: bool, latency: SimDuration) {
         if self.on {
             self.count(now, ok && latency <= self.within[workload]);
         }
@@ -264,8 +264,8 @@ impl ChaosMeter {
     }
 
     /// How often a check was broken until `end`, and how long in all.
-    pub(crate) fn broken(&self, check: usize, end: Time) -> (u64, Span) {
+    pub(crate) fn broken(&self, check: usize, end: Time) -> (u64, SimDuration) {
         let record = self.checks.get(check).copied().unwrap_or_default();
-        (record.breaks, record.broken + record.since.map_or(Span::ZERO, |since| end.since(since)))
+        (record.breaks, record.broken + record.since.map_or(SimDuration::ZERO, |since| end.since(since)))
     }
 }

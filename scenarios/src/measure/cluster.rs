@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use models::api;
 use models::cluster::{ClusterGauge, ReplicaSetId};
-use models::council::{CouncilId, Status};
+use models::council::{ConsensusGroupId, Status};
 use models::incident::{Action, Affected, Cause, Recovery};
 use models::pod::probe::ProbeKind;
 use models::raft::check::Rule;
@@ -13,7 +13,7 @@ use models::scale::Reason;
 use models::service::ServiceId;
 use models::world::Fact;
 use sim_core::stats::Welford;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 /// Entries that a log keeps; what comes after is only counted.
 const LOG_MAX: usize = 10_000;
@@ -30,13 +30,13 @@ pub(crate) struct ClusterMeter {
     pub(crate) scalings: Log<Scaling>,
     pub(crate) commands: u64,
     /// The longest time from a decision to its effect, those at the end included that still wait for theirs.
-    pub(crate) decision_wait_max: Span,
+    pub(crate) decision_wait_max: SimDuration,
     /// How the API fared until each sample.
     pub(crate) api: Vec<(Time, api::Reading)>,
     /// By pool: its nodes, and those that are ready, at each sample.
     pub(crate) pools: Vec<Vec<(Time, u32, u32)>>,
     /// By whose members they are.
-    pub(crate) leaders: BTreeMap<CouncilId, LeaderMeter>,
+    pub(crate) leaders: BTreeMap<ConsensusGroupId, LeaderMeter>,
     /// What members answered who were asked how they are.
     pub(crate) members: MemberLog,
     /// Replicas that were elected to lead their service.
@@ -46,9 +46,9 @@ pub(crate) struct ClusterMeter {
     /// Those that could not renew their lease.
     pub(crate) stepped_down: Log<Affected>,
     /// Members that have taken the place of others.
-    pub(crate) replaced: Log<(CouncilId, MemberId)>,
+    pub(crate) replaced: Log<(ConsensusGroupId, MemberId)>,
     /// Promises that members have broken.
-    pub(crate) broken: Log<(CouncilId, Rule)>,
+    pub(crate) broken: Log<(ConsensusGroupId, Rule)>,
     /// Pods that could not start without a service.
     pub(crate) lacked: Log<(Affected, ServiceId)>,
     /// Attempts to place a pod that found no node.
@@ -56,7 +56,7 @@ pub(crate) struct ClusterMeter {
     /// Nodes that were asked for in vain.
     pub(crate) sold_out: u64,
     /// The longest that the provider let anybody wait for a node before it began with it.
-    pub(crate) launch_wait_max: Span,
+    pub(crate) launch_wait_max: SimDuration,
 }
 
 /// What was seen of those who lead a council.
@@ -67,9 +67,9 @@ pub(crate) struct LeaderMeter {
     pub(crate) changes: u64,
     /// Since when nobody leads.
     missing_since: Option<Time>,
-    missing: Span,
+    missing: SimDuration,
     /// The longest time without a leader, of those that are over.
-    longest: Span,
+    longest: SimDuration,
 }
 
 impl LeaderMeter {
@@ -84,36 +84,36 @@ impl LeaderMeter {
     }
 
     /// For how long nobody led until `end`.
-    pub(crate) fn missing(&self, end: Time) -> Span {
+    pub(crate) fn missing(&self, end: Time) -> SimDuration {
         self.missing + self.missing_at(end)
     }
 
     /// The longest time that nobody led until `end`.
-    pub(crate) fn longest(&self, end: Time) -> Span {
+    pub(crate) fn longest(&self, end: Time) -> SimDuration {
         self.longest.max(self.missing_at(end))
     }
 
-    fn missing_at(&self, end: Time) -> Span {
-        self.missing_since.map_or(Span::ZERO, |since| end.since(since))
+    fn missing_at(&self, end: Time) -> SimDuration {
+        self.missing_since.map_or(SimDuration::ZERO, |since| end.since(since))
     }
 }
 
 /// What members said of themselves: all of them a hundred times a run, and whoever has another role or term.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct MemberLog {
-    pub(crate) rows: Vec<(Time, CouncilId, MemberId, Status)>,
+    pub(crate) rows: Vec<(Time, ConsensusGroupId, MemberId, Status)>,
     /// How often all are written down, and when that was last done.
-    every: Span,
+    every: SimDuration,
     written: Option<Time>,
-    known: BTreeMap<(CouncilId, MemberId), (Option<Role>, Term)>,
+    known: BTreeMap<(ConsensusGroupId, MemberId), (Option<Role>, Term)>,
 }
 
 impl MemberLog {
-    pub(crate) fn new(every: Span) -> MemberLog {
+    pub(crate) fn new(every: SimDuration) -> MemberLog {
         MemberLog { every, ..MemberLog::default() }
     }
 
-    fn push(&mut self, now: Time, of: CouncilId, member: MemberId, status: Status) {
+    fn push(&mut self, now: Time, of: ConsensusGroupId, member: MemberId, status: Status) {
         let known = self.known.insert((of, member), (status.role, status.term));
         if self.written.is_none_or(|written| now >= written + self.every) {
             self.written = Some(now);
@@ -246,7 +246,7 @@ impl ClusterMeter {
     }
 
     /// A decision has waited so long for its effect.
-    pub(crate) fn wait_for_effect(&mut self, waited: Span) {
+    pub(crate) fn wait_for_effect(&mut self, waited: SimDuration) {
         self.decision_wait_max = self.decision_wait_max.max(waited);
     }
 

@@ -32,7 +32,7 @@ use models::traffic::Clients;
 use models::world::{Fact, Gauge, World};
 use sim_core::sim::{self, Observer};
 use sim_core::stats::Histogram;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use self::chaos::ChaosMeter;
 use self::cluster::{ClusterMeter, Log, MemberLog, RecoveryEnd};
@@ -53,8 +53,8 @@ const OUTCOMES: usize = Outcome::ALL.len();
 pub struct Measure {
     warm_up: Time,
     /// By workload: how soon a good answer comes.
-    limits: Vec<Span>,
-    section_length: Span,
+    limits: Vec<SimDuration>,
+    section_length: SimDuration,
     /// When the current step began; `None` while warming up.
     measured_from: Option<Time>,
     /// What began earlier belongs to the warm-up, and is never counted.
@@ -123,7 +123,7 @@ pub(crate) struct Tally {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct StepFigures {
     pub(crate) end: Time,
-    pub(crate) length: Span,
+    pub(crate) length: SimDuration,
     pub(crate) begun: u64,
     pub(crate) ok: u64,
     pub(crate) failed: u64,
@@ -139,7 +139,7 @@ pub(crate) struct StepFigures {
 /// A step that ends.
 struct Step {
     end: Time,
-    length: Span,
+    length: SimDuration,
     section: usize,
     parts: Vec<Part>,
 }
@@ -208,9 +208,9 @@ impl Tally {
     ///
     /// Who still waits counts as badly served once it has taken too long: longer than the limit, or else longer
     /// than any answer took.
-    pub(crate) fn served(&self, within: Option<Span>) -> Option<f64> {
+    pub(crate) fn served(&self, within: Option<SimDuration>) -> Option<f64> {
         let late = within.map_or(0.0, |within| self.latency.fraction_above(within.as_nanos()));
-        let patience = within.map_or_else(|| self.latency.max(), Span::as_nanos);
+        let patience = within.map_or_else(|| self.latency.max(), SimDuration::as_nanos);
         let in_vain = self.waiting.count() as f64 * self.waiting.fraction_above(patience);
         let all = self.ended() as f64 + in_vain;
         (all > 0.0).then(|| self.ok() as f64 * (1.0 - late) / all)
@@ -226,12 +226,12 @@ impl Tally {
 
     /// The latency that the share `q` of all requests does not exceed: who got no answer waited for longer than
     /// anybody, and `endless` is what that counts as.
-    pub(crate) fn latency_of_all(&self, q: f64, endless: Span) -> Option<Span> {
+    pub(crate) fn latency_of_all(&self, q: f64, endless: SimDuration) -> Option<SimDuration> {
         let all = self.ended() + self.overdue;
         let of_answered = q * all as f64 / self.ok() as f64;
         (all > 0).then(|| match of_answered <= 1.0 {
-            true => Span::from_nanos(self.latency.quantile(of_answered)),
-            false => endless.max(Span::from_nanos(self.latency.max())),
+            true => SimDuration::from_nanos(self.latency.quantile(of_answered)),
+            false => endless.max(SimDuration::from_nanos(self.latency.max())),
         })
     }
 
@@ -243,7 +243,7 @@ impl Tally {
     }
 
     #[inline(always)]
-    fn end(&mut self, outcome: Outcome, latency: Span) {
+    fn end(&mut self, outcome: Outcome, latency: SimDuration) {
         self.ended[outcome as usize] += 1;
         if outcome.is_served() {
             self.latency.record(latency.as_nanos());
@@ -283,7 +283,7 @@ impl Meter {
     }
 
     /// At the end of the run a customer has waited so long, who asked in this section and in these steps of parts.
-    fn wait(&mut self, waited: Span, limit: Span, section: usize, parts: &[(usize, usize)]) {
+    fn wait(&mut self, waited: SimDuration, limit: SimDuration, section: usize, parts: &[(usize, usize)]) {
         let mut wait = |tally: &mut Tally| {
             tally.waiting.record(waited.as_nanos());
             tally.overdue += u64::from(waited > limit);
@@ -365,7 +365,7 @@ impl Measure {
             limits: scenario.workloads.keys().map(|name| scenario.limit(name).unwrap_or(LIMIT_DEFAULT)).collect(),
             section_length: (duration.saturating_sub(warm_up) / SECTIONS).max(scenario.step()),
             measured_from: None,
-            counted_from: if warm_up == Span::ZERO { Time::ZERO } else { Time::MAX },
+            counted_from: if warm_up == SimDuration::ZERO { Time::ZERO } else { Time::MAX },
             stepped: Time::ZERO,
             cells: vec![Tally::default(); workloads * regions],
             run: Meter::default(),
@@ -444,8 +444,8 @@ impl Measure {
     }
 
     /// How much time was measured, until `now`.
-    pub(crate) fn measured(&self, now: Time) -> Span {
-        self.measured_from.map_or(Span::ZERO, |from| now.since(from))
+    pub(crate) fn measured(&self, now: Time) -> SimDuration {
+        self.measured_from.map_or(SimDuration::ZERO, |from| now.since(from))
     }
 
     fn end_step(&mut self, now: Time) {
@@ -477,7 +477,7 @@ impl Measure {
         if self.measured_from.is_none() && now >= self.warm_up {
             self.measured_from = Some(now);
             // Of what begins at this very instant some has gone by: all of it belongs to the warm-up.
-            self.counted_from = self.counted_from.min(now + Span::from_nanos(1));
+            self.counted_from = self.counted_from.min(now + SimDuration::from_nanos(1));
         }
     }
 
@@ -525,7 +525,7 @@ impl Measure {
 
     /// Whether what took so long until `now` began in the measured part.
     #[inline]
-    fn counts(&self, now: Time, latency: Span) -> bool {
+    fn counts(&self, now: Time, latency: SimDuration) -> bool {
         now >= self.counted_from + latency
     }
 
@@ -540,7 +540,7 @@ impl Observer<World> for Measure {
     fn fact(&mut self, now: Time, fact: &<World as sim::World>::Fact) {
         match *fact {
             Fact::Called { site, service, customer, .. } => {
-                if self.counts(now, Span::ZERO) {
+                if self.counts(now, SimDuration::ZERO) {
                     if let Some((workload, region)) = customer {
                         self.cell(workload, region).begun += 1;
                     }

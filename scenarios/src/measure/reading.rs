@@ -3,7 +3,7 @@
 use models::policy::Report;
 use models::reading::{Kind, Reading};
 use sim_core::stats::Histogram;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 /// One reading.
 #[derive(Clone, Debug)]
@@ -89,7 +89,7 @@ impl ReadingMeter {
     }
 
     /// A span goes on that has lasted so long when the run ends.
-    pub(super) fn conclude(&mut self, span: Span) {
+    pub(super) fn conclude(&mut self, span: SimDuration) {
         if self.reading.kind == Kind::Span {
             self.spans.record(span.as_nanos());
             self.all.add(span.as_nanos(), 1);

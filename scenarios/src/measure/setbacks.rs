@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use models::place::RegionId;
 use models::requests::plan::SiteId;
-use models::requests::setback::{Holder, Lines, Repeat, Setback};
+use models::requests::setback::{DegradationCause, Holder, Lines, Repeat};
 use models::requests::workload::WorkloadId;
 use models::service::ServiceId;
 
@@ -12,7 +12,7 @@ use models::service::ServiceId;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SetbackStep {
     /// Customers' requests that went badly.
-    pub(crate) bad: BTreeMap<(Setback, (WorkloadId, RegionId)), Bad>,
+    pub(crate) bad: BTreeMap<(DegradationCause, (WorkloadId, RegionId)), Bad>,
     /// Attempts beyond the first.
     pub(crate) repeats: BTreeMap<(SiteId, Repeat), u64>,
     /// Who held what at its end, and where lines were.
@@ -42,7 +42,7 @@ pub(crate) struct Attempts {
 
 impl SetbackStep {
     /// A customer was served badly.
-    pub(super) fn count(&mut self, customer: (WorkloadId, RegionId), setback: Setback, failed: bool) {
+    pub(super) fn count(&mut self, customer: (WorkloadId, RegionId), setback: DegradationCause, failed: bool) {
         let bad = self.bad.entry((setback, customer)).or_default();
         *(if failed { &mut bad.failed } else { &mut bad.late }) += 1;
     }

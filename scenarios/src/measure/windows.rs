@@ -6,7 +6,7 @@
 
 use language::schema::{During, Scenario};
 use models::world::Fact;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::Tally;
 
@@ -33,7 +33,7 @@ pub(crate) struct Covered {
     /// When they ended, in order.
     pub(crate) ends: Vec<Time>,
     /// How long they are together.
-    pub(crate) span: Span,
+    pub(crate) span: SimDuration,
 }
 
 /// What the end of a step means for a part.
@@ -215,9 +215,9 @@ mod tests {
         assert_eq!(sorted(During::Faults, &twice[..1]), "..########", "what is never mended goes on");
         assert_eq!(sorted(During::Faults, &momentary), "..#.......", "what only strikes is over");
         assert_eq!(sorted(During::AfterFaults, &momentary), "...#######");
-        assert_eq!(sorted(During::Recovered(Span::from_secs(30)), &momentary), "......####");
+        assert_eq!(sorted(During::Recovered(SimDuration::from_secs(30)), &momentary), "......####");
         assert_eq!(sorted(During::BeforeFaults, &[]), "##########");
-        let between = During::Between(Span::from_secs(15), Span::from_secs(60));
+        let between = During::Between(SimDuration::from_secs(15), SimDuration::from_secs(60));
         assert_eq!(sorted(between, &[]), "..####....", "whole steps only");
     }
 

@@ -30,7 +30,7 @@ use monitoring::series::SeriesId;
 use monitoring::watch::Watch;
 use sim_core::rng::hash_name;
 use sim_core::sim::Observer;
-use sim_core::{Draw, Draws, Seed, Span, Time};
+use sim_core::{Draw, RequestRng, Seed, SimDuration, Time};
 
 use self::scrape::Scrape;
 pub(crate) use self::scrape::code;
@@ -43,7 +43,7 @@ pub(crate) struct Monitor {
     watch: Watch,
     settings: Monitoring,
     /// Decides which scrapes get lost.
-    draws: Draws,
+    draws: RequestRng,
     alerts: Vec<String>,
     scrape_next: Time,
     /// What scrapes have found that rules do not see yet, and when that was; a series that has ended has no value.
@@ -99,7 +99,7 @@ pub(crate) struct Budget {
 
 impl Budget {
     /// A call to its service has ended.
-    fn count(&mut self, outcome: Outcome, latency: Span) {
+    fn count(&mut self, outcome: Outcome, latency: SimDuration) {
         let (is_meant, is_bad) = match self.slo.within {
             Some(within) => (outcome.is_served(), latency > within),
             None => (true, code(outcome).starts_with('5')),
@@ -168,7 +168,7 @@ impl Monitor {
             alerts: watch.names().map(str::to_owned).collect(),
             watch,
             settings: settings.clone(),
-            draws: Draws::new(seed.stream("scrapes").next_u64()),
+            draws: RequestRng::new(seed.stream("scrapes").next_u64()),
             scrape_next: Time::ZERO + settings.scrape_interval,
             late,
             endpoints: endpoints.collect(),

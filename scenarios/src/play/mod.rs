@@ -20,13 +20,13 @@ use language::Loaded;
 use language::inputs::Inputs;
 use language::text::{Code, Diagnostic, Diagnostics, Source};
 use serde::Deserialize;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 pub use edit::{Change, List};
 use replay::{Replay, Sample};
 
 /// What is done by hand is done at a multiple of this.
-const GRAIN: Span = Span::from_millis(1);
+const GRAIN: SimDuration = SimDuration::from_millis(1);
 
 /// What can be asked of a session.
 #[derive(Clone, Debug, Deserialize)]

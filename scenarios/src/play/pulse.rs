@@ -10,7 +10,7 @@ use models::requests::setback::{Kind, Part};
 use models::world::{Fact, World};
 use sim_core::sim::Observer;
 use sim_core::stats::Histogram;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use crate::measure::Calls;
 
@@ -20,7 +20,7 @@ const BEATS_A_STEP: u64 = 5;
 /// Watches a replication.
 #[derive(Clone)]
 pub(super) struct Pulse {
-    length: Span,
+    length: SimDuration,
     /// When the later of the beats ends.
     until: Time,
     beats: [Beat; 2],
@@ -47,12 +47,12 @@ impl Beat {
 
 impl Pulse {
     pub(super) fn new(layout: &Layout<'_>) -> Pulse {
-        let length = (layout.scenario.step() / BEATS_A_STEP).max(Span::from_secs(1));
+        let length = (layout.scenario.step() / BEATS_A_STEP).max(SimDuration::from_secs(1));
         Pulse { length, until: Time::ZERO + length, beats: [layout.sites.len(); 2].map(Beat::new) }
     }
 
     /// What has happened just before `now`, and in how long.
-    pub(super) fn recent(&self, now: Time) -> (Beat, Span) {
+    pub(super) fn recent(&self, now: Time) -> (Beat, SimDuration) {
         let mut pulse = self.clone();
         pulse.turn(now);
         let [mut all, later] = pulse.beats;

@@ -11,7 +11,7 @@ use language::schema::Scenario;
 use models::world::{Gauge, World};
 use serde::Serialize;
 use sim_core::sim::Sim;
-use sim_core::{Seed, Span, Time};
+use sim_core::{Seed, SimDuration, Time};
 
 use super::Future;
 use super::pulse::Pulse;
@@ -46,7 +46,7 @@ impl Replay {
     pub(super) fn new(future: usize, Loaded { scenario, inputs, .. }: &Loaded) -> Replay {
         let (seed, layout) = (Seed::new(scenario.seed).replication(0), Layout::of(scenario));
         // Who watches sees the warm-up too.
-        let measure = Measure::new(&Layout::of(&Scenario { warm_up: Span::ZERO, ..scenario.clone() }));
+        let measure = Measure::new(&Layout::of(&Scenario { warm_up: SimDuration::ZERO, ..scenario.clone() }));
         let observers = (measure, monitor(&layout, inputs, seed), Pulse::new(&layout));
         let mut sim = Sim::new(assemble(scenario, inputs, seed), observers);
         sim.prime(World::start);
@@ -95,7 +95,7 @@ impl Replay {
             offered: rate(step.begun),
             failed: rate(step.failed),
             late: rate(step.late),
-            p99: step.quantiles.map(|[.., p99]| Span::from_nanos(p99).as_millis_f64()),
+            p99: step.quantiles.map(|[.., p99]| SimDuration::from_nanos(p99).as_millis_f64()),
             running: running.map(|(_, mean)| mean).sum::<f64>().round(),
         })
     }

@@ -19,7 +19,7 @@ use language::Loaded;
 use rayon::iter::{IndexedParallelIterator, IntoParallelIterator, ParallelIterator};
 use sim_core::results::{Results, Score};
 
-use self::trial::{Blow, Trials, sites};
+use self::trial::{TrialFault, Trials, sites};
 use self::watch::Seen;
 use crate::run::observe;
 use crate::study::Progress;
@@ -34,18 +34,18 @@ const EVENTS: u64 = 1_000_000_000;
 /// Tries a system and says what it showed; `None` if `stop` came before the end. `run` is what the scenario gave as it is.
 pub fn score(loaded: &Loaded, run: &Results, progress: &dyn Progress, stop: &AtomicBool) -> Option<Vec<Score>> {
     progress.planned(1);
-    let calm = attempt(&Blow::Nothing, loaded, progress, stop)?;
+    let calm = attempt(&TrialFault::Nothing, loaded, progress, stop)?;
     let most = (EVENTS / calm.events.max(1) / OF_SERVICE).clamp(1, SERVICES) as usize;
-    let blows = Blow::all(&loaded.scenario, &calm.attempts, most);
+    let blows = TrialFault::all(&loaded.scenario, &calm.attempts, most);
     progress.planned(blows.len());
-    let tried = |blow: Blow| attempt(&blow, loaded, progress, stop).map(|seen| (blow, seen));
-    let others: Vec<(Blow, Seen)> = blows.into_par_iter().with_max_len(1).filter_map(tried).collect();
+    let tried = |blow: TrialFault| attempt(&blow, loaded, progress, stop).map(|seen| (blow, seen));
+    let others: Vec<(TrialFault, Seen)> = blows.into_par_iter().with_max_len(1).filter_map(tried).collect();
     let trials = Trials { scenario: &loaded.scenario, sites: sites(&loaded.scenario), calm, others };
     (!stop.load(Ordering::Relaxed)).then(|| principles::scores(&trials, run))
 }
 
 /// What was seen in one trial; `None` if it makes no sense here, was stopped, or held more at once than a world may.
-fn attempt(blow: &Blow, loaded: &Loaded, progress: &dyn Progress, stop: &AtomicBool) -> Option<Seen> {
+fn attempt(blow: &TrialFault, loaded: &Loaded, progress: &dyn Progress, stop: &AtomicBool) -> Option<Seen> {
     let seen = blow.variant(loaded).and_then(|(variant, strike)| {
         observe(&variant, &loaded.inputs, blow.watch(&variant, strike), stop).map(watch::Watch::finish)
     });

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use language::layout::Caller;
 use language::text::key;
-use sim_core::Span;
+use sim_core::SimDuration;
 use sim_core::results::{Mark, Results, Score};
 
 use super::advice;
 use super::reading::share;
-use super::trial::{Blow, FLOOD, Trials, pods};
+use super::trial::{FLOOD, TrialFault, Trials, pods};
 use super::watch::{Seen, Stretch};
 
 /// Fewer customers than this, in percent, are no reason to change a system.
@@ -110,16 +110,16 @@ fn plural(count: u64, what: &str) -> String {
 }
 
 /// Whoever asks a service himself cannot do without it; that is no dependency.
-fn is_dependency(trials: &Trials<'_>, blow: &Blow, site: usize) -> bool {
-    !matches!(blow, Blow::Away(service) | Blow::Frozen(service) if *service == trials.called(site))
+fn is_dependency(trials: &Trials<'_>, blow: &TrialFault, site: usize) -> bool {
+    !matches!(blow, TrialFault::Away(service) | TrialFault::Frozen(service) if *service == trials.called(site))
 }
 
 fn single_point(trials: &Trials<'_>, _: &Results) -> Line {
-    let is_single = |blow: &Blow, site| match blow {
-        Blow::Away(_) => is_dependency(trials, blow, site),
-        Blow::Frozen(service) => pods(trials.scenario, *service) == 1,
-        Blow::OneFrozen(_) | Blow::Zone | Blow::Component(_) => true,
-        Blow::Flood | Blow::Nothing => false,
+    let is_single = |blow: &TrialFault, site| match blow {
+        TrialFault::Away(_) => is_dependency(trials, blow, site),
+        TrialFault::Frozen(service) => pods(trials.scenario, *service) == 1,
+        TrialFault::OneFrozen(_) | TrialFault::Zone | TrialFault::Component(_) => true,
+        TrialFault::Flood | TrialFault::Nothing => false,
     };
     let Some(worst) = trials.worst(Stretch::Late, is_single) else { return Line::void("nobody asks for anything") };
     if worst.share < FEW {
@@ -132,9 +132,9 @@ fn single_point(trials: &Trials<'_>, _: &Results) -> Line {
     }
     let (what, who) = (worst.blow.words(trials.scenario), trials.who(worst.site));
     let advice = match *worst.blow {
-        Blow::Frozen(service) => advice::set(&format!("services.{}.replicas=2", key(trials.name(service)))),
-        Blow::Away(service) => format!("a Fallback around the calls to {}", trials.name(service)),
-        Blow::OneFrozen(service) => advice::health(trials.scenario, service),
+        TrialFault::Frozen(service) => advice::set(&format!("services.{}.replicas=2", key(trials.name(service)))),
+        TrialFault::Away(service) => format!("a Fallback around the calls to {}", trials.name(service)),
+        TrialFault::OneFrozen(service) => advice::health(trials.scenario, service),
         _ => "more replicas in other zones".to_owned(),
     };
     Line::new(
@@ -145,7 +145,7 @@ fn single_point(trials: &Trials<'_>, _: &Results) -> Line {
 }
 
 fn fail_fast(trials: &Trials<'_>, _: &Results) -> Line {
-    let mut worst: Option<(f64, &Blow, usize)> = None;
+    let mut worst: Option<(f64, &TrialFault, usize)> = None;
     for (_, blow, seen) in trials.of(frozen) {
         for site in trials.customers().filter(|site| trials.harm(seen, *site, Stretch::Late) >= FEW) {
             let mean = mean_wait(seen, site);
@@ -174,7 +174,7 @@ fn mean_wait(seen: &Seen, site: usize) -> f64 {
 }
 
 fn degradation(trials: &Trials<'_>, _: &Results) -> Line {
-    let mut worst: Option<(f64, usize, &Blow)> = None;
+    let mut worst: Option<(f64, usize, &TrialFault)> = None;
     for (service, blow, seen) in trials.of(away) {
         let sites: Vec<usize> = trials.customers().filter(|site| is_dependency(trials, blow, *site)).collect();
         let (answered, begun) = sites
@@ -194,12 +194,12 @@ fn degradation(trials: &Trials<'_>, _: &Results) -> Line {
     Line::new(below(100.0 - share, [FEW, MOST]), finding, advice)
 }
 
-fn away(blow: &Blow) -> Option<usize> {
-    if let Blow::Away(service) = blow { Some(*service) } else { None }
+fn away(blow: &TrialFault) -> Option<usize> {
+    if let TrialFault::Away(service) = blow { Some(*service) } else { None }
 }
 
-fn frozen(blow: &Blow) -> Option<usize> {
-    if let Blow::Frozen(service) = blow { Some(*service) } else { None }
+fn frozen(blow: &TrialFault) -> Option<usize> {
+    if let TrialFault::Frozen(service) = blow { Some(*service) } else { None }
 }
 
 /// Services that call `service`, each once.
@@ -246,7 +246,8 @@ fn breaker(trials: &Trials<'_>, _: &Results) -> Line {
 }
 
 fn bulkhead(trials: &Trials<'_>, _: &Results) -> Line {
-    let is_bystander = |blow: &Blow, site| frozen(blow).is_some_and(|service| !trials.needed(site).contains(&service));
+    let is_bystander =
+        |blow: &TrialFault, site| frozen(blow).is_some_and(|service| !trials.needed(site).contains(&service));
     let Some(worst) = trials.worst(Stretch::Late, is_bystander) else {
         return Line::void("all customers need all services");
     };
@@ -310,7 +311,7 @@ fn timeouts(trials: &Trials<'_>, _: &Results) -> Line {
 }
 
 fn health_checks(trials: &Trials<'_>, _: &Results) -> Line {
-    let is_one = |blow: &Blow, _| matches!(blow, Blow::OneFrozen(_));
+    let is_one = |blow: &TrialFault, _| matches!(blow, TrialFault::OneFrozen(_));
     let Some(late) = trials.worst(Stretch::Late, is_one) else { return Line::void("no service has several pods") };
     let early = trials.worst(Stretch::Early, |blow, site| blow == late.blow && site == late.site);
     let early = early.map_or(0.0, |early| early.share);
@@ -426,7 +427,7 @@ fn chaos(trials: &Trials<'_>, run: &Results) -> Line {
 
 fn rate_limiting(trials: &Trials<'_>, _: &Results) -> Line {
     let good = |seen: &Seen| trials.customers().map(|site| seen.of(site, Stretch::Late).good).sum::<u64>();
-    let flood = trials.of(|blow| (*blow == Blow::Flood).then_some(())).next();
+    let flood = trials.of(|blow| (*blow == TrialFault::Flood).then_some(())).next();
     let Some((_, blow, seen)) = flood else {
         return Line::new(Mark::Unmeasured, "the flood was more than a run can hold", "");
     };
@@ -455,8 +456,8 @@ fn observability(trials: &Trials<'_>, _: &Results) -> Line {
             |site| [Stretch::Early, Stretch::Late].iter().any(|stretch| trials.harm(seen, site, *stretch) >= FEW);
         trials.customers().any(harmed)
     };
-    let broken = trials.of(|blow| (*blow != Blow::Flood).then_some(())).filter(|(.., seen)| is_harmful(seen));
-    let noticed: Vec<Option<Span>> = broken.map(|(.., seen)| seen.noticed).collect();
+    let broken = trials.of(|blow| (*blow != TrialFault::Flood).then_some(())).filter(|(.., seen)| is_harmful(seen));
+    let noticed: Vec<Option<SimDuration>> = broken.map(|(.., seen)| seen.noticed).collect();
     let (all, told) = (noticed.len(), noticed.iter().flatten().count());
     if all == 0 {
         return Line::void("nothing that was done was felt by customers");
@@ -473,10 +474,10 @@ fn observability(trials: &Trials<'_>, _: &Results) -> Line {
 }
 
 fn recovery(trials: &Trials<'_>, _: &Results) -> Line {
-    let Some(worst) = trials.worst(Stretch::Settled, |blow, _| *blow != Blow::Flood) else {
+    let Some(worst) = trials.worst(Stretch::Settled, |blow, _| *blow != TrialFault::Flood) else {
         return Line::void("nobody asks for anything");
     };
-    let all = trials.of(|blow| (*blow != Blow::Flood).then_some(())).count();
+    let all = trials.of(|blow| (*blow != TrialFault::Flood).then_some(())).count();
     if worst.share < FEW {
         return Line::new(Mark::Kept, format!("30 s after each of {all} troubles all are served as before"), "");
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use language::layout::Caller;
 use language::schema::{Scenario, walk};
 
-use super::trial::{Blow, Trials};
+use super::trial::{TrialFault, Trials};
 use super::watch::{Calls, Seen, Stretch};
 
 /// With fewer customers than this a share of them says little.
@@ -16,7 +16,7 @@ const CUSTOMERS_LEAST: u64 = 20;
 pub(super) struct Harm<'a> {
     /// The share of them that was, in percent.
     pub(super) share: f64,
-    pub(super) blow: &'a Blow,
+    pub(super) blow: &'a TrialFault,
     /// Where they ask.
     pub(super) site: usize,
 }
@@ -30,7 +30,7 @@ impl Trials<'_> {
     }
 
     /// Trials of one kind: what `of` takes for one of them.
-    pub(super) fn of<T>(&self, of: impl Fn(&Blow) -> Option<T>) -> impl Iterator<Item = (T, &Blow, &Seen)> {
+    pub(super) fn of<T>(&self, of: impl Fn(&TrialFault) -> Option<T>) -> impl Iterator<Item = (T, &TrialFault, &Seen)> {
         self.others.iter().filter_map(move |(blow, seen)| Some((of(blow)?, blow, seen)))
     }
 
@@ -42,7 +42,7 @@ impl Trials<'_> {
     }
 
     /// Who is served worst in trials that `counts` for them.
-    pub(super) fn worst(&self, stretch: Stretch, counts: impl Fn(&Blow, usize) -> bool) -> Option<Harm<'_>> {
+    pub(super) fn worst(&self, stretch: Stretch, counts: impl Fn(&TrialFault, usize) -> bool) -> Option<Harm<'_>> {
         let harms = self.others.iter().flat_map(|(blow, seen)| {
             self.customers().map(move |site| Harm { share: self.harm(seen, site, stretch), blow, site })
         });

@@ -8,21 +8,21 @@ use language::{Loaded, validate};
 use models::chaos::{At, Disruption, ExpiredCertificate, Flush, LoseMembers, LoseZone, Pause, Schedule};
 use models::component::Component;
 use models::service::ServiceId;
-use sim_core::Span;
+use sim_core::SimDuration;
 use sim_core::order::Order;
 
 use super::watch::{LASTS, Seen, WATCHED, Watch};
 
 /// A system that has run for so long is taken to be as it always is, whatever warm-up the file asks for.
-const WARM_UP_MAX: Span = Span::from_secs(300);
+const WARM_UP_MAX: SimDuration = SimDuration::from_secs(300);
 /// After the warm-up, for what is only beginning.
-const CALM: Span = Span::from_secs(30);
+const CALM: SimDuration = SimDuration::from_secs(30);
 /// Customers come in such a flood: so many times as many.
 pub(super) const FLOOD: usize = 5;
 
 /// What is wrong in a trial.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Blow {
+pub(super) enum TrialFault {
     /// Nothing: all others are compared with this.
     Nothing,
     /// Five times as many customers.
@@ -45,15 +45,15 @@ pub(super) struct Trials<'a> {
     /// By call site: who calls, and which endpoint.
     pub(super) sites: Vec<(Caller, String)>,
     pub(super) calm: Seen,
-    pub(super) others: Vec<(Blow, Seen)>,
+    pub(super) others: Vec<(TrialFault, Seen)>,
 }
 
-impl Blow {
+impl TrialFault {
     /// The service that is in trouble.
     pub(super) fn service(&self) -> Option<usize> {
         match *self {
-            Blow::Away(service) | Blow::Frozen(service) | Blow::OneFrozen(service) => Some(service),
-            Blow::Nothing | Blow::Flood | Blow::Zone | Blow::Component(_) => None,
+            TrialFault::Away(service) | TrialFault::Frozen(service) | TrialFault::OneFrozen(service) => Some(service),
+            TrialFault::Nothing | TrialFault::Flood | TrialFault::Zone | TrialFault::Component(_) => None,
         }
     }
 
@@ -61,13 +61,13 @@ impl Blow {
     pub(super) fn words(&self, scenario: &Scenario) -> String {
         let name = |index: usize| scenario.services.get_index(index).map_or("", |(name, _)| name);
         match *self {
-            Blow::Nothing => "in calm".to_owned(),
-            Blow::Flood => format!("with {FLOOD} times the customers"),
-            Blow::Away(service) => format!("without {}", name(service)),
-            Blow::Frozen(service) => format!("with {} frozen", name(service)),
-            Blow::OneFrozen(service) => format!("with one pod of {} frozen", name(service)),
-            Blow::Zone => "without a zone".to_owned(),
-            Blow::Component(index) => {
+            TrialFault::Nothing => "in calm".to_owned(),
+            TrialFault::Flood => format!("with {FLOOD} times the customers"),
+            TrialFault::Away(service) => format!("without {}", name(service)),
+            TrialFault::Frozen(service) => format!("with {} frozen", name(service)),
+            TrialFault::OneFrozen(service) => format!("with one pod of {} frozen", name(service)),
+            TrialFault::Zone => "without a zone".to_owned(),
+            TrialFault::Component(index) => {
                 let (name, component) = scenario.components.get_index(index).expect("a component of the scenario");
                 if component.group().is_some() {
                     format!("without the leader of {name}")
@@ -85,14 +85,14 @@ impl Blow {
             Target { service, count, ..Target::default() }
         };
         Some(match *self {
-            Blow::Nothing | Blow::Flood => return None,
-            Blow::Away(service) => {
+            TrialFault::Nothing | TrialFault::Flood => return None,
+            TrialFault::Away(service) => {
                 (Disruption::ExpiredCertificate(ExpiredCertificate::default()), of_service(service, None))
             }
-            Blow::Frozen(service) => (Disruption::Pause(Pause::default()), of_service(service, None)),
-            Blow::OneFrozen(service) => (Disruption::Pause(Pause::default()), of_service(service, Some(1))),
-            Blow::Zone => (Disruption::LoseZone(LoseZone::default()), Target::default()),
-            Blow::Component(index) => {
+            TrialFault::Frozen(service) => (Disruption::Pause(Pause::default()), of_service(service, None)),
+            TrialFault::OneFrozen(service) => (Disruption::Pause(Pause::default()), of_service(service, Some(1))),
+            TrialFault::Zone => (Disruption::LoseZone(LoseZone::default()), Target::default()),
+            TrialFault::Component(index) => {
                 let (name, component) = scenario.components.get_index(index)?;
                 match component.group() {
                     Some(_) => {
@@ -106,14 +106,14 @@ impl Blow {
     }
 
     /// The scenario with this wrong and nothing else, and when that begins; `None` if it cannot be.
-    pub(super) fn variant(&self, loaded: &Loaded) -> Option<(Scenario, Span)> {
+    pub(super) fn variant(&self, loaded: &Loaded) -> Option<(Scenario, SimDuration)> {
         let mut scenario = loaded.scenario.uneventful();
         let strike = scenario.warm_up.min(WARM_UP_MAX) + CALM;
-        (scenario.warm_up, scenario.duration, scenario.guard) = (Span::ZERO, strike + WATCHED, false);
+        (scenario.warm_up, scenario.duration, scenario.guard) = (SimDuration::ZERO, strike + WATCHED, false);
         // Objectives say what a good answer is.
         scenario.expect.retain(|expect| expect.slo.is_some());
         scenario.expect.iter_mut().for_each(|expect| expect.during = During::Whole);
-        if *self == Blow::Flood {
+        if *self == TrialFault::Flood {
             for (name, workload) in &loaded.scenario.workloads {
                 for copy in 1..FLOOD {
                     scenario.workloads.insert(format!("{name} (flood {copy})"), workload.clone());
@@ -130,31 +130,31 @@ impl Blow {
     }
 
     /// Watches for `variant` with this wrong.
-    pub(super) fn watch<'a>(&self, variant: &'a Scenario, strike: Span) -> Watch<'a> {
+    pub(super) fn watch<'a>(&self, variant: &'a Scenario, strike: SimDuration) -> Watch<'a> {
         Watch::new(variant, strike, self.service().map(|index| ServiceId(index as u16)))
     }
 
     /// What is worth trying of this system, whose services did so many `attempts` in calm: of the `most` busiest services all that can
     /// befall them.
-    pub(super) fn all(scenario: &Scenario, attempts: &[u64], most: usize) -> Vec<Blow> {
+    pub(super) fn all(scenario: &Scenario, attempts: &[u64], most: usize) -> Vec<TrialFault> {
         let mut busiest: Vec<usize> = (0..attempts.len()).filter(|service| attempts[*service] > 0).collect();
         busiest.order_by_key(|service| std::cmp::Reverse(attempts[*service]));
         busiest.truncate(most);
-        let mut blows = vec![Blow::Flood];
+        let mut blows = vec![TrialFault::Flood];
         if scenario.regions.values().map(|region| region.zones).sum::<u16>() > 1 {
-            blows.push(Blow::Zone);
+            blows.push(TrialFault::Zone);
         }
         for service in busiest {
-            blows.extend([Blow::Away(service), Blow::Frozen(service)]);
+            blows.extend([TrialFault::Away(service), TrialFault::Frozen(service)]);
             if pods(scenario, service) > 1 {
-                blows.push(Blow::OneFrozen(service));
+                blows.push(TrialFault::OneFrozen(service));
             }
         }
         // What is lost comes back by use, but for a database: nobody drops its tables to see what happens.
         let comes_back = |component: &Component| component.has_contents() && component.divides(1).is_none();
         let fragile = scenario.components.values().enumerate();
         let fragile = fragile.filter(|(_, component)| component.group().is_some() || comes_back(component));
-        blows.extend(fragile.take(most).map(|(index, _)| Blow::Component(index)));
+        blows.extend(fragile.take(most).map(|(index, _)| TrialFault::Component(index)));
         blows
     }
 }

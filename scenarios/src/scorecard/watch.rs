@@ -12,10 +12,10 @@ use models::requests::call::CallId;
 use models::service::ServiceId;
 use models::world::{Fact, World};
 use sim_core::sim::{self, Observer};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 /// Nobody means to wait for so long: a call that does has no limit, or none worth the name.
-const HUNG: Span = Span::from_secs(30);
+const HUNG: SimDuration = SimDuration::from_secs(30);
 
 /// A part of a trial.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,9 +40,9 @@ impl Stretch {
 }
 
 /// How long it is wrong.
-pub(super) const LASTS: Span = Span::from_secs(Stretch::Late.seconds().1);
+pub(super) const LASTS: SimDuration = SimDuration::from_secs(Stretch::Late.seconds().1);
 /// How long is looked, with some time for the last calls to end.
-pub(super) const WATCHED: Span = Span::from_secs(Stretch::Settled.seconds().1 + 10);
+pub(super) const WATCHED: SimDuration = SimDuration::from_secs(Stretch::Settled.seconds().1 + 10);
 
 /// Calls that began in a stretch.
 #[derive(Clone, Copy, Debug, Default)]
@@ -59,7 +59,7 @@ pub(super) struct Calls {
     /// Took longer than anybody means to wait.
     pub(super) hung: u64,
     /// What those waited in all who were not served well.
-    pub(super) waited: Span,
+    pub(super) waited: SimDuration,
 }
 
 /// What was seen in a trial.
@@ -74,7 +74,7 @@ pub(super) struct Seen {
     /// What it took to run it.
     pub(super) events: u64,
     /// When something told that not all is well: a probe, a lost node, a check of the steady state.
-    pub(super) noticed: Option<Span>,
+    pub(super) noticed: Option<SimDuration>,
     /// What ledgers know to have been done again, and not to have been.
     pub(super) done_again: u64,
     pub(super) avoided: u64,
@@ -103,7 +103,7 @@ pub(super) struct Watch<'a> {
 }
 
 impl Watch<'_> {
-    pub(super) fn new(scenario: &Scenario, strike: Span, struck: Option<ServiceId>) -> Watch<'_> {
+    pub(super) fn new(scenario: &Scenario, strike: SimDuration, struck: Option<ServiceId>) -> Watch<'_> {
         let layout = Layout::of(scenario);
         let seen = Seen {
             calls: vec![Default::default(); layout.sites.len()],
@@ -126,17 +126,17 @@ impl Watch<'_> {
     }
 
     /// How soon an answer to a call of this site is a good one.
-    fn limit(&self, site: usize) -> Span {
+    fn limit(&self, site: usize) -> SimDuration {
         match self.layout.sites[site].caller {
             Caller::Workload(id) => {
                 let (name, _) = self.layout.scenario.workloads.get_index(usize::from(id.0)).expect("it has customers");
                 self.layout.scenario.limit(name).unwrap_or(LIMIT_DEFAULT)
             }
-            Caller::Service(_) | Caller::Probes | Caller::Component(_) => Span::MAX,
+            Caller::Service(_) | Caller::Probes | Caller::Component(_) => SimDuration::MAX,
         }
     }
 
-    fn returned(&mut self, now: Time, site: usize, outcome: Outcome, latency: Span) {
+    fn returned(&mut self, now: Time, site: usize, outcome: Outcome, latency: SimDuration) {
         let Some(stretch) = self.stretch(Time::from_nanos(now.as_nanos() - latency.as_nanos())) else { return };
         let is_good = outcome.is_served() && latency <= self.limit(site);
         let calls = &mut self.seen.calls[site][stretch];

@@ -18,11 +18,11 @@ use std::sync::atomic::AtomicBool;
 use language::Loaded;
 use language::schema::{LIMIT_DEFAULT, Scenario};
 use language::text::Diagnostics;
-use sim_core::Span;
-use sim_core::figure::{Attention, Figure, Metric};
+use sim_core::SimDuration;
+use sim_core::figure::{Attention, Metric, MetricValue};
 use sim_core::order::Order;
-use sim_core::results::Trouble;
-use sim_core::strategy::Lever;
+use sim_core::results::DegradedPeriod;
+use sim_core::strategy::CandidateChange;
 use sim_core::study::{Comparison, StudyResults};
 
 use super::aims::{Goal, Limit};
@@ -62,13 +62,13 @@ pub struct Advice {
     /// Which of its metrics the goal is about.
     pub metric: usize,
     /// What helps, the best first; a handful at most.
-    pub cures: Vec<Cure>,
+    pub cures: Vec<Mitigation>,
     /// The worst that customers met without a change, in the first replication.
-    pub trouble: Option<Trouble>,
+    pub trouble: Option<DegradedPeriod>,
     /// How customers fare without a change.
     pub standing: Standing,
     /// In which time an answer is a good one, if that is the same for all customers.
-    pub within: Option<Span>,
+    pub within: Option<SimDuration>,
     /// Changes that were tried alone, and how many there were.
     pub tried: (usize, usize),
     /// Pairs of the best that were tried.
@@ -92,7 +92,7 @@ pub enum Standing {
 
 /// A change that helps, or a pair of them.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Cure {
+pub struct Mitigation {
     /// Its point in the results.
     pub point: usize,
     /// The overrides that make it.
@@ -115,8 +115,10 @@ impl Request {
         prepared.plan.points[0].label = "without change".to_owned();
         let scenario = &prepared.scenarios[0].scenario;
         let hours: Vec<Metric> = scenario.services.keys().map(|name| hours_of(name)).collect();
-        let levers =
-            scenario.levers().into_iter().map(|Lever { about, path, value, .. }| (about, format!("{path}={value}")));
+        let levers = scenario
+            .levers()
+            .into_iter()
+            .map(|CandidateChange { about, path, value, .. }| (about, format!("{path}={value}")));
         let spread = |factor: &Factor| (0..SPREAD).map(|at| factor.at(f64::from(at) / f64::from(SPREAD))).collect();
         let own = own.iter().flat_map(|factor| factor.grid().unwrap_or_else(|| spread(factor)));
         let own: Vec<String> = own.flat_map(|level| level.settings).collect();
@@ -230,14 +232,14 @@ impl Request {
 }
 
 /// The worst trouble of the first replication, with its causes; cells keep only figures.
-fn worst(loaded: &Loaded, stop: &AtomicBool) -> Option<Trouble> {
+fn worst(loaded: &Loaded, stop: &AtomicBool) -> Option<DegradedPeriod> {
     let once = Scenario { replications: 1, ..loaded.scenario.clone() };
     let run = crate::run::run(&once, &loaded.inputs, &(), stop);
     run.results.troubles.into_iter().next().filter(|_| !run.interrupted)
 }
 
 /// All changes: those that somebody asked for, those at the root of a trouble and up its chain to the customers, the rest.
-fn by_cause(plan: &Plan, trouble: Option<&Trouble>) -> Vec<usize> {
+fn by_cause(plan: &Plan, trouble: Option<&DegradedPeriod>) -> Vec<usize> {
     let causes = trouble
         .iter()
         .flat_map(|trouble| trouble.why.chain.iter().rev().map(|cause| &cause.at).chain([&trouble.subject]));
@@ -288,7 +290,7 @@ fn judge(plan: &mut Plan, scenario: &Scenario, samples: &[Sample]) -> Standing {
 }
 
 /// In which time an answer is a good one, if that is the same for all customers.
-fn patience(scenario: &Scenario) -> Option<Span> {
+fn patience(scenario: &Scenario) -> Option<SimDuration> {
     let mut limits = scenario.workloads.keys().map(|name| scenario.limit(name).unwrap_or(LIMIT_DEFAULT));
     let first = limits.next()?;
     limits.all(|limit| limit == first).then_some(first)
@@ -301,12 +303,12 @@ fn path(set: &str) -> &str {
 
 /// The share of customers who are answered at all.
 fn answered() -> Metric {
-    Figure::new("run", "", "ok_share", "%", 0.0).higher().metric
+    MetricValue::new("run", "", "ok_share", "%", 0.0).higher().metric
 }
 
 /// What the replicas of a service were there for, where their number can change.
 fn hours_of(service: &str) -> Metric {
-    Figure::new("service", service, "replica_hours", "h", 0.0).lower().metric
+    MetricValue::new("service", service, "replica_hours", "h", 0.0).lower().metric
 }
 
 /// A race with so many runs to spend. Its first point is the scenario without a change.
@@ -397,7 +399,7 @@ impl Trial<'_> {
     }
 
     /// All figures, and what helps: told from the same customers, line by line.
-    fn tell(&mut self) -> io::Result<(StudyResults, Vec<Cure>)> {
+    fn tell(&mut self) -> io::Result<(StudyResults, Vec<Mitigation>)> {
         let all: Vec<usize> = (1..self.race.samples.len()).collect();
         let mut told: Vec<usize> = self.conclude(&all, usize::MAX).1.iter().map(|cure| cure.point).collect();
         if !told.is_empty() {
@@ -412,7 +414,7 @@ impl Trial<'_> {
     }
 
     /// All figures by the first `replications`, and which of `points` have helped.
-    fn conclude(&self, points: &[usize], replications: usize) -> (StudyResults, Vec<Cure>) {
+    fn conclude(&self, points: &[usize], replications: usize) -> (StudyResults, Vec<Mitigation>) {
         let mut plan = self.race.work.plan.clone();
         plan.groups.clear();
         let first = |samples: &Vec<Sample>| samples[..samples.len().min(replications)].to_vec();
@@ -425,8 +427,8 @@ impl Trial<'_> {
         let is_allowed = |&point: &usize| !self.race.samples[point].is_empty() && self.race.violation(point) == 0.0;
         let allowed: Vec<usize> = points.iter().copied().filter(is_allowed).collect();
         let helpful = compared(0, &allowed).into_iter().filter(|effect| gain(effect) > 0.0 && surely(effect));
-        let mut cures: Vec<Cure> = helpful
-            .map(|effect| Cure {
+        let mut cures: Vec<Mitigation> = helpful
+            .map(|effect| Mitigation {
                 point: effect.other,
                 set: plan.points[effect.other].levels[0].settings.clone(),
                 server_hours: self.server_hours(effect.other) - self.server_hours(0),
@@ -436,17 +438,17 @@ impl Trial<'_> {
         cures.order_by(|a, b| gain(&b.effect).total_cmp(&gain(&a.effect)));
         let matters = INDIFFERENCE * cures.first().map_or(0.0, |best| gain(&best.effect));
         // A pair is worth its second change only where it does better than either alone.
-        let singles: Vec<Cure> = cures.iter().filter(|cure| cure.set.len() == 1).cloned().collect();
-        let is_as_good = |one: &Cure, pair: &Cure| {
+        let singles: Vec<Mitigation> = cures.iter().filter(|cure| cure.set.len() == 1).cloned().collect();
+        let is_as_good = |one: &Mitigation, pair: &Mitigation| {
             let mut apart = compared(pair.point, &[one.point]).into_iter();
             pair.set.contains(&one.set[0]) && apart.all(|apart| !surely(&apart) || gain(&apart) >= -matters)
         };
         cures.retain(|cure| cure.set.len() == 1 || !singles.iter().any(|one| is_as_good(one, cure)));
-        let mut told: Vec<Cure> = Vec::new();
+        let mut told: Vec<Mitigation> = Vec::new();
         while let Some(best) = cures.first().filter(|_| told.len() < TOLD) {
             // Of what helps alike the cheapest and simplest, and what was offered first.
             let alike = cures.iter().filter(|cure| gain(&cure.effect) >= gain(&best.effect) - matters);
-            let order = |a: &&Cure, b: &&Cure| {
+            let order = |a: &&Mitigation, b: &&Mitigation| {
                 let cost = a.server_hours.max(0.0).total_cmp(&b.server_hours.max(0.0));
                 cost.then(a.set.len().cmp(&b.set.len())).then(a.point.cmp(&b.point))
             };

@@ -66,13 +66,13 @@ impl Limit {
 
 #[cfg(test)]
 mod tests {
-    use sim_core::figure::{Better, Figure};
+    use sim_core::figure::{Better, MetricValue};
 
     use super::*;
 
     fn known() -> Vec<Metric> {
         let figures = [("run", "latency.p99", "ms"), ("run", "ok_share", "%"), ("cluster", "cost", "$")];
-        figures.map(|(kind, name, unit)| Figure::new(kind, "", name, unit, 0.0).lower().metric).into()
+        figures.map(|(kind, name, unit)| MetricValue::new(kind, "", name, unit, 0.0).lower().metric).into()
     }
 
     #[test]

@@ -350,13 +350,13 @@ fn frontier(points: &[Point], metrics: &[Metric], over: &[usize]) -> Vec<usize> 
 
 #[cfg(test)]
 mod tests {
-    use sim_core::figure::Figure;
-    use sim_core::{Draw, Draws};
+    use sim_core::figure::MetricValue;
+    use sim_core::{Draw, RequestRng};
 
     use super::*;
 
     fn metric(name: &str, better: Better) -> Metric {
-        Metric { better, ..Figure::new("run", "", name, "ms", 0.0).metric }
+        Metric { better, ..MetricValue::new("run", "", name, "ms", 0.0).metric }
     }
 
     /// A point with one list of samples a metric.
@@ -367,7 +367,7 @@ mod tests {
 
     /// Twenty days of luck that all points share, and a point that is `factor` times as slow, give or take.
     fn days(factor: f64, scatter: f64, seed: u64) -> Vec<f64> {
-        let (mut luck, mut own) = (Draws::new(1), Draws::new(seed));
+        let (mut luck, mut own) = (RequestRng::new(1), RequestRng::new(seed));
         (0..20).map(|_| factor * (10.0 + 5.0 * luck.unit()) + scatter * (own.unit() - 0.5)).collect()
     }
 

@@ -7,7 +7,7 @@
 use std::fmt::{self, Write as _};
 
 use serde::{Deserialize, Serialize};
-use sim_core::figure::{Figure, Metric};
+use sim_core::figure::{Metric, MetricValue};
 use sim_core::rng::mix;
 
 use super::store::Piece;
@@ -84,8 +84,8 @@ const STEP: &str = "step";
 
 impl Cell {
     /// The cell of a replication that has ended with these figures.
-    pub(crate) fn of(figures: Vec<Figure>, run: &Finished, replication: u32) -> Cell {
-        let told = |Figure { metric: Metric { kind, subject, name, .. }, value, .. }: Figure| {
+    pub(crate) fn of(figures: Vec<MetricValue>, run: &Finished, replication: u32) -> Cell {
+        let told = |MetricValue { metric: Metric { kind, subject, name, .. }, value, .. }: MetricValue| {
             (kind != "server" && !value.is_nan()).then_some(([kind, subject, name], value))
         };
         let figures = figures.into_iter().filter_map(told).collect();

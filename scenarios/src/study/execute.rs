@@ -13,7 +13,7 @@ use sim_core::rng::{hash_name, mix};
 
 use super::cell::{Cell, CellName, Fingerprint, sealed, unsealed};
 use super::plan::{Plan, Repeat};
-use super::store::{Got, Piece, Store, gather, once};
+use super::store::{ClaimResult, Piece, Store, gather, once};
 use crate::figures::over_replications;
 use crate::{Loaded, run};
 
@@ -165,19 +165,19 @@ impl Work<'_> {
         for (got, (_, cells)) in all.into_iter().zip(batches) {
             let points = cells.iter().map(|(point, _)| *point);
             match got {
-                Got::Done(batch) => {
+                ClaimResult::Done(batch) => {
                     let kept = points.zip(batch).filter(|(point, _)| !stopped.contains(point));
                     kept.for_each(|(point, sample)| samples[point].push(sample));
                 }
-                Got::Missing => missing += cells.len(),
-                Got::Claimed | Got::Stopped => stopped.extend(points),
+                ClaimResult::Missing => missing += cells.len(),
+                ClaimResult::Claimed | ClaimResult::Stopped => stopped.extend(points),
             }
         }
         Ok(stopped.is_empty().then_some(missing))
     }
 
     /// The samples of these cells. One alone is kept with all its figures, for whoever wants that run.
-    fn batch(&self, cells: &[(usize, u32)], is_mine: bool) -> io::Result<Got<Vec<Sample>>> {
+    fn batch(&self, cells: &[(usize, u32)], is_mine: bool) -> io::Result<ClaimResult<Vec<Sample>>> {
         let name =
             |&(point, replication): &(usize, u32)| CellName { point: self.plan.points[point].fingerprint, replication };
         let (shared, reused) = ((self.store, self.stop), || self.progress.advanced(cells.len() as f64, 0));

@@ -32,7 +32,7 @@ mod variants;
 #[cfg(test)]
 mod tests;
 
-pub use advise::{Advice, Cure, INDIFFERENCE, Standing};
+pub use advise::{Advice, INDIFFERENCE, Mitigation, Standing};
 pub use aims::{Goal, Limit};
 pub use analyse::{across, analyse, analyse_with_summaries};
 pub use cell::{Cell, CellName, Fingerprint};
@@ -42,7 +42,15 @@ pub use plan::{Plan, PlannedPoint, Repeat};
 pub use prepare::Prepared;
 pub use request::{MARGIN, Request, Variant};
 pub use schema::{Design, Precision, Replications, WarmUp};
-pub use store::{Claim, Got, Piece, Store, gather, once};
+pub use store::{Claim, ClaimResult, Piece, Store, gather, once};
 pub use summary::Summary;
 pub use tune::{Search, Tuned, tune};
 pub use variants::variants;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `Mitigation`")]
+pub use self::Mitigation as Cure;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `ClaimResult`")]
+pub use self::ClaimResult as Got;

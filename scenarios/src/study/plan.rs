@@ -4,7 +4,7 @@
 //! can be put together where the scenario's files are not at hand.
 
 use serde::{Deserialize, Serialize};
-use sim_core::Span;
+use sim_core::SimDuration;
 use sim_core::figure::Metric;
 
 use super::aims::{Goal, Limit};
@@ -40,7 +40,7 @@ pub struct Plan {
     /// Whether the points of a group are compared, or the best of it looked for only.
     pub compares: bool,
     /// The virtual time at the start of each run that no figure includes.
-    pub warm_up: Span,
+    pub warm_up: SimDuration,
     /// Whether that was found by the study.
     pub warm_up_found: bool,
     /// Points that do not settle, so that their warm-up could not be found.

@@ -8,7 +8,7 @@ use language::layout::Layout;
 use language::schema::{During, LIMIT_DEFAULT, Scenario};
 use language::text::{Code, Diagnostics, Source};
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
-use sim_core::Span;
+use sim_core::SimDuration;
 use sim_core::figure::{Attention, Metric};
 use sim_core::stats::mser;
 
@@ -87,7 +87,7 @@ impl Request {
         let limits = self.resolved_limits(&known)?;
         let mut description = self.description.clone();
         if self.metrics.is_empty() {
-            let within = |loaded: &Loaded| -> BTreeSet<Span> {
+            let within = |loaded: &Loaded| -> BTreeSet<SimDuration> {
                 let Scenario { workloads, .. } = &loaded.scenario;
                 workloads.keys().map(|name| loaded.scenario.limit(name).unwrap_or(LIMIT_DEFAULT)).collect()
             };
@@ -112,7 +112,7 @@ impl Request {
             }
         }
         let (groups, compares) = self.groups(&points)?;
-        let warm_up = scenarios.iter().map(|loaded| loaded.scenario.warm_up).max().unwrap_or(Span::ZERO);
+        let warm_up = scenarios.iter().map(|loaded| loaded.scenario.warm_up).max().unwrap_or(SimDuration::ZERO);
         let planned = points.into_iter().zip(&scenarios).map(|((label, levels), loaded)| PlannedPoint {
             label,
             levels,
@@ -264,9 +264,9 @@ impl Request {
                     let steps = mser(&run::requests_in_system(scenario, &loaded.inputs, stop));
                     steps.map(|steps| scenario.step() * steps as u64)
                 };
-                let cuts: Vec<Option<Span>> = scenarios.par_iter().map(cut).collect();
+                let cuts: Vec<Option<SimDuration>> = scenarios.par_iter().map(cut).collect();
                 let unsettled = (0..cuts.len()).filter(|&point| cuts[point].is_none()).collect();
-                (cuts.into_iter().flatten().max().unwrap_or(Span::ZERO), unsettled)
+                (cuts.into_iter().flatten().max().unwrap_or(SimDuration::ZERO), unsettled)
             }
         };
         for loaded in scenarios {

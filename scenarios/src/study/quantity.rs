@@ -4,7 +4,7 @@
 //! `"1..10"` any whole number between. A study does not know the types of the fields that it
 //! varies; so a range keeps the unit it was written in, and whole ends make whole numbers.
 
-use sim_core::{Bytes, Cores, Rate, Ratio, Span};
+use sim_core::{Bytes, Cores, Rate, Ratio, SimDuration};
 
 /// What `text` amounts to: a plain number, or one in seconds, per second, bytes, cores or as a fraction;
 /// `None` for what is no quantity, such as a strategy.
@@ -12,7 +12,7 @@ pub(crate) fn magnitude(text: &str) -> Option<f64> {
     let text = text.trim().trim_matches('"');
     let number = text.parse::<f64>().ok().filter(|number| number.is_finite());
     number
-        .or_else(|| text.parse::<Span>().ok().map(Span::as_secs_f64))
+        .or_else(|| text.parse::<SimDuration>().ok().map(SimDuration::as_secs_f64))
         .or_else(|| text.parse::<Rate>().ok().map(Rate::as_per_second))
         .or_else(|| text.parse::<Ratio>().ok().map(Ratio::fraction))
         .or_else(|| text.parse::<Bytes>().ok().map(|bytes| bytes.count() as f64))
@@ -77,7 +77,7 @@ impl Range {
             }
         } else {
             let nanos = |number: &str, unit: &str| {
-                format!("{number}{unit}").parse::<Span>().ok().map(|span| span.as_nanos() as f64)
+                format!("{number}{unit}").parse::<SimDuration>().ok().map(|span| span.as_nanos() as f64)
             };
             (nanos(low, low_unit)?, nanos(high, high_unit)?, Unit::Span)
         };
@@ -126,7 +126,7 @@ impl Range {
         match &self.unit {
             Unit::Whole => format!("{}", value.round()),
             Unit::Suffix(unit) => format!("{value}{unit}"),
-            Unit::Span => Span::from_nanos_f64(value).to_string(),
+            Unit::Span => SimDuration::from_nanos_f64(value).to_string(),
         }
     }
 }

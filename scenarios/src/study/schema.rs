@@ -1,7 +1,7 @@
 //! What a study file can choose from: designs, how often points are run, warm-ups.
 
 use serde::Deserialize;
-use sim_core::{Ratio, Span};
+use sim_core::{Ratio, SimDuration};
 
 /// Which of all combinations are run.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
@@ -69,7 +69,7 @@ impl Default for Precision {
 #[derive(Clone, Copy, Debug, PartialEq, Deserialize)]
 pub enum WarmUp {
     /// So much; a duration alone means this.
-    Constant(Span),
+    Constant(SimDuration),
     /// Found from how the number of requests in the system settles, by MSER; the longest of all points.
     Auto,
 }

@@ -65,7 +65,7 @@ pub trait Piece: Send {
 }
 
 /// What became of a piece.
-pub enum Got<T> {
+pub enum ClaimResult<T> {
     /// It is there.
     Done(T),
     /// Another process is at it.
@@ -76,13 +76,13 @@ pub enum Got<T> {
     Stopped,
 }
 
-impl<T> Got<T> {
-    pub(super) fn map<U>(self, to: impl FnOnce(T) -> U) -> Got<U> {
+impl<T> ClaimResult<T> {
+    pub(super) fn map<U>(self, to: impl FnOnce(T) -> U) -> ClaimResult<U> {
         match self {
-            Got::Done(piece) => Got::Done(to(piece)),
-            Got::Claimed => Got::Claimed,
-            Got::Missing => Got::Missing,
-            Got::Stopped => Got::Stopped,
+            ClaimResult::Done(piece) => ClaimResult::Done(to(piece)),
+            ClaimResult::Claimed => ClaimResult::Claimed,
+            ClaimResult::Missing => ClaimResult::Missing,
+            ClaimResult::Stopped => ClaimResult::Stopped,
         }
     }
 }
@@ -97,37 +97,40 @@ pub fn once<T: Piece>(
     name: CellName,
     reused: impl Fn(),
     make: Option<impl FnOnce() -> Option<T>>,
-) -> io::Result<Got<T>> {
+) -> io::Result<ClaimResult<T>> {
     let load = || store.load(name).and_then(|text| T::parse(&text)).inspect(|_| reused());
     if let Some(piece) = load() {
-        return Ok(Got::Done(piece));
+        return Ok(ClaimResult::Done(piece));
     }
-    let Some(make) = make else { return Ok(Got::Missing) };
+    let Some(make) = make else { return Ok(ClaimResult::Missing) };
     if stop.load(Ordering::Relaxed) {
-        return Ok(Got::Stopped);
+        return Ok(ClaimResult::Stopped);
     }
-    let Some(_claim) = store.claim(name)? else { return Ok(Got::Claimed) };
+    let Some(_claim) = store.claim(name)? else { return Ok(ClaimResult::Claimed) };
     // Another process may have finished it between the look and the claim.
     if let Some(piece) = load() {
-        return Ok(Got::Done(piece));
+        return Ok(ClaimResult::Done(piece));
     }
-    let Some(piece) = make() else { return Ok(Got::Stopped) };
+    let Some(piece) = make() else { return Ok(ClaimResult::Stopped) };
     store.save(name, &piece)?;
-    Ok(Got::Done(piece))
+    Ok(ClaimResult::Done(piece))
 }
 
-/// Gets all of `jobs` on rayon's threads, and then waits for those that others are at: none stays [`Got::Claimed`].
+/// Gets all of `jobs` on rayon's threads, and then waits for those that others are at: none stays [`ClaimResult::Claimed`].
 ///
 /// # Errors
 ///
 /// The first of `get`.
-pub fn gather<J: Sync, T: Send>(jobs: &[J], get: impl Fn(&J) -> io::Result<Got<T>> + Sync) -> io::Result<Vec<Got<T>>> {
-    let mut all: Vec<Got<T>> = jobs.iter().map(|_| Got::Claimed).collect();
+pub fn gather<J: Sync, T: Send>(
+    jobs: &[J],
+    get: impl Fn(&J) -> io::Result<ClaimResult<T>> + Sync,
+) -> io::Result<Vec<ClaimResult<T>>> {
+    let mut all: Vec<ClaimResult<T>> = jobs.iter().map(|_| ClaimResult::Claimed).collect();
     loop {
         // What the dead have left is shared like all else.
-        let open: Vec<_> = all.iter_mut().zip(jobs).filter(|(got, _)| matches!(got, Got::Claimed)).collect();
+        let open: Vec<_> = all.iter_mut().zip(jobs).filter(|(got, _)| matches!(got, ClaimResult::Claimed)).collect();
         open.into_par_iter().with_max_len(1).try_for_each(|(got, job)| get(job).map(|now| *got = now))?;
-        if !all.iter().any(|got| matches!(got, Got::Claimed)) {
+        if !all.iter().any(|got| matches!(got, ClaimResult::Claimed)) {
             return Ok(all);
         }
         std::thread::sleep(POLL);

@@ -153,7 +153,7 @@ fn a_warm_up_is_found_where_a_run_settles() {
     let more = r#"set: ["duration=60s", "workloads.crowd.rate=150/s"], warm_up: Auto, replications: 2,
     factors: { "services.web.replicas": [2, 3] },"#;
     let plan = prepared("warm-up", more).plan;
-    assert!(plan.warm_up_found && plan.warm_up < sim_core::Span::from_secs(30), "{}", plan.warm_up);
+    assert!(plan.warm_up_found && plan.warm_up < sim_core::SimDuration::from_secs(30), "{}", plan.warm_up);
     // Twice the load that it can take never settles.
     let more = more.replace("150/s", "400/s\", \"services.web.queue=1000000").replace("[2, 3]", "[1]");
     assert_eq!(prepared("unsettled", &more).plan.unsettled, [0]);

@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 use models::world::{Fact, World};
 use scenarios::text::Source;
 use sim_core::sim::Observer;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 /// A folder with the log, removed at the end.
 struct Folder(PathBuf);
@@ -48,7 +48,7 @@ impl Observer<World> for Answers {
     fn fact(&mut self, now: Time, fact: &Fact) {
         if let Fact::Returned { customer: Some(_), outcome, latency, .. } = *fact {
             let sent = now.since(Time::ZERO + latency);
-            let millis = |span: Span| span.as_nanos() / 1_000_000;
+            let millis = |span: SimDuration| span.as_nanos() / 1_000_000;
             self.0.push((millis(sent), millis(latency), outcome.is_ok()));
         }
     }

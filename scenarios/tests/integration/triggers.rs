@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use scenarios::text::Source;
-use sim_core::results::{Results, Trouble};
+use sim_core::results::{DegradedPeriod, Results};
 
 /// A shop that needs its store, and mail that nobody needs at once.
 fn run(chaos: &str) -> Results {
@@ -27,7 +27,7 @@ fn run(chaos: &str) -> Results {
     scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
 }
 
-fn worst(results: &Results) -> &Trouble {
+fn worst(results: &Results) -> &DegradedPeriod {
     results.troubles.first().expect("customers were served badly")
 }
 

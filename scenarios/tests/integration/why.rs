@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use scenarios::text::Source;
-use sim_core::results::{Results, Trouble};
+use sim_core::results::{DegradedPeriod, Results};
 use sim_core::why::Evidence;
 
 /// The stock can answer 400 calls a second and gets 100; so does the database, of which the cache spares most.
@@ -57,7 +57,7 @@ fn run(changes: &str) -> Results {
     scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
 }
 
-fn worst(results: &Results) -> Option<&Trouble> {
+fn worst(results: &Results) -> Option<&DegradedPeriod> {
     results.troubles.iter().find(|trouble| trouble.subject != "batch")
 }
 

@@ -4,7 +4,7 @@
 
 use std::collections::VecDeque;
 
-use sim_core::{Cx, Draw, Lane, Rng, Seed, Sim, Span, Ticket, Time, World, ziggurat};
+use sim_core::{Cx, Draw, EventHandle, Lane, Rng, Seed, Sim, SimDuration, Time, World, ziggurat};
 
 /// All chance of a run: one ChaCha8 stream.
 pub(crate) struct Chance(Rng);
@@ -47,7 +47,7 @@ struct Shop {
     chance: Chance,
     /// When those present arrived, in order.
     present: VecDeque<Time>,
-    response_total: Span,
+    response_total: SimDuration,
 }
 
 impl World for Shop {
@@ -57,7 +57,7 @@ impl World for Shop {
     fn handle(&mut self, cx: &mut Cx<'_, Self>, event: Visit) {
         let begins_service = match event {
             Visit::Arrival => {
-                cx.after(Span::from_secs_f64(self.chance.exponential() / ARRIVAL_RATE), Visit::Arrival);
+                cx.after(SimDuration::from_secs_f64(self.chance.exponential() / ARRIVAL_RATE), Visit::Arrival);
                 self.present.push_back(cx.now);
                 self.present.len() == 1
             }
@@ -68,16 +68,16 @@ impl World for Shop {
             }
         };
         if begins_service {
-            cx.after(Span::from_secs_f64(self.chance.exponential()), Visit::Departure);
+            cx.after(SimDuration::from_secs_f64(self.chance.exponential()), Visit::Departure);
         }
     }
 }
 
 /// M/M/1 for `horizon` of virtual time.
-pub(crate) fn mm1(horizon: Span) -> Tally {
-    let shop = Shop { chance: Chance::new(), present: VecDeque::new(), response_total: Span::ZERO };
+pub(crate) fn mm1(horizon: SimDuration) -> Tally {
+    let shop = Shop { chance: Chance::new(), present: VecDeque::new(), response_total: SimDuration::ZERO };
     let mut sim = Sim::new(shop, ());
-    sim.prime(|_, cx| cx.after(Span::ZERO, Visit::Arrival));
+    sim.prime(|_, cx| cx.after(SimDuration::ZERO, Visit::Arrival));
     sim.run_until(Time::ZERO + horizon);
     Tally { units: sim.events(), check: sim.world().response_total.as_nanos() }
 }
@@ -95,15 +95,15 @@ impl World for Objects {
     fn handle(&mut self, cx: &mut Cx<'_, Self>, object: u32) {
         self.visits[object as usize] += 1;
         let next = self.chance.below(self.visits.len()) as u32;
-        cx.after(Span::from_secs_f64(self.chance.exponential()), next);
+        cx.after(SimDuration::from_secs_f64(self.chance.exponential()), next);
     }
 }
 
 /// PHOLD (Fujimoto 1990): `objects` events in flight, each moving on to a random object after an
 /// exponential delay of 1 s.
-pub(crate) fn phold(objects: u32, horizon: Span) -> Tally {
+pub(crate) fn phold(objects: u32, horizon: SimDuration) -> Tally {
     let mut sim = Sim::new(Objects { chance: Chance::new(), visits: vec![0; objects as usize] }, ());
-    sim.prime(|_, cx| (0..objects).for_each(|object| _ = cx.after(Span::ZERO, object)));
+    sim.prime(|_, cx| (0..objects).for_each(|object| _ = cx.after(SimDuration::ZERO, object)));
     sim.run_until(Time::ZERO + horizon);
     Tally { units: sim.events(), check: visits_check(&sim.world().visits) }
 }
@@ -130,14 +130,14 @@ struct Clients {
     /// Known once the run is primed.
     timeout: Option<Lane>,
     /// Of each client's request: what ends it if nothing else does before.
-    pending: Vec<Option<(Ticket, Ticket)>>,
+    pending: Vec<Option<(EventHandle, EventHandle)>>,
     ended: u64,
     timed_out: u64,
 }
 
 impl Clients {
     fn request(&mut self, cx: &mut Cx<'_, Clients>, client: u32) {
-        let response = cx.after(Span::from_secs_f64(self.chance.exponential()), Ending::Response(client));
+        let response = cx.after(SimDuration::from_secs_f64(self.chance.exponential()), Ending::Response(client));
         let lane = self.timeout.expect("primed");
         let timeout = cx.after_lane(lane, Ending::Timeout(client));
         self.pending[client as usize] = Some((response, timeout));
@@ -164,12 +164,12 @@ impl World for Clients {
 
 /// [`CLIENTS`] send requests one after another; a request ends with its response, after an
 /// exponential second, or its timeout, and cancels the other: 99 % of the timeouts.
-pub(crate) fn cancel(horizon: Span) -> Tally {
+pub(crate) fn cancel(horizon: SimDuration) -> Tally {
     let pending = vec![None; CLIENTS as usize];
     let clients = Clients { chance: Chance::new(), timeout: None, pending, ended: 0, timed_out: 0 };
     let mut sim = Sim::new(clients, ());
     sim.prime(|clients, cx| {
-        clients.timeout = Some(cx.lane(Span::from_secs_f64(TIMEOUT)));
+        clients.timeout = Some(cx.lane(SimDuration::from_secs_f64(TIMEOUT)));
         (0..CLIENTS).for_each(|client| clients.request(cx, client));
     });
     sim.run_until(Time::ZERO + horizon);

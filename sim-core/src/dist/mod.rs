@@ -17,64 +17,64 @@ use serde::{Deserialize, Serialize};
 pub use recordings::{Recording, Recordings};
 pub use sampler::{Sampler, beta};
 
-use crate::time::Span;
+use crate::time::SimDuration;
 
 /// How long something takes, as a distribution.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Distribution {
     /// Always the same: `Constant("5ms")`.
-    Constant(Span),
+    Constant(SimDuration),
     /// Every length between `low` and `high` equally likely.
     Uniform {
         /// The shortest.
-        low: Span,
+        low: SimDuration,
         /// The longest.
-        high: Span,
+        high: SimDuration,
     },
     /// The memoryless distribution, of times between independent events.
     Exponential {
         /// The mean.
-        mean: Span,
+        mean: SimDuration,
     },
     /// The bell curve, with negative draws drawn again.
     Normal {
         /// The mean of the whole bell curve, before its part below zero is cut off; what is drawn
         /// has a larger mean, see [`Distribution::mean`].
-        mean: Span,
+        mean: SimDuration,
         /// The standard deviation of the whole bell curve.
-        sd: Span,
+        sd: SimDuration,
     },
     /// The product of many small factors: the usual shape of service times.
     LogNormal {
         /// The mean.
-        mean: Span,
+        mean: SimDuration,
         /// Standard deviation over mean.
         cv: f64,
     },
     /// The sum of exponential stages; `cv` below 1 is steadier than exponential, above 1 burstier.
     Gamma {
         /// The mean.
-        mean: Span,
+        mean: SimDuration,
         /// Standard deviation over mean.
         cv: f64,
     },
     /// Times to failure: `shape` below 1 for infant mortality, 1 for exponential, above for wear.
     Weibull {
         /// The mean.
-        mean: Span,
+        mean: SimDuration,
         /// The exponent k of exp(-(x / scale)^k).
         shape: f64,
     },
     /// The heavy tail: a share (low / x)^alpha takes longer than x.
     Pareto {
         /// The shortest.
-        low: Span,
+        low: SimDuration,
         /// The tail's exponent; the mean is infinite up to 1, the variance up to 2.
         alpha: f64,
         /// The longest, if the tail ends: the distribution is cut there and scaled up.
         #[serde(default, skip_serializing_if = "Option::is_none")]
-        high: Option<Span>,
+        high: Option<SimDuration>,
     },
     /// Values of a recording, each equally likely.
     Empirical {
@@ -159,15 +159,15 @@ impl Distribution {
         }
     }
 
-    fn check_positive(&self, parameter: &str, span: Span) -> Result<(), String> {
-        if span > Span::ZERO {
+    fn check_positive(&self, parameter: &str, span: SimDuration) -> Result<(), String> {
+        if span > SimDuration::ZERO {
             return Ok(());
         }
         let name = self.name();
         Err(format!("{name}: `{parameter}` must be longer than zero; for no time at all write Constant(\"0s\")"))
     }
 
-    fn check_order(&self, low: Span, high: Span) -> Result<(), String> {
+    fn check_order(&self, low: SimDuration, high: SimDuration) -> Result<(), String> {
         if low < high {
             return Ok(());
         }

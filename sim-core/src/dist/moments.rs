@@ -1,7 +1,7 @@
 //! Exact first and second moments, where they exist: what theory needs (utilisation, Pollaczek-Khinchine).
 
 use super::{CV_MIN, Distribution, Recordings};
-use crate::time::Span;
+use crate::time::SimDuration;
 
 /// The mean and the mean of the squares, in seconds; infinite where the integral diverges.
 #[derive(Clone, Copy)]
@@ -64,10 +64,10 @@ impl Distribution {
     }
 
     /// The length of a `Constant`, or of what is constant in all but name.
-    pub(super) fn as_constant(&self) -> Option<Span> {
+    pub(super) fn as_constant(&self) -> Option<SimDuration> {
         match self {
             Distribution::Constant(span) => Some(*span),
-            Distribution::Normal { mean, sd: Span::ZERO } => Some(*mean),
+            Distribution::Normal { mean, sd: SimDuration::ZERO } => Some(*mean),
             Distribution::LogNormal { mean, cv } | Distribution::Gamma { mean, cv } if *cv < CV_MIN => Some(*mean),
             _ => None,
         }

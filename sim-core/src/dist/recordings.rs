@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::time::Span;
+use crate::time::SimDuration;
 
 /// What an empirical distribution draws from: a column of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -16,7 +16,7 @@ pub struct Recording<'a> {
 
 /// Recorded durations, sorted; a clone shares them.
 #[derive(Clone, Debug, Default)]
-pub struct Recordings(BTreeMap<(String, Option<String>), Arc<[Span]>>);
+pub struct Recordings(BTreeMap<(String, Option<String>), Arc<[SimDuration]>>);
 
 impl Recordings {
     /// Keeps the values of a recording, in seconds, in any order; replaces what was there.
@@ -32,7 +32,7 @@ impl Recordings {
             let (value, ordinal) = (seconds[index], index + 1);
             return Err(format!("value {ordinal} of the recording is {value}; a duration is finite and not negative"));
         }
-        let mut values: Vec<Span> = seconds.iter().map(|value| Span::from_secs_f64(*value)).collect();
+        let mut values: Vec<SimDuration> = seconds.iter().map(|value| SimDuration::from_secs_f64(*value)).collect();
         values.sort_unstable();
         let key = (recording.file.to_owned(), recording.column.map(str::to_owned));
         self.0.insert(key, values.into());
@@ -40,12 +40,12 @@ impl Recordings {
     }
 
     /// The values of a recording, from short to long.
-    pub fn get(&self, recording: Recording<'_>) -> Option<&[Span]> {
+    pub fn get(&self, recording: Recording<'_>) -> Option<&[SimDuration]> {
         self.0.get(&(recording.file.to_owned(), recording.column.map(str::to_owned))).map(AsRef::as_ref)
     }
 
     /// The values of a recording that is known to be here, shared; panics if it is not.
-    pub(super) fn shared(&self, file: &str, column: Option<&str>) -> Arc<[Span]> {
+    pub(super) fn shared(&self, file: &str, column: Option<&str>) -> Arc<[SimDuration]> {
         let key = (file.to_owned(), column.map(str::to_owned));
         let values = self.0.get(&key).unwrap_or_else(|| panic!("the recording {file:?} has not been loaded"));
         Arc::clone(values)

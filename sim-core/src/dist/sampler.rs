@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use super::{Distribution, Recordings};
 use crate::rng::Draw;
-use crate::time::Span;
+use crate::time::SimDuration;
 use crate::ziggurat::{exponential, normal};
 
 /// A distribution made ready to draw from.
@@ -21,7 +21,7 @@ pub struct Sampler(Kind);
 /// Lengths are nanoseconds.
 #[derive(Clone, Debug)]
 enum Kind {
-    Constant(Span),
+    Constant(SimDuration),
     Uniform {
         low: f64,
         width: f64,
@@ -61,7 +61,7 @@ enum Kind {
         inverse_alpha: f64,
         kept: f64,
     },
-    Empirical(Arc<[Span]>),
+    Empirical(Arc<[SimDuration]>),
     /// The running sum of the weights, scaled to end at 1, and the parts.
     Mixture(Arc<[(f64, Sampler)]>),
 }
@@ -109,7 +109,7 @@ impl Distribution {
 impl Sampler {
     /// The next duration.
     #[inline]
-    pub fn draw(&self, draws: &mut impl Draw) -> Span {
+    pub fn draw(&self, draws: &mut impl Draw) -> SimDuration {
         let nanos = match &self.0 {
             Kind::Constant(span) => return *span,
             Kind::Uniform { low, width } => low + width * draws.unit(),
@@ -135,7 +135,7 @@ impl Sampler {
             Kind::Empirical(values) => return values[draws.below(values.len())],
             Kind::Mixture(parts) => return pick(parts, draws.unit()).draw(draws),
         };
-        Span::from_nanos_f64(nanos)
+        SimDuration::from_nanos_f64(nanos)
     }
 }
 
@@ -170,7 +170,7 @@ fn exp2(x: f64) -> f64 {
     (low + (middle + high * f4) * f4) * power
 }
 
-fn nanos(span: Span) -> f64 {
+fn nanos(span: SimDuration) -> f64 {
     span.as_nanos() as f64
 }
 

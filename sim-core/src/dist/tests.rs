@@ -1,7 +1,7 @@
 //! Every distribution against its exact moments, its known quantiles and its written form.
 
 use super::*;
-use crate::rng::{Draw, Draws};
+use crate::rng::{Draw, RequestRng};
 
 const OPTIONS: ron::extensions::Extensions =
     ron::extensions::Extensions::IMPLICIT_SOME.union(ron::extensions::Extensions::UNWRAP_VARIANT_NEWTYPES);
@@ -57,7 +57,7 @@ fn means_and_squares_are_those_of_many_draws() {
     for (index, text) in EXAMPLES.iter().enumerate() {
         let distribution = read(text).unwrap();
         let sampler = distribution.sampler(&recordings);
-        let mut draws = Draws::new(1_000 + index as u64);
+        let mut draws = RequestRng::new(1_000 + index as u64);
         let seconds: Vec<f64> = (0..DRAWS).map(|_| sampler.draw(&mut draws).as_secs_f64()).collect();
         for (power, exact) in [(1, distribution.mean(&recordings)), (2, distribution.mean_square(&recordings))] {
             let raised = seconds.iter().map(|x| if power == 1 { *x } else { x * x });
@@ -91,8 +91,8 @@ fn shapes_have_their_exact_quantiles() {
     ] {
         const DRAWS: usize = 40_000;
         let sampler = read(text).unwrap().sampler(&recordings());
-        let point: Span = point.parse().unwrap();
-        let mut draws = Draws::new(7);
+        let point: SimDuration = point.parse().unwrap();
+        let mut draws = RequestRng::new(7);
         let below = (0..DRAWS).filter(|_| sampler.draw(&mut draws) < point).count() as f64 / DRAWS as f64;
         let error = (exact * (1.0 - exact) / DRAWS as f64).sqrt();
         assert!((below - exact).abs() < 4.0 * error, "{text}: {below} is not {exact}");
@@ -123,14 +123,14 @@ fn moments_that_diverge_are_none_and_those_close_to_it_are_exact() {
 fn bounds_are_kept_and_draws_depend_on_the_seed_alone() {
     let sampler = read(r#"Pareto(low:"100ms",alpha:0.1,high:"101ms")"#).unwrap().sampler(&recordings());
     let all = |seed| {
-        let mut draws = Draws::new(seed);
-        (0..5_000).map(|_| sampler.draw(&mut draws)).collect::<Vec<Span>>()
+        let mut draws = RequestRng::new(seed);
+        (0..5_000).map(|_| sampler.draw(&mut draws)).collect::<Vec<SimDuration>>()
     };
-    assert!(all(1).iter().all(|span| (Span::from_millis(100)..=Span::from_millis(101)).contains(span)));
+    assert!(all(1).iter().all(|span| (SimDuration::from_millis(100)..=SimDuration::from_millis(101)).contains(span)));
     assert_eq!(all(1), all(1));
     assert_ne!(all(1), all(2));
     let nearly_constant = read(r#"Gamma(mean:"20ms",cv:1e-200)"#).unwrap().sampler(&recordings());
-    assert_eq!(nearly_constant.draw(&mut Draws::new(1)), Span::from_millis(20));
+    assert_eq!(nearly_constant.draw(&mut RequestRng::new(1)), SimDuration::from_millis(20));
     // Every extreme word gives a length, not a panic.
     for word in [0, u64::MAX] {
         struct Stuck(u64, u32);
@@ -186,6 +186,6 @@ fn recordings_are_named_and_checked() {
     assert!(recordings.insert(named[0], &[1.0, -2.0]).unwrap_err().contains("value 2 of the recording is -2"));
     assert!(recordings.insert(named[0], &[f64::NAN]).is_err());
     recordings.insert(named[0], &[2.0, 1.0]).unwrap();
-    assert_eq!(recordings.get(named[0]), Some([Span::from_secs(1), Span::from_secs(2)].as_slice()));
+    assert_eq!(recordings.get(named[0]), Some([SimDuration::from_secs(1), SimDuration::from_secs(2)].as_slice()));
     assert_eq!(recordings.get(named[1]), None);
 }

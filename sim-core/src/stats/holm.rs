@@ -23,7 +23,7 @@ pub fn holm(p_values: &[f64]) -> Vec<f64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rng::{Draw, Draws};
+    use crate::rng::{Draw, RequestRng};
 
     #[test]
     fn it_adjusts_as_published() {
@@ -38,7 +38,7 @@ mod tests {
 
     #[test]
     fn among_many_true_nulls_hardly_any_family_has_a_false_claim() {
-        let mut draws = Draws::new(7);
+        let mut draws = RequestRng::new(7);
         let mut family = |adjust: bool| {
             let p_values: Vec<f64> = (0..20).map(|_| draws.unit()).collect();
             let judged = if adjust { holm(&p_values) } else { p_values };

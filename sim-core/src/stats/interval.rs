@@ -122,7 +122,7 @@ impl Welford {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rng::Draws;
+    use crate::rng::RequestRng;
     use crate::ziggurat::normal;
 
     #[test]
@@ -153,7 +153,7 @@ mod tests {
     fn paired_intervals_cover_as_often_as_they_say() {
         // 1,000 experiments: two strategies that differ by 0.3 on ten common days, each day with its own
         // luck, and scatter that is not the same for both.
-        let mut draws = Draws::new(1);
+        let mut draws = RequestRng::new(1);
         let mut covered = 0;
         for _ in 0..1_000 {
             let days: Vec<f64> = (0..10).map(|_| 5.0 * normal(&mut draws)).collect();
@@ -166,7 +166,7 @@ mod tests {
 
     #[test]
     fn ratios_and_medians_cover_as_often_as_they_say() {
-        let mut draws = Draws::new(2);
+        let mut draws = RequestRng::new(2);
         let (mut ratios, mut medians) = (0, 0);
         for _ in 0..1_000 {
             let days: Vec<f64> = (0..20).map(|_| 10.0 + normal(&mut draws)).collect();

@@ -38,7 +38,7 @@ const LAST: usize = 3;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rng::Draws;
+    use crate::rng::RequestRng;
     use crate::stats::Welford;
     use crate::ziggurat::normal;
 
@@ -57,7 +57,7 @@ mod tests {
     #[test]
     fn a_decaying_start_is_cut_and_little_else() {
         for run in 0..50 {
-            let mut draws = Draws::new(run);
+            let mut draws = RequestRng::new(run);
             let values: Vec<f64> =
                 (0..400).map(|i| 10.0 * libm::exp(-f64::from(i) / 20.0) + 0.5 * normal(&mut draws)).collect();
             assert_eq!(mser(&values), naive(&values));
@@ -70,7 +70,7 @@ mod tests {
     #[test]
     fn a_steady_run_is_kept_and_a_growing_one_refused() {
         let kept = (0..200).filter(|run| {
-            let mut draws = Draws::new(*run);
+            let mut draws = RequestRng::new(*run);
             let values: Vec<f64> = (0..200).map(|_| normal(&mut draws)).collect();
             mser(&values).is_some_and(|cut| cut <= 20)
         });

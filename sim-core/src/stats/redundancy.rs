@@ -10,10 +10,10 @@
 //! Assumes that pieces fail independently, and that times to failures and repairs are exponential. Nothing here knows
 //! of the fire, the operator or the bug that takes all of them at once.
 
-use crate::time::Span;
+use crate::time::SimDuration;
 
 /// The mean one: 365.25 days.
-pub const YEAR: Span = Span::from_secs(8766 * 3600);
+pub const YEAR: SimDuration = SimDuration::from_secs(8766 * 3600);
 
 /// Data on several pieces, of which some may be missing: copies of it, or parts and what completes them.
 #[derive(Clone, Copy, Debug)]
@@ -25,7 +25,7 @@ pub struct Redundancy {
     /// How often each one fails in a year; above 0.
     pub failures_a_year: f64,
     /// How long it takes on average until one that has failed is replaced; not zero.
-    pub repair: Span,
+    pub repair: SimDuration,
     /// Whether one is replaced after the other, rather than all at once.
     pub one_at_a_time: bool,
 }
@@ -129,16 +129,16 @@ pub fn down(parts: &[f64], may_miss: usize) -> f64 {
 #[derive(Clone, Copy, Debug)]
 pub struct Backups {
     /// From the beginning of one to that of the next.
-    pub every: Span,
+    pub every: SimDuration,
     /// How long one takes. It has the data of its beginning, and is worth nothing before it is whole.
-    pub takes: Span,
+    pub takes: SimDuration,
     /// How often the log is shipped, if it is: more often than there are backups.
-    pub log_every: Option<Span>,
+    pub log_every: Option<SimDuration>,
 }
 
 impl Backups {
     /// The changes of how long are lost in a disaster: at worst, and on average.
-    pub fn loss(&self) -> (Span, Span) {
+    pub fn loss(&self) -> (SimDuration, SimDuration) {
         match self.log_every {
             Some(every) => (every, every / 2),
             None => (self.every + self.takes, self.every / 2 + self.takes),
@@ -164,7 +164,7 @@ mod tests {
     #[test]
     fn few_fail_together_and_are_lost_as_often_as_they_would_last() {
         assert!((LIVELY.mean_years_to_loss() - 2.0).abs() < 1e-15);
-        let rare = Redundancy { failures_a_year: 1e-3, repair: Span::from_secs(60), ..LIVELY };
+        let rare = Redundancy { failures_a_year: 1e-3, repair: SimDuration::from_secs(60), ..LIVELY };
         let expected = 1.0 / rare.mean_years_to_loss();
         assert!((rare.loss_within_a_year() / expected - 1.0).abs() < 1e-5);
     }

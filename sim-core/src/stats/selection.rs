@@ -122,11 +122,11 @@ fn spread(alternatives: usize, first: usize, probability: f64) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rng::{Draw, Draws};
+    use crate::rng::{Draw, RequestRng};
     use crate::ziggurat::normal;
 
     /// Runs a race of `means` and returns the winner and the replications used in all.
-    fn race(means: &[f64], sigma: f64, common: f64, zone: f64, draws: &mut Draws) -> (usize, u64) {
+    fn race(means: &[f64], sigma: f64, common: f64, zone: f64, draws: &mut RequestRng) -> (usize, u64) {
         let mut row = |who: &[usize]| -> Vec<f64> {
             let shared = common * normal(draws);
             who.iter().map(|&i| means[i] + shared + sigma * (1.0 + (i % 4) as f64 / 4.0) * normal(draws)).collect()
@@ -157,7 +157,7 @@ mod tests {
     fn the_stated_probability_is_met_in_the_least_favourable_case() {
         // All others are worse by exactly the zone: the hardest case that the promise covers.
         for (common, seed) in [(0.0, 1), (3.0, 2)] {
-            let mut draws = Draws::new(seed);
+            let mut draws = RequestRng::new(seed);
             let means = [0.0, 0.0, 1.0, 0.0, 0.0];
             let correct = (0..600).filter(|_| race(&means, 2.0, common, 1.0, &mut draws).0 == 2).count();
             // 95 % of 600 is 570; 3.5 standard errors below that is 551.
@@ -168,7 +168,7 @@ mod tests {
     #[test]
     fn a_hundred_candidates_do_not_each_need_a_hundred_runs() {
         let means: Vec<f64> = (0..100).map(|i| -f64::from(i) / 5.0).collect();
-        let mut draws = Draws::new(3);
+        let mut draws = RequestRng::new(3);
         let (winner, used) = race(&means, 0.5, 5.0, 0.2, &mut draws);
         assert_eq!(winner, 0);
         assert!(used < 100 * 100, "{used}");
@@ -185,7 +185,7 @@ mod tests {
     fn the_longest_queue_is_told_from_simulated_queues() {
         // M/M/1 waits by Lindley's recursion at loads 0.50, 0.55 and 0.60: the exact mean waits are
         // rho / (1 - rho) services; the shortest is best. Common customers, 500 a replication.
-        let waits = |draws: Draws| -> Vec<f64> {
+        let waits = |draws: RequestRng| -> Vec<f64> {
             [0.5, 0.55, 0.6]
                 .map(|load| {
                     let mut draws = draws;
@@ -201,7 +201,7 @@ mod tests {
                 .to_vec()
         };
         let correct = (0..200).filter(|run| {
-            let row = |r: u64| waits(Draws::new(1 + run).branch(r));
+            let row = |r: u64| waits(RequestRng::new(1 + run).branch(r));
             let rows: Vec<Vec<f64>> = (0..10).map(row).collect();
             let samples: Vec<Vec<f64>> = (0..3).map(|i| rows.iter().map(|row| row[i]).collect()).collect();
             let mut selection = Selection::new(&samples, 0.95, 0.1);

@@ -4,7 +4,7 @@ use std::sync::atomic::AtomicBool;
 
 use reports::finding::{quantity, timeline, why};
 use reports::terminal::wrapped;
-use search::{Blow, Finding, Goal, Measured, Missed, Outcome, Subject, Testimony};
+use search::{CounterexampleTrace, Finding, Goal, Measured, Missed, Outcome, ScheduledFault, Subject};
 use serde_json::{Value, json};
 use sim_core::Time;
 
@@ -16,14 +16,14 @@ const STEPS_MAX: usize = 50;
 pub(super) struct Account {
     why: Vec<String>,
     timeline: Vec<(String, String)>,
-    testimony: Testimony,
+    testimony: CounterexampleTrace,
 }
 
 fn paragraph(text: &str, indent: &str, width: usize) -> String {
     wrapped(text, width.max(40) - indent.len()).iter().map(|line| format!("{indent}{line}\n")).collect()
 }
 
-fn listed(schedule: &[Blow]) -> String {
+fn listed(schedule: &[ScheduledFault]) -> String {
     schedule.iter().map(|blow| format!("  {}\n", blow.written())).collect()
 }
 
@@ -65,7 +65,7 @@ impl Account {
 }
 
 /// All that there is to tell.
-pub(super) struct Told<'a> {
+pub(super) struct SearchReport<'a> {
     pub(super) subject: &'a Subject,
     pub(super) outcome: &'a Outcome,
     pub(super) account: Account,
@@ -73,7 +73,7 @@ pub(super) struct Told<'a> {
     pub(super) file: Option<String>,
 }
 
-impl Told<'_> {
+impl SearchReport<'_> {
     pub(super) fn text(&self, width: usize) -> String {
         let say = |text: String| paragraph(&text, "", width);
         let mut text = String::new();
@@ -167,7 +167,7 @@ impl Told<'_> {
 
     pub(super) fn data(&self) -> Value {
         let (outcome, account) = (self.outcome, &self.account);
-        let faults = |schedule: &[Blow]| schedule.iter().map(Blow::written).collect::<Vec<_>>();
+        let faults = |schedule: &[ScheduledFault]| schedule.iter().map(ScheduledFault::written).collect::<Vec<_>>();
         let step = |(at, depth, what): &(Time, usize, String)| json!({ "t_s": at.as_secs_f64(), "depth": depth, "what": what });
         let finding = |finding: &Finding| {
             json!({
@@ -187,7 +187,7 @@ impl Told<'_> {
             })
         };
         let missed = |Missed { goal, calm, eased }: &Missed| json!({ "goal": goal.words(), "value": calm.value, "unit": calm.unit, "eased": eased.as_ref().map(Goal::words) });
-        let closest = |(schedule, goal, measured): &(Vec<Blow>, Goal, Measured)| json!({ "faults": faults(schedule), "goal": goal.words(), "value": measured.value, "unit": measured.unit });
+        let closest = |(schedule, goal, measured): &(Vec<ScheduledFault>, Goal, Measured)| json!({ "faults": faults(schedule), "goal": goal.words(), "value": measured.value, "unit": measured.unit });
         json!({
             "scenario": self.subject.given.scenario.name,
             "seed": self.subject.given.scenario.seed,

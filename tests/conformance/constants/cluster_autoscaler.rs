@@ -1,7 +1,7 @@
 //! The cluster autoscaler.
 
 use models::cluster_autoscaler::{ClusterAutoscalerSettings, UNREMOVABLE_RECHECK_TIME};
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use super::{Constant, number, span, text};
 
@@ -13,10 +13,10 @@ const NON_EMPTY_CANDIDATES: u32 = 30;
 const CANDIDATES_POOL_RATIO: f64 = 0.1;
 const CANDIDATES_POOL_MIN: u32 = 50;
 const EMPTY_BULK_DELETE_MAX: u32 = 10;
-const GRACEFUL_TERMINATION_MAX: Span = Span::from_secs(600);
-const NODE_DELETE_DELAY: Span = Span::from_secs(5);
-const INACTIVITY_MAX: Span = Span::from_secs(600);
-const FAILING_TIME_MAX: Span = Span::from_secs(900);
+const GRACEFUL_TERMINATION_MAX: SimDuration = SimDuration::from_secs(600);
+const NODE_DELETE_DELAY: SimDuration = SimDuration::from_secs(5);
+const INACTIVITY_MAX: SimDuration = SimDuration::from_secs(600);
+const FAILING_TIME_MAX: SimDuration = SimDuration::from_secs(900);
 
 pub(super) fn table() -> Vec<Constant> {
     let settings = ClusterAutoscalerSettings::default();

@@ -6,7 +6,7 @@ use models::pod::backoff::CrashLoopSettings;
 use models::pod::probe::ProbeSettings;
 use models::pod::termination::{GRACE_PERIOD_MIN, Termination};
 use models::schedule::NodeSpec;
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use super::{Constant, number, span};
 
@@ -15,29 +15,29 @@ use super::{Constant, number, span};
 /// Nodes that may lose their pods at once, after a time without (`EvictionRateLimiterBurst`).
 const EVICTION_BURST: u32 = 1;
 /// How long a kubelet's lease is valid (`nodeLeaseDurationSeconds`).
-const LEASE_DURATION: Span = Span::from_secs(40);
+const LEASE_DURATION: SimDuration = SimDuration::from_secs(40);
 /// How often a kubelet looks whether its node's status has changed (`nodeStatusUpdateFrequency`).
-const STATUS_UPDATE_FREQUENCY: Span = Span::from_secs(10);
+const STATUS_UPDATE_FREQUENCY: SimDuration = SimDuration::from_secs(10);
 /// How often it posts one that has not (`nodeStatusReportFrequency`).
-const STATUS_REPORT_FREQUENCY: Span = Span::from_secs(300);
+const STATUS_REPORT_FREQUENCY: SimDuration = SimDuration::from_secs(300);
 /// How often it tries again at once if the status cannot be posted (`nodeStatusUpdateRetry`).
 const STATUS_UPDATE_RETRIES: u32 = 5;
 /// How often it looks at each pod when nothing happens (`syncFrequency`).
-const SYNC_FREQUENCY: Span = Span::from_secs(60);
+const SYNC_FREQUENCY: SimDuration = SimDuration::from_secs(60);
 /// How long it waits after an error with a pod (`backOffPeriod`).
-const SYNC_BACKOFF: Span = Span::from_secs(10);
+const SYNC_BACKOFF: SimDuration = SimDuration::from_secs(10);
 /// How often it clears up after pods that are gone (`housekeepingPeriod`).
-const HOUSEKEEPING_PERIOD: Span = Span::from_secs(2);
+const HOUSEKEEPING_PERIOD: SimDuration = SimDuration::from_secs(2);
 /// How often it looks what has become of its containers (`genericPlegRelistPeriod`).
-const RELIST_PERIOD: Span = Span::from_secs(1);
+const RELIST_PERIOD: SimDuration = SimDuration::from_secs(1);
 /// The first wait before an image is pulled again (`imageBackOffPeriod`).
-const IMAGE_BACKOFF_INITIAL: Span = Span::from_secs(10);
+const IMAGE_BACKOFF_INITIAL: SimDuration = SimDuration::from_secs(10);
 /// The longest (`MaxImageBackOff`).
-const IMAGE_BACKOFF_MAX: Span = Span::from_secs(300);
+const IMAGE_BACKOFF_MAX: SimDuration = SimDuration::from_secs(300);
 /// The first wait of a crashed container where `ReduceDefaultCrashLoopBackOffDecay` is on.
-const REDUCED_BACKOFF_INITIAL: Span = Span::from_secs(1);
+const REDUCED_BACKOFF_INITIAL: SimDuration = SimDuration::from_secs(1);
 /// The longest where it is on.
-const REDUCED_BACKOFF_MAX: Span = Span::from_secs(60);
+const REDUCED_BACKOFF_MAX: SimDuration = SimDuration::from_secs(60);
 
 pub(super) fn table() -> Vec<Constant> {
     let (node, probe, crash_loop) =

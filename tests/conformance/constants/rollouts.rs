@@ -5,7 +5,7 @@ use models::rollout::analysis::CONSECUTIVE_ERROR_LIMIT;
 use models::rollout::progressive::INTERVAL_MIN;
 use models::rollout::progressive::ladder::TOTAL_WEIGHT;
 use models::rollout::{Canary, Progressive, Rolling};
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use super::{Constant, amount, number, span};
 
@@ -14,7 +14,7 @@ const REPLICAS: f64 = 1.0;
 /// Analysis runs that are kept, of either outcome.
 const HISTORY_LIMIT: f64 = 5.0;
 /// What Flagger's checks look back on.
-const METRIC_INTERVAL: Span = Span::from_secs(60);
+const METRIC_INTERVAL: SimDuration = SimDuration::from_secs(60);
 /// The percentage of pods that Flagger waits for.
 const READY_THRESHOLD: f64 = 100.0;
 

@@ -10,7 +10,7 @@ use models::scale::hpa::usage::{average, utilization};
 use models::scale::{PodReading, PodSample, Reading};
 use serde::Deserialize;
 use serde_json::Value;
-use sim_core::{Bytes, Cores, Span};
+use sim_core::{Bytes, Cores, SimDuration};
 
 use super::{at, now, phase};
 use crate::case::Case;
@@ -76,8 +76,8 @@ impl StartupCase {
     /// As given, or as in Kubernetes' tests.
     fn startup(&self) -> Startup {
         Startup {
-            cpu_initialization: Span::from_secs_f64(self.cpu_initialization_period.unwrap_or(120.0)),
-            initial_readiness_delay: Span::from_secs_f64(self.initial_readiness_delay.unwrap_or(10.0)),
+            cpu_initialization: SimDuration::from_secs_f64(self.cpu_initialization_period.unwrap_or(120.0)),
+            initial_readiness_delay: SimDuration::from_secs_f64(self.initial_readiness_delay.unwrap_or(10.0)),
         }
     }
 }
@@ -178,7 +178,7 @@ impl PodCase {
         };
         Some(PodSample {
             at: at(self.metric_timestamp.unwrap_or(-2e9)),
-            window: Span::from_secs_f64(self.metric_window.unwrap_or(60.0)),
+            window: SimDuration::from_secs_f64(self.metric_window.unwrap_or(60.0)),
             ..sample(value)
         })
     }
@@ -194,7 +194,7 @@ pub(super) fn sample(value: i64) -> PodSample {
     let amount = value.max(0) as u64;
     PodSample {
         at: at(-2e9),
-        window: Span::from_secs(60),
+        window: SimDuration::from_secs(60),
         cpu: Cores::milli(amount),
         memory: Bytes::new(amount),
         requests: value,

@@ -10,7 +10,7 @@ use models::scale::hpa::rates::Recent;
 use models::scale::{Bounds, PodReading, Reading, Reason, Scale};
 use serde::Deserialize;
 use serde_json::Value;
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use super::calculation::{resources, sample};
 use super::{
@@ -106,7 +106,7 @@ impl PodCase {
         let mut sample = self.usage.map(sample);
         if let Some(sample) = &mut sample {
             sample.at = at(self.metric_timestamp.unwrap_or(-2e9));
-            sample.window = Span::from_secs_f64(self.metric_window.unwrap_or(60.0));
+            sample.window = SimDuration::from_secs_f64(self.metric_window.unwrap_or(60.0));
         }
         Ok(PodReading {
             phase: phase(&self.phase)?,
@@ -185,8 +185,10 @@ impl Reconcile {
             measures.push(metric.measure(signal, pod_metric.unwrap_or(PodMetric::Requests)));
         }
         let behavior = self.behavior.as_ref().map(behavior_settings).transpose()?;
-        let startup =
-            Startup { cpu_initialization: Span::from_secs(120), initial_readiness_delay: Span::from_secs(10) };
+        let startup = Startup {
+            cpu_initialization: SimDuration::from_secs(120),
+            initial_readiness_delay: SimDuration::from_secs(10),
+        };
         Ok(Spec {
             bounds: Bounds { min: self.min_replicas.unwrap_or(1), max: self.max_replicas },
             measures,

@@ -6,7 +6,7 @@ use models::scale::hpa::history::Windows;
 use models::scale::hpa::rates::{Recent, limit_plainly};
 use serde::Deserialize;
 use serde_json::Value;
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use super::{
     BehaviorCase, EventCase, PolicyCase, RecommendationCase, behavior_settings, changes, defaults, now, policy,
@@ -84,7 +84,7 @@ struct PolicyLimit {
 /// Rules of these policies, for either direction.
 fn of_policies(policies: &[PolicyCase], selected: Option<&str>) -> Result<Rules, String> {
     let policies = policies.iter().map(policy).collect::<Result<_, _>>()?;
-    Ok(Rules { window: Span::ZERO, policies, select: select(selected.unwrap_or("Max"))? })
+    Ok(Rules { window: SimDuration::ZERO, policies, select: select(selected.unwrap_or("Max"))? })
 }
 
 fn policy_limit(case: PolicyLimit, expected: &Value) -> Result<(), String> {
@@ -126,7 +126,7 @@ struct StoreEvent {
 fn store_event(case: StoreEvent, expected: &Value) -> Result<(), String> {
     let mut changes = changes(&case.events);
     let rules = case.policies.as_ref().map(|policies| of_policies(policies, None)).transpose()?;
-    expect(expected, "changeInLookback", changes.within(now(), Span::from_secs(case.lookback_seconds)))?;
+    expect(expected, "changeInLookback", changes.within(now(), SimDuration::from_secs(case.lookback_seconds)))?;
     changes.record(now(), case.new_change, rules.as_ref());
     expect(expected, "storedAfter", changes.slots().iter().map(|change| change.replicas).collect::<Vec<_>>())
 }
@@ -141,7 +141,7 @@ struct StabilizeLegacy {
 
 fn stabilize_legacy(case: StabilizeLegacy, expected: &Value) -> Result<(), String> {
     let mut kept = recommendations(&case.recommendations);
-    let desired = kept.stabilize(now(), Span::from_secs(case.window_seconds), case.prenormalized_desired);
+    let desired = kept.stabilize(now(), SimDuration::from_secs(case.window_seconds), case.prenormalized_desired);
     expect(expected, "desired", desired)?;
     expect(expected, "storedCount", kept.slots().len())?;
     expect(expected, "storedAfter", kept.slots().iter().map(|slot| slot.replicas).collect::<Vec<_>>())
@@ -160,8 +160,8 @@ struct StabilizeBehavior {
 fn stabilize_behavior(case: StabilizeBehavior, expected: &Value) -> Result<(), String> {
     let mut kept = recommendations(&case.recommendations);
     let windows = Windows {
-        up: case.up_window_seconds.map_or(Span::ZERO, Span::from_secs),
-        down: case.down_window_seconds.map_or(defaults().downscale_stabilization, Span::from_secs),
+        up: case.up_window_seconds.map_or(SimDuration::ZERO, SimDuration::from_secs),
+        down: case.down_window_seconds.map_or(defaults().downscale_stabilization, SimDuration::from_secs),
     };
     let desired = kept.stabilize_between(now(), windows, case.current_replicas, case.prenormalized_desired);
     expect(expected, "desired", desired)?;

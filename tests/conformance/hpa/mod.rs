@@ -17,7 +17,7 @@ use models::scale::hpa::behavior::{Behavior, Policy, ScalingRules, Select};
 use models::scale::hpa::changes::{Change, Changes};
 use models::scale::hpa::history::{Recommendation, Recommendations};
 use serde::Deserialize;
-use sim_core::{Ratio, Span, Time};
+use sim_core::{Ratio, SimDuration, Time};
 
 /// In nanoseconds.
 const NOW: i128 = 4_000_000_000_000_000_000;
@@ -78,7 +78,7 @@ struct PolicyCase {
 }
 
 fn policy(case: &PolicyCase) -> Result<Policy, String> {
-    let period = Span::from_secs(case.period_seconds);
+    let period = SimDuration::from_secs(case.period_seconds);
     match case.r#type.as_str() {
         "Pods" => Ok(Policy::Pods { value: case.value, period }),
         "Percent" => Ok(Policy::Percent { value: Ratio::new(f64::from(case.value) / 100.0), period }),
@@ -114,7 +114,7 @@ struct RulesCase {
 fn rules(case: &RulesCase) -> Result<ScalingRules, String> {
     let policies = case.policies.as_ref().map(|policies| policies.iter().map(policy).collect::<Result<_, _>>());
     Ok(ScalingRules {
-        window: case.stabilization_window_seconds.map(Span::from_secs),
+        window: case.stabilization_window_seconds.map(SimDuration::from_secs),
         policies: policies.transpose()?,
         select: case.select_policy.as_deref().map(select).transpose()?,
         tolerance: case.tolerance.map(Ratio::new),

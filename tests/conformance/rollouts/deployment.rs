@@ -5,7 +5,7 @@ use models::rollout::sync::{self, PodReplacement, Scaled, Status};
 use models::rollout::{Rolling, SetView};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use crate::case::Case;
 use crate::json::{self, expect, read};
@@ -205,8 +205,8 @@ fn progress(rule: &str, value: &Value, expected: &Value) -> Result<(), String> {
             expect(expected, "progressing", after.is_progress(&before))
         }
         _ => {
-            let deadline = input.progress_deadline_seconds.map(Span::from_secs_f64);
-            let since = Span::from_secs_f64(input.seconds_since_last_update.unwrap_or(0.0));
+            let deadline = input.progress_deadline_seconds.map(SimDuration::from_secs_f64);
+            let since = SimDuration::from_secs_f64(input.seconds_since_last_update.unwrap_or(0.0));
             // Nothing is known of a progress, or it was late already.
             let late = match input.progressing_reason.as_deref() {
                 None => false,

@@ -1,6 +1,6 @@
 //! Flagger's weights and phases.
 
-use models::rollout::progressive::ladder::{Ladder, Rungs};
+use models::rollout::progressive::ladder::{Ladder, StepWeights};
 use models::rollout::{Phase, Progressive};
 use serde::Deserialize;
 use serde_json::Value;
@@ -50,9 +50,9 @@ struct Input {
 }
 
 impl Input {
-    fn rungs(&self) -> Rungs {
+    fn rungs(&self) -> StepWeights {
         let analysis = &self.analysis;
-        Rungs {
+        StepWeights {
             step_weight: analysis.step_weight,
             step_weights: analysis.step_weights.clone(),
             max_weight: analysis.max_weight,

@@ -6,7 +6,7 @@ use models::place::NodeId;
 use models::schedule::{Candidate, PodKey, Victim, pick_node};
 use serde::Deserialize;
 use serde_json::{Map, Value};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use crate::json;
 
@@ -60,7 +60,7 @@ impl Preemption {
         let victim = |(at, entry): (usize, &Entry)| {
             let (priority, own) = self.read(entry)?;
             let start = own.or(starts.and_then(|starts| starts.get(at).copied())).unwrap_or(0.0);
-            Ok(Victim { pod: PodKey(at as u64), priority, start: Time::ZERO + Span::from_secs_f64(start) })
+            Ok(Victim { pod: PodKey(at as u64), priority, start: Time::ZERO + SimDuration::from_secs_f64(start) })
         };
         Ok(Candidate {
             node: NodeId(u32::try_from(index).expect("few nodes")),

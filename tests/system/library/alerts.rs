@@ -28,7 +28,7 @@ fn where_nobody_can_ask_no_ratio_rings() {
 fn who_is_told_when_depends_on_whose_rules_they_are() {
     let told = |more: &[&str]| {
         let troubles = support::run("burn-rates", more).troubles;
-        let after = |trouble: &sim_core::results::Trouble| match &trouble.notice {
+        let after = |trouble: &sim_core::results::DegradedPeriod| match &trouble.notice {
             Notice::By(Alarm { paged_after_s: Some(after), .. }) => (trouble.from_s.unwrap_or(0.0), *after),
             other => panic!("nobody was told: {other:?}"),
         };

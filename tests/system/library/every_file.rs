@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use models::world::{Fact, World};
 use scenarios::schema::{Probes, Service};
-use sim_core::figure::Figure;
+use sim_core::figure::MetricValue;
 use sim_core::results::Results;
 use sim_core::sim::{self, Observer, Sim};
 use sim_core::{Seed, Time};
@@ -160,7 +160,7 @@ fn counts_add_up_and_no_interval_holds_the_impossible() {
     for &(name, overrides) in GLIMPSES {
         let results = support::run(name, &[overrides, &["warm_up=2s"]].concat());
         for all in results.figures.iter().filter(|figure| figure.metric.name == "requests") {
-            let same = |figure: &&Figure| {
+            let same = |figure: &&MetricValue| {
                 (&figure.metric.kind, &figure.metric.subject) == (&all.metric.kind, &all.metric.subject)
             };
             let of_name = |wanted: &dyn Fn(&str) -> bool| -> f64 {

@@ -1,12 +1,12 @@
 //! How stories read results.
 
-use sim_core::figure::Figure;
+use sim_core::figure::MetricValue;
 use sim_core::results::Results;
 
 /// Whether this build can simulate tens of millions of requests in a minute.
 pub(crate) const OPTIMISED: bool = !cfg!(debug_assertions);
 
-pub(crate) fn figure<'a>(results: &'a Results, subject: &str, name: &str) -> &'a Figure {
+pub(crate) fn figure<'a>(results: &'a Results, subject: &str, name: &str) -> &'a MetricValue {
     let found = results.figures.iter().find(|figure| figure.metric.subject == subject && figure.metric.name == name);
     found.unwrap_or_else(|| panic!("{}: no {name} of {subject:?}", results.scenario))
 }
@@ -34,7 +34,7 @@ pub(crate) fn assert_between(value: f64, low: f64, high: f64) {
 }
 
 #[track_caller]
-pub(crate) fn assert_in_interval(figure: &Figure, exact: f64) {
+pub(crate) fn assert_in_interval(figure: &MetricValue, exact: f64) {
     assert_between(exact, figure.low.expect("an interval"), figure.high.expect("an interval"));
 }
 

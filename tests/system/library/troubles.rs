@@ -4,7 +4,7 @@
 //! comment tells of.
 
 use rayon::iter::{IndexedParallelIterator, IntoParallelIterator, ParallelIterator};
-use sim_core::results::Trouble;
+use sim_core::results::DegradedPeriod;
 
 use crate::support;
 
@@ -94,7 +94,7 @@ fn the_worst_is_told_first() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-fn agrees(told: Option<&Trouble>, worst: Option<Worst>) -> bool {
+fn agrees(told: Option<&DegradedPeriod>, worst: Option<Worst>) -> bool {
     match (told, worst) {
         (None, None) => true,
         (Some(told), Some((subject, from, to, share, why))) => {

@@ -28,16 +28,16 @@ use rayon::prelude::*;
 use scenarios::Loaded;
 use scenarios::assemble::assemble;
 use scenarios::text::Source;
-use sim_core::{Seed, Sim, Span, Time};
+use sim_core::{Seed, Sim, SimDuration, Time};
 
 const SEEDS: u64 = 300;
 const CLUSTER_SEEDS: u64 = 500;
 
 /// Longer than balancers take to learn what has changed: thirty means of the slowest lag.
-const LONG: Span = Span::from_secs(60);
+const LONG: SimDuration = SimDuration::from_secs(60);
 
 /// Longer than it takes until every pod is ready again: the last back-off, and the slowest start.
-const RECOVERY: Span = Span::from_secs(1_800);
+const RECOVERY: SimDuration = SimDuration::from_secs(1_800);
 
 /// The fewest and the most replicas that each replica set's autoscaler may want.
 fn bounds(loaded: &Loaded) -> Vec<Option<(u32, u32)>> {

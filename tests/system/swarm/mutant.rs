@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::str::FromStr;
 
 use sim_core::units::{Bytes, Cores, Rate, Ratio};
-use sim_core::{Draw, Rng, Seed, Span};
+use sim_core::{Draw, Rng, Seed, SimDuration};
 
 const NUMBERS: &[&str] = &[
     "0",
@@ -213,7 +213,7 @@ fn extremes(piece: &str) -> Option<&'static [&'static str]> {
     }
     match piece.strip_prefix('"').and_then(|text| text.strip_suffix('"')) {
         None => is::<f64>(piece).then_some(NUMBERS),
-        Some(text) if is::<Span>(text) => Some(SPANS),
+        Some(text) if is::<SimDuration>(text) => Some(SPANS),
         Some(text) if is::<Rate>(text) => Some(RATES),
         Some(text) if is::<Ratio>(text) => Some(RATIOS),
         Some(text) if is::<Bytes>(text) => Some(BYTES),

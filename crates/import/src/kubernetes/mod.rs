@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::addresses::Known;
 use crate::system::{Port, Service, System};
 use crate::yaml::{Node, Wrong};
-use crate::{Mistake, Reading};
+use crate::{ImportError, Reading};
 
 /// An object, and the file that it is from.
 struct Object<'a> {
@@ -63,12 +63,12 @@ pub(crate) fn is_object(document: &Node) -> bool {
 }
 
 /// Reads all objects of all files.
-pub(crate) fn read(documents: &[(&str, &Node)], reading: &mut Reading) -> Result<(), Mistake> {
+pub(crate) fn read(documents: &[(&str, &Node)], reading: &mut Reading) -> Result<(), ImportError> {
     let mut objects = Vec::new();
     for (file, document) in documents {
         let items = document.key("items");
         let is_list = document.key("kind").text().is_some_and(|kind| kind.ends_with("List")) && !items.is_null();
-        let nodes = if is_list { items.items().map_err(|wrong| Mistake::of(file, wrong))? } else { &[] };
+        let nodes = if is_list { items.items().map_err(|wrong| ImportError::of(file, wrong))? } else { &[] };
         objects.extend(nodes.iter().map(|node| Object { file, node }));
         if !is_list {
             objects.push(Object { file, node: document });
@@ -77,7 +77,7 @@ pub(crate) fn read(documents: &[(&str, &Node)], reading: &mut Reading) -> Result
     reading.namespaces = namespaces(&objects);
     for (kinds, read) in KINDS {
         for object in objects.iter().filter(|object| kinds.contains(&object.kind())) {
-            read(object, reading).map_err(|wrong| Mistake::of(object.file, wrong))?;
+            read(object, reading).map_err(|wrong| ImportError::of(object.file, wrong))?;
         }
     }
     for object in objects.iter().filter(|object| !KINDS.iter().any(|(kinds, _)| kinds.contains(&object.kind()))) {

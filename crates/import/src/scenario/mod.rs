@@ -13,7 +13,7 @@ mod ways;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use crate::ron::{self, Entry, Ron, element, entry, field, fields, list, map, plain, text};
 use crate::system::{Note, Route, System};
@@ -197,7 +197,7 @@ fn work() -> Entry {
 }
 
 fn span(seconds: f64) -> Ron {
-    text(Span::from_secs_f64(seconds).to_string())
+    text(SimDuration::from_secs_f64(seconds).to_string())
 }
 
 /// A number of pods: 2, or "25%".

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use models::chaos::people::Deed;
+use models::chaos::people::OperatorAction;
 use models::chaos::{Named, Schedule, Trigger};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::strategy::Lever;
-use sim_core::{Distribution, Span};
+use sim_core::strategy::CandidateChange;
+use sim_core::{Distribution, SimDuration};
 
 use super::{Scenario, Target};
 use crate::text::Source;
@@ -21,7 +21,7 @@ pub struct Action {
     pub name: Option<String>,
     /// What.
     #[serde(rename = "do")]
-    pub deed: Deed,
+    pub deed: OperatorAction,
     /// Where, for what is done to nodes, pods or members. Default everywhere.
     #[serde(default)]
     pub target: Target,
@@ -31,21 +31,21 @@ pub struct Action {
     #[serde(default = "at_once")]
     pub takes: Distribution,
     /// After how long it is taken back. Default never.
-    pub lasts: Option<Span>,
+    pub lasts: Option<SimDuration>,
     /// What ends it before that, if it happens; what is so already when people are ready keeps them from it. Default nothing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub until: Option<Trigger>,
 }
 
 fn at_once() -> Distribution {
-    Distribution::Constant(Span::ZERO)
+    Distribution::Constant(SimDuration::ZERO)
 }
 
 impl Action {
     /// Changes worth trying: what people do is theirs to say, but they may be quicker.
-    pub(super) fn levers(&self) -> Vec<Lever> {
-        let is_quick = matches!(self.takes, Distribution::Constant(takes) if takes <= Span::from_secs(60));
-        (!is_quick).then(|| Lever::new("takes", "1min", "people who need 1min")).into_iter().collect()
+    pub(super) fn levers(&self) -> Vec<CandidateChange> {
+        let is_quick = matches!(self.takes, Distribution::Constant(takes) if takes <= SimDuration::from_secs(60));
+        (!is_quick).then(|| CandidateChange::new("takes", "1min", "people who need 1min")).into_iter().collect()
     }
 
     /// What it is called: "Scale shop to 1000", unless it has a name of its own.

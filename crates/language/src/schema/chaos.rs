@@ -8,7 +8,7 @@ use models::chaos::{Disruption, Schedule, Settings, Trigger};
 use models::schedule::Labels;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Distribution, Ratio, Span};
+use sim_core::{Distribution, Ratio, SimDuration};
 
 use super::Scenario;
 
@@ -30,7 +30,7 @@ pub struct Fault {
     /// When.
     pub when: Schedule,
     /// After how long each strike is healed. Default never.
-    pub lasts: Option<Span>,
+    pub lasts: Option<SimDuration>,
     /// What heals it before that, if it happens. Default nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Trigger>,
@@ -57,7 +57,7 @@ impl Fault {
 
 /// What faults and actions have in common: something happens at its time to its targets.
 #[derive(Clone)]
-pub struct Strike<'a> {
+pub struct InjectionSpec<'a> {
     /// Where it stands: `faults[0]`.
     pub path: String,
     /// The field that says what happens.
@@ -77,7 +77,7 @@ pub struct Strike<'a> {
     /// When.
     pub when: &'a Schedule,
     /// After how long it is over.
-    pub lasts: Option<Span>,
+    pub lasts: Option<SimDuration>,
     /// What ends it before that.
     pub until: Option<&'a Trigger>,
 }
@@ -87,8 +87,8 @@ static ANYWHERE: LazyLock<Target> = LazyLock::new(Target::default);
 
 impl Scenario {
     /// All its faults, and behind them what people do.
-    pub fn strikes(&self) -> impl Iterator<Item = Strike<'_>> {
-        let faults = self.faults.iter().enumerate().map(|(index, fault)| Strike {
+    pub fn strikes(&self) -> impl Iterator<Item = InjectionSpec<'_>> {
+        let faults = self.faults.iter().enumerate().map(|(index, fault)| InjectionSpec {
             path: format!("faults[{index}]"),
             field: "what",
             kind: fault.what.name(),
@@ -101,7 +101,7 @@ impl Scenario {
             lasts: fault.lasts,
             until: fault.until.as_ref(),
         });
-        let actions = self.actions.iter().enumerate().map(|(index, action)| Strike {
+        let actions = self.actions.iter().enumerate().map(|(index, action)| InjectionSpec {
             path: format!("actions[{index}]"),
             field: "do",
             kind: action.deed.name(),
@@ -203,9 +203,9 @@ pub struct SteadyState {
     /// The share of them, of those that ended within the window, that is answered.
     pub good: Option<Ratio>,
     /// The most time that a good answer takes. Default any.
-    pub within: Option<Span>,
+    pub within: Option<SimDuration>,
     /// How far back it looks. Default 10s.
-    pub window: Option<Span>,
+    pub window: Option<SimDuration>,
     /// Replicas of this service.
     pub service: Option<String>,
     /// How many of them are ready at least.
@@ -214,7 +214,7 @@ pub struct SteadyState {
 
 impl SteadyState {
     /// How far back it looks.
-    pub fn window(&self) -> Span {
-        self.window.unwrap_or(Span::from_secs(10))
+    pub fn window(&self) -> SimDuration {
+        self.window.unwrap_or(SimDuration::from_secs(10))
     }
 }

@@ -13,8 +13,8 @@ use models::schedule::defaults::{HOSTNAME_KEY, REGION_KEY, ZONE_KEY};
 use models::schedule::{Labels, NodeAffinity, SchedulerSettings, Taint, Toleration, WhenUnsatisfiable};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::strategy::Lever;
-use sim_core::{Bytes, Cores, Distribution, Span};
+use sim_core::strategy::CandidateChange;
+use sim_core::{Bytes, Cores, Distribution, SimDuration};
 
 use super::one;
 
@@ -49,7 +49,7 @@ impl Default for Cluster {
         Cluster {
             control_plane: ControlPlane::Instant,
             api: None,
-            endpoint_lag: Distribution::Constant(Span::from_secs(1)),
+            endpoint_lag: Distribution::Constant(SimDuration::from_secs(1)),
             metrics: MetricsSettings::default(),
             crash_loop: CrashLoopSettings::default(),
             node_lifecycle: LifecycleSettings::default(),
@@ -62,8 +62,8 @@ impl Default for Cluster {
 
 impl Cluster {
     /// Changes worth trying where there are nodes.
-    pub(super) fn levers(&self) -> Vec<Lever> {
-        let soon = Lever::new("node_lifecycle.toleration", "30s", "pods of lost nodes replaced after 30s");
+    pub(super) fn levers(&self) -> Vec<CandidateChange> {
+        let soon = CandidateChange::new("node_lifecycle.toleration", "30s", "pods of lost nodes replaced after 30s");
         vec![soon]
     }
 }
@@ -75,7 +75,7 @@ pub enum ControlPlane {
     /// At once.
     Instant,
     /// After this span.
-    Delay(Span),
+    Delay(SimDuration),
     /// Once most of its members have them on disk; without a leader nothing is scheduled, scaled or rolled back.
     Raft(RaftGroup),
 }
@@ -170,11 +170,16 @@ pub struct Neighbour {
 
 impl Pod {
     /// Changes worth trying.
-    pub(super) fn levers(&self) -> Vec<Lever> {
-        let hook = || Lever::new("termination.pre_stop", "6s", "6s more for balancers to notice that a server ends");
-        let mut levers = Vec::from_iter((self.termination.pre_stop == Span::ZERO).then(hook));
+    pub(super) fn levers(&self) -> Vec<CandidateChange> {
+        let hook =
+            || CandidateChange::new("termination.pre_stop", "6s", "6s more for balancers to notice that a server ends");
+        let mut levers = Vec::from_iter((self.termination.pre_stop == SimDuration::ZERO).then(hook));
         if self.termination.on_term != OnTerm::Drain {
-            levers.push(Lever::new("termination.on_term", "Drain", "servers that finish their work before they end"));
+            levers.push(CandidateChange::new(
+                "termination.on_term",
+                "Drain",
+                "servers that finish their work before they end",
+            ));
         }
         levers
     }
@@ -202,16 +207,16 @@ pub struct Probes {
 
 impl Probes {
     /// Changes worth trying.
-    pub(super) fn levers(&self) -> Vec<Lever> {
+    pub(super) fn levers(&self) -> Vec<CandidateChange> {
         let mut levers = Vec::new();
         if let Some(liveness) = &self.liveness {
-            levers.push(Lever::new("liveness", "None", "no liveness probe"));
+            levers.push(CandidateChange::new("liveness", "None", "no liveness probe"));
             let failures = liveness.failure_threshold.saturating_mul(10);
             let patient = format!("a liveness probe that may fail {failures} times");
-            levers.push(Lever::new("liveness.failure_threshold", failures, patient));
+            levers.push(CandidateChange::new("liveness.failure_threshold", failures, patient));
         }
         if self.readiness.is_none() {
-            levers.push(Lever::new("readiness", "(period: \"5s\")", "a readiness probe"));
+            levers.push(CandidateChange::new("readiness", "(period: \"5s\")", "a readiness probe"));
         }
         levers
     }
@@ -283,9 +288,9 @@ pub struct PoolScale {
 
 impl PoolScale {
     /// Changes worth trying, also where the pool may have no nodes so far.
-    pub(super) fn levers(&self) -> Vec<Lever> {
+    pub(super) fn levers(&self) -> Vec<CandidateChange> {
         let most = self.max.saturating_mul(2).max(10);
-        vec![Lever::new("max", most, format!("up to {most} nodes"))]
+        vec![CandidateChange::new("max", most, format!("up to {most} nodes"))]
     }
 }
 
@@ -297,15 +302,15 @@ pub struct Spot {
     pub lifetime: Distribution,
     /// How long before it goes it is known. Default 2min.
     #[serde(default = "default_notice")]
-    pub notice: Span,
+    pub notice: SimDuration,
 }
 
 fn default_provision() -> Distribution {
-    Distribution::Constant(Span::from_secs(60))
+    Distribution::Constant(SimDuration::from_secs(60))
 }
 
-fn default_notice() -> Span {
-    Span::from_secs(120)
+fn default_notice() -> SimDuration {
+    SimDuration::from_secs(120)
 }
 
 fn default_pods() -> u32 {

@@ -9,7 +9,7 @@ use models::pod::probe::{ProbeKind, ProbeSettings};
 use models::requests::tokens::Tokens;
 use models::scale::Autoscaler;
 use models::service::Discipline;
-use sim_core::{Cores, Span};
+use sim_core::{Cores, SimDuration};
 
 use super::{
     Call, Cluster, ControlPlane, Group, Key, NodePool, Pod, Probes, RaftGroup, Scenario, Service, Step, Usage, Version,
@@ -236,10 +236,11 @@ impl Scenario {
     }
 
     /// The step of all series: as given, or the roundest with at most 360 of them.
-    pub fn step(&self) -> Span {
-        let short = [1, 5, 10, 50, 100, 500].into_iter().map(Span::from_millis);
-        let long = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1_800].into_iter().map(Span::from_secs);
-        let auto = || short.chain(long).find(|step| *step >= self.duration / 360).unwrap_or(Span::from_secs(3_600));
+    pub fn step(&self) -> SimDuration {
+        let short = [1, 5, 10, 50, 100, 500].into_iter().map(SimDuration::from_millis);
+        let long = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1_800].into_iter().map(SimDuration::from_secs);
+        let auto =
+            || short.chain(long).find(|step| *step >= self.duration / 360).unwrap_or(SimDuration::from_secs(3_600));
         self.sample_every.unwrap_or_else(auto)
     }
 }

@@ -5,7 +5,7 @@ use std::fmt;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize};
-use sim_core::{Ratio, Span};
+use sim_core::{Ratio, SimDuration};
 
 use super::Scenario;
 
@@ -24,25 +24,25 @@ pub struct Expect {
     /// The share of them that has to be good.
     pub good: Option<Ratio>,
     /// How soon a good answer comes. Default any time.
-    pub within: Option<Span>,
+    pub within: Option<SimDuration>,
     /// Which part of the run is looked at. Default Whole.
     pub during: During,
 }
 
 /// How soon a good answer comes where the file does not say: for a second people stay with what they are doing
 /// (Nielsen, Usability Engineering, 1993).
-pub const LIMIT_DEFAULT: Span = Span::from_secs(1);
+pub const LIMIT_DEFAULT: SimDuration = SimDuration::from_secs(1);
 
 impl Scenario {
     /// How soon a good answer to a workload's requests comes, as an objective or else a check of the steady state says.
-    pub fn limit(&self, workload: &str) -> Option<Span> {
+    pub fn limit(&self, workload: &str) -> Option<SimDuration> {
         let objectives = self.expect.iter().filter(|expect| expect.slo.as_deref() == Some(workload));
         let checks = self.steady_state.values().filter(|check| check.workload.as_deref() == Some(workload));
         objectives.filter_map(|expect| expect.within).chain(checks.filter_map(|check| check.within)).next()
     }
 
     /// The same for all requests; `None` where workloads differ in it.
-    pub fn limit_of_all(&self) -> Option<Span> {
+    pub fn limit_of_all(&self) -> Option<SimDuration> {
         let mut limits = self.workloads.keys().map(|name| self.limit(name).unwrap_or(LIMIT_DEFAULT));
         let first = limits.next()?;
         limits.all(|other| other == first).then_some(first)
@@ -63,9 +63,9 @@ pub enum During {
     /// Since the last fault was over.
     AfterFaults,
     /// From so long after the last fault was over: by then all shall be good again.
-    Recovered(Span),
+    Recovered(SimDuration),
     /// From one time to another.
-    Between(Span, Span),
+    Between(SimDuration, SimDuration),
 }
 
 impl During {
@@ -139,7 +139,7 @@ impl Bound {
     pub fn in_unit(&self, unit: &str) -> Result<f64, String> {
         let text = self.0.trim();
         let wrong = |example: &str| format!("{text:?} does not fit a figure in {unit}: write {example}");
-        let seconds = || text.parse::<Span>().map(Span::as_secs_f64);
+        let seconds = || text.parse::<SimDuration>().map(SimDuration::as_secs_f64);
         match unit {
             "ms" => seconds().map(|seconds| seconds * 1e3).map_err(|_| wrong("a duration such as \"250ms\"")),
             "s" => seconds().map_err(|_| wrong("a duration such as \"30s\"")),

@@ -2,8 +2,8 @@
 
 use models::rollout::Rollout;
 use models::traffic::Clients;
-use sim_core::strategy::Lever;
-use sim_core::{Span, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{SimDuration, Time};
 
 use super::steps::{around, more_around};
 use super::{LIMIT_DEFAULT, Monitoring, Scenario, split_reference, walk};
@@ -12,14 +12,14 @@ use crate::text::key;
 impl Scenario {
     /// Every change worth trying, with its path from the top of the file, and in words where it is made. Whether the
     /// scenario makes sense with it is for the reader to tell.
-    pub fn levers(&self) -> Vec<Lever> {
+    pub fn levers(&self) -> Vec<CandidateChange> {
         let mut all = Vec::new();
-        let mut offer = |path: &str, whose: &str, levers: Vec<Lever>| {
+        let mut offer = |path: &str, whose: &str, levers: Vec<CandidateChange>| {
             all.extend(
                 levers
                     .into_iter()
                     .map(|lever| lever.below(path))
-                    .map(|lever| Lever { about: format!("{} {whose}", lever.about), ..lever }),
+                    .map(|lever| CandidateChange { about: format!("{} {whose}", lever.about), ..lever }),
             );
         };
         self.levers_of_services(&mut offer);
@@ -47,7 +47,7 @@ impl Scenario {
         all
     }
 
-    fn levers_of_services(&self, offer: &mut impl FnMut(&str, &str, Vec<Lever>)) {
+    fn levers_of_services(&self, offer: &mut impl FnMut(&str, &str, Vec<CandidateChange>)) {
         for (name, service) in &self.services {
             let path = format!("services.{}", key(name));
             let below = |field: &str| format!("{path}.{field}");
@@ -57,7 +57,7 @@ impl Scenario {
             if let Some((limits, (from, until))) = service.autoscaler.limits().zip(self.rush()) {
                 offer(&below("autoscaler"), &at, vec![limits.in_time(from, until)]);
             }
-            let balancers = service.balancer.others().into_iter().map(Lever::of_choice).collect();
+            let balancers = service.balancer.others().into_iter().map(CandidateChange::of_choice).collect();
             offer(&below("balancer"), &at, self.useful(balancers, name));
             if self.has_cluster() {
                 offer(&below("probes"), &at, service.probes.levers());
@@ -82,10 +82,14 @@ impl Scenario {
         }
     }
 
-    fn levers_of_cluster(&self, offer: &mut impl FnMut(&str, &str, Vec<Lever>)) {
+    fn levers_of_cluster(&self, offer: &mut impl FnMut(&str, &str, Vec<CandidateChange>)) {
         // Of two zones one has a majority of whatever is spread over them.
         for (name, _) in self.regions.iter().filter(|(_, region)| region.zones < 3) {
-            offer(&format!("regions.{}", key(name)), &format!("in {name}"), vec![Lever::new("zones", 3, "3 zones")]);
+            offer(
+                &format!("regions.{}", key(name)),
+                &format!("in {name}"),
+                vec![CandidateChange::new("zones", 3, "3 zones")],
+            );
         }
         for (name, pool) in &self.nodes {
             let levers = pool.scale.iter().flat_map(|scale| scale.levers()).collect();
@@ -101,7 +105,7 @@ impl Scenario {
     }
 
     /// Those of `levers` that change something where `service` is called: among one server there is no choice.
-    fn useful(&self, levers: Vec<Lever>, service: &str) -> Vec<Lever> {
+    fn useful(&self, levers: Vec<CandidateChange>, service: &str) -> Vec<CandidateChange> {
         let is_alone = self.services.get(service).is_some_and(|service| {
             !self.is_scaled(service) && service.all_groups().iter().map(|group| group.replicas).sum::<u32>() <= 1
         });
@@ -109,7 +113,7 @@ impl Scenario {
     }
 
     /// From a minute before traffic rises until it has fallen again, but for a twentieth of the rise, if it does not begin so.
-    fn rush(&self) -> Option<(Span, Span)> {
+    fn rush(&self) -> Option<(SimDuration, SimDuration)> {
         let step = self.step();
         let profiles = || self.workloads.values().filter_map(|workload| workload.rate.as_ref());
         let rate = |at: u64| profiles().map(|profile| profile.rate_at(Time::ZERO + step * at)).sum::<f64>();
@@ -117,8 +121,8 @@ impl Scenario {
         let (least, most) = (rates.iter().copied().fold(f64::MAX, f64::min), rates.iter().copied().fold(0.0, f64::max));
         let busy = |rate: &f64| *rate > least + (most - least) / 20.0;
         let (first, last) = (rates.iter().position(busy)?, rates.iter().rposition(busy)?);
-        let from = (step * first as u64).saturating_sub(Span::from_secs(60));
-        (from > Span::ZERO).then(|| (from, step * (last as u64 + 1)))
+        let from = (step * first as u64).saturating_sub(SimDuration::from_secs(60));
+        (from > SimDuration::ZERO).then(|| (from, step * (last as u64 + 1)))
     }
 }
 

@@ -30,11 +30,11 @@ use models::service::{Discipline, Memory, Shedding};
 use models::traffic::{Arrivals, Clients, Profile, Users, Visit};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use sim_core::strategy::Lever;
-use sim_core::{Keys, Ratio, Span};
+use sim_core::strategy::CandidateChange;
+use sim_core::{Keys, Ratio, SimDuration};
 
 pub use actions::Action;
-pub use chaos::{Fault, SteadyState, Strike, Target};
+pub use chaos::{Fault, InjectionSpec, SteadyState, Target};
 pub use cluster::{Cluster, ControlPlane, Neighbour, NodePool, Pod, PoolScale, Probes, Reserved, Scope, Spot, Spread};
 pub use derived::{by_name, split_reference};
 pub use expect::{Bound, During, Expect, LIMIT_DEFAULT};
@@ -55,10 +55,10 @@ pub struct Scenario {
     #[serde(default)]
     pub description: String,
     /// How much virtual time one replication covers.
-    pub duration: Span,
+    pub duration: SimDuration,
     /// Time at the start that no figure includes, while the system fills up. Default none.
     #[serde(default)]
-    pub warm_up: Span,
+    pub warm_up: SimDuration,
     /// The root of all chance. Default 1.
     #[serde(default = "one::<u64>")]
     pub seed: u64,
@@ -66,7 +66,7 @@ pub struct Scenario {
     #[serde(default = "one::<u32>")]
     pub replications: u32,
     /// Step of all series, and how often gauges are read. Default about 1/300 of the duration, rounded.
-    pub sample_every: Option<Span>,
+    pub sample_every: Option<SimDuration>,
     /// Where things can be. Default one nameless region, with no distances at all.
     #[serde(default)]
     pub regions: IndexMap<String, Region>,
@@ -177,9 +177,9 @@ pub struct Service {
     pub shedding: Option<Shedding>,
     /// When those whom a server turns away are told to come back (Retry-After); retries keep to it. Default it is not said.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub retry_after: Option<Span>,
+    pub retry_after: Option<SimDuration>,
     /// Added to a request's work for each request already in service on the replica. Default none.
-    pub contention: Span,
+    pub contention: SimDuration,
     /// Connections that a replica can have, of clients who stay and of requests in hand (files, threads); more are refused.
     /// Default any number.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -234,7 +234,7 @@ impl Default for Service {
             discipline: Discipline::Fifo,
             shedding: None,
             retry_after: None,
-            contention: Span::ZERO,
+            contention: SimDuration::ZERO,
             connections: None,
             memory: None,
             error_rate: Ratio::ZERO,
@@ -257,33 +257,39 @@ impl Default for Service {
 
 impl Service {
     /// Changes worth trying of what is no strategy.
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         let mut levers = Vec::new();
         if self.workers.is_none() {
-            levers.push(Lever::new("workers", 100, "at most 100 requests at once"));
+            levers.push(CandidateChange::new("workers", 100, "at most 100 requests at once"));
         } else {
             // A line longer than its customers' patience serves them all too late.
             let shorter = [20, 100].into_iter().filter(|queue| *queue < self.queue);
-            levers.extend(shorter.map(|queue| Lever::new("queue", queue, format!("a queue of {queue}"))));
+            levers.extend(shorter.map(|queue| CandidateChange::new("queue", queue, format!("a queue of {queue}"))));
             if self.discipline == Discipline::Fifo {
-                levers.push(Lever::new("discipline", "Lifo", "newest first"));
+                levers.push(CandidateChange::new("discipline", "Lifo", "newest first"));
             }
             if self.shedding.is_none() {
-                levers.push(Lever::new("shedding", "CoDel()", "turning some away when there is always a line"));
+                levers.push(CandidateChange::new(
+                    "shedding",
+                    "CoDel()",
+                    "turning some away when there is always a line",
+                ));
             }
         }
         if let Some(maxconn) = self.proxy.and_then(|proxy| proxy.maxconn) {
             let more = maxconn.saturating_mul(2);
-            levers.push(Lever::new("proxy.maxconn", more, format!("{more} requests at once to each server")));
+            levers.push(CandidateChange::new("proxy.maxconn", more, format!("{more} requests at once to each server")));
         }
         let health = match &self.health {
-            None => Lever::new("health", "(max_fails: 3)", "failing servers left alone for 10s"),
-            Some(_) => Lever::new("health", "None", "failing servers not left alone"),
+            None => CandidateChange::new("health", "(max_fails: 3)", "failing servers left alone for 10s"),
+            Some(_) => CandidateChange::new("health", "None", "failing servers not left alone"),
         };
         levers.push(health.of_choice());
         if self.autoscaler.limits().is_none() {
             let more = |replicas: u32| replicas.saturating_add(replicas.div_ceil(2));
-            let lever = |path: &str, replicas| Lever::new(path, more(replicas), format!("{} servers", more(replicas)));
+            let lever = |path: &str, replicas| {
+                CandidateChange::new(path, more(replicas), format!("{} servers", more(replicas)))
+            };
             levers.extend(self.replicas.map(|replicas| lever("replicas", replicas)));
             let groups = self.groups.iter().enumerate();
             levers.extend(groups.map(|(at, group)| lever(&format!("groups[{at}].replicas"), group.replicas)));
@@ -291,7 +297,7 @@ impl Service {
             levers.extend(self.replicas.filter(|_| self.pod.cpu.is_some()).map(|replicas| {
                 let most = replicas.saturating_mul(2);
                 let scaled = format!("Hpa(min: {replicas}, max: {most}, cpu: \"70%\")");
-                Lever::new("autoscaler", scaled, format!("an autoscaler, up to {most} servers"))
+                CandidateChange::new("autoscaler", scaled, format!("an autoscaler, up to {most} servers"))
             }));
         }
         levers
@@ -377,3 +383,7 @@ pub struct Workload {
     /// What surrounds each request, outermost first. Default nothing.
     pub policies: Vec<CallPolicy>,
 }
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `InjectionSpec`")]
+pub use self::InjectionSpec as Strike;

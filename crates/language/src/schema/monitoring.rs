@@ -7,8 +7,8 @@ use monitoring::sampling::Tracing;
 use monitoring::slo::{self, Indicator, Objective};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::strategy::Lever;
-use sim_core::{Ratio, Span};
+use sim_core::strategy::CandidateChange;
+use sim_core::{Ratio, SimDuration};
 
 /// What watches the system: Prometheus and Alertmanager, by their own files.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -27,13 +27,13 @@ pub struct Monitoring {
     /// Queries whose values are watched for what is unusual, each with the name of its alert. Default none.
     pub anomalies: IndexMap<String, Anomaly>,
     /// How often metrics are scraped. Default 15s.
-    pub scrape_interval: Span,
+    pub scrape_interval: SimDuration,
     /// How long after a scrape rules see what it has found. Default 0s.
-    pub scrape_delay: Span,
+    pub scrape_delay: SimDuration,
     /// The share of scrapes that get lost by chance, each as if its target were down. Default 0%.
     pub scrapes_lost: Ratio,
     /// How often rules are looked at that do not say so themselves. Default 15s.
-    pub evaluation_interval: Span,
+    pub evaluation_interval: SimDuration,
     /// Which requests leave a trace. Default none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tracing: Option<Tracing>,
@@ -44,9 +44,10 @@ pub struct Monitoring {
 
 impl Monitoring {
     /// Changes worth trying. Customers notice none of them: they are for a goal that somebody names.
-    pub(super) fn levers(&self) -> Vec<Lever> {
+    pub(super) fn levers(&self) -> Vec<CandidateChange> {
         let tails = self.tracing.iter().filter_map(|tracing| tracing.tail.as_ref());
-        let room = |traces| Lever::new("tracing.tail.num_traces", traces, format!("room for {traces} traces"));
+        let room =
+            |traces| CandidateChange::new("tracing.tail.num_traces", traces, format!("room for {traces} traces"));
         tails.map(|tail| room(tail.num_traces.saturating_mul(2))).collect()
     }
 }
@@ -59,9 +60,9 @@ pub struct Silence {
     pub matchers: String,
     /// When it begins. Default 0s.
     #[serde(default)]
-    pub at: Span,
+    pub at: SimDuration,
     /// How long it lasts.
-    pub lasts: Span,
+    pub lasts: SimDuration,
 }
 
 /// What a service does with the trace that a request belongs to.
@@ -94,10 +95,10 @@ pub struct Slo {
     /// How soon an answer has to come: then the objective is about answers that are late, and not about failures. One of the bounds
     /// by which latencies are counted, 1ms to 2min. Default none.
     #[serde(default)]
-    pub within: Option<Span>,
+    pub within: Option<SimDuration>,
     /// Over how long. Default 30d.
     #[serde(default = "thirty_days")]
-    pub period: Span,
+    pub period: SimDuration,
     /// Whose rules say how fast the rest may be used up. Default Workbook.
     #[serde(default)]
     pub alerts: BurnRates,
@@ -113,8 +114,8 @@ pub enum BurnRates {
     Pyrra,
 }
 
-fn thirty_days() -> Span {
-    Span::from_secs(30 * 86_400)
+fn thirty_days() -> SimDuration {
+    SimDuration::from_secs(30 * 86_400)
 }
 
 impl Slo {
@@ -160,7 +161,7 @@ pub struct Anomaly {
     pub threshold: f64,
     /// How long it says nothing more then: what is unusual stays so for a while. Default 1h.
     #[serde(default = "hour")]
-    pub silence: Span,
+    pub silence: SimDuration,
 }
 
 fn z_score() -> Detector {
@@ -171,14 +172,14 @@ fn five() -> f64 {
     5.0
 }
 
-fn hour() -> Span {
-    Span::from_secs(3_600)
+fn hour() -> SimDuration {
+    SimDuration::from_secs(3_600)
 }
 
 impl Default for Monitoring {
     fn default() -> Monitoring {
         // As the file says that Prometheus comes with.
-        let usual = Span::from_secs(15);
+        let usual = SimDuration::from_secs(15);
         Monitoring {
             rules: Vec::new(),
             alertmanager: None,
@@ -186,7 +187,7 @@ impl Default for Monitoring {
             slos: IndexMap::new(),
             anomalies: IndexMap::new(),
             scrape_interval: usual,
-            scrape_delay: Span::ZERO,
+            scrape_delay: SimDuration::ZERO,
             scrapes_lost: Ratio::ZERO,
             evaluation_interval: usual,
             tracing: None,

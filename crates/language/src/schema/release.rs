@@ -6,7 +6,7 @@ use models::component::Migration;
 use models::rollout::Rollout;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Distribution, Ratio, Span};
+use sim_core::{Distribution, Ratio, SimDuration};
 
 use super::{Scenario, Service, one};
 
@@ -15,7 +15,7 @@ use super::{Scenario, Service, one};
 #[serde(deny_unknown_fields)]
 pub enum When {
     /// So long after the beginning.
-    At(Span),
+    At(SimDuration),
 }
 
 /// A new version of a service.
@@ -31,7 +31,7 @@ pub struct Release {
     /// How it goes from the old version to this one. Default as the service says.
     pub rollout: Option<Rollout>,
     /// An answer later than this harms who asked. Default only failures do.
-    pub slow: Option<Span>,
+    pub slow: Option<SimDuration>,
 }
 
 /// A version, as far as it differs from the one that the service describes. A name alone goes back to the version

@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, Span};
+use sim_core::{Ratio, SimDuration};
 
 /// What a search may do to the system.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -15,15 +15,15 @@ pub struct Search {
     /// How many faults a run has at most. Default 3.
     pub at_most: u32,
     /// From when faults strike, and when all are over. Default from a tenth to three quarters of what is measured.
-    pub between: Option<(Span, Span)>,
+    pub between: Option<(SimDuration, SimDuration)>,
     /// How long a fault lasts at most. Default 2min.
-    pub lasts: Span,
+    pub lasts: SimDuration,
     /// The largest share that a fault takes: of pods, answers, messages or cores. Default 50%.
     pub share: Ratio,
     /// How many times as long work takes at most. Default 10.
     pub slowdown: u32,
     /// The most that is added to a message's time. Default 1s.
-    pub delay: Span,
+    pub delay: SimDuration,
 }
 
 impl Default for Search {
@@ -33,10 +33,10 @@ impl Default for Search {
             targets: Vec::new(),
             at_most: 3,
             between: None,
-            lasts: Span::from_secs(120),
+            lasts: SimDuration::from_secs(120),
             share: "50%".parse().expect("this is a share"),
             slowdown: 10,
-            delay: Span::from_secs(1),
+            delay: SimDuration::from_secs(1),
         }
     }
 }

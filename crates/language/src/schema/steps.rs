@@ -4,8 +4,8 @@ use models::outcome::Outcome;
 use models::policy::CallPolicy;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::strategy::Lever;
-use sim_core::{Distribution, Keys, Ratio, Span};
+use sim_core::strategy::CandidateChange;
+use sim_core::{Distribution, Keys, Ratio, SimDuration};
 
 use super::one;
 use crate::text;
@@ -130,11 +130,13 @@ impl Key {
 }
 
 /// Changes worth trying around a call, or a customer's request, whose answer is good `within` a time.
-pub(super) fn around(policies: &[CallPolicy], within: Span) -> Vec<Lever> {
+pub(super) fn around(policies: &[CallPolicy], within: SimDuration) -> Vec<CandidateChange> {
     let again = || {
-        let elsewhere = Lever::new("policies", "[Retry(attempts: 2, elsewhere: true)]", "one retry, by another server");
-        let patient = Lever::new("policies", format!("[Timeout(\"{within}\")]"), format!("giving up after {within}"));
-        [elsewhere.of_choice(), Lever::new("policies", "[Retry(attempts: 2)]", "one retry"), patient]
+        let elsewhere =
+            CandidateChange::new("policies", "[Retry(attempts: 2, elsewhere: true)]", "one retry, by another server");
+        let patient =
+            CandidateChange::new("policies", format!("[Timeout(\"{within}\")]"), format!("giving up after {within}"));
+        [elsewhere.of_choice(), CandidateChange::new("policies", "[Retry(attempts: 2)]", "one retry"), patient]
     };
     let own = policies
         .iter()
@@ -144,9 +146,9 @@ pub(super) fn around(policies: &[CallPolicy], within: Span) -> Vec<Lever> {
 }
 
 /// Layers worth trying outside of the `policies` of a call, by a server with so many `workers`, where none is of their kind.
-pub(super) fn more_around(policies: &[CallPolicy], workers: Option<u32>) -> Vec<Lever> {
+pub(super) fn more_around(policies: &[CallPolicy], workers: Option<u32>) -> Vec<CandidateChange> {
     let inner: String = policies.iter().map(|policy| format!(", {}", text::inline(policy))).collect();
-    let with = |layer: &str, about: &str| Lever::new("policies", format!("[{layer}{inner}]"), about);
+    let with = |layer: &str, about: &str| CandidateChange::new("policies", format!("[{layer}{inner}]"), about);
     let lacks = |kind: fn(&CallPolicy) -> bool| !policies.iter().any(kind);
     let mut levers = Vec::new();
     if lacks(|policy| matches!(policy, CallPolicy::CircuitBreaker(_))) {

@@ -6,7 +6,7 @@ use models::policy::CallPolicy;
 
 use super::{Check, validate};
 use crate::layout::each_call;
-use crate::schema::{Scenario, Strike};
+use crate::schema::{InjectionSpec, Scenario};
 use crate::text::{Code, Path, Segment};
 
 /// Settings of a service that its servers take in while they run.
@@ -14,7 +14,7 @@ const OF_SERVICES: [&str; 5] = ["workers", "queue", "shedding", "balancer", "aut
 
 impl Check<'_> {
     /// Whether there is what a fault or an action names.
-    pub(super) fn names(&mut self, path: &str, strike: &Strike<'_>) {
+    pub(super) fn names(&mut self, path: &str, strike: &InjectionSpec<'_>) {
         match strike.what.names() {
             Named::Nothing => {}
             Named::Release(name) => self.deploy(path, &strike.path, strike.when, name),

@@ -8,7 +8,7 @@
 use models::policy::CallPolicy;
 use models::rollout::analysis::Demand;
 use models::traffic::Arrivals;
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use super::Check;
 use crate::schema::{Scenario, Step, Workload};
@@ -49,10 +49,10 @@ fn starves(demand: &Demand, rate: f64) -> bool {
 }
 
 /// How long an interval has to be so that hardly any brings too few.
-fn interval_enough(demand: &Demand, rate: f64) -> Span {
+fn interval_enough(demand: &Demand, rate: f64) -> SimDuration {
     // The mean whose lower end, three standard deviations below it, is what is needed.
     let root = (3.0 + (9.0 + 4.0 * demand.requests as f64).sqrt()) / 2.0;
-    Span::from_secs((demand.interval.as_secs_f64() * root * root / expected(demand, rate)).ceil() as u64)
+    SimDuration::from_secs((demand.interval.as_secs_f64() * root * root / expected(demand, rate)).ceil() as u64)
 }
 
 fn problem(demand: &Demand, path: &str, rate: f64) -> Problem {

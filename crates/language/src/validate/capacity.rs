@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use indexmap::IndexSet;
 use models::traffic::Arrivals;
-use sim_core::{Distribution, Span, Time};
+use sim_core::{Distribution, SimDuration, Time};
 
 use super::analyses::rounded;
 use super::cycles::{Endpoint, calls};
@@ -32,7 +32,7 @@ const UTILISATION_GOOD: f64 = 0.8;
 pub fn overloads(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     let order = callees_first(scenario);
     let piece = scenario.duration / PIECES;
-    let mut worst = vec![(Span::ZERO, Load::default()); scenario.services.len()];
+    let mut worst = vec![(SimDuration::ZERO, Load::default()); scenario.services.len()];
     let mut before = Vec::new();
     for begin in (0..PIECES).map(|index| piece * index) {
         let rates: Vec<f64> = scenario.workloads.values().map(|workload| workload.rate_from(begin, piece)).collect();
@@ -55,11 +55,11 @@ pub fn overloads(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     overloaded.map(|((name, service), (begin, load))| warning(name, service, begin, load)).collect()
 }
 
-fn warning(name: &str, service: &Service, begin: Span, load: Load) -> Problem {
+fn warning(name: &str, service: &Service, begin: SimDuration, load: Load) -> Problem {
     // Nobody reads the milliseconds of minutes.
-    let grain = if begin < Span::from_secs(60) { 1 } else { 1_000_000_000 };
-    let shown = Span::from_nanos(begin.as_nanos() / grain * grain);
-    let when = if begin == Span::ZERO { String::new() } else { format!(" at {shown}") };
+    let grain = if begin < SimDuration::from_secs(60) { 1 } else { 1_000_000_000 };
+    let shown = SimDuration::from_nanos(begin.as_nanos() / grain * grain);
+    let when = if begin == SimDuration::ZERO { String::new() } else { format!(" at {shown}") };
     let (asked, can) = (rounded(load.asked), rounded(load.asked / load.utilisation));
     let message = format!("{name} can do {can}/s and is asked {asked}/s{when}");
     let replicas = f64::from(replicas_max(service));
@@ -74,7 +74,7 @@ fn warning(name: &str, service: &Service, begin: Span, load: Load) -> Problem {
 
 impl Workload {
     /// Requests a second on average over a piece of the run, as far as they are known.
-    fn rate_from(&self, begin: Span, length: Span) -> f64 {
+    fn rate_from(&self, begin: SimDuration, length: SimDuration) -> f64 {
         let begin = Time::ZERO + begin;
         let each = self.visit.as_ref().map_or(1.0, |visit| visit.requests);
         match (&self.arrivals, &self.rate) {

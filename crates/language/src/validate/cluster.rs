@@ -4,7 +4,7 @@ use models::amount::Amount;
 use models::pod::budget::DisruptionBudget;
 use models::pod::probe::{ProbeKind, ProbeSettings};
 use models::raft::Settings as RaftSettings;
-use sim_core::{Cores, Span};
+use sim_core::{Cores, SimDuration};
 
 use super::Check;
 use crate::schema::{Cluster, ControlPlane, Pod, RaftGroup, Service};
@@ -15,9 +15,9 @@ const DEPLOYMENTS_MAX: usize = 10_000;
 /// Members that agree. Nobody has more, since each makes decisions slower.
 const MEMBERS_MAX: u32 = 9;
 /// Time without a leader that members bear; etcd's limit.
-const ELECTION_MAX: Span = Span::from_secs(50);
+const ELECTION_MAX: SimDuration = SimDuration::from_secs(50);
 /// Between two heartbeats of a leader: more of them make runs slow and show nothing new.
-const HEARTBEAT_MIN: Span = Span::from_millis(10);
+const HEARTBEAT_MIN: SimDuration = SimDuration::from_millis(10);
 /// How often anything periodic may happen in a run.
 const ROUNDS_MAX: u64 = 10_000_000;
 /// Readings of a pod on their way to the autoscalers.
@@ -54,7 +54,7 @@ impl Check<'_> {
         }
         self.distribution("cluster.endpoint_lag", &cluster.endpoint_lag);
         let metrics = cluster.metrics;
-        if metrics.every == Span::ZERO {
+        if metrics.every == SimDuration::ZERO {
             self.invalid("cluster.metrics.every", "readings need time between them");
         } else if metrics.every >= self.scenario.duration
             && self.scenario.services.values().any(|one| self.scenario.is_scaled(one))
@@ -110,7 +110,7 @@ impl Check<'_> {
             let message = format!("up to {longest} without a leader is more than the {ELECTION_MAX} that etcd allows");
             self.invalid(&format!("{at}.election_timeout"), message);
         }
-        if Span::ZERO < group.raft.heartbeat && group.raft.heartbeat < HEARTBEAT_MIN {
+        if SimDuration::ZERO < group.raft.heartbeat && group.raft.heartbeat < HEARTBEAT_MIN {
             let message =
                 format!("{} is less than the {HEARTBEAT_MIN} that disks and networks need", group.raft.heartbeat);
             self.invalid(&format!("{at}.heartbeat"), message);
@@ -118,13 +118,13 @@ impl Check<'_> {
     }
 
     /// Whether something does not happen too often; a period of zero is somebody else's complaint.
-    pub(super) fn period(&mut self, path: &str, period: Span) -> bool {
+    pub(super) fn period(&mut self, path: &str, period: SimDuration) -> bool {
         // Where nothing of a cluster can change, none of it happens at all.
-        period == Span::ZERO || !self.scenario.has_cluster() || self.rounds(path, period)
+        period == SimDuration::ZERO || !self.scenario.has_cluster() || self.rounds(path, period)
     }
 
     /// Whether what comes each `period` comes a bearable number of times.
-    pub(super) fn rounds(&mut self, path: &str, period: Span) -> bool {
+    pub(super) fn rounds(&mut self, path: &str, period: SimDuration) -> bool {
         let rounds = self.scenario.duration.as_nanos() / period.as_nanos().max(1);
         let is_rare = rounds <= ROUNDS_MAX;
         if !is_rare {

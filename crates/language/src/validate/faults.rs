@@ -2,11 +2,11 @@
 
 use models::chaos::{Disruption, Hits, Schedule, Trigger};
 use models::policy::CallPolicy;
-use sim_core::{Ratio, Span};
+use sim_core::{Ratio, SimDuration};
 
 use super::Check;
 use crate::layout::each_call;
-use crate::schema::{Fault, SteadyState, Strike, Target};
+use crate::schema::{Fault, InjectionSpec, SteadyState, Target};
 use crate::text::Code;
 
 // Backstops against typing errors.
@@ -58,7 +58,7 @@ impl Check<'_> {
     }
 
     /// Whether it is known when something happens and what it hits.
-    fn strike(&mut self, strike: &Strike<'_>) {
+    fn strike(&mut self, strike: &InjectionSpec<'_>) {
         let path = &strike.path;
         if let Some(distribution) = strike.what.distribution() {
             self.recorded(&format!("{path}.{}.delay", strike.field), distribution);
@@ -88,7 +88,7 @@ impl Check<'_> {
         let lasts = format!("{path}.lasts");
         match (strike.what.at_once(), strike.lasts) {
             (Some(why), Some(_)) => self.invalid(&lasts, why),
-            (None, Some(Span::ZERO)) => {
+            (None, Some(SimDuration::ZERO)) => {
                 self.invalid(&lasts, "what lasts no time does nothing; leave this out if it is never healed");
             }
             _ => {}
@@ -112,7 +112,7 @@ impl Check<'_> {
     }
 
     /// Whether a fault can act on what it is pointed at.
-    fn kind(&mut self, strike: &Strike<'_>, hits: Hits) {
+    fn kind(&mut self, strike: &InjectionSpec<'_>, hits: Hits) {
         let (path, name) = (&strike.path, strike.kind);
         let (target, from) = (format!("{path}.target"), format!("{path}.from"));
         let messages = matches!(hits, Hits::Messages | Hits::Calls);
@@ -173,7 +173,7 @@ impl Check<'_> {
     }
 
     /// Whether there are the members that a fault is about: those of the target's component, or of the control plane.
-    fn members(&mut self, strike: &Strike<'_>) {
+    fn members(&mut self, strike: &InjectionSpec<'_>) {
         let (path, name) = (&strike.path, strike.kind);
         let target = format!("{path}.target");
         let (whose, group) = match &strike.target.component {
@@ -211,7 +211,7 @@ impl Check<'_> {
     pub(super) fn often(&mut self, path: &str, schedule: &Schedule) {
         let Some(interval) = schedule.interval() else { return };
         let strikes = self.scenario.duration.as_nanos() / interval.as_nanos().max(1);
-        if interval > Span::ZERO && strikes > STRIKES_MAX {
+        if interval > SimDuration::ZERO && strikes > STRIKES_MAX {
             self.invalid(path, format!("{strikes} strikes are more than {STRIKES_MAX}"));
         }
     }
@@ -288,7 +288,9 @@ impl Check<'_> {
                 }
                 let duration = self.scenario.duration;
                 match check.window {
-                    Some(Span::ZERO) => self.invalid(&format!("{path}.window"), "nothing ends in a window of no time"),
+                    Some(SimDuration::ZERO) => {
+                        self.invalid(&format!("{path}.window"), "nothing ends in a window of no time")
+                    }
                     Some(window) if window > duration => {
                         self.invalid(&format!("{path}.window"), format!("{window} is longer than the run, {duration}"));
                     }

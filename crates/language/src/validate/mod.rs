@@ -33,7 +33,7 @@ use models::scale::Autoscaler;
 use monitoring::alertmanager::Matchers;
 use monitoring::promql::Query;
 use sim_core::dist::Distribution;
-use sim_core::{Ratio, Span};
+use sim_core::{Ratio, SimDuration};
 
 use crate::bundles;
 use crate::inputs::Inputs;
@@ -136,7 +136,7 @@ impl Check<'_> {
 
     fn run(&mut self) {
         let scenario = self.scenario;
-        if scenario.duration == Span::ZERO {
+        if scenario.duration == SimDuration::ZERO {
             self.invalid("duration", "a run of no time shows nothing");
         } else if scenario.warm_up >= scenario.duration {
             let (warm_up, duration) = (scenario.warm_up, scenario.duration);
@@ -180,7 +180,7 @@ impl Check<'_> {
         let (step, of) = (scenario.step(), scenario.workloads.len() + scenario.regions.len() + scenario.services.len());
         let steps = scenario.duration.as_nanos() / step.as_nanos().max(1);
         let most = STEPS_MAX.min(POINTS_MAX / of.max(1) as u64);
-        if step == Span::ZERO || steps > most {
+        if step == SimDuration::ZERO || steps > most {
             let path = if scenario.sample_every.is_some() { "sample_every" } else { "duration" };
             self.invalid(path, format!("a sample each {step} would make {steps} steps; at most {most} are kept here"));
         } else if steps * of.max(1) as u64 * u64::from(scenario.replications) > POINTS_TOTAL_MAX {
@@ -467,7 +467,7 @@ impl Check<'_> {
             let path = format!("monitoring.slos.{}", key(name));
             let named = if slo.service.is_some() { format!("{path}.service") } else { path.clone() };
             self.named_service(&named, slo.service(name));
-            let bounds = BOUNDS_MILLIS.map(Span::from_millis);
+            let bounds = BOUNDS_MILLIS.map(SimDuration::from_millis);
             if within.is_some_and(|within| !bounds.contains(&within)) {
                 let bounds = bounds.map(|bound| bound.to_string()).join(", ");
                 self.invalid(&format!("{path}.within"), format!("latencies are counted by these bounds: {bounds}"));
@@ -478,7 +478,7 @@ impl Check<'_> {
                     "more than 0% and less than 100%: something may always fail",
                 );
             }
-            if *period < Span::from_secs(86_400) {
+            if *period < SimDuration::from_secs(86_400) {
                 self.invalid(&format!("{path}.period"), "windows of days look back on it; at least 1d");
             }
         }
@@ -493,7 +493,7 @@ impl Check<'_> {
             }
         }
         for (field, interval) in [("scrape_interval", scrape_interval), ("evaluation_interval", evaluation_interval)] {
-            if *interval < Span::from_secs(1) {
+            if *interval < SimDuration::from_secs(1) {
                 self.invalid(&format!("monitoring.{field}"), format!("{interval} is too short; at least 1s"));
             }
         }
@@ -518,7 +518,7 @@ impl Check<'_> {
             } else if let Err(wrong) = silence.matchers.parse::<Matchers>() {
                 self.invalid(&path("matchers"), wrong);
             }
-            if silence.lasts == Span::ZERO {
+            if silence.lasts == SimDuration::ZERO {
                 self.invalid(&path("lasts"), "in no time nothing is silenced");
             }
         }

@@ -1,7 +1,7 @@
 //! Whether the bounds of a search name what there is, and leave room for a fault.
 
 use models::chaos::Disruption;
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use super::Check;
 
@@ -21,7 +21,7 @@ impl Check<'_> {
                 self.unknown(&format!("search.targets[{index}]"), "service or component", name, parts());
             }
         }
-        let second = Span::from_secs(1);
+        let second = SimDuration::from_secs(1);
         let demands = [
             ("at_most", (1..=20).contains(&search.at_most), "from 1 to 20 faults"),
             ("between", search.between.is_none_or(|(from, until)| from + second <= until), "1s apart at least"),

@@ -13,7 +13,7 @@ use dyn_deserialize::Dynamic;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_saphyr::Spanned;
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use super::{Labels, Matchers};
 use crate::matcher::{Comparison, Matcher};
@@ -24,7 +24,7 @@ use crate::rules::{Duration, Problem};
 pub struct Config {
     /// What the file says and nobody follows here.
     pub left_out: Vec<String>,
-    pub(super) resolve_timeout: Span,
+    pub(super) resolve_timeout: SimDuration,
     /// The root first; others are known by their place.
     pub(super) routes: Vec<Route>,
     pub(super) inhibitions: Vec<Inhibition>,
@@ -41,9 +41,9 @@ pub(super) struct Route {
     pub(super) receiver: String,
     /// Everything if it is `None`.
     group_by: Option<BTreeSet<String>>,
-    pub(super) group_wait: Span,
-    pub(super) group_interval: Span,
-    pub(super) repeat_interval: Span,
+    pub(super) group_wait: SimDuration,
+    pub(super) group_interval: SimDuration,
+    pub(super) repeat_interval: SimDuration,
 }
 
 /// While an alert fires that matches `source`, those that match `target` are muted if the labels of `equal` are the same.
@@ -97,9 +97,9 @@ impl FromStr for Config {
             children: Vec::new(),
             receiver: String::new(),
             group_by: Some(BTreeSet::new()),
-            group_wait: Span::from_secs(30),
-            group_interval: Span::from_secs(5 * 60),
-            repeat_interval: Span::from_secs(4 * 3600),
+            group_wait: SimDuration::from_secs(30),
+            group_interval: SimDuration::from_secs(5 * 60),
+            repeat_interval: SimDuration::from_secs(4 * 3600),
         };
         config.add(&file.route, &defaults)?;
         Ok(config)
@@ -198,7 +198,7 @@ struct Global {
 
 impl Default for Global {
     fn default() -> Global {
-        Global { resolve_timeout: Duration(Span::from_secs(5 * 60)) }
+        Global { resolve_timeout: Duration(SimDuration::from_secs(5 * 60)) }
     }
 }
 
@@ -235,7 +235,7 @@ impl Node {
             group_interval: self.group_interval.map_or(parent.group_interval, |interval| interval.0),
             repeat_interval: self.repeat_interval.map_or(parent.repeat_interval, |interval| interval.0),
         };
-        if [route.group_interval, route.repeat_interval].contains(&Span::ZERO) {
+        if [route.group_interval, route.repeat_interval].contains(&SimDuration::ZERO) {
             return Err("group_interval and repeat_interval cannot be 0".to_owned());
         }
         Ok(route)
@@ -377,8 +377,11 @@ time_intervals:
         let [pager] = config.routes_of(&db)[..] else { panic!("one route") };
         let pager = &config.routes[pager];
         assert_eq!((pager.receiver.as_str(), pager.group(&db)), ("pager", db.clone()));
-        assert_eq!(pager.group_wait, Span::from_secs(90));
-        assert_eq!((pager.group_interval, pager.repeat_interval), (Span::from_secs(300), Span::from_secs(3 * 3600)));
+        assert_eq!(pager.group_wait, SimDuration::from_secs(90));
+        assert_eq!(
+            (pager.group_interval, pager.repeat_interval),
+            (SimDuration::from_secs(300), SimDuration::from_secs(3 * 3600))
+        );
         let other = labels(&[("alertname", "Down"), ("team", "web")]);
         assert_eq!(config.receivers_of(&other), ["mails"]);
         assert_eq!(config.routes[0].group(&other), labels(&[("alertname", "Down")]));

@@ -14,7 +14,7 @@ mod matchers;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 pub use config::Config;
 pub use matchers::Matchers;
@@ -31,7 +31,7 @@ pub struct Alertmanager {
     silences: Vec<Silence>,
     groups: BTreeMap<GroupKey, Group>,
     /// What each group has last told by each channel of its receiver.
-    told: BTreeMap<(GroupKey, usize), Told>,
+    told: BTreeMap<(GroupKey, usize), SentNotification>,
 }
 
 /// An alert as it is posted.
@@ -92,7 +92,7 @@ struct Group {
 }
 
 #[derive(Clone, Debug)]
-struct Told {
+struct SentNotification {
     at: Time,
     firing: BTreeSet<Labels>,
     resolved: BTreeSet<Labels>,
@@ -171,7 +171,7 @@ impl Alertmanager {
         let heard = |alerts: BTreeSet<Labels>| -> BTreeSet<Labels> {
             alerts.into_iter().filter(|labels| !self.is_muted(labels, now)).collect()
         };
-        let news = Told { at: now, firing: heard(firing), resolved: heard(resolved) };
+        let news = SentNotification { at: now, firing: heard(firing), resolved: heard(resolved) };
         if news.firing.is_empty() && news.resolved.is_empty() {
             return;
         }
@@ -238,9 +238,14 @@ impl Activity {
     }
 }
 
-impl Told {
+impl SentNotification {
     /// Whether a channel that was last told `before` has to hear this.
-    fn is_worth_telling(&self, before: Option<&Told>, sends_resolved: bool, repeat_interval: Span) -> bool {
+    fn is_worth_telling(
+        &self,
+        before: Option<&SentNotification>,
+        sends_resolved: bool,
+        repeat_interval: SimDuration,
+    ) -> bool {
         let Some(before) = before else {
             return !self.firing.is_empty();
         };
@@ -257,7 +262,7 @@ impl Told {
 mod tests {
     use super::*;
 
-    const MINUTE: Span = Span::from_secs(60);
+    const MINUTE: SimDuration = SimDuration::from_secs(60);
 
     fn at(minutes: u64) -> Time {
         Time::ZERO + MINUTE * minutes

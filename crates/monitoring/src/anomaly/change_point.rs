@@ -7,7 +7,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Span;
+use sim_core::SimDuration;
 use sim_core::stats::Welford;
 
 use super::{Detect, Settings, in_deviations, values_in};
@@ -20,14 +20,14 @@ const STEP_MAX: f64 = 10.0;
 #[serde(default, deny_unknown_fields)]
 pub struct ChangePoint {
     /// For how long it learns a new level. Default 10min.
-    pub window: Span,
+    pub window: SimDuration,
     /// The standard deviations by which each value may be off without counting: half of the shift that is looked for. Default 1.
     pub slack: f64,
 }
 
 impl Default for ChangePoint {
     fn default() -> ChangePoint {
-        ChangePoint { window: Span::from_secs(600), slack: 1.0 }
+        ChangePoint { window: SimDuration::from_secs(600), slack: 1.0 }
     }
 }
 
@@ -36,7 +36,7 @@ impl Settings for ChangePoint {
         if self.slack > 0.0 { Ok(()) } else { Err("slack: must be above 0, or chance alone adds up".to_owned()) }
     }
 
-    fn build(&self, every: Span) -> Box<dyn Detect> {
+    fn build(&self, every: SimDuration) -> Box<dyn Detect> {
         let learn = values_in(self.window, every) as u64;
         Box::new(Sums { learn, slack: self.slack, usual: Welford::default(), up: 0.0, down: 0.0 })
     }

@@ -6,7 +6,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use super::{Detect, Settings, in_deviations, values_in};
 
@@ -15,17 +15,17 @@ use super::{Detect, Settings, in_deviations, values_in};
 #[serde(default, deny_unknown_fields)]
 pub struct Ewma {
     /// How far back it looks: what is older than this counts for a seventh of the mean. Default 10min.
-    pub window: Span,
+    pub window: SimDuration,
 }
 
 impl Default for Ewma {
     fn default() -> Ewma {
-        Ewma { window: Span::from_secs(600) }
+        Ewma { window: SimDuration::from_secs(600) }
     }
 }
 
 impl Settings for Ewma {
-    fn build(&self, every: Span) -> Box<dyn Detect> {
+    fn build(&self, every: SimDuration) -> Box<dyn Detect> {
         Box::new(Average { length: values_in(self.window, every), seen: 0, mean: 0.0, variance: 0.0 })
     }
 }

@@ -7,7 +7,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, Span};
+use sim_core::{Ratio, SimDuration};
 
 use super::{Detect, Settings, in_deviations, values_in};
 
@@ -19,7 +19,7 @@ const NORMAL: f64 = 1.2533;
 #[serde(default, deny_unknown_fields)]
 pub struct HoltWinters {
     /// After how long all begins anew. Default 1d.
-    pub season: Span,
+    pub season: SimDuration,
     /// How much of the level the newest value makes. Default 10%.
     pub level: Ratio,
     /// How much of the trend it makes. Default 0.35%.
@@ -31,7 +31,7 @@ pub struct HoltWinters {
 impl Default for HoltWinters {
     fn default() -> HoltWinters {
         let [level, trend, seasonal] = [0.1, 0.0035, 0.1].map(Ratio::new);
-        HoltWinters { season: Span::from_secs(86_400), level, trend, seasonal }
+        HoltWinters { season: SimDuration::from_secs(86_400), level, trend, seasonal }
     }
 }
 
@@ -45,7 +45,7 @@ impl Settings for HoltWinters {
         Ok(())
     }
 
-    fn build(&self, every: Span) -> Box<dyn Detect> {
+    fn build(&self, every: SimDuration) -> Box<dyn Detect> {
         Box::new(Forecast {
             settings: self.clone(),
             length: values_in(self.season, every),

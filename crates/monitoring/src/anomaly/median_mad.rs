@@ -6,7 +6,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use super::recent::Recent;
 use super::{Detect, Settings, values_in};
@@ -19,17 +19,17 @@ const NORMAL: f64 = 1.4826;
 #[serde(default, deny_unknown_fields)]
 pub struct MedianMad {
     /// How far back it looks. Default 10min.
-    pub window: Span,
+    pub window: SimDuration,
 }
 
 impl Default for MedianMad {
     fn default() -> MedianMad {
-        MedianMad { window: Span::from_secs(600) }
+        MedianMad { window: SimDuration::from_secs(600) }
     }
 }
 
 impl Settings for MedianMad {
-    fn build(&self, every: Span) -> Box<dyn Detect> {
+    fn build(&self, every: SimDuration) -> Box<dyn Detect> {
         Box::new(Recent::new(values_in(self.window, every), |mut values| {
             let usual = median(&mut values);
             values.iter_mut().for_each(|value| *value = (*value - usual).abs());

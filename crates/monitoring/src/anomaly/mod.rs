@@ -18,7 +18,7 @@ mod z_score;
 use std::fmt::Debug;
 
 use dyn_clone::DynClone;
-use sim_core::{Span, Time, strategies};
+use sim_core::{SimDuration, Time, strategies};
 
 pub use change_point::ChangePoint;
 pub use ewma::Ewma;
@@ -52,7 +52,7 @@ pub trait Settings {
     }
 
     /// The running detector, for a series with a value `every` so often; the settings have been checked.
-    fn build(&self, every: Span) -> Box<dyn Detect>;
+    fn build(&self, every: SimDuration) -> Box<dyn Detect>;
 }
 
 /// Learns what is usual.
@@ -71,13 +71,13 @@ dyn_clone::clone_trait_object!(Detect);
 pub struct Watch {
     detector: Box<dyn Detect>,
     threshold: f64,
-    silence: Span,
+    silence: SimDuration,
     silent_until: Time,
 }
 
 impl Watch {
     /// Gives alarm at more than `threshold` usual deviations, and then not again for the time of `silence`.
-    pub fn new(detector: Box<dyn Detect>, threshold: f64, silence: Span) -> Watch {
+    pub fn new(detector: Box<dyn Detect>, threshold: f64, silence: SimDuration) -> Watch {
         Watch { detector, threshold, silence, silent_until: Time::ZERO }
     }
 
@@ -93,7 +93,7 @@ impl Watch {
 }
 
 /// How many values there are in a span of time; two are the least to learn from.
-fn values_in(span: Span, every: Span) -> usize {
+fn values_in(span: SimDuration, every: SimDuration) -> usize {
     (span.as_nanos() / every.as_nanos().max(1)).max(2) as usize
 }
 
@@ -106,10 +106,10 @@ fn in_deviations(distance: f64, usual: f64) -> f64 {
 mod tests {
     use super::*;
 
-    const SECOND: Span = Span::from_secs(1);
+    const SECOND: SimDuration = SimDuration::from_secs(1);
 
     fn all() -> [Detector; 5] {
-        let [window, season] = [20, 8].map(Span::from_secs);
+        let [window, season] = [20, 8].map(SimDuration::from_secs);
         [
             Detector::ZScore(ZScore { window }),
             Detector::Ewma(Ewma { window }),

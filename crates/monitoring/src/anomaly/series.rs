@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::{Detector, Watch};
 use crate::promql::{Query, Settings};
@@ -21,7 +21,7 @@ pub struct Anomalies {
     /// At how many usual deviations it gives alarm.
     pub threshold: f64,
     /// How long it says nothing more then.
-    pub silence: Span,
+    pub silence: SimDuration,
     watches: BTreeMap<Labels, Watch>,
     alerts: Vec<Alert>,
     trouble: Option<String>,
@@ -29,7 +29,7 @@ pub struct Anomalies {
 
 impl Anomalies {
     /// Detectors that have seen nothing yet.
-    pub fn new(name: String, query: Query, by: Detector, threshold: f64, silence: Span) -> Anomalies {
+    pub fn new(name: String, query: Query, by: Detector, threshold: f64, silence: SimDuration) -> Anomalies {
         Anomalies { name, query, by, threshold, silence, watches: BTreeMap::new(), alerts: Vec::new(), trouble: None }
     }
 

@@ -6,7 +6,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Span;
+use sim_core::SimDuration;
 use sim_core::stats::Welford;
 
 use super::recent::Recent;
@@ -17,17 +17,17 @@ use super::{Detect, Settings, values_in};
 #[serde(default, deny_unknown_fields)]
 pub struct ZScore {
     /// How far back it looks. Default 10min.
-    pub window: Span,
+    pub window: SimDuration,
 }
 
 impl Default for ZScore {
     fn default() -> ZScore {
-        ZScore { window: Span::from_secs(600) }
+        ZScore { window: SimDuration::from_secs(600) }
     }
 }
 
 impl Settings for ZScore {
-    fn build(&self, every: Span) -> Box<dyn Detect> {
+    fn build(&self, every: SimDuration) -> Box<dyn Detect> {
         Box::new(Recent::new(values_in(self.window, every), |values| {
             let usual: Welford = values.into_iter().collect();
             (usual.mean(), usual.variance().sqrt())

@@ -22,7 +22,7 @@ mod tests;
 use std::collections::BTreeSet;
 use std::fmt;
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use self::expression::{Expression, Selector};
 use crate::matcher::{Comparison, Matcher};
@@ -42,14 +42,14 @@ pub enum Windows {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Settings {
     /// How often rules are evaluated, and the step of subqueries that name none. Default 1min.
-    pub evaluation_interval: Span,
+    pub evaluation_interval: SimDuration,
     /// Which samples a window holds. Default: as in version 3.
     pub windows: Windows,
 }
 
 impl Default for Settings {
     fn default() -> Settings {
-        Settings { evaluation_interval: Span::from_secs(60), windows: Windows::default() }
+        Settings { evaluation_interval: SimDuration::from_secs(60), windows: Windows::default() }
     }
 }
 

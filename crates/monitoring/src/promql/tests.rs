@@ -1,12 +1,12 @@
 //! Expressions and their values, after Prometheus' own tests.
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::{Query, Settings, Windows, written};
 use crate::series::Store;
 
 fn minutes(minutes: u64) -> Time {
-    Time::ZERO + Span::from_secs(60 * minutes)
+    Time::ZERO + SimDuration::from_secs(60 * minutes)
 }
 
 /// A metric, its labels, and a sample a minute; `_` is none, `end` the end of the series.

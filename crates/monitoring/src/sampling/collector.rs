@@ -12,11 +12,11 @@ use std::collections::{BTreeMap, VecDeque};
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::policy::{Decide, Policy};
 
-const SECOND: Span = Span::from_secs(1);
+const SECOND: SimDuration = SimDuration::from_secs(1);
 
 /// What a collector keeps of the traces that it gets.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -26,14 +26,14 @@ pub struct Tail {
     pub policies: Vec<Policy>,
     /// How long it waits for the rest of a trace, in whole seconds. Default 30s.
     #[serde(default = "thirty_seconds")]
-    pub decision_wait: Span,
+    pub decision_wait: SimDuration,
     /// How many traces it remembers. Default 50000.
     #[serde(default = "fifty_thousand")]
     pub num_traces: u32,
 }
 
-fn thirty_seconds() -> Span {
-    Span::from_secs(30)
+fn thirty_seconds() -> SimDuration {
+    SimDuration::from_secs(30)
 }
 
 fn fifty_thousand() -> u32 {
@@ -87,7 +87,7 @@ impl Trace {
 #[derive(Clone, Debug)]
 pub struct Collector {
     policies: Vec<Box<dyn Decide>>,
-    wait: Span,
+    wait: SimDuration,
     room: usize,
     /// In the order in which they came.
     traces: VecDeque<Held>,
@@ -175,7 +175,7 @@ mod tests {
     use super::*;
 
     fn at(millis: u64) -> Time {
-        Time::ZERO + Span::from_millis(millis)
+        Time::ZERO + SimDuration::from_millis(millis)
     }
 
     fn call(id: u128, from: u64, to: u64, has_error: bool) -> Trace {
@@ -183,7 +183,7 @@ mod tests {
     }
 
     fn collector(policies: Vec<Policy>, num_traces: u32) -> Collector {
-        Collector::new(&Tail { policies, decision_wait: Span::from_secs(10), num_traces })
+        Collector::new(&Tail { policies, decision_wait: SimDuration::from_secs(10), num_traces })
     }
 
     /// The traces that are kept by then.
@@ -193,7 +193,8 @@ mod tests {
 
     #[test]
     fn a_trace_is_decided_about_once_and_what_is_late_follows() {
-        let mut collector = collector(vec![Policy::Errors(Errors {}), Policy::Slower(Slower(Span::from_secs(2)))], 10);
+        let mut collector =
+            collector(vec![Policy::Errors(Errors {}), Policy::Slower(Slower(SimDuration::from_secs(2)))], 10);
         for (id, from, to, has_error) in [(1, 0, 100, false), (2, 0, 200, false), (3, 0, 300, false), (1, 0, 400, true)]
         {
             assert!(!collector.receive(at(to), &call(id, from, to, has_error)));

@@ -11,7 +11,7 @@ use dyn_clone::DynClone;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::rng::hash_words;
-use sim_core::{Rate, Ratio, Span, Time, strategies};
+use sim_core::{Rate, Ratio, SimDuration, Time, strategies};
 
 use super::Trace;
 
@@ -68,7 +68,7 @@ impl Decide for Errors {
 /// Keeps traces that took at least so long; written `Slower("1s")`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
-pub struct Slower(pub Span);
+pub struct Slower(pub SimDuration);
 
 impl Settings for Slower {
     fn build(&self) -> Box<dyn Decide> {

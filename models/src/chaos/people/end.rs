@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::Act;
-use crate::chaos::{Build, Disrupt, Hits, Injection, Named, Settings, Surroundings};
+use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
 use crate::ids::{FaultId, InjectionId};
 use crate::world::World;
 
@@ -43,7 +43,7 @@ impl Act for End {
 }
 
 impl Build<dyn Disrupt> for End {
-    fn build(&self, names: &Surroundings) -> Box<dyn Disrupt> {
+    fn build(&self, names: &BuildContext) -> Box<dyn Disrupt> {
         Box::new(Mend(names.fault(&self.0)))
     }
 }

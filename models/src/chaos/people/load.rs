@@ -13,7 +13,7 @@ use sim_core::Ratio;
 use sim_core::sim::Cx;
 
 use super::Act;
-use crate::chaos::{Build, Disrupt, Hits, Injection, Named, Settings, Surroundings};
+use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
 use crate::ids::WorkloadId;
 use crate::support::refuse::refuse;
 use crate::world::World;
@@ -58,7 +58,7 @@ impl Act for Load {
 }
 
 impl Build<dyn Disrupt> for Load {
-    fn build(&self, names: &Surroundings) -> Box<dyn Disrupt> {
+    fn build(&self, names: &BuildContext) -> Box<dyn Disrupt> {
         Box::new(Dial(names.workload(&self.workload), self.to.fraction()))
     }
 }

@@ -32,7 +32,8 @@ use super::{DeletePods, Deploy, Drain, Settings};
 
 strategies! {
     /// What people do.
-    pub enum Deed: Act {
+    #[serde(rename = "Deed")]
+    pub enum OperatorAction: Act {
         /// A service gets so many servers; if it has an autoscaler, that decides anew when it looks next.
         Scale(Scale),
         /// So many of a workload's requests a second are let in, and the others refused.
@@ -83,3 +84,7 @@ impl Act for Deploy {
         Some(self.0.clone())
     }
 }
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `OperatorAction`")]
+pub use self::OperatorAction as Deed;

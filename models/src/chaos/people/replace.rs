@@ -3,7 +3,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Span;
+use sim_core::SimDuration;
 use sim_core::sim::Cx;
 
 use super::Act;
@@ -17,15 +17,15 @@ use crate::world::World;
 #[serde(default, deny_unknown_fields)]
 pub struct Replace {
     /// How long it takes until the new machine runs, at least 1s. Default 1min.
-    pub boot: Span,
+    pub boot: SimDuration,
 }
 
 /// What the old member has sent has arrived by then, and is not taken for the new one's.
-const BOOT_MIN: Span = Span::from_secs(1);
+const BOOT_MIN: SimDuration = SimDuration::from_secs(1);
 
 impl Default for Replace {
     fn default() -> Replace {
-        Replace { boot: Span::from_secs(60) }
+        Replace { boot: SimDuration::from_secs(60) }
     }
 }
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::Act;
-use crate::chaos::{Build, Disrupt, Hits, Injection, Named, Settings, Surroundings};
+use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
 use crate::ids::ComponentId;
 use crate::world::World;
 
@@ -44,7 +44,7 @@ impl Act for Reshard {
 }
 
 impl Build<dyn Disrupt> for Reshard {
-    fn build(&self, names: &Surroundings) -> Box<dyn Disrupt> {
+    fn build(&self, names: &BuildContext) -> Box<dyn Disrupt> {
         Box::new(Growth(names.component(&self.0)))
     }
 }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::Act;
-use crate::chaos::{Build, Disrupt, Hits, Injection, Named, Settings, Surroundings};
+use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
 use crate::ids::ComponentId;
 use crate::world::World;
 
@@ -45,7 +45,7 @@ impl Act for Restore {
 }
 
 impl Build<dyn Disrupt> for Restore {
-    fn build(&self, names: &Surroundings) -> Box<dyn Disrupt> {
+    fn build(&self, names: &BuildContext) -> Box<dyn Disrupt> {
         Box::new(Return(names.component(&self.0)))
     }
 }

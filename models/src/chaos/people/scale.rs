@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::Act;
-use crate::chaos::{Build, Disrupt, Hits, Injection, Named, Settings, Surroundings};
+use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
 use crate::ids::ServiceId;
 use crate::world::World;
 
@@ -44,7 +44,7 @@ impl Act for Scale {
 }
 
 impl Build<dyn Disrupt> for Scale {
-    fn build(&self, names: &Surroundings) -> Box<dyn Disrupt> {
+    fn build(&self, names: &BuildContext) -> Box<dyn Disrupt> {
         Box::new(Resize(names.service(&self.service), self.to))
     }
 }

@@ -12,16 +12,16 @@ use std::collections::BTreeMap;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Draw, Draws, Ratio, Span, Time};
+use sim_core::{Draw, Ratio, RequestRng, SimDuration, Time};
 
 use super::Act;
 use crate::balance::Balance;
-use crate::chaos::{Build, Disrupt, Hits, Injection, Named, Settings, Surroundings};
+use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
 use crate::ids::{CallId, ReplicaId, ReplicaSetId, ServiceId, SiteId};
 use crate::kubernetes::cluster::Source;
 use crate::kubernetes::scale::Scale;
 use crate::outcome::Outcome;
-use crate::policy::{Admit, Habit, Memo, Passage, Policy, Report, Settle, Wake};
+use crate::policy::{Admit, CallContext, CallState, FastPathHint, Policy, Report, Settle, Wake};
 use crate::service::Shedding;
 use crate::support::refuse::refuse;
 use crate::world::World;
@@ -37,11 +37,11 @@ pub struct Set {
     pub stages: Vec<Ratio>,
     /// From one stage to the next. Default 1min.
     #[serde(default = "minute")]
-    pub every: Span,
+    pub every: SimDuration,
 }
 
-fn minute() -> Span {
-    Span::from_secs(60)
+fn minute() -> SimDuration {
+    SimDuration::from_secs(60)
 }
 
 /// A setting that a running system takes in.
@@ -82,7 +82,7 @@ pub type Changes = BTreeMap<Vec<String>, Vec<[Change; 2]>>;
 struct Push {
     changes: Vec<[Change; 2]>,
     stages: Vec<f64>,
-    every: Span,
+    every: SimDuration,
     /// How many stages it is through.
     stage: usize,
 }
@@ -96,7 +96,7 @@ impl Settings for Set {
             refuse!(*stage >= Ratio::ONE, "stages[{index}]: the last stage is for all; leave that out");
             before = *stage;
         }
-        refuse!(!self.stages.is_empty() && self.every == Span::ZERO, "every: stages take time");
+        refuse!(!self.stages.is_empty() && self.every == SimDuration::ZERO, "every: stages take time");
         Ok(())
     }
 
@@ -116,7 +116,7 @@ impl Act for Set {
 }
 
 impl Build<dyn Disrupt> for Set {
-    fn build(&self, names: &Surroundings) -> Box<dyn Disrupt> {
+    fn build(&self, names: &BuildContext) -> Box<dyn Disrupt> {
         let changes = names.changes[&self.values].clone();
         let stages = self.stages.iter().map(|share| share.fraction()).collect();
         Box::new(Push { changes, stages, every: self.every, stage: 0 })
@@ -202,7 +202,7 @@ impl World {
 
 /// When it is somebody's turn: a number from 0 to 1 that is always the same.
 fn lot(identity: u64) -> f64 {
-    Draws::new(identity).unit()
+    RequestRng::new(identity).unit()
 }
 
 /// A policy and those that take its place, one after the other. Each call is settled where it was admitted.
@@ -248,9 +248,9 @@ impl Exchange {
         std::array::from_fn(|_| numbers.next().unwrap_or(0))
     }
 
-    fn turn(&self, call: &Passage<'_>) -> u32 {
+    fn turn(&self, call: &CallContext<'_>) -> u32 {
         let [newest, before] = self.latest();
-        let remembers = self.others.get(&newest).is_some_and(|other| other.policy.habit() == Habit::None);
+        let remembers = self.others.get(&newest).is_some_and(|other| other.policy.habit() == FastPathHint::None);
         let lot = match call.caller {
             0 if remembers => 1.0,
             0 => lot(call.key),
@@ -284,7 +284,7 @@ impl Policy for Exchange {
         true
     }
 
-    fn admit(&mut self, now: Time, call: &mut Passage<'_>) -> Admit {
+    fn admit(&mut self, now: Time, call: &mut CallContext<'_>) -> Admit {
         let number = self.turn(call);
         let admitted = self.get(number).admit(now, call);
         if let Some(other) = self.others.get_mut(&number)
@@ -296,7 +296,7 @@ impl Policy for Exchange {
         admitted
     }
 
-    fn settle(&mut self, now: Time, call: &mut Passage<'_>, outcome: Outcome) -> Settle {
+    fn settle(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome) -> Settle {
         let number = self.passed.get(&call.id).copied().unwrap_or(0);
         let settled = self.get(number).settle(now, call, outcome);
         // A call that is ended from outside is not asked again, whatever the answer.
@@ -312,7 +312,7 @@ impl Policy for Exchange {
         settled
     }
 
-    fn wake(&mut self, now: Time, call: &mut Passage<'_>) -> Wake {
+    fn wake(&mut self, now: Time, call: &mut CallContext<'_>) -> Wake {
         let number = self.passed.get(&call.id).copied().unwrap_or(0);
         self.get(number).wake(now, call)
     }
@@ -333,7 +333,7 @@ impl Policy for Exchange {
         Some(sum)
     }
 
-    fn deadline_before(&self, memo: &Memo) -> Option<Time> {
+    fn deadline_before(&self, memo: &CallState) -> Option<Time> {
         self.first.deadline_before(memo)
     }
 }

@@ -5,12 +5,12 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Span;
+use sim_core::SimDuration;
 use sim_core::sim::Cx;
 
 use super::Act;
 use crate::chaos::{Disrupt, Hits, Injection, Settings};
-use crate::council::Trouble;
+use crate::council::MemberFault;
 use crate::raft::Loss;
 use crate::world::World;
 
@@ -20,7 +20,7 @@ use crate::world::World;
 pub struct Stop {}
 
 /// How often a member looks whether it has handed over.
-const LOOKS_EVERY: Span = Span::from_millis(1);
+const LOOKS_EVERY: SimDuration = SimDuration::from_millis(1);
 
 impl Settings for Stop {
     fn hits(&self) -> Hits {
@@ -44,7 +44,7 @@ impl Disrupt for Stop {
     fn advance(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &Injection) {
         match world.are_handing_over(&injection.members) {
             true => injection.advance_after(cx, LOOKS_EVERY),
-            false => world.trouble_members(cx, injection.id(), &injection.members, Trouble::Silence(Loss::Process)),
+            false => world.trouble_members(cx, injection.id(), &injection.members, MemberFault::Silence(Loss::Process)),
         }
     }
 }

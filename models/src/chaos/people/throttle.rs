@@ -10,7 +10,7 @@ use sim_core::sim::Cx;
 
 use super::Act;
 use crate::chaos::links::Disturbance;
-use crate::chaos::{Build, Disrupt, Hits, Injection, Named, Settings, Surroundings, Target};
+use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings, Target};
 use crate::ids::WorkloadId;
 use crate::policy::limit::{LimitSettings, TokenBucket};
 use crate::support::refuse::refuse;
@@ -28,7 +28,7 @@ pub struct Throttle {
 
 /// A workload that is throttled.
 #[derive(Clone)]
-struct Door(WorkloadId, TokenBucket);
+struct Throttled(WorkloadId, TokenBucket);
 
 impl Settings for Throttle {
     fn check(&self) -> Result<(), String> {
@@ -56,12 +56,12 @@ impl Act for Throttle {
 }
 
 impl Build<dyn Disrupt> for Throttle {
-    fn build(&self, names: &Surroundings) -> Box<dyn Disrupt> {
-        Box::new(Door(names.workload(&self.workload), TokenBucket { rate: self.to, size: None }))
+    fn build(&self, names: &BuildContext) -> Box<dyn Disrupt> {
+        Box::new(Throttled(names.workload(&self.workload), TokenBucket { rate: self.to, size: None }))
     }
 }
 
-impl Disrupt for Door {
+impl Disrupt for Throttled {
     fn inject(&mut self, world: &mut World, _: &mut Cx<'_, World>, injection: &mut Injection) {
         injection.from = Target { workload: Some(self.0), ..Target::default() };
         world.chaos.disturb(injection, false, Disturbance::Throttled(self.1.build()));

@@ -6,7 +6,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rng, Span, Time};
+use sim_core::{Rng, SimDuration, Time};
 
 use super::{Recur, Settings, exponential};
 use crate::support::refuse::refuse;
@@ -34,7 +34,7 @@ pub enum Day {
 #[serde(deny_unknown_fields)]
 pub struct BusinessHours {
     /// The mean time from one injection to the next, of time at work.
-    pub mean: Span,
+    pub mean: SimDuration,
     /// The day on which the run begins. Default Monday.
     #[serde(default)]
     pub day: Day,
@@ -59,7 +59,7 @@ fn closes_default() -> u8 {
 
 impl BusinessHours {
     /// The first time at work at or after `time` of the run, and how long work goes on then.
-    fn at_work(&self, time: Time) -> (Time, Span) {
+    fn at_work(&self, time: Time) -> (Time, SimDuration) {
         let offset = self.day as u64 * DAY + u64::from(self.hour) * HOUR;
         let mut clock = time.as_nanos().saturating_add(offset);
         loop {
@@ -67,7 +67,7 @@ impl BusinessHours {
             let (opens, closes) = (u64::from(self.opens) * HOUR, u64::from(self.closes) * HOUR);
             if day % 7 < 5 && of_day < closes {
                 let from = clock.max(day * DAY + opens);
-                return (Time::from_nanos(from - offset), Span::from_nanos(day * DAY + closes - from));
+                return (Time::from_nanos(from - offset), SimDuration::from_nanos(day * DAY + closes - from));
             }
             clock = (day + 1) * DAY;
         }
@@ -75,8 +75,8 @@ impl BusinessHours {
 }
 
 impl Settings for BusinessHours {
-    fn check(&self, duration: Span) -> Result<(), String> {
-        refuse!(self.mean == Span::ZERO, "mean: no time between two strikes makes them endless");
+    fn check(&self, duration: SimDuration) -> Result<(), String> {
+        refuse!(self.mean == SimDuration::ZERO, "mean: no time between two strikes makes them endless");
         refuse!(self.hour > 23, "hour: a day has no hour {}; it is from 0 to 23", self.hour);
         refuse!(
             self.opens >= self.closes || self.closes > 24,
@@ -89,7 +89,7 @@ impl Settings for BusinessHours {
         Ok(())
     }
 
-    fn interval(&self) -> Option<Span> {
+    fn interval(&self) -> Option<SimDuration> {
         Some(self.mean)
     }
 }
@@ -117,7 +117,7 @@ mod tests {
     #[test]
     fn it_strikes_at_work_only_and_as_often_as_it_says() {
         let mut hours =
-            BusinessHours { mean: Span::from_secs(3_600), day: Day::Friday, hour: 14, opens: 9, closes: 15 };
+            BusinessHours { mean: SimDuration::from_secs(3_600), day: Day::Friday, hour: 14, opens: 9, closes: 15 };
         let mut rng = Seed::new(1).stream("times");
         let (mut last, mut count, weeks) = (None, 0, 52);
         loop {

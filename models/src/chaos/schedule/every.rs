@@ -2,7 +2,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rng, Span, Time};
+use sim_core::{Rng, SimDuration, Time};
 
 use super::{Recur, Settings, before, check_window, happens};
 
@@ -11,28 +11,28 @@ use super::{Recur, Settings, before, check_window, happens};
 #[serde(deny_unknown_fields)]
 pub struct Every {
     /// From one injection to the next.
-    pub interval: Span,
+    pub interval: SimDuration,
     /// The first. Default after one interval.
     #[serde(default)]
-    pub from: Option<Span>,
+    pub from: Option<SimDuration>,
     /// There is none at this time or later. Default to the end.
     #[serde(default)]
-    pub until: Option<Span>,
+    pub until: Option<SimDuration>,
 }
 
 impl Every {
-    fn first(&self) -> Span {
+    fn first(&self) -> SimDuration {
         self.from.unwrap_or(self.interval)
     }
 }
 
 impl Settings for Every {
-    fn check(&self, duration: Span) -> Result<(), String> {
+    fn check(&self, duration: SimDuration) -> Result<(), String> {
         check_window("interval", self.interval, self.first(), self.until)?;
         happens("from: ", self.first(), duration)
     }
 
-    fn interval(&self) -> Option<Span> {
+    fn interval(&self) -> Option<SimDuration> {
         Some(self.interval)
     }
 }

@@ -21,9 +21,9 @@ pub use random::Random;
 pub use times::Times;
 
 use dyn_clone::DynClone;
-use sim_core::{Draw, Rng, Span, Time, strategies};
+use sim_core::{Draw, Rng, SimDuration, Time, strategies};
 
-use super::{Build, Occurrence, Surroundings, Trigger};
+use super::{Build, BuildContext, Occurrence, Trigger};
 use crate::support::refuse::refuse;
 
 /// Decides when a fault strikes.
@@ -32,7 +32,7 @@ pub trait Recur: DynClone {
     fn next(&mut self, last: Option<Time>, rng: &mut Rng) -> Option<Time>;
 
     /// How long after this fact of the world it strikes, if it does.
-    fn occurred(&mut self, _cue: &Occurrence) -> Option<Span> {
+    fn occurred(&mut self, _cue: &Occurrence) -> Option<SimDuration> {
         None
     }
 
@@ -47,10 +47,10 @@ dyn_clone::clone_trait_object!(Recur);
 /// What a schedule is set to.
 pub trait Settings: Build<dyn Recur> {
     /// What is wrong with the settings in a run of this length, if anything is: "field: complaint".
-    fn check(&self, duration: Span) -> Result<(), String>;
+    fn check(&self, duration: SimDuration) -> Result<(), String>;
 
     /// The mean time from one injection to the next, by the clock.
-    fn interval(&self) -> Option<Span> {
+    fn interval(&self) -> Option<SimDuration> {
         None
     }
 
@@ -81,7 +81,7 @@ strategies! {
 }
 
 /// Whether there is such a time in a run.
-fn happens(place: &str, at: Span, duration: Span) -> Result<(), String> {
+fn happens(place: &str, at: SimDuration, duration: SimDuration) -> Result<(), String> {
     match at < duration {
         true => Ok(()),
         false => Err(format!("{place}{at} never happens in a run of {duration}")),
@@ -89,18 +89,23 @@ fn happens(place: &str, at: Span, duration: Span) -> Result<(), String> {
 }
 
 /// An exponentially distributed span, at least a nanosecond.
-fn exponential(mean: Span, rng: &mut Rng) -> Span {
-    mean.scale(-libm::log(rng.unit_open())).max(Span::from_nanos(1))
+fn exponential(mean: SimDuration, rng: &mut Rng) -> SimDuration {
+    mean.scale(-libm::log(rng.unit_open())).max(SimDuration::from_nanos(1))
 }
 
 /// `time`, unless it is not before the end.
-fn before(time: Time, until: Option<Span>) -> Option<Time> {
+fn before(time: Time, until: Option<SimDuration>) -> Option<Time> {
     until.is_none_or(|until| time < Time::ZERO + until).then_some(time)
 }
 
 /// Says what is wrong with an interval, or with a window of time.
-fn check_window(place: &str, interval: Span, from: Span, until: Option<Span>) -> Result<(), String> {
-    refuse!(interval == Span::ZERO, "{place}: no time between two strikes makes them endless");
+fn check_window(
+    place: &str,
+    interval: SimDuration,
+    from: SimDuration,
+    until: Option<SimDuration>,
+) -> Result<(), String> {
+    refuse!(interval == SimDuration::ZERO, "{place}: no time between two strikes makes them endless");
     match until {
         Some(until) if until <= from => Err(format!("until: {until} is not after {from}")),
         _ => Ok(()),

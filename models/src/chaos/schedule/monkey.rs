@@ -5,7 +5,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rng, Span, Time};
+use sim_core::{Rng, SimDuration, Time};
 
 use super::{Recur, Settings, before, check_window, happens};
 use crate::support::refuse::refuse;
@@ -17,23 +17,23 @@ pub struct Monkey {
     /// The chance of each candidate, from 0 to 1.
     pub level: f64,
     /// From one draw to the next.
-    pub every: Span,
+    pub every: SimDuration,
     /// The first draw. Default after one interval.
     #[serde(default)]
-    pub from: Option<Span>,
+    pub from: Option<SimDuration>,
     /// There is none at this time or later. Default to the end.
     #[serde(default)]
-    pub until: Option<Span>,
+    pub until: Option<SimDuration>,
 }
 
 impl Monkey {
-    fn first(&self) -> Span {
+    fn first(&self) -> SimDuration {
         self.from.unwrap_or(self.every)
     }
 }
 
 impl Settings for Monkey {
-    fn check(&self, duration: Span) -> Result<(), String> {
+    fn check(&self, duration: SimDuration) -> Result<(), String> {
         refuse!(
             !(self.level > 0.0 && self.level <= 1.0),
             "level: a chance is above 0 and at most 1, not {}",
@@ -43,7 +43,7 @@ impl Settings for Monkey {
         happens("from: ", self.first(), duration)
     }
 
-    fn interval(&self) -> Option<Span> {
+    fn interval(&self) -> Option<SimDuration> {
         Some(self.every)
     }
 }

@@ -2,9 +2,9 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rng, Span, Time};
+use sim_core::{Rng, SimDuration, Time};
 
-use super::{Build, Recur, Settings, Surroundings, happens};
+use super::{Build, BuildContext, Recur, Settings, happens};
 use crate::chaos::trigger::{Awaited, Occurrence, Trigger};
 
 /// What it waits for, how long after it strikes, and how many times.
@@ -15,7 +15,7 @@ pub struct On {
     pub fact: Trigger,
     /// From then until it strikes. Default at once.
     #[serde(default)]
-    pub after: Span,
+    pub after: SimDuration,
     /// How many times at most. Default 1.
     #[serde(default = "once")]
     pub times: u32,
@@ -26,7 +26,7 @@ fn once() -> u32 {
 }
 
 impl Settings for On {
-    fn check(&self, duration: Span) -> Result<(), String> {
+    fn check(&self, duration: SimDuration) -> Result<(), String> {
         match self.times {
             0 => Err("times: no strike at all breaks nothing".to_owned()),
             _ => happens("after: ", self.after, duration),
@@ -39,7 +39,7 @@ impl Settings for On {
 }
 
 impl Build<dyn Recur> for On {
-    fn build(&self, surroundings: &Surroundings) -> Box<dyn Recur> {
+    fn build(&self, surroundings: &BuildContext) -> Box<dyn Recur> {
         let awaited = self.fact.resolve(surroundings);
         Box::new(Waiting { awaited, after: self.after, left: self.times })
     }
@@ -48,7 +48,7 @@ impl Build<dyn Recur> for On {
 #[derive(Clone)]
 struct Waiting {
     awaited: Awaited,
-    after: Span,
+    after: SimDuration,
     left: u32,
 }
 
@@ -57,7 +57,7 @@ impl Recur for Waiting {
         None
     }
 
-    fn occurred(&mut self, occurrence: &Occurrence) -> Option<Span> {
+    fn occurred(&mut self, occurrence: &Occurrence) -> Option<SimDuration> {
         (self.left > 0 && self.awaited.is_met_by(occurrence)).then(|| {
             self.left -= 1;
             self.after

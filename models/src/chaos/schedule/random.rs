@@ -2,7 +2,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rng, Span, Time};
+use sim_core::{Rng, SimDuration, Time};
 
 use super::{Recur, Settings, before, check_window, exponential, happens};
 
@@ -11,22 +11,22 @@ use super::{Recur, Settings, before, check_window, exponential, happens};
 #[serde(deny_unknown_fields)]
 pub struct Random {
     /// The mean time from one injection to the next.
-    pub mean: Span,
+    pub mean: SimDuration,
     /// There is none before. Default from the beginning.
     #[serde(default)]
-    pub from: Span,
+    pub from: SimDuration,
     /// There is none at this time or later. Default to the end.
     #[serde(default)]
-    pub until: Option<Span>,
+    pub until: Option<SimDuration>,
 }
 
 impl Settings for Random {
-    fn check(&self, duration: Span) -> Result<(), String> {
+    fn check(&self, duration: SimDuration) -> Result<(), String> {
         check_window("mean", self.mean, self.from, self.until)?;
         happens("from: ", self.from, duration)
     }
 
-    fn interval(&self) -> Option<Span> {
+    fn interval(&self) -> Option<SimDuration> {
         Some(self.mean)
     }
 }

@@ -2,7 +2,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rng, Span, Time};
+use sim_core::{Rng, SimDuration, Time};
 
 use super::{Recur, Settings, happens};
 use crate::support::refuse::refuse;
@@ -10,10 +10,10 @@ use crate::support::refuse::refuse;
 /// At each of these times, in order; written `Times(["1min", "90s"])`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
-pub struct Times(pub Vec<Span>);
+pub struct Times(pub Vec<SimDuration>);
 
 impl Settings for Times {
-    fn check(&self, duration: Span) -> Result<(), String> {
+    fn check(&self, duration: SimDuration) -> Result<(), String> {
         refuse!(self.0.is_empty(), "without a time it never happens");
         if let Some(pair) = self.0.windows(2).find(|pair| pair[0] >= pair[1]) {
             return Err(format!("{} comes before {}; put the times in order", pair[0], pair[1]));

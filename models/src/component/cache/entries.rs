@@ -10,7 +10,7 @@
 use sim_core::Time;
 use sim_core::rng::mix;
 
-use super::evict::Comes;
+use super::evict::IncomingEntry;
 
 /// The place of an entry: the same as long as it is there, or remembered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,7 +81,7 @@ const NOTE_SHIFT: u32 = 5;
 
 /// What an entry says of its key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Says {
+pub enum EntryState {
     /// The answer.
     Answer = 0,
     /// That there is no such thing.
@@ -267,16 +267,16 @@ impl Entries {
     }
 
     /// What an entry says of its key.
-    pub(super) fn says(&self, id: EntryId) -> Says {
+    pub(super) fn says(&self, id: EntryId) -> EntryState {
         match (self.marks[id.index()] & SAYS) >> SAYS_SHIFT {
-            1 => Says::Nothing,
-            2 => Says::Failure,
-            _ => Says::Answer,
+            1 => EntryState::Nothing,
+            2 => EntryState::Failure,
+            _ => EntryState::Answer,
         }
     }
 
     /// Sets what a new entry says of its key.
-    pub(super) fn set_says(&mut self, id: EntryId, says: Says) {
+    pub(super) fn set_says(&mut self, id: EntryId, says: EntryState) {
         self.marks[id.index()] |= (says as u8) << SAYS_SHIFT;
     }
 
@@ -291,7 +291,7 @@ impl Entries {
     }
 
     /// An entry for a key that has none, in front of a list.
-    pub fn add(&mut self, &Comes { key, size, .. }: &Comes, list: List) -> EntryId {
+    pub fn add(&mut self, &IncomingEntry { key, size, .. }: &IncomingEntry, list: List) -> EntryId {
         let id = self.unused.some().unwrap_or_else(|| self.grow());
         self.unused = self.slots[id.index()].behind;
         self.slots[id.index()].key = key;

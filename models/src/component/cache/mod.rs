@@ -18,14 +18,14 @@ use std::collections::BTreeMap;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::strategy::Lever;
-use sim_core::{Bytes, Distribution, Draw, Draws, Recordings, Sampler, Span, Ticket, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{Bytes, Distribution, Draw, EventHandle, Recordings, RequestRng, Sampler, SimDuration, Time};
 
-pub use entries::{Entries, EntryId, List, Says};
-pub use evict::{Arc, Clock, Comes, Evict, Eviction, Fifo, Lfu, Lru, S3Fifo, Sieve, Slru, TwoQ, WTinyLfu};
-pub use store::{Coalesce, Found, Store, Told};
+pub use entries::{Entries, EntryId, EntryState, List};
+pub use evict::{Arc, Clock, Evict, Eviction, Fifo, IncomingEntry, Lfu, Lru, S3Fifo, Sieve, Slru, TwoQ, WTinyLfu};
+pub use store::{Coalesce, Found, Store, WokenWaiter};
 
-use super::{Answer, Bracket, Env, Kind, Program, Reading, Settings, Surroundings, Use, User};
+use super::{AccessContext, Admission, BuildContext, ComponentModel, Env, Kind, ProcessEvent, Reading, Settings, Use};
 use crate::ids::{ReplicaId, TaskId};
 use crate::outcome::Outcome;
 use crate::support::refuse::refuse;
@@ -48,7 +48,7 @@ pub struct Cache {
     pub eviction: Eviction,
     /// How long an entry is good. Default for ever.
     #[serde(default)]
-    pub ttl: Option<Span>,
+    pub ttl: Option<SimDuration>,
     /// Whether that begins anew whenever an entry is found. Default false.
     #[serde(default)]
     pub expire_after_access: bool,
@@ -67,21 +67,21 @@ pub struct Cache {
     pub coalesce: Option<Coalesce>,
     /// How long after an entry has expired it is still given out while a new one is fetched. Default not at all.
     #[serde(default)]
-    pub stale_while_revalidate: Span,
+    pub stale_while_revalidate: SimDuration,
     /// Whether that is fetched beside the request that finds the old one, as far as a worker is free. If not, this one fetches it, and only
     /// others get the old one meanwhile (nginx without `proxy_cache_background_update`). Default true.
     #[serde(default = "yes")]
     pub background_update: bool,
     /// How long after an entry has expired it is still given out if no new one is to be had. Default not at all.
     #[serde(default)]
-    pub stale_if_error: Span,
+    pub stale_if_error: SimDuration,
     /// How long it is remembered that there was no answer: who asks meanwhile fails at once. Default not at all.
     #[serde(default)]
-    pub negative_ttl: Option<Span>,
+    pub negative_ttl: Option<SimDuration>,
     /// How long a write may wait until it is passed on, together with later ones of the same key: who writes does not wait for it, and
     /// what its program has not passed on is lost with it. Default each write is passed on before it is answered.
     #[serde(default)]
-    pub write_behind: Option<Span>,
+    pub write_behind: Option<SimDuration>,
 }
 
 /// How large entries are; the same key has the same size at all times.
@@ -114,7 +114,7 @@ impl Size {
 
     /// The same with a nanosecond for each byte.
     fn distribution(self) -> Distribution {
-        let span = |bytes: Bytes| Span::from_nanos(bytes.count());
+        let span = |bytes: Bytes| SimDuration::from_nanos(bytes.count());
         match self {
             Size::Constant(size) => Distribution::Constant(span(size)),
             Size::LogNormal { mean, cv } => Distribution::LogNormal { mean: span(mean), cv },
@@ -163,7 +163,7 @@ impl Cache {
     }
 
     fn keeps_stale(&self) -> bool {
-        self.stale_while_revalidate > Span::ZERO || self.stale_if_error > Span::ZERO
+        self.stale_while_revalidate > SimDuration::ZERO || self.stale_if_error > SimDuration::ZERO
     }
 }
 
@@ -179,55 +179,59 @@ impl Settings for Cache {
         refuse!(self.entry.mean() == 0, "entry: an entry takes some room");
         self.entry.distribution().check().map_err(|wrong| format!("entry: {wrong}"))?;
         self.eviction.check().map_err(|wrong| format!("eviction.{wrong}"))?;
-        refuse!(self.ttl == Some(Span::ZERO), "ttl: an entry that is good for no time is never found");
+        refuse!(self.ttl == Some(SimDuration::ZERO), "ttl: an entry that is good for no time is never found");
         refuse!(self.warm > self.capacity().1, "warm: there is room for {} entries", self.capacity().1);
         if self.ttl.is_none() {
             let wrong = "without a `ttl` entries never expire";
             refuse!(self.expire_after_access, "expire_after_access: {wrong}");
             refuse!(self.purge_expired, "purge_expired: {wrong}");
-            refuse!(self.stale_while_revalidate > Span::ZERO, "stale_while_revalidate: {wrong}");
-            refuse!(self.stale_if_error > Span::ZERO, "stale_if_error: {wrong}");
+            refuse!(self.stale_while_revalidate > SimDuration::ZERO, "stale_while_revalidate: {wrong}");
+            refuse!(self.stale_if_error > SimDuration::ZERO, "stale_if_error: {wrong}");
         }
         refuse!(
             self.purge_expired && self.keeps_stale(),
             "purge_expired: old answers are to be given out, and would be gone"
         );
         refuse!(
-            !self.background_update && self.stale_while_revalidate == Span::ZERO,
+            !self.background_update && self.stale_while_revalidate == SimDuration::ZERO,
             "background_update: nothing is fetched in the background without `stale_while_revalidate`"
         );
         refuse!(
-            self.negative_ttl == Some(Span::ZERO),
+            self.negative_ttl == Some(SimDuration::ZERO),
             "negative_ttl: what is remembered for no time is not remembered"
         );
-        if let Some(Coalesce::Lock { timeout: Span::ZERO }) = self.coalesce {
+        if let Some(Coalesce::Lock { timeout: SimDuration::ZERO }) = self.coalesce {
             return Err("coalesce.timeout: who waits for no time does not wait".to_owned());
         }
         Ok(())
     }
 
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         let (mut levers, more) = (Vec::new(), self.capacity().0.saturating_mul(10));
         match self.bytes {
-            Some(_) => levers.push(Lever::new(
+            Some(_) => levers.push(CandidateChange::new(
                 "bytes",
                 format!("{:?}", Bytes::new(more).to_string()),
                 format!("room for {}", Bytes::new(more)),
             )),
-            None => levers.push(Lever::new("entries", more, format!("room for {more} entries"))),
+            None => levers.push(CandidateChange::new("entries", more, format!("room for {more} entries"))),
         }
         if !self.shared {
-            levers.push(Lever::new("shared", true, "one cache for all"));
+            levers.push(CandidateChange::new("shared", true, "one cache for all"));
         }
         if self.warm == 0 {
             let half = (self.capacity().1 / 2).max(1);
-            levers.push(Lever::new("warm", half, format!("{half} entries from a dump at the start and after a flush")));
+            levers.push(CandidateChange::new(
+                "warm",
+                half,
+                format!("{half} entries from a dump at the start and after a flush"),
+            ));
         }
         if self.coalesce.is_none() {
-            levers.push(Lever::new("coalesce", "Collapse", "who misses the same waits for one"));
+            levers.push(CandidateChange::new("coalesce", "Collapse", "who misses the same waits for one"));
         }
         if self.ttl.is_some() && !self.purge_expired && !self.keeps_stale() {
-            levers.push(Lever::new("stale_if_error", "\"10min\"", "old answers where there are no new ones"));
+            levers.push(CandidateChange::new("stale_if_error", "\"10min\"", "old answers where there are no new ones"));
         }
         levers.extend(self.eviction.others().into_iter().map(|lever| lever.below("eviction")));
         levers
@@ -250,10 +254,10 @@ impl Settings for Cache {
         true
     }
 
-    fn build(&self, surroundings: Surroundings) -> Box<dyn Bracket> {
+    fn build(&self, surroundings: BuildContext) -> Box<dyn ComponentModel> {
         Box::new(Caches {
             size: self.bytes.map(|_| self.entry.distribution().sampler(&Recordings::default())),
-            sizes: Draws::new(surroundings.seed.stream("sizes").next_u64()),
+            sizes: RequestRng::new(surroundings.seed.stream("sizes").next_u64()),
             settings: self.clone(),
             stores: BTreeMap::new(),
             waiting: BTreeMap::new(),
@@ -269,24 +273,24 @@ struct Caches {
     settings: Cache,
     /// What sizes are drawn from, if they count.
     size: Option<Sampler>,
-    sizes: Draws,
+    sizes: RequestRng,
     /// By replica; the one that all share is nobody's.
     stores: BTreeMap<Option<ReplicaId>, Store>,
     /// Who looks again later, by the number of its task.
     waiting: BTreeMap<u64, Waiting>,
     /// Writes that are to be passed on, by the program that has them and by key.
-    unwritten: BTreeMap<(ReplicaId, u64), User>,
+    unwritten: BTreeMap<(ReplicaId, u64), AccessContext>,
     /// Those that are passed on just now, by the number of the task that does it.
-    being_written: BTreeMap<u64, User>,
+    being_written: BTreeMap<u64, AccessContext>,
     /// Whether this component will be woken to pass them on.
     is_timed: bool,
 }
 
 #[derive(Clone, Copy)]
 struct Waiting {
-    user: User,
+    user: AccessContext,
     since: Time,
-    ticket: Ticket,
+    ticket: EventHandle,
 }
 
 /// The number that wakes this component when writes are to be passed on; no task has it.
@@ -325,7 +329,7 @@ impl Caches {
     }
 
     /// Somebody has found this.
-    fn found(&mut self, env: &mut Env<'_, '_>, user: &User, found: Found) -> Answer {
+    fn found(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, found: Found) -> Admission {
         if found == (Found::Stale { fetch: true }) {
             let task = env.send(user);
             self.store(env, user.replica).hand_over(user.key, task.map(TaskId::word));
@@ -340,17 +344,17 @@ impl Caches {
     }
 
     /// Those who waited go on with what there is now.
-    fn tell(env: &mut Env<'_, '_>, Told { who, found }: Told, is_wrong: bool) {
+    fn tell(env: &mut Env<'_, '_>, WokenWaiter { who, found }: WokenWaiter, is_wrong: bool) {
         for task in who.into_iter().map(TaskId::from_word) {
             let answer = go_on(env, task, found, is_wrong);
-            if answer != Answer::GoIn {
-                env.tell(COALESCED, 1);
+            if answer != Admission::GoIn {
+                env.emit(COALESCED, 1);
             }
             env.resume(task, answer);
         }
     }
 
-    fn keep(&mut self, env: &mut Env<'_, '_>, user: &User) {
+    fn keep(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
         let (size, good_until) = (self.size(user.key), self.good_until(env.now));
         let store = self.store(env, user.replica);
         let told = store.fetched(env.now, user.key, user.task.word(), size, good_until);
@@ -359,13 +363,13 @@ impl Caches {
         }
         let evicted = store.take_evicted();
         if evicted > 0 {
-            env.tell(EVICTED, evicted);
+            env.emit(EVICTED, evicted);
         }
         Caches::tell(env, told, user.is_wrong);
     }
 
     /// A write waits until it is passed on; a later one of the same key takes its place.
-    fn write_later(&mut self, env: &mut Env<'_, '_>, user: &User, after: Span) {
+    fn write_later(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, after: SimDuration) {
         self.unwritten.insert((user.replica, user.key), *user);
         self.tell_unwritten(env);
         if !self.is_timed {
@@ -389,59 +393,59 @@ impl Caches {
     }
 
     fn tell_unwritten(&self, env: &mut Env<'_, '_>) {
-        env.tell(UNWRITTEN, (self.unwritten.len() + self.being_written.len()) as u64);
+        env.emit(UNWRITTEN, (self.unwritten.len() + self.being_written.len()) as u64);
     }
 }
 
 /// What somebody does who has found this.
-fn go_on(env: &mut Env<'_, '_>, task: TaskId, found: Found, is_wrong: bool) -> Answer {
+fn go_on(env: &mut Env<'_, '_>, task: TaskId, found: Found, is_wrong: bool) -> Admission {
     if is_wrong && matches!(found, Found::Fresh(_) | Found::Stale { .. }) {
         env.lower(task, Outcome::Wrong);
     }
     match found {
-        Found::Fresh(Says::Answer) => Answer::PassOver,
-        Found::Fresh(Says::Nothing) => Answer::Fail(Outcome::Invalid),
-        Found::Fresh(Says::Failure) => Answer::Fail(Outcome::Dependency),
+        Found::Fresh(EntryState::Answer) => Admission::PassOver,
+        Found::Fresh(EntryState::Nothing) => Admission::Fail(Outcome::Invalid),
+        Found::Fresh(EntryState::Failure) => Admission::Fail(Outcome::Dependency),
         Found::Stale { .. } => {
-            env.tell(STALE, 1);
+            env.emit(STALE, 1);
             env.lower(task, Outcome::Degraded);
-            Answer::PassOver
+            Admission::PassOver
         }
-        Found::Missing => Answer::GoIn,
-        Found::Coming | Found::Later(_) => Answer::Wait,
+        Found::Missing => Admission::GoIn,
+        Found::Coming | Found::Later(_) => Admission::Wait,
     }
 }
 
-impl Bracket for Caches {
-    fn enter(&mut self, env: &mut Env<'_, '_>, user: &User) -> Answer {
+impl ComponentModel for Caches {
+    fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
         let now = env.now;
         match (user.does, self.settings.write_behind) {
             (INVALIDATE, _) => {
                 self.store(env, user.replica).remove(user.key);
-                Answer::PassOver
+                Admission::PassOver
             }
-            (WRITE, None) => Answer::GoIn,
+            (WRITE, None) => Admission::GoIn,
             (WRITE, Some(after)) => {
                 self.keep(env, user);
                 self.write_later(env, user, after);
-                Answer::PassOver
+                Admission::PassOver
             }
             _ => {
                 let found = self.store(env, user.replica).ask(now, user.key, user.task.word());
-                env.tell(HIT_RATIO, u64::from(matches!(found, Found::Fresh(_) | Found::Stale { .. })));
+                env.emit(HIT_RATIO, u64::from(matches!(found, Found::Fresh(_) | Found::Stale { .. })));
                 self.found(env, user, found)
             }
         }
     }
 
-    fn leave(&mut self, env: &mut Env<'_, '_>, user: &User) {
+    fn leave(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
         if self.being_written.remove(&user.task.word()).is_some() {
             return self.tell_unwritten(env);
         }
         self.keep(env, user);
     }
 
-    fn fail(&mut self, env: &mut Env<'_, '_>, user: &User, outcome: Outcome) -> bool {
+    fn fail(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, outcome: Outcome) -> bool {
         if let Some(write) = self.being_written.remove(&user.task.word()) {
             // Once more, unless there is a later one.
             if !self.unwritten.contains_key(&(write.replica, write.key)) {
@@ -452,14 +456,14 @@ impl Bracket for Caches {
         if user.does == WRITE {
             return false;
         }
-        let says = if outcome == Outcome::Invalid { Says::Nothing } else { Says::Failure };
+        let says = if outcome == Outcome::Invalid { EntryState::Nothing } else { EntryState::Failure };
         let now = env.now;
         let store = self.store(env, user.replica);
         let told = store.failed(now, user.key, user.task.word(), says);
         let has_old = !user.is_errand && store.has_old(now, user.key);
         let is_wrong = store.is_wrong(user.key);
         if has_old {
-            env.tell(STALE, 1);
+            env.emit(STALE, 1);
         }
         if has_old && is_wrong {
             env.lower(user.task, Outcome::Wrong);
@@ -468,10 +472,10 @@ impl Bracket for Caches {
         has_old
     }
 
-    fn abandon(&mut self, env: &mut Env<'_, '_>, user: &User, waited: bool) {
+    fn abandon(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, waited: bool) {
         let number = user.task.word();
         if self.being_written.remove(&number).is_some() {
-            env.tell(WRITES_LOST, 1);
+            env.emit(WRITES_LOST, 1);
             return self.tell_unwritten(env);
         }
         if let Some(waiting) = self.waiting.remove(&number) {
@@ -499,21 +503,21 @@ impl Bracket for Caches {
         let now = env.now;
         let found = self.store(env, user.replica).ask_again(now, user.key, number, now.since(since));
         let answer = self.found(env, &user, found);
-        if answer != Answer::Wait {
+        if answer != Admission::Wait {
             self.waiting.remove(&number);
-            if answer != Answer::GoIn {
-                env.tell(COALESCED, 1);
+            if answer != Admission::GoIn {
+                env.emit(COALESCED, 1);
             }
             env.resume(user.task, answer);
         }
     }
 
-    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: Program) {
+    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: ProcessEvent) {
         match program {
-            Program::Listens | Program::Leads | Program::Follows => {}
+            ProcessEvent::Listens | ProcessEvent::Leads | ProcessEvent::Follows => {}
             // It passes on what it can before it ends.
-            Program::Leaves => self.pass_on(env, |of| of == replica),
-            Program::Ended => {
+            ProcessEvent::Leaves => self.pass_on(env, |of| of == replica),
+            ProcessEvent::Ended => {
                 if !env.has_twin(replica) {
                     self.stores.remove(&Some(env.first_copy(replica)));
                 }
@@ -521,7 +525,7 @@ impl Bracket for Caches {
                 self.unwritten.retain(|(of, _), _| *of != replica);
                 let lost = before - self.unwritten.len();
                 if lost > 0 {
-                    env.tell(WRITES_LOST, lost as u64);
+                    env.emit(WRITES_LOST, lost as u64);
                     self.tell_unwritten(env);
                 }
             }
@@ -537,3 +541,15 @@ impl Bracket for Caches {
         self.stores = stores;
     }
 }
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `IncomingEntry`")]
+pub use self::IncomingEntry as Comes;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `EntryState`")]
+pub use self::EntryState as Says;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `WokenWaiter`")]
+pub use self::WokenWaiter as Told;

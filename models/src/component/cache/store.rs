@@ -6,17 +6,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::Cache;
-use super::entries::{Entries, EntryId, Says};
-use super::evict::{Comes, Evict};
+use super::entries::{Entries, EntryId, EntryState};
+use super::evict::{Evict, IncomingEntry};
 
 /// What becomes of somebody who has asked for a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Found {
     /// It is there, and says this.
-    Fresh(Says),
+    Fresh(EntryState),
     /// It is too old, and will do. If `fetch`, nobody sees to a new one yet: this one has to, without waiting for it.
     Stale {
         /// Whether to fetch it.
@@ -27,12 +27,12 @@ pub enum Found {
     /// Somebody fetches it already: wait until [told](Told).
     Coming,
     /// Somebody fetches it already: ask [again](Store::ask_again) after this.
-    Later(Span),
+    Later(SimDuration),
 }
 
 /// Who waited, and what they find now.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Told {
+pub struct WokenWaiter {
     /// The numbers of those who waited, in their order.
     pub who: Vec<u64>,
     /// What they find.
@@ -51,16 +51,16 @@ pub enum Coalesce {
     Lock {
         /// How long one waits before it fetches by itself. Default 5s.
         #[serde(default = "five_seconds")]
-        timeout: Span,
+        timeout: SimDuration,
     },
 }
 
-fn five_seconds() -> Span {
-    Span::from_secs(5)
+fn five_seconds() -> SimDuration {
+    SimDuration::from_secs(5)
 }
 
 /// How often those who wait by [`Coalesce::Lock`] look again.
-const LOOKS_EVERY: Span = Span::from_millis(500);
+const LOOKS_EVERY: SimDuration = SimDuration::from_millis(500);
 
 /// Answers by key.
 #[derive(Clone)]
@@ -99,7 +99,7 @@ impl Store {
     pub fn ask(&mut self, now: Time, key: u64, who: u64) -> Found {
         let Some(id) = self.entry(key) else { return self.miss(key, who) };
         let (good_until, says) = (self.entries.good_until(id), self.entries.says(id));
-        let is_answer = says == Says::Answer;
+        let is_answer = says == EntryState::Answer;
         if now < good_until {
             self.policy.found(&mut self.entries, id);
             if let Some(ttl) = self.settings.ttl.filter(|_| self.settings.expire_after_access && is_answer) {
@@ -126,7 +126,7 @@ impl Store {
     }
 
     /// Somebody who was to ask [later](Found::Later) does, having waited so long.
-    pub fn ask_again(&mut self, now: Time, key: u64, who: u64, waited: Span) -> Found {
+    pub fn ask_again(&mut self, now: Time, key: u64, who: u64, waited: SimDuration) -> Found {
         match (self.ask(now, key, who), self.settings.coalesce) {
             (Found::Later(_), Some(Coalesce::Lock { timeout })) if waited >= timeout => Found::Missing,
             (Found::Later(_), Some(Coalesce::Lock { timeout })) => {
@@ -165,7 +165,7 @@ impl Store {
 
     /// Keeps an answer until then that nobody has asked for.
     pub fn keep(&mut self, now: Time, key: u64, size: u64, good_until: Time) {
-        self.put(now, key, size, good_until, Says::Answer);
+        self.put(now, key, size, good_until, EntryState::Answer);
     }
 
     /// All entries are gone. Who fetches goes on, and who waits for that.
@@ -175,13 +175,13 @@ impl Store {
     }
 
     /// Somebody has fetched the answer for a key, which is kept until then. What has no room at all is not kept.
-    pub fn fetched(&mut self, now: Time, key: u64, who: u64, size: u64, good_until: Time) -> Told {
-        if !self.put(now, key, size, good_until, Says::Answer) {
+    pub fn fetched(&mut self, now: Time, key: u64, who: u64, size: u64, good_until: Time) -> WokenWaiter {
+        if !self.put(now, key, size, good_until, EntryState::Answer) {
             return self.release(key, who);
         }
         self.apart.remove(&key);
         let (_, who) = self.fetches.remove(&key).unwrap_or_default();
-        Told { who, found: Found::Fresh(Says::Answer) }
+        WokenWaiter { who, found: Found::Fresh(EntryState::Answer) }
     }
 
     /// What was just fetched for a key is wrong, and nobody who finds it can tell.
@@ -197,14 +197,14 @@ impl Store {
     }
 
     /// Somebody has failed to fetch the answer for a key.
-    pub fn failed(&mut self, now: Time, key: u64, who: u64, says: Says) -> Told {
+    pub fn failed(&mut self, now: Time, key: u64, who: u64, says: EntryState) -> WokenWaiter {
         if self.has_old(now, key) {
-            return Told { found: Found::Stale { fetch: false }, ..self.release(key, who) };
+            return WokenWaiter { found: Found::Stale { fetch: false }, ..self.release(key, who) };
         }
         if let Some(ttl) = self.settings.negative_ttl {
             self.put(now, key, 1, now + ttl, says);
             let (_, who) = self.fetches.remove(&key).unwrap_or_default();
-            return Told { who, found: Found::Fresh(says) };
+            return WokenWaiter { who, found: Found::Fresh(says) };
         }
         if self.settings.background_update && self.fetches.get(&key).is_some_and(|(by, _)| *by == who) {
             self.remove(key);
@@ -215,20 +215,20 @@ impl Store {
     /// Whether there is an answer that will do as no new one is to be had.
     pub fn has_old(&self, now: Time, key: u64) -> bool {
         let is_old = |id: EntryId| now.since(self.entries.good_until(id)) < self.settings.stale_if_error;
-        self.entry(key).is_some_and(|id| self.entries.says(id) == Says::Answer && is_old(id))
+        self.entry(key).is_some_and(|id| self.entries.says(id) == EntryState::Answer && is_old(id))
     }
 
     /// Somebody has fetched what cannot be kept, or will fetch nothing.
-    pub fn release(&mut self, key: u64, who: u64) -> Told {
+    pub fn release(&mut self, key: u64, who: u64) -> WokenWaiter {
         let found = Found::Missing;
         if self.fetches.get(&key).is_none_or(|(by, _)| *by != who) {
-            return Told { who: Vec::new(), found };
+            return WokenWaiter { who: Vec::new(), found };
         }
         if self.settings.coalesce == Some(Coalesce::Collapse) {
             self.apart.insert(key);
         }
         let (_, who) = self.fetches.remove(&key).unwrap_or_default();
-        Told { who, found }
+        WokenWaiter { who, found }
     }
 
     /// Somebody who waits to be told does so no longer.
@@ -261,8 +261,8 @@ impl Store {
     }
 
     /// An entry comes instead of what the key had. False if it has no room at all.
-    fn put(&mut self, now: Time, key: u64, size: u64, good_until: Time, says: Says) -> bool {
-        let mut comes = Comes { key, size, ghost: None };
+    fn put(&mut self, now: Time, key: u64, size: u64, good_until: Time, says: EntryState) -> bool {
+        let mut comes = IncomingEntry { key, size, ghost: None };
         if let Some(old) = self.entries.find(key) {
             if self.entries.is_held(old) {
                 self.policy.leaves(&self.entries, old);

@@ -2,9 +2,9 @@
 
 use proptest::collection::vec;
 use proptest::prelude::*;
-use sim_core::{Bytes, Keys, Seed, Span, Time};
+use sim_core::{Bytes, Keys, Seed, SimDuration, Time};
 
-use super::{Cache, Coalesce, Eviction, Found, Says, Store, Told};
+use super::{Cache, Coalesce, EntryState, Eviction, Found, Store, WokenWaiter};
 use crate::component::Settings;
 
 fn cache(settings: &str) -> Cache {
@@ -15,10 +15,10 @@ fn cache(settings: &str) -> Cache {
 }
 
 fn at(seconds: u64) -> Time {
-    Time::ZERO + Span::from_secs(seconds)
+    Time::ZERO + SimDuration::from_secs(seconds)
 }
 
-const HIT: Found = Found::Fresh(Says::Answer);
+const HIT: Found = Found::Fresh(EntryState::Answer);
 
 /// What happens to a cache.
 #[derive(Clone, Copy, Debug)]
@@ -133,11 +133,11 @@ fn those_who_miss_the_same_wait_for_one() {
         (Found::Coming, Found::Coming, Found::Missing)
     );
     store.give_up(7, 2);
-    assert_eq!(store.fetched(at(1), 7, 1, 1, Time::MAX), Told { who: vec![3], found: HIT });
+    assert_eq!(store.fetched(at(1), 7, 1, 1, Time::MAX), WokenWaiter { who: vec![3], found: HIT });
     // Nothing comes of it: all fetch it by themselves, until one has it.
     store.remove(7);
     assert_eq!((store.ask(at(2), 7, 5), store.ask(at(2), 7, 6)), (Found::Missing, Found::Coming));
-    assert_eq!(store.failed(at(3), 7, 5, Says::Failure), Told { who: vec![6], found: Found::Missing });
+    assert_eq!(store.failed(at(3), 7, 5, EntryState::Failure), WokenWaiter { who: vec![6], found: Found::Missing });
     assert_eq!((store.ask(at(3), 7, 8), store.ask(at(3), 7, 9)), (Found::Missing, Found::Missing));
     store.fetched(at(4), 7, 9, 1, Time::MAX);
     store.remove(7);
@@ -147,12 +147,12 @@ fn those_who_miss_the_same_wait_for_one() {
 #[test]
 fn who_waits_for_a_lock_looks_again_until_it_has_waited_long_enough() {
     let mut store = Store::new(&cache(r#"(entries: 10, coalesce: Lock(timeout: "1200ms"))"#));
-    let half = Span::from_millis(500);
+    let half = SimDuration::from_millis(500);
     assert_eq!((store.ask(at(0), 7, 1), store.ask(at(0), 7, 2)), (Found::Missing, Found::Later(half)));
     assert_eq!(store.ask_again(at(0), 7, 2, half), Found::Later(half));
-    assert_eq!(store.ask_again(at(0), 7, 2, half * 2), Found::Later(Span::from_millis(200)));
-    assert_eq!(store.ask_again(at(0), 7, 2, Span::from_millis(1_200)), Found::Missing);
-    assert!(store.failed(at(1), 7, 1, Says::Failure).who.is_empty());
+    assert_eq!(store.ask_again(at(0), 7, 2, half * 2), Found::Later(SimDuration::from_millis(200)));
+    assert_eq!(store.ask_again(at(0), 7, 2, SimDuration::from_millis(1_200)), Found::Missing);
+    assert!(store.failed(at(1), 7, 1, EntryState::Failure).who.is_empty());
     assert_eq!((store.ask_again(at(1), 7, 3, half), store.ask(at(1), 7, 4)), (Found::Missing, Found::Later(half)));
 }
 
@@ -164,7 +164,7 @@ fn an_old_answer_is_given_out_as_long_as_it_may_be() {
     assert_eq!((store.ask(at(9), 7, 1), store.ask(at(10), 7, 2)), (HIT, Found::Stale { fetch: true }));
     assert_eq!(store.ask(at(11), 7, 3), Found::Stale { fetch: false });
     // It cannot be had: the next one tries again, and later on each has to, but need not go without.
-    store.failed(at(12), 7, 2, Says::Failure);
+    store.failed(at(12), 7, 2, EntryState::Failure);
     assert_eq!((store.ask(at(12), 7, 4), store.ask(at(15), 7, 5)), (Found::Stale { fetch: true }, Found::Missing));
     assert!(store.has_old(at(69), 7) && !store.has_old(at(70), 7));
 }
@@ -173,8 +173,11 @@ fn an_old_answer_is_given_out_as_long_as_it_may_be() {
 fn it_is_remembered_that_there_is_nothing() {
     let mut store = Store::new(&cache(r#"(entries: 10, negative_ttl: "10s", coalesce: Collapse)"#));
     assert_eq!((store.ask(at(0), 7, 1), store.ask(at(0), 7, 2)), (Found::Missing, Found::Coming));
-    assert_eq!(store.failed(at(1), 7, 1, Says::Nothing), Told { who: vec![2], found: Found::Fresh(Says::Nothing) });
-    assert_eq!((store.ask(at(10), 7, 3), store.ask(at(11), 7, 4)), (Found::Fresh(Says::Nothing), Found::Missing));
+    assert_eq!(
+        store.failed(at(1), 7, 1, EntryState::Nothing),
+        WokenWaiter { who: vec![2], found: Found::Fresh(EntryState::Nothing) }
+    );
+    assert_eq!((store.ask(at(10), 7, 3), store.ask(at(11), 7, 4)), (Found::Fresh(EntryState::Nothing), Found::Missing));
 }
 
 #[test]
@@ -188,9 +191,9 @@ fn settings_that_would_do_nothing_are_refused() {
         wrong(|cache| cache.bytes = Some(Bytes::new(1))),
         wrong(|cache| cache.entry = super::Size::Constant(Bytes::new(1))),
         wrong(|cache| cache.warm = 11),
-        wrong(|cache| cache.stale_if_error = Span::from_secs(1)),
+        wrong(|cache| cache.stale_if_error = SimDuration::from_secs(1)),
         wrong(|cache| cache.background_update = false),
-        wrong(|cache| cache.coalesce = Some(Coalesce::Lock { timeout: Span::ZERO })),
+        wrong(|cache| cache.coalesce = Some(Coalesce::Lock { timeout: SimDuration::ZERO })),
     ]
     .join("\n"), @"
     bytes: room is counted in `entries` already

@@ -15,8 +15,8 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::strategy::Lever;
-use sim_core::{Draw, Draws, Ratio, Span, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{Draw, Ratio, RequestRng, SimDuration, Time};
 
 use crate::support::refuse::refuse;
 
@@ -25,66 +25,73 @@ use crate::support::refuse::refuse;
 #[serde(default, deny_unknown_fields)]
 pub struct Backup {
     /// From the beginning of one to that of the next. Default 1d.
-    pub every: Span,
+    pub every: SimDuration,
     /// One begins so long after the beginning of the run, and others every so often before that and after it. Default 0s.
-    pub at: Span,
+    pub at: SimDuration,
     /// How long one is kept; the newest is kept in any case. Default 7d.
-    pub keep: Span,
+    pub keep: SimDuration,
     /// How often the log of writes is saved beside them, as by `archive_timeout`. Default never.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub log_every: Option<Span>,
+    pub log_every: Option<SimDuration>,
     /// The share of them that turn out broken when somebody restores them, and why is mended. Default 0%.
     pub broken: Ratio,
     /// How often somebody restores the newest one beside the database, to see whether that works. Default never.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub drill_every: Option<Span>,
+    pub drill_every: Option<SimDuration>,
     /// How long the check of integrity takes that follows a restore, before anybody may use the data. Default 0s.
-    pub verify: Span,
+    pub verify: SimDuration,
 }
 
-const DAY: Span = Span::from_secs(86_400);
+const DAY: SimDuration = SimDuration::from_secs(86_400);
 
 /// Nobody makes backups more often than this.
-const EVERY_MIN: Span = Span::from_secs(60);
+const EVERY_MIN: SimDuration = SimDuration::from_secs(60);
 
 impl Default for Backup {
     fn default() -> Backup {
         Backup {
             every: DAY,
-            at: Span::ZERO,
+            at: SimDuration::ZERO,
             keep: DAY * 7,
             log_every: None,
             broken: Ratio::ZERO,
             drill_every: None,
-            verify: Span::ZERO,
+            verify: SimDuration::ZERO,
         }
     }
 }
 
 impl Backup {
     /// Changes worth trying.
-    pub(super) fn levers(&self) -> Vec<Lever> {
+    pub(super) fn levers(&self) -> Vec<CandidateChange> {
         let mut levers = Vec::new();
         if self.log_every.is_none() {
-            levers.push(Lever::new("log_every", "5min", "the log is saved too, and restored up to a loss"));
+            levers.push(CandidateChange::new("log_every", "5min", "the log is saved too, and restored up to a loss"));
         }
         if self.broken > Ratio::ZERO && self.drill_every.is_none() {
             let every = self.every / 4;
-            levers.push(Lever::new("drill_every", format!("\"{every}\""), format!("a restore drill every {every}")));
+            levers.push(CandidateChange::new(
+                "drill_every",
+                format!("\"{every}\""),
+                format!("a restore drill every {every}"),
+            ));
         }
         levers
     }
 
     /// When the first one of the run begins.
-    pub(super) fn first(&self) -> Span {
-        Span::from_nanos(self.at.as_nanos() % self.every.as_nanos())
+    pub(super) fn first(&self) -> SimDuration {
+        SimDuration::from_nanos(self.at.as_nanos() % self.every.as_nanos())
     }
 
     pub(super) fn check(&self) -> Result<(), String> {
         let &Backup { every, at: _, keep, log_every, broken, drill_every, verify: _ } = self;
         refuse!(every < EVERY_MIN, "every: {every} is more often than anybody makes backups; at least {EVERY_MIN}");
         refuse!(keep < every, "keep: of backups every {every} none is left after {keep}");
-        refuse!(log_every == Some(Span::ZERO), "log_every: the log is saved piece by piece; 1s is nearly at once");
+        refuse!(
+            log_every == Some(SimDuration::ZERO),
+            "log_every: the log is saved piece by piece; 1s is nearly at once"
+        );
         refuse!(log_every.is_some_and(|log| log >= every), "log_every: backups are as often, and need no log");
         refuse!(broken > Ratio::ONE, "broken: {broken} is more than all of them");
         refuse!(drill_every.is_some_and(|drill| drill < EVERY_MIN), "drill_every: at least {EVERY_MIN}");
@@ -115,7 +122,7 @@ struct Saved {
     /// What it has.
     of: Moment,
     /// How long before the run that was, if it was.
-    earlier: Span,
+    earlier: SimDuration,
     whole_at: Time,
     is_broken: bool,
 }
@@ -128,7 +135,7 @@ pub struct Restoration {
     /// The moment to which the data go back.
     pub to: Moment,
     /// What was written in this time is lost.
-    pub loses: Span,
+    pub loses: SimDuration,
     /// How many writes of the log have to be done again.
     pub replayed: u64,
     /// Whether it will fail; nobody knows before it is done.
@@ -139,7 +146,7 @@ pub struct Restoration {
 #[derive(Clone, Debug)]
 pub struct Backups {
     settings: Backup,
-    draws: Draws,
+    draws: RequestRng,
     /// Those that are whole, oldest first.
     saved: Vec<Saved>,
     begun: Option<Moment>,
@@ -153,7 +160,7 @@ pub struct Backups {
 
 impl Backups {
     /// With the last one before the run. The settings have been checked.
-    pub fn new(settings: Backup, draws: Draws) -> Backups {
+    pub fn new(settings: Backup, draws: RequestRng) -> Backups {
         let earlier = settings.every.saturating_sub(settings.first());
         let (saved, logged) = (Vec::new(), Moment::default());
         let mut backups = Backups { settings, draws, saved, begun: None, writes: 0, logged, is_mended: false };
@@ -161,7 +168,7 @@ impl Backups {
         backups
     }
 
-    fn add(&mut self, of: Moment, earlier: Span, whole_at: Time) {
+    fn add(&mut self, of: Moment, earlier: SimDuration, whole_at: Time) {
         let is_broken = self.draws.chance(self.settings.broken.fraction()) && !self.is_mended;
         self.saved.push(Saved { of, earlier, whole_at, is_broken });
     }
@@ -196,7 +203,7 @@ impl Backups {
     /// The one that began then is whole, unless it was given up. Those that are too old are deleted. Whether there is one more.
     pub fn end(&mut self, now: Time, began: Time) -> bool {
         let Some(of) = self.begun.take_if(|of| of.at == began) else { return false };
-        self.add(of, Span::ZERO, now);
+        self.add(of, SimDuration::ZERO, now);
         self.delete_old(now);
         true
     }
@@ -228,7 +235,8 @@ impl Backups {
         self.delete_old(now);
         let is_from_before = |one: &&Saved| one.whole_at <= loss.at && one.of.at <= loss.until.at;
         let &Saved { of, earlier, is_broken, .. } = self.saved.iter().rfind(is_from_before)?;
-        let (to, earlier) = if self.settings.log_every.is_some() { (loss.until, Span::ZERO) } else { (of, earlier) };
+        let (to, earlier) =
+            if self.settings.log_every.is_some() { (loss.until, SimDuration::ZERO) } else { (of, earlier) };
         let loses = loss.at.since(to.at) + earlier;
         Some(Restoration { began: of.at, to, loses, replayed: to.writes - of.writes, is_broken })
     }
@@ -253,7 +261,7 @@ mod tests {
 
     use super::*;
 
-    const HOUR: Span = Span::from_secs(3600);
+    const HOUR: SimDuration = SimDuration::from_secs(3600);
 
     fn at(hour: u64) -> Time {
         Time::ZERO + HOUR * hour
@@ -261,7 +269,7 @@ mod tests {
 
     /// A day with a backup that begins at two and takes an hour, and a write an hour.
     fn day(settings: Backup) -> Backups {
-        let mut backups = Backups::new(Backup { at: HOUR * 26, ..settings }, Draws::new(7));
+        let mut backups = Backups::new(Backup { at: HOUR * 26, ..settings }, RequestRng::new(7));
         for hour in 0..20 {
             match hour {
                 2 => assert!(backups.begin(at(2))),
@@ -273,7 +281,7 @@ mod tests {
         backups
     }
 
-    fn restored(backups: &mut Backups, loss: &Loss) -> Option<(u64, Span)> {
+    fn restored(backups: &mut Backups, loss: &Loss) -> Option<(u64, SimDuration)> {
         let restoration = backups.newest(loss.at, loss)?;
         Some((restoration.to.writes, restoration.loses))
     }
@@ -302,15 +310,15 @@ mod tests {
     fn the_log_reaches_to_a_mistake_and_not_to_the_end_of_all_disks() {
         let mut backups = day(Backup { log_every: Some(HOUR * 3), ..Backup::default() });
         let (mistake, fire) = (backups.loss(at(20), true), backups.loss(at(20), false));
-        assert_eq!(restored(&mut backups, &mistake), Some((20, Span::ZERO)));
+        assert_eq!(restored(&mut backups, &mistake), Some((20, SimDuration::ZERO)));
         assert_eq!(restored(&mut backups, &fire), Some((18, HOUR * 2)));
     }
 
     #[test]
     fn as_much_is_lost_as_theory_says() {
-        const MINUTE: Span = Span::from_secs(60);
+        const MINUTE: SimDuration = SimDuration::from_secs(60);
         for log_every in [None, Some(HOUR)] {
-            let mut backups = Backups::new(Backup { log_every, ..Backup::default() }, Draws::new(7));
+            let mut backups = Backups::new(Backup { log_every, ..Backup::default() }, RequestRng::new(7));
             assert!(backups.begin(at(0)) && backups.end(at(3), at(0)) && backups.begin(at(24)));
             // If all disks are lost at any moment until the next one is whole.
             let mut loses = |minute| {
@@ -318,10 +326,10 @@ mod tests {
                 let loss = backups.loss(now, false);
                 backups.newest(now, &loss).expect("one is whole").loses
             };
-            let lost: Vec<Span> = (0..24 * 60).map(&mut loses).collect();
+            let lost: Vec<SimDuration> = (0..24 * 60).map(&mut loses).collect();
             let (worst, mean) = redundancy::Backups { every: DAY, takes: HOUR * 3, log_every }.loss();
             assert_eq!(lost.iter().copied().max(), Some(worst.saturating_sub(MINUTE)));
-            assert_eq!(lost.into_iter().sum::<Span>() + MINUTE * (12 * 60), mean * (24 * 60));
+            assert_eq!(lost.into_iter().sum::<SimDuration>() + MINUTE * (12 * 60), mean * (24 * 60));
         }
     }
 

@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::CopyId;
 
@@ -69,9 +69,9 @@ pub struct Following {
     /// On which of them.
     pub synchronous: Synchronous,
     /// How long a write waits at most for them; then the leader goes on alone until they have caught up.
-    pub patience: Option<Span>,
+    pub patience: Option<SimDuration>,
     /// How long a copy takes to apply a write; it applies one after the other.
-    pub apply: Span,
+    pub apply: SimDuration,
 }
 
 /// How a copy is.
@@ -88,10 +88,10 @@ pub enum State {
 }
 
 /// How often a leader writes to its disk what nobody waits for (`wal_writer_delay`).
-const FLUSH: Span = Span::from_millis(200);
+const FLUSH: SimDuration = SimDuration::from_millis(200);
 
 /// How long a leader takes one that is silent for connected (`wal_sender_timeout`).
-const SILENCE_MAX: Span = Span::from_secs(60);
+const SILENCE_MAX: SimDuration = SimDuration::from_secs(60);
 
 /// So many writes are kept for copies that are behind; who needs older ones has to copy everything.
 const KEPT_MAX: usize = 1_000_000;
@@ -111,7 +111,7 @@ struct Copy {
     /// When it was heard of last, if it is silent.
     silent_since: Time,
     /// How long a message from the leader takes.
-    way: Span,
+    way: SimDuration,
     /// How many times as long as usual it takes to apply a write.
     slowness: f64,
     /// Up to where it has all, and has applied it long ago.
@@ -137,7 +137,7 @@ impl Copy {
     }
 
     /// It gets the next write, which sets out at this time.
-    fn send(&mut self, at: Time, apply: Span) {
+    fn send(&mut self, at: Time, apply: SimDuration) {
         let (last_received, last_applied) = self.coming.back().copied().unwrap_or_default();
         let received = (at + self.way).max(last_received).max(self.whole_at);
         let applied = received.max(last_applied) + apply.scale(self.slowness);
@@ -157,7 +157,7 @@ impl Copy {
 
 /// The copies of one shard.
 #[derive(Clone, Debug)]
-pub struct Copies {
+pub struct ShardReplicas {
     following: Following,
     /// Those that are gone for good are `None`.
     copies: Vec<Option<Copy>>,
@@ -185,11 +185,11 @@ pub struct Promoted {
     pub lost: u64,
 }
 
-impl Copies {
+impl ShardReplicas {
     /// A shard without copies.
-    pub fn new(following: Following) -> Copies {
+    pub fn new(following: Following) -> ShardReplicas {
         let (copies, log, acknowledged, undecided, waiting) = Default::default();
-        Copies {
+        ShardReplicas {
             following,
             copies,
             leader: None,
@@ -228,7 +228,7 @@ impl Copies {
         let copy = Copy {
             state: State::Up,
             silent_since: Time::ZERO,
-            way: Span::ZERO,
+            way: SimDuration::ZERO,
             slowness: 1.0,
             settled: self.last(),
             coming: VecDeque::new(),
@@ -255,7 +255,7 @@ impl Copies {
     }
 
     /// How far a copy is from the leader, and how much slower than usual it applies what it gets.
-    pub fn place(&mut self, id: CopyId, way: Span, slowness: f64) {
+    pub fn place(&mut self, id: CopyId, way: SimDuration, slowness: f64) {
         if let Some(copy) = &mut self.copies[id.index()] {
             (copy.way, copy.slowness) = (way, slowness);
         }
@@ -272,12 +272,12 @@ impl Copies {
     }
 
     /// How long ago the first write was made that a copy has not applied; the leader has applied them all.
-    pub fn lag(&self, now: Time, id: CopyId) -> Span {
+    pub fn lag(&self, now: Time, id: CopyId) -> SimDuration {
         let Some(copy) = self.copies[id.index()].as_ref().filter(|_| self.leader != Some(id)) else {
-            return Span::ZERO;
+            return SimDuration::ZERO;
         };
         let next = copy.applied(now).saturating_sub(self.settled);
-        self.log.get(next as usize).map_or(Span::ZERO, |entry| now.since(entry.at.min(now)))
+        self.log.get(next as usize).map_or(SimDuration::ZERO, |entry| now.since(entry.at.min(now)))
     }
 
     /// Whether who reads a key there misses a write that was acknowledged.
@@ -288,7 +288,7 @@ impl Copies {
         })
     }
 
-    /// The leader writes. True if that is acknowledged at once; otherwise `writer` is named by [`Copies::committed`] later.
+    /// The leader writes. True if that is acknowledged at once; otherwise `writer` is named by [`ShardReplicas::committed`] later.
     ///
     /// Panics if nobody leads.
     pub fn write(&mut self, now: Time, key: u64, writer: u64) -> bool {
@@ -378,7 +378,7 @@ impl Copies {
             State::Cut | State::Frozen => copy.silent_since + SILENCE_MAX,
             State::Down => copy.silent_since,
         };
-        let mut connected: Vec<(Span, CopyId, &Copy)> =
+        let mut connected: Vec<(SimDuration, CopyId, &Copy)> =
             others.filter(|(_, copy)| gone_at(copy) > now).map(|(id, copy)| (copy.way, id, copy)).collect();
         connected.sort_unstable_by_key(|(way, id, _)| (*way, *id));
         let first = connected.get(..count)?;
@@ -532,7 +532,7 @@ impl Copies {
     }
 
     /// Panics unless all copies that are up have received what was written this long ago; for tests.
-    pub(super) fn check_recovered(&self, now: Time, long: Span) {
+    pub(super) fn check_recovered(&self, now: Time, long: SimDuration) {
         for id in self.ids().filter(|id| self.state(*id) == State::Up) {
             let next = (self.last() - self.missing(now, id)).saturating_sub(self.settled);
             let is_new = |entry: &Entry| entry.at + long > now;
@@ -570,19 +570,23 @@ fn next_flush(now: Time) -> Time {
     Time::from_nanos(now.as_nanos().div_ceil(flush) * flush)
 }
 
+#[doc(hidden)]
+#[deprecated(note = "renamed to `ShardReplicas`")]
+pub use self::ShardReplicas as Copies;
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const MS: Span = Span::from_millis(1);
+    const MS: SimDuration = SimDuration::from_millis(1);
 
     fn at(ms: u64) -> Time {
         Time::ZERO + MS * ms
     }
 
     /// A leader and two copies that are a millisecond away and apply a write in ten.
-    fn three(commit: Commit, synchronous: Synchronous) -> Copies {
-        let mut copies = Copies::new(Following { commit, synchronous, patience: None, apply: MS * 10 });
+    fn three(commit: Commit, synchronous: Synchronous) -> ShardReplicas {
+        let mut copies = ShardReplicas::new(Following { commit, synchronous, patience: None, apply: MS * 10 });
         (0..3).for_each(|id| {
             copies.add(Time::ZERO);
             copies.place(CopyId(id), MS * u64::from(id), 1.0);
@@ -604,7 +608,7 @@ mod tests {
                 && !copies.is_stale(at(1), CopyId(0), 99)
         );
         assert_eq!(copies.lag(at(501), CopyId(1)), MS * (501 - 250));
-        assert_eq!(copies.lag(at(2000), CopyId(1)), Span::ZERO);
+        assert_eq!(copies.lag(at(2000), CopyId(1)), SimDuration::ZERO);
     }
 
     #[test]

@@ -7,12 +7,12 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::strategy::Lever;
-use sim_core::{Span, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{SimDuration, Time};
 
 use super::backup::Moment;
 use super::{Data, Due};
-use crate::component::{Env, User};
+use crate::component::{AccessContext, Env};
 use crate::ids::{ReplicaSetId, ServiceId};
 
 /// A change of the form of the data, before the pods of a version start.
@@ -23,7 +23,7 @@ pub struct Migration {
     pub of: String,
     /// How long it takes. Default as long as all data take to be copied.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub takes: Option<Span>,
+    pub takes: Option<SimDuration>,
     /// Whether all who read and write wait for it. Default true.
     #[serde(default = "locks")]
     pub locks: bool,
@@ -34,9 +34,10 @@ pub struct Migration {
 
 impl Migration {
     /// Changes worth trying.
-    pub fn levers(&self) -> Vec<Lever> {
-        let expands = (!self.expands).then(|| Lever::new("expands", true, "a migration that keeps the old form too"));
-        let online = self.locks.then(|| Lever::new("locks", false, "a migration that nobody waits for"));
+    pub fn levers(&self) -> Vec<CandidateChange> {
+        let expands =
+            (!self.expands).then(|| CandidateChange::new("expands", true, "a migration that keeps the old form too"));
+        let online = self.locks.then(|| CandidateChange::new("locks", false, "a migration that nobody waits for"));
         expands.into_iter().chain(online).collect()
     }
 }
@@ -59,9 +60,9 @@ struct Change {
 
 /// What has become of the form that the data had at the beginning.
 #[derive(Clone, Debug, Default)]
-pub struct Forms(Vec<Change>);
+pub struct SchemaVersions(Vec<Change>);
 
-impl Forms {
+impl SchemaVersions {
     /// Whether a change that comes with this version is through.
     pub fn has(&self, version: ReplicaSetId) -> bool {
         self.0.iter().any(|change| change.version == version && change.through.is_some())
@@ -107,9 +108,9 @@ impl Forms {
 
 impl Data {
     /// The form of the data is changed for a version. How long that takes from now on.
-    pub(super) fn change_form(&mut self, env: &mut Env<'_, '_>, version: ReplicaSetId, how: &Migration) -> Span {
+    pub(super) fn change_form(&mut self, env: &mut Env<'_, '_>, version: ReplicaSetId, how: &Migration) -> SimDuration {
         if self.forms.has(version) {
-            return Span::ZERO;
+            return SimDuration::ZERO;
         }
         let takes = how.takes.unwrap_or_else(|| self.copying(self.largest()));
         if how.locks {
@@ -126,7 +127,7 @@ impl Data {
     }
 
     /// Whether the version on whose behalf a task reads or writes can do so.
-    pub(super) fn fits(&self, env: &Env<'_, '_>, user: &User) -> bool {
+    pub(super) fn fits(&self, env: &Env<'_, '_>, user: &AccessContext) -> bool {
         let fits = |service| {
             let version = env.version(user.task, service);
             version.is_none_or(|version| self.forms.fit(service, env.released(version)))
@@ -135,6 +136,10 @@ impl Data {
     }
 }
 
+#[doc(hidden)]
+#[deprecated(note = "renamed to `SchemaVersions`")]
+pub use self::SchemaVersions as Forms;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -142,17 +147,17 @@ mod tests {
     const SHOP: ServiceId = ServiceId(3);
 
     /// Which of three versions work: the one from the beginning, and those released after ten and after twenty seconds.
-    fn working(forms: &Forms) -> [bool; 3] {
+    fn working(forms: &SchemaVersions) -> [bool; 3] {
         [None, Some(at(10).at), Some(at(20).at)].map(|released| forms.fit(SHOP, released))
     }
 
     fn at(second: u64) -> Moment {
-        Moment { at: Time::ZERO + Span::from_secs(second), writes: 0 }
+        Moment { at: Time::ZERO + SimDuration::from_secs(second), writes: 0 }
     }
 
     #[test]
     fn there_is_no_way_back_from_a_change_at_once_but_a_backup() {
-        let mut forms = Forms::default();
+        let mut forms = SchemaVersions::default();
         forms.change(SHOP, ReplicaSetId(5), false, at(10));
         assert_eq!((working(&forms), forms.fit(ServiceId(0), None)), ([false, true, true], true));
         forms.go_back(at(10).at);
@@ -164,7 +169,7 @@ mod tests {
 
     #[test]
     fn who_expands_can_go_back() {
-        let mut forms = Forms::default();
+        let mut forms = SchemaVersions::default();
         forms.change(SHOP, ReplicaSetId(5), true, at(10));
         assert_eq!(working(&forms), [true; 3]);
         forms.change(SHOP, ReplicaSetId(6), false, at(20));

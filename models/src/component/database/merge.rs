@@ -23,7 +23,7 @@ use std::cmp::Ordering;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, Draws, Span, Time};
+use sim_core::{Draw, RequestRng, SimDuration, Time};
 
 use super::CopyId;
 
@@ -35,7 +35,7 @@ pub enum Conflicts {
     LastWriterWins {
         /// By how much the clock of each copy is wrong at most, either way. Default 0s.
         #[serde(default)]
-        clock_error: Span,
+        clock_error: SimDuration,
     },
     /// Both stay side by side until somebody who has read them writes again (Riak, Dynamo).
     Siblings,
@@ -45,8 +45,9 @@ pub enum Conflicts {
 
 impl Conflicts {
     /// What the clock of a copy shows, in nanoseconds; its own chance says by how much it is wrong.
-    pub fn clock(self, now: Time, mut own: Draws) -> i64 {
-        let error_max = if let Conflicts::LastWriterWins { clock_error } = self { clock_error } else { Span::ZERO };
+    pub fn clock(self, now: Time, mut own: RequestRng) -> i64 {
+        let error_max =
+            if let Conflicts::LastWriterWins { clock_error } = self { clock_error } else { SimDuration::ZERO };
         let error = error_max.as_nanos() as f64 * (2.0 * own.unit() - 1.0);
         now.as_nanos() as i64 + error as i64
     }
@@ -223,7 +224,7 @@ mod tests {
 
     #[test]
     fn the_last_writer_wins_by_its_clock() {
-        let conflicts = Conflicts::LastWriterWins { clock_error: Span::ZERO };
+        let conflicts = Conflicts::LastWriterWins { clock_error: SimDuration::ZERO };
         // B did not know of A's write. Then its clock is behind that of the write which it replaces.
         assert_eq!(meet(conflicts, [10, 20, 30]), (vec![4], vec![Dot { by: A, number: 1 }]));
         assert_eq!(meet(conflicts, [40, 20, 30]), (vec![1], vec![Dot { by: B, number: 1 }, Dot { by: B, number: 2 }]));
@@ -241,8 +242,8 @@ mod tests {
 
     #[test]
     fn clocks_are_wrong_by_a_fixed_time() {
-        let conflicts = Conflicts::LastWriterWins { clock_error: Span::from_nanos(100) };
-        let error = |now, copy| conflicts.clock(Time::from_nanos(now), Draws::new(copy)) - now as i64;
+        let conflicts = Conflicts::LastWriterWins { clock_error: SimDuration::from_nanos(100) };
+        let error = |now, copy| conflicts.clock(Time::from_nanos(now), RequestRng::new(copy)) - now as i64;
         assert!((0..50).all(|copy| error(1000, copy) == error(9000, copy) && error(0, copy).abs() <= 100));
         assert!((0..50).any(|copy| error(0, copy) < -50) && (0..50).any(|copy| error(0, copy) > 50));
     }

@@ -30,14 +30,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::strategy::Lever;
-use sim_core::{Bytes, Draw, Draws, Span, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{Bytes, Draw, RequestRng, SimDuration, Time};
 
 pub use self::backup::Backup;
 pub use self::forms::Migration;
 
 use self::backup::Backups;
-use self::forms::Forms;
+use self::forms::SchemaVersions;
 use self::members::{Member, Members};
 use self::replication::{Leader, Replicate, Replication, Serving, Write};
 use self::restore::{Archive, OF_BACKUPS, Step};
@@ -45,8 +45,8 @@ use self::rows::{Lock, Owner, Rows, TransactionId};
 use self::shards::{Move, Sharding, Shards};
 use super::timer::Timer;
 use super::{
-    Answer, Answers, Ask, Bracket, Deed, Division, Env, Keeper, Kind, Program, Reading, Settings, Surroundings, Use,
-    User,
+    AccessContext, Admission, BuildContext, ComponentModel, DataOwner, Division, EligibleReplicas, Env, Kind,
+    ProcessEvent, Reading, RoutingQuery, Settings, SideEffect, Use,
 };
 use crate::ids::{EndpointId, ReplicaId, ReplicaSetId, ServiceId};
 use crate::outcome::Outcome;
@@ -162,25 +162,28 @@ impl Settings for Database {
         self.replication.check().map_err(|wrong| format!("replication.{wrong}"))
     }
 
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         let faster = self.iops.map(|iops| iops.saturating_mul(2));
-        let disks = faster.map(|iops| Lever::new("iops", iops, format!("disks that do {iops} operations a second")));
+        let disks =
+            faster.map(|iops| CandidateChange::new("iops", iops, format!("disks that do {iops} operations a second")));
         let mut levers = Vec::from_iter(disks);
         if !self.volumes {
-            levers.push(Lever::new("volumes", true, "disks that outlive their servers"));
+            levers.push(CandidateChange::new("volumes", true, "disks that outlive their servers"));
         }
         if !self.volumes || self.backup.is_some() || matches!(self.sharding, Sharding::Ranges(_)) {
             let rate = Bytes::new(self.copy_rate.count().saturating_mul(8));
-            levers.push(Lever::new("copy_rate", format!("\"{rate}\""), format!("{rate} copied a second")));
+            levers.push(CandidateChange::new("copy_rate", format!("\"{rate}\""), format!("{rate} copied a second")));
         }
         if matches!(&self.sharding, Sharding::Ranges(ranges) if !ranges.hashed) {
-            levers.push(Lever::new("sharding.hashed", true, "new keys spread over all shards"));
+            levers.push(CandidateChange::new("sharding.hashed", true, "new keys spread over all shards"));
         }
         levers.extend(self.backup.iter().flat_map(Backup::levers).map(|lever| lever.below("backup")));
         // A file need not name the default, and nothing can be set inside of what has no name.
         let is_default = self.replication == Database::default().replication;
         levers.extend(self.replication.levers().into_iter().map(|lever| match is_default {
-            true => Lever::new("replication", format!("Leader({}: {})", lever.path, lever.value), lever.about),
+            true => {
+                CandidateChange::new("replication", format!("Leader({}: {})", lever.path, lever.value), lever.about)
+            }
             false => lever.below("replication"),
         }));
         levers
@@ -224,9 +227,9 @@ impl Settings for Database {
         })
     }
 
-    fn build(&self, surroundings: Surroundings) -> Box<dyn Bracket> {
-        let Keeper { service, writes, regions } = surroundings.kept_by.expect("somebody keeps the data");
-        let draws = Draws::new(surroundings.seed.stream("shards").next_u64());
+    fn build(&self, surroundings: BuildContext) -> Box<dyn ComponentModel> {
+        let DataOwner { service, writes, regions } = surroundings.kept_by.expect("somebody keeps the data");
+        let draws = RequestRng::new(surroundings.seed.stream("shards").next_u64());
         let shard = |number| Shard {
             members: Members::default(),
             replication: self.replication.build(draws.branch(u64::from(number))),
@@ -247,7 +250,7 @@ impl Settings for Database {
         Box::new(Data {
             lost: lost as u8,
             archive: backups.map(Archive::new),
-            forms: Forms::default(),
+            forms: SchemaVersions::default(),
             locked_until: Time::ZERO,
             service,
             writes,
@@ -284,7 +287,7 @@ struct Data {
     /// Which reading counts acknowledged writes that are lost.
     lost: u8,
     archive: Option<Archive>,
-    forms: Forms,
+    forms: SchemaVersions,
     /// Until when a change of their form keeps everybody from the data.
     locked_until: Time,
     /// Whether no shard answers, as one of them has no leader.
@@ -335,7 +338,7 @@ impl Shard {
 
 #[derive(Clone, Copy)]
 struct Waiting {
-    user: User,
+    user: AccessContext,
     since: Time,
 }
 
@@ -363,13 +366,13 @@ enum Due {
 }
 
 /// How often that is, as MongoDB's balancer has it.
-const BALANCE_EVERY: Span = Span::from_secs(10);
+const BALANCE_EVERY: SimDuration = SimDuration::from_secs(10);
 
 /// How much a copy reads at once.
 const COPIED_AT_ONCE: u64 = 256 << 10;
 
 impl Data {
-    fn later(&mut self, env: &mut Env<'_, '_>, after: Span, due: Due) {
+    fn later(&mut self, env: &mut Env<'_, '_>, after: SimDuration, due: Due) {
         let number = self.number();
         self.due.insert(number, due);
         env.after(after, self.shards.len() as u64 + number);
@@ -393,9 +396,9 @@ impl Data {
     }
 
     /// How long it takes to copy so many records.
-    fn copying(&self, records: u64) -> Span {
+    fn copying(&self, records: u64) -> SimDuration {
         let bytes = records.saturating_mul(self.settings.record_size.count());
-        Span::from_secs(1).scale(bytes as f64 / self.settings.copy_rate.count() as f64)
+        SimDuration::from_secs(1).scale(bytes as f64 / self.settings.copy_rate.count() as f64)
     }
 
     /// How many records the largest shard has.
@@ -435,7 +438,7 @@ impl Data {
     }
 
     /// A task begins to read or write. How that ended, if it has already.
-    fn begin(&mut self, env: &mut Env<'_, '_>, user: &User) -> Option<Outcome> {
+    fn begin(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Option<Outcome> {
         let (key, shard) = (user.key, env.shard(user.replica).1);
         if user.does == READ {
             return self.read(env, user);
@@ -470,7 +473,7 @@ impl Data {
     }
 
     /// A write has ended: its row is free, unless a transaction has it.
-    fn release(&mut self, env: &mut Env<'_, '_>, user: &User) {
+    fn release(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
         if !self.rows.are_free() {
             let next = self.rows.release(user.task.word(), env.shard(user.replica).1, user.key);
             self.go_on(env, next);
@@ -487,35 +490,35 @@ impl Data {
         let copying = (u64::from(moves) + u64::from(is_saved)) * (self.settings.copy_rate.count() / COPIED_AT_ONCE);
         let left = u64::from(iops).saturating_sub(copying).max(u64::from(iops).div_ceil(10));
         let disk = self.disks.entry(replica).or_default();
-        *disk = from.max(*disk) + Span::from_secs(1) / left;
+        *disk = from.max(*disk) + SimDuration::from_secs(1) / left;
         *disk
     }
 
-    fn wait(&mut self, env: &Env<'_, '_>, user: &User) {
+    fn wait(&mut self, env: &Env<'_, '_>, user: &AccessContext) {
         self.waiting.insert(user.task.word(), Waiting { user: *user, since: env.now });
     }
 
     /// The copy that a task reads or writes, unless the data are away or have a form that its version does not know.
-    fn copy(&self, env: &Env<'_, '_>, user: &User) -> Option<CopyId> {
+    fn copy(&self, env: &Env<'_, '_>, user: &AccessContext) -> Option<CopyId> {
         let Shard { members, is_lost, .. } = &self.shards[usize::from(env.shard(user.replica).1)];
         let is_away = *is_lost || self.archive.as_ref().is_some_and(Archive::is_restoring);
         members.on(user.replica).filter(|_| !is_away && self.fits(env, user))
     }
 
-    fn read(&mut self, env: &mut Env<'_, '_>, user: &User) -> Option<Outcome> {
+    fn read(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Option<Outcome> {
         let (shard, copy) = (env.shard(user.replica).1, self.copy(env, user));
         let Shard { members, replication, written_anew, .. } = &mut self.shards[usize::from(shard)];
         let Some(read) = copy.and_then(|copy| replication.read(env, members, copy, user)) else {
             return Some(Outcome::Error);
         };
         if read.missed > 0 || written_anew.as_ref().is_some_and(|keys| !keys.contains(&user.key)) {
-            env.did(user, Deed::Stale);
-            env.tell(STALE, 1);
+            env.did(user, SideEffect::Stale);
+            env.emit(STALE, 1);
         }
         self.answer_at(env, user, read.at)
     }
 
-    fn answer_at(&mut self, env: &mut Env<'_, '_>, user: &User, at: Time) -> Option<Outcome> {
+    fn answer_at(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, at: Time) -> Option<Outcome> {
         if at <= env.now {
             return Some(Outcome::Ok);
         }
@@ -525,7 +528,7 @@ impl Data {
     }
 
     /// A task that may write its row does so. How that ended, if it has already.
-    fn write(&mut self, env: &mut Env<'_, '_>, user: &User) -> Option<Outcome> {
+    fn write(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Option<Outcome> {
         let shard = env.shard(user.replica).1;
         let Some(copy) = self.copy(env, user) else { return Some(Outcome::Error) };
         let Shard { members, replication, written_anew, .. } = &mut self.shards[usize::from(shard)];
@@ -534,7 +537,7 @@ impl Data {
         }
         let write = replication.write(env, members, copy, user);
         if !matches!(write, Write::Fails(_)) {
-            env.did(user, Deed::Written);
+            env.did(user, SideEffect::Written);
         }
         match write {
             Write::At(at) => self.answer_at(env, user, at),
@@ -551,9 +554,9 @@ impl Data {
     fn go_on(&mut self, env: &mut Env<'_, '_>, next: impl IntoIterator<Item = u64>) {
         for writer in next {
             let since = self.waiting[&writer].since;
-            env.tell(WAITED, env.now.since(since).as_nanos());
+            env.emit(WAITED, env.now.since(since).as_nanos());
             // Not at once: who waits for a popular row may be many.
-            self.later(env, Span::ZERO, Due::Begin(writer));
+            self.later(env, SimDuration::ZERO, Due::Begin(writer));
         }
     }
 
@@ -653,13 +656,13 @@ impl Data {
     }
 }
 
-fn answer(outcome: Outcome) -> Answer {
-    if outcome.is_ok() { Answer::PassOver } else { Answer::Fail(outcome) }
+fn answer(outcome: Outcome) -> Admission {
+    if outcome.is_ok() { Admission::PassOver } else { Admission::Fail(outcome) }
 }
 
-impl Bracket for Data {
-    fn enter(&mut self, env: &mut Env<'_, '_>, user: &User) -> Answer {
-        let user = &User { key: self.record(user.key), ..*user };
+impl ComponentModel for Data {
+    fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
+        let user = &AccessContext { key: self.record(user.key), ..*user };
         match user.does {
             TRANSACTION => {
                 if let Some((_, times)) = self.inside.get_mut(&user.task.word()) {
@@ -670,7 +673,7 @@ impl Bracket for Data {
                     self.inside.insert(user.task.word(), (id, 1));
                     self.coordinators.insert(id, user.replica);
                 }
-                return Answer::GoIn;
+                return Admission::GoIn;
             }
             COMMIT => return self.commit(env, user),
             _ => {}
@@ -681,19 +684,19 @@ impl Bracket for Data {
         if at > env.now {
             self.wait(env, user);
             self.later(env, at.since(env.now), Due::Begin(user.task.word()));
-            return Answer::Wait;
+            return Admission::Wait;
         }
-        self.begin(env, user).map_or(Answer::Wait, answer)
+        self.begin(env, user).map_or(Admission::Wait, answer)
     }
 
-    fn leave(&mut self, _: &mut Env<'_, '_>, user: &User) {
+    fn leave(&mut self, _: &mut Env<'_, '_>, user: &AccessContext) {
         if let Some(id) = self.come_out(user) {
             self.close(id);
         }
     }
 
-    fn abandon(&mut self, env: &mut Env<'_, '_>, user: &User, _: bool) {
-        let user = &User { key: self.record(user.key), ..*user };
+    fn abandon(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, _: bool) {
+        let user = &AccessContext { key: self.record(user.key), ..*user };
         if user.does == TRANSACTION {
             if let Some(id) = self.come_out(user) {
                 self.abort(env, id);
@@ -748,12 +751,12 @@ impl Bracket for Data {
         }
     }
 
-    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: Program) {
+    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: ProcessEvent) {
         let (service, number) = env.shard(replica);
-        if program == Program::Ended && self.coordinators.values().any(|coordinator| *coordinator == replica) {
+        if program == ProcessEvent::Ended && self.coordinators.values().any(|coordinator| *coordinator == replica) {
             self.gone.insert(replica, env.identity(replica));
         }
-        if program == Program::Listens && !self.gone.is_empty() {
+        if program == ProcessEvent::Listens && !self.gone.is_empty() {
             self.recover(env, replica);
         }
         if service != self.service {
@@ -761,22 +764,22 @@ impl Bracket for Data {
         }
         let leads = self.leads(env, number, replica);
         match program {
-            Program::Listens => {
+            ProcessEvent::Listens => {
                 self.join(env, replica);
                 self.plan_backups(env);
                 self.tell_records(env);
                 self.balance_later(env, self.settings.sharding.moves());
             }
-            Program::Leaves | Program::Leads | Program::Follows => {
+            ProcessEvent::Leaves | ProcessEvent::Leads | ProcessEvent::Follows => {
                 let Shard { members, replication, .. } = &mut self.shards[usize::from(number)];
                 let Some(copy) = members.on(replica) else { return };
                 match program {
-                    Program::Leaves => replication.hand_over(env, members, copy),
-                    Program::Leads => replication.elected(env, members, Some(copy)),
+                    ProcessEvent::Leaves => replication.hand_over(env, members, copy),
+                    ProcessEvent::Leads => replication.elected(env, members, Some(copy)),
                     _ => replication.elected(env, members, None),
                 }
             }
-            Program::Ended => {
+            ProcessEvent::Ended => {
                 self.stop(env, number, replica);
                 self.archive.iter_mut().for_each(|archive| archive.ended(replica));
                 if leads {
@@ -811,19 +814,19 @@ impl Bracket for Data {
         self.restore_backup(env);
     }
 
-    fn migrate(&mut self, env: &mut Env<'_, '_>, version: ReplicaSetId, how: &Migration) -> Span {
+    fn migrate(&mut self, env: &mut Env<'_, '_>, version: ReplicaSetId, how: &Migration) -> SimDuration {
         self.change_form(env, version, how)
     }
 
-    fn unfinished(&self, now: Time) -> Vec<(u8, Span)> {
+    fn unfinished(&self, now: Time) -> Vec<(u8, SimDuration)> {
         self.away(now)
     }
 
-    fn answers(&mut self, env: &mut Env<'_, '_>, ask: &Ask) -> (u16, Answers) {
+    fn answers(&mut self, env: &mut Env<'_, '_>, ask: &RoutingQuery) -> (u16, EligibleReplicas) {
         let number = ask.shard.unwrap_or_else(|| self.shard_of(ask.key, ask.home));
         let Shard { members, replication, .. } = &self.shards[usize::from(number)];
         if self.is_stopped {
-            return (number, Answers::Nobody);
+            return (number, EligibleReplicas::Nobody);
         }
         (number, replication.answers(env.now, members, self.writes.contains(&ask.endpoint)))
     }
@@ -841,7 +844,7 @@ impl Bracket for Data {
         assert!(self.coordinators.keys().all(is_told), "nobody ends a transaction");
     }
 
-    fn check_recovered(&self, now: Time, long: Span) {
+    fn check_recovered(&self, now: Time, long: SimDuration) {
         self.shards.iter().for_each(|shard| shard.replication.check_recovered(now, long));
     }
 }
@@ -850,6 +853,6 @@ impl Data {
     /// Whether a server is the one that takes a shard's writes.
     fn leads(&self, env: &Env<'_, '_>, shard: u16, replica: ReplicaId) -> bool {
         let Shard { members, replication, .. } = &self.shards[usize::from(shard)];
-        replication.answers(env.now, members, true) == Answers::Only(replica)
+        replication.answers(env.now, members, true) == EligibleReplicas::Only(replica)
     }
 }

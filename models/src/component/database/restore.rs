@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use sim_core::figure::Better;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::backup::{Backups, Loss, Restoration};
 use super::{DESTROYED, Data, Due, Shard};
@@ -137,7 +137,7 @@ impl Data {
     }
 
     fn tell_of_backups(&self, env: &mut Env<'_, '_>, reading: u8, value: u64) {
-        env.tell(self.of_backups(reading), value);
+        env.emit(self.of_backups(reading), value);
     }
 
     /// Something is due on backups.
@@ -198,8 +198,8 @@ impl Data {
     }
 
     /// How long it takes to restore a backup, to do again what its log has, and to check it; all shards do so at the same time.
-    fn takes(&self, what: &Restoration) -> Span {
-        let verify = self.settings.backup.as_ref().map_or(Span::ZERO, |backup| backup.verify);
+    fn takes(&self, what: &Restoration) -> SimDuration {
+        let verify = self.settings.backup.as_ref().map_or(SimDuration::ZERO, |backup| backup.verify);
         self.copying(self.largest() + what.replayed / self.shards.len() as u64) + verify
     }
 
@@ -226,13 +226,13 @@ impl Data {
         let held = self.keys.held()[usize::from(number)].records;
         let shard = &mut self.shards[usize::from(number)];
         shard.is_lost = false;
-        env.tell(DESTROYED, held);
+        env.emit(DESTROYED, held);
         shard.replication.begin_anew(env.now);
         shard.written_anew = Some(BTreeSet::new());
     }
 
     /// How long data have been away that can be restored.
-    pub(super) fn away(&self, now: Time) -> Vec<(u8, Span)> {
+    pub(super) fn away(&self, now: Time) -> Vec<(u8, SimDuration)> {
         let since = self.archive.as_ref().and_then(Archive::away_since);
         since.map(|since| (self.of_backups(RTO), now.since(since))).into_iter().collect()
     }
@@ -274,7 +274,7 @@ impl Data {
         self.forms.go_back(found.to.at);
         self.shards.iter_mut().for_each(|shard| shard.is_lost = false);
         self.tell_records(env);
-        env.tell(self.lost, lost);
+        env.emit(self.lost, lost);
         self.tell_of_backups(env, RPO, found.loses.as_nanos());
         self.tell_of_backups(env, RTO, env.now.since(loss.at).as_nanos());
     }

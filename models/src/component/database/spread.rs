@@ -10,13 +10,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::CopyId;
 use super::merge::{Conflicts, Dot, Versions};
 
 /// How long messages take from whoever is asked to a copy, and back; `None` if they do not get there.
-pub type Way = Option<(Span, Span)>;
+pub type Way = Option<(SimDuration, SimDuration)>;
 
 /// A key with so many writes is looked through for those that all copies have by now.
 const WRITES_MANY: usize = 64;
@@ -55,7 +55,7 @@ pub struct Written {
 
 /// All keys of which copies do not know the same.
 #[derive(Clone, Debug)]
-pub struct Spread {
+pub struct LeaderlessState {
     conflicts: Conflicts,
     keys: BTreeMap<u64, Known>,
     /// Copies that nobody has come for yet.
@@ -120,10 +120,10 @@ impl Known {
     }
 }
 
-impl Spread {
+impl LeaderlessState {
     /// All copies know the same.
-    pub fn new(conflicts: Conflicts) -> Spread {
-        Spread { conflicts, keys: BTreeMap::new(), gone: BTreeSet::new(), down: BTreeSet::new(), written: 0 }
+    pub fn new(conflicts: Conflicts) -> LeaderlessState {
+        LeaderlessState { conflicts, keys: BTreeMap::new(), gone: BTreeSet::new(), down: BTreeSet::new(), written: 0 }
     }
 
     /// Copy `at` takes a write, which `need` of those that count have to have. Its clock shows `clock`.
@@ -184,7 +184,7 @@ impl Spread {
 
     /// A copy is reached again after so long a way, and gets what it has missed. How long each of those writes took to get there, and how
     /// many acknowledged ones turn out to be lost.
-    pub fn rejoin(&mut self, now: Time, copy: usize, way: Span) -> (Vec<Span>, u64) {
+    pub fn rejoin(&mut self, now: Time, copy: usize, way: SimDuration) -> (Vec<SimDuration>, u64) {
         let (mut took, mut lost) = (Vec::new(), 0);
         self.gone.remove(&copy);
         for known in self.keys.values_mut() {
@@ -193,7 +193,7 @@ impl Spread {
             let running = || (0..known.copies.len()).filter(|other| !self.down.contains(other));
             let missed = known.writes.iter().filter(|made| !known.has(copy, made.dot, Time::MAX));
             let missed = missed.filter(|made| running().any(|other| known.has(other, made.dot, Time::MAX)));
-            let missed: Vec<Span> = missed.map(|made| now.since(made.at) + way).collect();
+            let missed: Vec<SimDuration> = missed.map(|made| now.since(made.at) + way).collect();
             if !missed.is_empty() {
                 let mut all = known.copies[copy].clone();
                 running().for_each(|other| all.merge(&known.copies[other]));
@@ -224,7 +224,7 @@ impl Spread {
     }
 
     /// Panics unless all copies that run know the same of what was written this long ago; for tests.
-    pub(super) fn check_recovered(&self, now: Time, long: Span) {
+    pub(super) fn check_recovered(&self, now: Time, long: SimDuration) {
         for (key, known) in &self.keys {
             let old = known.writes.iter().filter(|made| made.at + long <= now);
             let there =
@@ -249,30 +249,34 @@ fn answers(now: Time, ways: &[Way], counts: impl Fn(usize) -> bool) -> Vec<(Time
     answers
 }
 
+#[doc(hidden)]
+#[deprecated(note = "renamed to `LeaderlessState`")]
+pub use self::LeaderlessState as Spread;
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const MS: Span = Span::from_millis(1);
-    const FAR: Way = Some((Span::from_millis(50), Span::from_millis(50)));
+    const MS: SimDuration = SimDuration::from_millis(1);
+    const FAR: Way = Some((SimDuration::from_millis(50), SimDuration::from_millis(50)));
     const ALL: fn(usize) -> bool = |_| true;
 
     /// As seen from one of three copies: itself, one near, one far.
-    const FROM_0: [Way; 3] = [Some((Span::ZERO, Span::ZERO)), Some((MS, MS)), FAR];
-    const FROM_2: [Way; 3] = [FAR, FAR, Some((Span::ZERO, Span::ZERO))];
-    const LAST: Conflicts = Conflicts::LastWriterWins { clock_error: Span::ZERO };
+    const FROM_0: [Way; 3] = [Some((SimDuration::ZERO, SimDuration::ZERO)), Some((MS, MS)), FAR];
+    const FROM_2: [Way; 3] = [FAR, FAR, Some((SimDuration::ZERO, SimDuration::ZERO))];
+    const LAST: Conflicts = Conflicts::LastWriterWins { clock_error: SimDuration::ZERO };
 
     fn at(ms: u64) -> Time {
         Time::ZERO + MS * ms
     }
 
-    fn write(spread: &mut Spread, now: u64, copy: usize, need: usize) -> Written {
+    fn write(spread: &mut LeaderlessState, now: u64, copy: usize, need: usize) -> Written {
         spread.write((at(now), now as i64), 7, copy, if copy == 0 { &FROM_0 } else { &FROM_2 }, ALL, need)
     }
 
     #[test]
     fn a_read_that_asks_too_few_misses_what_is_on_its_way() {
-        let mut spread = Spread::new(LAST);
+        let mut spread = LeaderlessState::new(LAST);
         assert_eq!(write(&mut spread, 0, 0, 2).at, Some(at(2)));
         // The far copy alone does not know it before 50 ms; two of three always overlap with two that have it.
         assert_eq!(spread.read(at(10), 7, &FROM_2, ALL, 1), Some((at(10), 1)));
@@ -287,7 +291,7 @@ mod tests {
     #[test]
     fn two_that_do_not_know_of_each_other_are_a_conflict() {
         for (conflicts, lost) in [(LAST, 1), (Conflicts::Siblings, 0), (Conflicts::Merge, 0)] {
-            let mut spread = Spread::new(conflicts);
+            let mut spread = LeaderlessState::new(conflicts);
             write(&mut spread, 0, 0, 1);
             assert!(write(&mut spread, 20, 2, 1).is_conflict);
             // By then all know all.
@@ -298,7 +302,7 @@ mod tests {
 
     #[test]
     fn who_was_away_gets_what_it_has_missed() {
-        let mut spread = Spread::new(LAST);
+        let mut spread = LeaderlessState::new(LAST);
         let ways = [FROM_0[0], FROM_0[1], None];
         let written = spread.write((at(0), 0), 7, 0, &ways, ALL, 2);
         assert_eq!((written.at, written.everywhere), (Some(at(2)), None));

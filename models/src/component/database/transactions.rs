@@ -2,17 +2,17 @@
 //!
 //! What becomes of their rows is in `rows.rs`, which knows nothing of servers.
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::rows::TransactionId;
 use super::{ABORTED, Data, Due, IN_DOUBT, Shard, answer};
-use crate::component::{Answer, Answers, Env, User};
+use crate::component::{AccessContext, Admission, EligibleReplicas, Env};
 use crate::ids::ReplicaId;
 use crate::outcome::Outcome;
 
 impl Data {
     /// The transaction that a task is part of, by way of whoever waits for its answer.
-    pub(super) fn transaction(&self, env: &Env<'_, '_>, user: &User) -> Option<TransactionId> {
+    pub(super) fn transaction(&self, env: &Env<'_, '_>, user: &AccessContext) -> Option<TransactionId> {
         if self.inside.is_empty() {
             return None;
         }
@@ -27,7 +27,7 @@ impl Data {
     }
 
     /// A write has ended. One that is part of a transaction counts when that is committed.
-    pub(super) fn written(&mut self, env: &Env<'_, '_>, user: &User, outcome: Outcome) {
+    pub(super) fn written(&mut self, env: &Env<'_, '_>, user: &AccessContext, outcome: Outcome) {
         if outcome.is_ok() && self.transaction(env, user).is_some() {
             self.shards[usize::from(env.shard(user.replica).1)].replication.decide(user.key, None);
         } else if outcome.is_ok() {
@@ -48,18 +48,20 @@ impl Data {
     }
 
     /// How long a message takes from a coordinator to the leader of a shard.
-    fn way(&self, env: &Env<'_, '_>, from: ReplicaId, shard: u16) -> Span {
+    fn way(&self, env: &Env<'_, '_>, from: ReplicaId, shard: u16) -> SimDuration {
         let Shard { members, replication, .. } = &self.shards[usize::from(shard)];
         match replication.answers(env.now, members, true) {
-            Answers::Only(leader) => env.travel(env.place(from), env.place(leader)),
+            EligibleReplicas::Only(leader) => env.travel(env.place(from), env.place(leader)),
             // Whoever comes next is somewhere there.
-            _ => members.iter().map(|(_, one)| env.travel(env.place(from), one.place)).min().unwrap_or(Span::ZERO),
+            _ => {
+                members.iter().map(|(_, one)| env.travel(env.place(from), one.place)).min().unwrap_or(SimDuration::ZERO)
+            }
         }
     }
 
     /// A transaction ends: at once where it has written on one shard, otherwise each has to prepare first.
-    pub(super) fn commit(&mut self, env: &mut Env<'_, '_>, user: &User) -> Answer {
-        let Some((id, 1)) = self.inside.get(&user.task.word()).copied() else { return Answer::PassOver };
+    pub(super) fn commit(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
+        let Some((id, 1)) = self.inside.get(&user.task.word()).copied() else { return Admission::PassOver };
         let shards = self.rows.shards(id);
         let far = shards.iter().map(|shard| self.way(env, user.replica, *shard)).max();
         let Some(far) = far else {
@@ -70,7 +72,7 @@ impl Data {
         }
         self.wait(env, user);
         self.later(env, far * 2, Due::Decide(id, user.task.word()));
-        Answer::Wait
+        Admission::Wait
     }
 
     /// The coordinator has heard from all shards of a transaction.
@@ -96,7 +98,7 @@ impl Data {
     }
 
     /// A task leaves a transaction: which, if it is over with that.
-    pub(super) fn come_out(&mut self, user: &User) -> Option<TransactionId> {
+    pub(super) fn come_out(&mut self, user: &AccessContext) -> Option<TransactionId> {
         let (id, times) = self.inside.get_mut(&user.task.word())?;
         *times -= 1;
         if *times > 0 {
@@ -109,7 +111,7 @@ impl Data {
 
     /// A transaction is over without being committed.
     pub(super) fn abort(&mut self, env: &mut Env<'_, '_>, id: TransactionId) {
-        env.tell(ABORTED, 1);
+        env.emit(ABORTED, 1);
         self.decided(env.now, id, false);
         self.rows.abort(id);
         if self.gone.contains_key(&self.coordinators[&id]) {
@@ -136,7 +138,7 @@ impl Data {
     fn tell_in_doubt(&self, env: &mut Env<'_, '_>) {
         let is_gone = |(_, coordinator): &(&TransactionId, &ReplicaId)| self.gone.contains_key(coordinator);
         let waiting = self.coordinators.iter().filter(is_gone).filter(|(id, _)| !self.rows.shards(**id).is_empty());
-        env.tell(IN_DOUBT, waiting.count() as u64);
+        env.emit(IN_DOUBT, waiting.count() as u64);
     }
 
     /// The program of a coordinator is there again, or that of who comes for it: it reads in its log how transactions ended.

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use sim_core::{Draw, Rng, Seed, Span, Time};
+use sim_core::{Draw, Rng, Seed, SimDuration, Time};
 
 use super::CopyId;
-use super::copies::{Commit, Copies, Following, State, Synchronous};
+use super::copies::{Commit, Following, ShardReplicas, State, Synchronous};
 use super::merge::Conflicts;
 use super::rows::{Lock, Owner, Rows, TransactionId};
-use super::spread::{Spread, Way};
+use super::spread::{LeaderlessState, Way};
 
-const MS: Span = Span::from_millis(1);
+const MS: SimDuration = SimDuration::from_millis(1);
 
 fn each(seeds: u64, trial: impl Fn(&mut Rng)) {
     (0..seeds).for_each(|seed| trial(&mut Seed::new(seed).stream("trial")));
@@ -21,7 +21,7 @@ fn each(seeds: u64, trial: impl Fn(&mut Rng)) {
 fn lost(rng: &mut Rng, choose: impl Fn(Vec<(u64, CopyId)>) -> Option<(u64, CopyId)>) -> u64 {
     let count = 3 + rng.below(3);
     let (synchronous, apply) = (Synchronous::Majority, MS * rng.below(3) as u64);
-    let mut copies = Copies::new(Following { commit: Commit::Received, synchronous, patience: None, apply });
+    let mut copies = ShardReplicas::new(Following { commit: Commit::Received, synchronous, patience: None, apply });
     for _ in 0..count {
         let id = copies.add(Time::ZERO);
         copies.place(id, MS * rng.below(30) as u64, 1.0);
@@ -78,7 +78,7 @@ fn copies_without_a_leader_know_the_same_in_the_end() {
     each(2_000, |rng| {
         let conflicts = [Conflicts::Siblings, Conflicts::Merge, Conflicts::LastWriterWins { clock_error: MS }];
         let conflicts = conflicts[rng.below(3)];
-        let (mut spread, mut now, mut lost) = (Spread::new(conflicts), Time::ZERO, 0);
+        let (mut spread, mut now, mut lost) = (LeaderlessState::new(conflicts), Time::ZERO, 0);
         let mut away = [false; 3];
         for _ in 0..100 {
             now = now + MS * rng.below(30) as u64;
@@ -92,7 +92,7 @@ fn copies_without_a_leader_know_the_same_in_the_end() {
                 continue;
             }
             let way = |copy: usize| {
-                let span = if copy == at { Span::ZERO } else { MS * (1 + copy as u64) };
+                let span = if copy == at { SimDuration::ZERO } else { MS * (1 + copy as u64) };
                 (copy == at || !away[copy] && !away[at]).then_some((span, span))
             };
             let ways: Vec<Way> = (0..3).map(way).collect();

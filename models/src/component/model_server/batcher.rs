@@ -11,13 +11,13 @@ use std::collections::VecDeque;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::strategy::Lever;
-use sim_core::{Ratio, Span, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{Ratio, SimDuration, Time};
 
 use super::gpus::{OWN_GPUS, check_guest};
 use super::hardware::{Speed, check_table, look_up};
 use super::servers::{Machine, Said, Servers};
-use crate::component::{Bracket, Footprint, Kind, Reading, Settings, Surroundings, Use, User};
+use crate::component::{AccessContext, BuildContext, ComponentModel, Footprint, Kind, Reading, Settings, Use};
 use crate::support::refuse::refuse;
 
 /// A model whose requests are answered in batches, as Triton's dynamic batcher makes them.
@@ -25,7 +25,7 @@ use crate::support::refuse::refuse;
 #[serde(deny_unknown_fields)]
 pub struct Batcher {
     /// How long a batch takes, by its size: `[(1, "4ms"), (32, "20ms")]`; straight lines in between.
-    pub time: Vec<(u32, Span)>,
+    pub time: Vec<(u32, SimDuration)>,
     /// The most requests in a batch. Default the largest of `time`.
     #[serde(default)]
     pub max_batch_size: Option<u32>,
@@ -34,7 +34,7 @@ pub struct Batcher {
     pub preferred_batch_size: Vec<u32>,
     /// How long a request waits for others; so long that it never ends makes all batches full. Default 0s.
     #[serde(default)]
-    pub max_queue_delay: Span,
+    pub max_queue_delay: SimDuration,
     /// Copies of the model on each server, each with a batch of its own. Default 1.
     #[serde(default = "one::<usize>")]
     pub instances: usize,
@@ -49,10 +49,10 @@ pub struct Batcher {
     pub memory: Option<Ratio>,
     /// How long it takes there to load.
     #[serde(default)]
-    pub load_time: Option<Span>,
+    pub load_time: Option<SimDuration>,
     /// How long it stays there when nobody uses it. Default as all.
     #[serde(default)]
-    pub keep_alive: Option<Span>,
+    pub keep_alive: Option<SimDuration>,
 }
 
 fn one<N: From<u8>>() -> N {
@@ -92,9 +92,9 @@ impl Settings for Batcher {
         check_guest(self.on(), self.load_time, self.keep_alive)
     }
 
-    fn levers(&self) -> Vec<Lever> {
-        let delay = self.max_queue_delay.max(Span::from_millis(1)) * 2;
-        vec![Lever::new("max_queue_delay", format!("\"{delay}\""), "larger batches")]
+    fn levers(&self) -> Vec<CandidateChange> {
+        let delay = self.max_queue_delay.max(SimDuration::from_millis(1)) * 2;
+        vec![CandidateChange::new("max_queue_delay", format!("\"{delay}\""), "larger batches")]
     }
 
     fn uses(&self) -> &'static [Use] {
@@ -129,7 +129,7 @@ impl Settings for Batcher {
         Some((most * self.instances as f64, self.time[0].1.as_secs_f64()))
     }
 
-    fn build(&self, _: Surroundings) -> Box<dyn Bracket> {
+    fn build(&self, _: BuildContext) -> Box<dyn ComponentModel> {
         Box::new(Servers::new(Batches::new(self)))
     }
 }
@@ -170,17 +170,17 @@ impl Batches {
         let there = self.waiting.len().min(largest);
         let preferred = preferred_batch_size.iter().map(|size| *size as usize).filter(|size| *size <= there);
         // Without a delay a batch is closed as soon as it has a preferred size, though its instance is busy still.
-        let preferred = if *delay == Span::ZERO { preferred.min() } else { preferred.max() };
+        let preferred = if *delay == SimDuration::ZERO { preferred.min() } else { preferred.max() };
         let is_late = *first + *delay <= now;
         match preferred {
-            Some(size) if !is_late || *delay == Span::ZERO => Some(size),
+            Some(size) if !is_late || *delay == SimDuration::ZERO => Some(size),
             _ => (is_late || there == largest).then_some(there),
         }
     }
 }
 
 impl Machine for Batches {
-    fn come(&mut self, now: Time, user: &User, _tokens: (u32, u32)) -> bool {
+    fn come(&mut self, now: Time, user: &AccessContext, _tokens: (u32, u32)) -> bool {
         self.add(now, user.task.word());
         true
     }
@@ -246,7 +246,7 @@ mod tests {
         assert_eq!(settings.check(), Ok(()));
         let mut server = Batches::new(&settings);
         let (mut now, mut begun) = (Time::ZERO, Vec::new());
-        let mut came = came.iter().map(|at| Time::ZERO + Span::from_millis(*at)).peekable();
+        let mut came = came.iter().map(|at| Time::ZERO + SimDuration::from_millis(*at)).peekable();
         loop {
             let next = server.next(now);
             if let Some(at) = came.next_if(|at| next.is_none_or(|next| *at <= next)) {

@@ -7,21 +7,21 @@
 use std::collections::BTreeMap;
 use std::mem;
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::hardware::{Hardware, Speed, preparation};
 use super::scheduler::{Limits, Request, Scheduler, Step};
 
 /// What is told at least so often.
-const TOLD_EVERY: Span = Span::from_secs(1);
+const TOLD_EVERY: SimDuration = SimDuration::from_secs(1);
 
 /// What has happened in a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum News {
     /// Somebody has the first token of an answer, so long after having come.
-    First(u64, Span),
+    First(u64, SimDuration),
     /// Somebody has the whole answer, and each further token took so long; `None` if there was none.
-    Last(u64, Option<Span>),
+    Last(u64, Option<SimDuration>),
     /// So many tokens of answers were computed.
     Computed(u64),
     /// So many tokens need not be computed, as they are cached.
@@ -38,7 +38,7 @@ struct Run {
     began: Time,
     ends: Time,
     /// What each takes, but for looking back.
-    time: Span,
+    time: SimDuration,
     /// What looking back at a token takes, in picoseconds.
     look: u64,
     /// How many times as fast as usual that is.
@@ -55,7 +55,7 @@ impl Run {
         let Run { step, time, look, mut began, .. } = *self;
         (0..).map(move |index| {
             let context = step.context + index * u64::from(step.decoding);
-            began = began + time + Span::from_nanos(context * look / 1_000);
+            began = began + time + SimDuration::from_nanos(context * look / 1_000);
             began
         })
     }
@@ -199,7 +199,7 @@ impl Engine {
             let id = sequence.request.id;
             if let Some((_, first)) = asked.remove(&id) {
                 let others = u64::from(sequence.made - 1);
-                let each = (others > 0).then(|| Span::from_nanos(now.since(first).as_nanos() / others));
+                let each = (others > 0).then(|| SimDuration::from_nanos(now.since(first).as_nanos() / others));
                 tell(News::Last(id, each));
             }
         }

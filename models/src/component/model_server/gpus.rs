@@ -14,12 +14,14 @@ use std::collections::BTreeMap;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::strategy::Lever;
-use sim_core::{Span, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{SimDuration, Time};
 
 use super::runners::{Asked, MEMORY, Needs, News, Runners};
 use crate::component::timer::Timer;
-use crate::component::{Answer, Bracket, Env, Guest, Kind, Program, Reading, Settings, Surroundings, Use, User};
+use crate::component::{
+    AccessContext, Admission, BuildContext, ComponentModel, Env, Guest, Kind, ProcessEvent, Reading, Settings, Use,
+};
 use crate::ids::{ReplicaId, TaskId};
 use crate::outcome::Outcome;
 use crate::support::refuse::refuse;
@@ -31,7 +33,7 @@ pub struct Gpus {
     /// How long a model stays that nobody uses, unless others need its room. If there is none, the model goes first that would stay
     /// least. Default 5min.
     #[serde(default = "keep_alive")]
-    pub keep_alive: Span,
+    pub keep_alive: SimDuration,
     /// The most models that are loaded at once. Default 3, as Ollama has it for one GPU.
     #[serde(default = "max_loaded_models")]
     pub max_loaded_models: usize,
@@ -40,8 +42,8 @@ pub struct Gpus {
     pub max_queue: usize,
 }
 
-fn keep_alive() -> Span {
-    Span::from_secs(300)
+fn keep_alive() -> SimDuration {
+    SimDuration::from_secs(300)
 }
 
 fn max_loaded_models() -> usize {
@@ -53,18 +55,22 @@ fn max_queue() -> usize {
 }
 
 /// How long a model takes to load whose weights are so many bytes.
-pub(super) fn load_time(weights: f64) -> Span {
-    Span::from_secs(30) + Span::from_nanos_f64(weights / 3.5)
+pub(super) fn load_time(weights: f64) -> SimDuration {
+    SimDuration::from_secs(30) + SimDuration::from_nanos_f64(weights / 3.5)
 }
 
 /// Why a model cannot say how it comes and goes.
 pub(super) const OWN_GPUS: &str = "it has its own GPUs, and never leaves them; say which it shares: `on: \"gpus\"`";
 
 /// What is wrong with what a model says of how it comes to shared GPUs, if it is on any, and goes.
-pub(super) fn check_guest(on: Option<&str>, load_time: Option<Span>, keep_alive: Option<Span>) -> Result<(), String> {
+pub(super) fn check_guest(
+    on: Option<&str>,
+    load_time: Option<SimDuration>,
+    keep_alive: Option<SimDuration>,
+) -> Result<(), String> {
     refuse!(on.is_none() && load_time.is_some(), "load_time: {OWN_GPUS}");
     refuse!(on.is_none() && keep_alive.is_some(), "keep_alive: {OWN_GPUS}");
-    refuse!(load_time == Some(Span::ZERO), "load_time: it takes some time");
+    refuse!(load_time == Some(SimDuration::ZERO), "load_time: it takes some time");
     Ok(())
 }
 
@@ -81,12 +87,12 @@ impl Settings for Gpus {
         Ok(())
     }
 
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         let longer = format!("\"{}\"", self.keep_alive * 6);
         let more = self.max_loaded_models.saturating_mul(2);
         vec![
-            Lever::new("keep_alive", longer, "idle models stay longer"),
-            Lever::new("max_loaded_models", more, "more models at once, if there is room"),
+            CandidateChange::new("keep_alive", longer, "idle models stay longer"),
+            CandidateChange::new("max_loaded_models", more, "more models at once, if there is room"),
         ]
     }
 
@@ -111,7 +117,7 @@ impl Settings for Gpus {
         ]
     }
 
-    fn build(&self, surroundings: Surroundings) -> Box<dyn Bracket> {
+    fn build(&self, surroundings: BuildContext) -> Box<dyn ComponentModel> {
         let needs = surroundings.guests.iter().map(|Guest { footprint, .. }| {
             let (memory, load_time) =
                 footprint.memory.zip(footprint.load_time).expect("the settings have been checked");
@@ -171,8 +177,8 @@ impl Shared {
                 env.take_turns(&models[model], replica, 0);
             }
             News::Ready(id, waited) => {
-                env.tell(WAIT, waited.as_nanos());
-                env.resume(TaskId::from_word(id), Answer::GoIn);
+                env.emit(WAIT, waited.as_nanos());
+                env.resume(TaskId::from_word(id), Admission::GoIn);
             }
         });
         server.timer.set(env, server.runners.next(), u64::from(replica.0));
@@ -186,32 +192,32 @@ impl Shared {
         if waiting != server.waiting {
             self.waiting = self.waiting + waiting - server.waiting;
             server.waiting = waiting;
-            env.tell(WAITING, self.waiting);
+            env.emit(WAITING, self.waiting);
         }
     }
 }
 
-impl Bracket for Shared {
-    fn enter(&mut self, env: &mut Env<'_, '_>, user: &User) -> Answer {
+impl ComponentModel for Shared {
+    fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
         let new = || Server { runners: self.new.clone(), timer: Timer::default(), computing: 0, waiting: 0 };
         let server = self.servers.entry(user.replica).or_insert_with(new);
         let answer = match server.runners.ask(env.now, user.task.word(), usize::from(user.does)) {
             Asked::Ready => {
-                env.tell(WAIT, 0);
-                Answer::GoIn
+                env.emit(WAIT, 0);
+                Admission::GoIn
             }
-            Asked::Waits => Answer::Wait,
-            Asked::Refused => Answer::Fail(Outcome::QueueFull),
+            Asked::Waits => Admission::Wait,
+            Asked::Refused => Admission::Fail(Outcome::QueueFull),
         };
         self.go_on(env, user.replica);
         answer
     }
 
-    fn leave(&mut self, env: &mut Env<'_, '_>, user: &User) {
+    fn leave(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
         self.abandon(env, user, false);
     }
 
-    fn abandon(&mut self, env: &mut Env<'_, '_>, user: &User, waited: bool) {
+    fn abandon(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, waited: bool) {
         // Otherwise the program has ended, with all models.
         if let Some(server) = self.servers.get_mut(&user.replica) {
             assert!(!waited, "who waits for a model ends only with the program");
@@ -226,8 +232,8 @@ impl Bracket for Shared {
         self.go_on(env, replica);
     }
 
-    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: Program) {
-        if program != Program::Ended {
+    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: ProcessEvent) {
+        if program != ProcessEvent::Ended {
             return;
         }
         let Some(mut server) = self.servers.remove(&replica) else { return };
@@ -237,10 +243,10 @@ impl Bracket for Shared {
             env.tell_of(&self.models[model], LOADED, self.loaded[model]);
         }
         self.waiting -= server.waiting;
-        env.tell(WAITING, self.waiting);
+        env.emit(WAITING, self.waiting);
     }
 
-    fn unfinished(&self, now: Time) -> Vec<(u8, Span)> {
+    fn unfinished(&self, now: Time) -> Vec<(u8, SimDuration)> {
         let waiting = self.servers.values().flat_map(|server| server.runners.waiting());
         waiting.map(|since| (WAIT, now.since(since))).collect()
     }

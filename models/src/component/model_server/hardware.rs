@@ -15,7 +15,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use super::scheduler::Step;
 use crate::support::refuse::refuse;
@@ -221,16 +221,16 @@ pub enum StepTime {
     /// A part that is always the same, one for each token of prompts, and one for each request that gets its next token.
     Linear {
         /// The first.
-        fixed: Span,
+        fixed: SimDuration,
         /// The second.
-        per_prompt_token: Span,
+        per_prompt_token: SimDuration,
         /// The third.
-        per_decoding_request: Span,
+        per_decoding_request: SimDuration,
     },
     /// By the number of tokens in it: `Table([(1, "6ms"), (512, "19ms")])`; straight lines in between, and beyond.
     Table(
         /// Tokens, ascending, and how long they take.
-        Vec<(u32, Span)>,
+        Vec<(u32, SimDuration)>,
     ),
 }
 
@@ -238,7 +238,7 @@ impl StepTime {
     pub(super) fn check(&self) -> Result<(), String> {
         match self {
             StepTime::Linear { fixed, .. } => {
-                refuse!(*fixed == Span::ZERO, "fixed: a step takes some time");
+                refuse!(*fixed == SimDuration::ZERO, "fixed: a step takes some time");
                 Ok(())
             }
             StepTime::Table(points) => check_table(points),
@@ -247,16 +247,16 @@ impl StepTime {
 }
 
 /// What is wrong with a table of times.
-pub(super) fn check_table(points: &[(u32, Span)]) -> Result<(), String> {
+pub(super) fn check_table(points: &[(u32, SimDuration)]) -> Result<(), String> {
     refuse!(points.is_empty(), "without an entry nothing is known");
-    refuse!(points.iter().any(|(_, time)| *time == Span::ZERO), "everything takes some time");
+    refuse!(points.iter().any(|(_, time)| *time == SimDuration::ZERO), "everything takes some time");
     let ascend = points.is_sorted_by(|one, next| one.0 < next.0 && one.1 <= next.1);
     refuse!(!ascend, "more takes longer: write the entries in ascending order");
     Ok(())
 }
 
 /// What a table says of `count`.
-pub(super) fn look_up(points: &[(u32, Span)], count: u32) -> Span {
+pub(super) fn look_up(points: &[(u32, SimDuration)], count: u32) -> SimDuration {
     let (first, least) = points[0];
     if points.len() == 1 || count <= first {
         return least;
@@ -335,7 +335,7 @@ impl Hardware {
     }
 
     /// How long a step takes but for looking back, and how long that takes for a token, in picoseconds.
-    pub(super) fn time(&self, step: &Step) -> (Span, u64) {
+    pub(super) fn time(&self, step: &Step) -> (SimDuration, u64) {
         let tokens = step.prefill + step.decoding;
         match &self.measured {
             Some(StepTime::Linear { fixed, per_prompt_token, per_decoding_request }) => {
@@ -353,15 +353,15 @@ impl Hardware {
                 let last = model.vocabulary() * f64::from(model.bytes_per_weight) / gpus / reads;
                 let micros =
                     (self.layer(tokens) + self.sums(tokens) + looking) * f64::from(model.num_hidden_layers) + last;
-                (Span::from_nanos_f64(micros * 1e3), (model.kept() / gpus / reads * 1e6) as u64)
+                (SimDuration::from_nanos_f64(micros * 1e3), (model.kept() / gpus / reads * 1e6) as u64)
             }
         }
     }
 }
 
 /// What the program does for a step on a processor of the usual speed.
-pub(super) fn preparation(step: &Step) -> Span {
-    Span::from_micros(126) + Span::from_micros(50) * u64::from(step.decoding)
+pub(super) fn preparation(step: &Step) -> SimDuration {
+    SimDuration::from_micros(126) + SimDuration::from_micros(50) * u64::from(step.decoding)
 }
 
 #[cfg(test)]
@@ -384,7 +384,7 @@ mod tests {
 
     #[test]
     fn a_table_goes_on_in_straight_lines() {
-        let millis = Span::from_millis;
+        let millis = SimDuration::from_millis;
         let table = [(2, millis(10)), (4, millis(20)), (8, millis(20))];
         assert_eq!(
             [1, 2, 3, 4, 6, 8, 10].map(|count| look_up(&table, count).as_nanos() / 1_000_000),

@@ -3,15 +3,15 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::strategy::Lever;
-use sim_core::{Ratio, Span, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{Ratio, SimDuration, Time};
 
 use super::engine::{Engine, News};
 use super::gpus::{check_guest, load_time};
 use super::hardware::{Gpu, Hardware, ModelConfig, Speed, StepTime};
 use super::scheduler::{Limits, Policy, Request, Step};
 use super::servers::{Machine, Said, Servers};
-use crate::component::{Bracket, Footprint, Kind, Reading, Settings, Surroundings, Use, User};
+use crate::component::{AccessContext, BuildContext, ComponentModel, Footprint, Kind, Reading, Settings, Use};
 use crate::support::refuse::refuse;
 
 /// A language model that servers keep on their GPUs, as vLLM does.
@@ -51,9 +51,9 @@ pub struct Llm {
     /// The `Gpus` that it shares with other models. Default it has its own.
     pub on: Option<String>,
     /// How long it takes there until it answers. Default what its weights take: 30s, and a second for each 3.5 GB.
-    pub load_time: Option<Span>,
+    pub load_time: Option<SimDuration>,
     /// How long it stays there when nobody uses it. Default as all.
-    pub keep_alive: Option<Span>,
+    pub keep_alive: Option<SimDuration>,
 }
 
 impl Default for Llm {
@@ -168,18 +168,19 @@ impl Settings for Llm {
         check_guest(self.on(), self.load_time, self.keep_alive)
     }
 
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         let tokens = self.max_num_batched_tokens.unwrap_or(self.gpu.usual_limits().0);
-        let mut levers = vec![Lever::new("max_num_batched_tokens", tokens * 2, "longer steps, of more tokens")];
+        let mut levers =
+            vec![CandidateChange::new("max_num_batched_tokens", tokens * 2, "longer steps, of more tokens")];
         if self.enable_chunked_prefill && tokens > 256 {
-            levers.push(Lever::new("max_num_batched_tokens", tokens / 2, "shorter steps"));
+            levers.push(CandidateChange::new("max_num_batched_tokens", tokens / 2, "shorter steps"));
         }
         if self.enable_chunked_prefill && self.long_prefill_token_threshold == 0 {
             let about = "a quarter of a step at most for one prompt";
-            levers.push(Lever::new("long_prefill_token_threshold", tokens / 4, about));
+            levers.push(CandidateChange::new("long_prefill_token_threshold", tokens / 4, about));
         }
         if !self.enable_prefix_caching && self.prefix > 0 {
-            levers.push(Lever::new("enable_prefix_caching", true, "what was read is kept for others"));
+            levers.push(CandidateChange::new("enable_prefix_caching", true, "what was read is kept for others"));
         }
         levers
     }
@@ -235,7 +236,7 @@ impl Settings for Llm {
         let context = (f64::from(running) * each) as u64;
         let of = |prefill: u32, decoding: u32, context: u64| {
             let (time, look) = hardware.time(&Step { prefill, decoding, context, ..Step::default() });
-            (time + Span::from_nanos(context * look / 1_000)).as_secs_f64()
+            (time + SimDuration::from_nanos(context * look / 1_000)).as_secs_f64()
         };
         let tokens = limits.max_num_batched_tokens;
         // What is shared is read once.
@@ -245,7 +246,7 @@ impl Settings for Llm {
         Some((1.0 / (reading + writing), reading + output * of(0, 1, each as u64)))
     }
 
-    fn build(&self, _: Surroundings) -> Box<dyn Bracket> {
+    fn build(&self, _: BuildContext) -> Box<dyn ComponentModel> {
         let (hardware, longest, limits) = self.server(self.shape().expect("the settings have been checked"));
         let engine = Engine::new(limits, hardware);
         Box::new(Servers::new(Server { engine, prefix: self.prefix, longest, asked: 0 }))
@@ -263,7 +264,7 @@ struct Server {
 }
 
 impl Machine for Server {
-    fn come(&mut self, now: Time, user: &User, (prompt, output): (u32, u32)) -> bool {
+    fn come(&mut self, now: Time, user: &AccessContext, (prompt, output): (u32, u32)) -> bool {
         if prompt >= self.longest {
             return false;
         }

@@ -10,7 +10,7 @@
 
 use std::collections::VecDeque;
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 /// What a model needs.
 #[derive(Clone, Copy, Debug)]
@@ -18,9 +18,9 @@ pub(super) struct Needs {
     /// Millionths of the GPUs' memory.
     pub(super) memory: u32,
     /// How long it takes until it answers.
-    pub(super) load_time: Span,
+    pub(super) load_time: SimDuration,
     /// How long it stays when nobody uses it.
-    pub(super) keep_alive: Span,
+    pub(super) keep_alive: SimDuration,
 }
 
 /// What becomes of who asks.
@@ -44,7 +44,7 @@ pub(super) enum News {
     /// It is gone.
     Unloaded(usize),
     /// Who has waited so long has its model.
-    Ready(u64, Span),
+    Ready(u64, SimDuration),
 }
 
 /// A model that is loaded.
@@ -53,7 +53,7 @@ struct Runner {
     model: usize,
     /// How many use it.
     users: u32,
-    keep_alive: Span,
+    keep_alive: SimDuration,
     /// When it goes, if nobody uses it.
     expires: Time,
 }
@@ -172,7 +172,7 @@ impl Runners {
         let least = |(_, runner): &(usize, &mut Runner)| (runner.users > 0, runner.keep_alive, runner.model);
         let found = self.loaded.iter_mut().enumerate().min_by_key(least);
         let (index, runner) = found.expect("each model has room where there is no other");
-        runner.keep_alive = Span::ZERO;
+        runner.keep_alive = SimDuration::ZERO;
         if runner.users == 0 {
             self.unload(index, tell);
         } else {
@@ -201,17 +201,18 @@ mod tests {
         const NAMES: [&str; 3] = ["large", "middle", "small"];
         let needs = [(800_000, 40), (300_000, 20), (60_000, 10)].map(|(memory, load)| Needs {
             memory,
-            load_time: Span::from_secs(load),
-            keep_alive: Span::from_secs(300),
+            load_time: SimDuration::from_secs(load),
+            keep_alive: SimDuration::from_secs(300),
         });
         let mut runners = Runners::new(needs.to_vec(), 3, 2);
         let (mut told, mut script) = (String::new(), script.iter().peekable());
         loop {
             let next = runners.next();
-            let said = script.next_if(|(at, _)| next.is_none_or(|next| Time::ZERO + Span::from_secs(*at) <= next));
+            let said =
+                script.next_if(|(at, _)| next.is_none_or(|next| Time::ZERO + SimDuration::from_secs(*at) <= next));
             let now = match (said, next) {
                 (Some((at, what)), _) => {
-                    let now = Time::ZERO + Span::from_secs(*at);
+                    let now = Time::ZERO + SimDuration::from_secs(*at);
                     write!(told, "{at:>4} {what}").unwrap();
                     let model = NAMES.iter().position(|name| *name == &what[1..]).unwrap();
                     if what.starts_with('+') {

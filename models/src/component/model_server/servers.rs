@@ -6,7 +6,7 @@ use sim_core::Time;
 
 use super::hardware::Speed;
 use crate::component::timer::Timer;
-use crate::component::{Answer, Bracket, Env, Program, User};
+use crate::component::{AccessContext, Admission, ComponentModel, Env, ProcessEvent};
 use crate::ids::{ReplicaId, TaskId};
 use crate::outcome::Outcome;
 
@@ -25,7 +25,7 @@ pub(super) enum Said {
 /// What computes on one server: told the time, it knows nothing of the world.
 pub(super) trait Machine: Clone {
     /// A request comes, with so many tokens in its prompt and in its answer. False if it is refused.
-    fn come(&mut self, now: Time, user: &User, tokens: (u32, u32)) -> bool;
+    fn come(&mut self, now: Time, user: &AccessContext, tokens: (u32, u32)) -> bool;
 
     /// Nobody waits for this answer any longer.
     fn remove(&mut self, now: Time, id: u64);
@@ -113,23 +113,23 @@ fn tell_levels(env: &mut Env<'_, '_>, all: &mut [u64; 3], last: [u64; 3], now: [
     for ((reading, all), (last, now)) in (0..).zip(all).zip(last.into_iter().zip(now)) {
         if last != now {
             *all = *all + now - last;
-            env.tell(reading, *all);
+            env.emit(reading, *all);
         }
     }
 }
 
-impl<M: Machine> Bracket for Servers<M> {
-    fn enter(&mut self, env: &mut Env<'_, '_>, user: &User) -> Answer {
+impl<M: Machine> ComponentModel for Servers<M> {
+    fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
         let tokens = env.tokens(user);
         if !self.server(user.replica).machine.come(env.now, user, tokens) {
             // Its prompt is too long.
-            return Answer::Fail(Outcome::Invalid);
+            return Admission::Fail(Outcome::Invalid);
         }
         self.settle(env, user.replica);
-        Answer::Wait
+        Admission::Wait
     }
 
-    fn abandon(&mut self, env: &mut Env<'_, '_>, user: &User, _waited: bool) {
+    fn abandon(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, _waited: bool) {
         if let Some(server) = self.all.get_mut(&user.replica) {
             server.machine.remove(env.now, user.task.word());
             self.settle(env, user.replica);
@@ -145,19 +145,19 @@ impl<M: Machine> Bracket for Servers<M> {
             let task = TaskId::from_word(id);
             if !env.is_awaited(task) {
                 server.machine.remove(env.now, id);
-                env.resume(task, Answer::Fail(Outcome::Cancelled));
+                env.resume(task, Admission::Fail(Outcome::Cancelled));
             }
         }
         let speed = server.speed(env, replica);
         server.machine.pass(env.now, speed, &mut |said| match said {
-            Said::Reading(reading, value) => env.tell(reading, value),
-            Said::Answer(id) => env.resume(TaskId::from_word(id), Answer::PassOver),
+            Said::Reading(reading, value) => env.emit(reading, value),
+            Said::Answer(id) => env.resume(TaskId::from_word(id), Admission::PassOver),
         });
         self.settle(env, replica);
     }
 
-    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: Program) {
-        if program != Program::Ended {
+    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: ProcessEvent) {
+        if program != ProcessEvent::Ended {
             return;
         }
         if let Some(mut server) = self.all.remove(&replica) {
@@ -168,7 +168,7 @@ impl<M: Machine> Bracket for Servers<M> {
 
     fn take_turns(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, models: u32) {
         if models == 0 {
-            return self.changed(env, replica, Program::Ended);
+            return self.changed(env, replica, ProcessEvent::Ended);
         }
         self.server(replica).models = models;
         self.replan(env, replica);

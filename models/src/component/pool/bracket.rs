@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use sim_core::{Draw, Draws, Span, Ticket, Time};
+use sim_core::{Draw, EventHandle, RequestRng, SimDuration, Time};
 
 use super::shelf::Act;
 use super::{Event, Rules};
-use crate::component::{Answer, Bracket, Env, Program, Surroundings, User};
+use crate::component::{AccessContext, Admission, BuildContext, ComponentModel, Env, ProcessEvent};
 use crate::ids::{ReplicaId, ServiceId, SiteId, TaskId};
 use crate::outcome::Outcome;
 use crate::requests::connections::ConnectionId;
@@ -35,7 +35,7 @@ pub(super) struct Plan {
     /// Messages there and back before a connection is open.
     round_trips: u32,
     /// How long a silent server is waited for.
-    patience: Span,
+    patience: SimDuration,
     /// How many connections each has when the run begins.
     min: u32,
     /// Whether all replicas share one.
@@ -43,11 +43,17 @@ pub(super) struct Plan {
     /// The services that use them.
     users: Vec<ServiceId>,
     /// What their chance derives from.
-    seed: Draws,
+    seed: RequestRng,
 }
 
 impl Plan {
-    pub(super) fn new(around: Surroundings, round_trips: u32, patience: Span, min: u32, is_shared: bool) -> Plan {
+    pub(super) fn new(
+        around: BuildContext,
+        round_trips: u32,
+        patience: SimDuration,
+        min: u32,
+        is_shared: bool,
+    ) -> Plan {
         Plan {
             to: around.connects_to.expect("a pool leads somewhere"),
             login: around.sites.first().copied(),
@@ -56,7 +62,7 @@ impl Plan {
             min,
             is_shared,
             users: around.users,
-            seed: Draws::new(around.seed.stream("connections").next_u64()),
+            seed: RequestRng::new(around.seed.stream("connections").next_u64()),
         }
     }
 }
@@ -77,7 +83,7 @@ struct Common {
     plan: Plan,
     clients: BTreeMap<u64, Client>,
     /// The answer for who has just come, if there is one at once.
-    answer: Option<Answer>,
+    answer: Option<Admission>,
     /// How often a task has been a client within itself at most.
     depth: u64,
     /// Whose each connection is that is being opened.
@@ -95,11 +101,11 @@ struct Pool<R> {
     has_begun: bool,
     /// Where it stands: with the replica that has it, or that used it first.
     at: ReplicaId,
-    seed: Draws,
+    seed: RequestRng,
     connections: BTreeMap<u32, (ConnectionId, ReplicaId)>,
     /// Where the one leads that is being opened, and whether somebody answers there.
     opening: Option<(ReplicaId, bool)>,
-    wake: Option<(Time, Ticket)>,
+    wake: Option<(Time, EventHandle)>,
     levels: [usize; 3],
 }
 
@@ -123,7 +129,7 @@ impl Common {
             if before != now {
                 let level = &mut self.levels[usize::from(reading)];
                 *level = *level + now - before;
-                env.tell(reading, *level as u64);
+                env.emit(reading, *level as u64);
             }
         }
     }
@@ -142,11 +148,11 @@ impl<R: Rules> Pool<R> {
                 }
                 Act::Lend { client, connection } => {
                     env.connections().lend(self.connections[&connection].0, task(client));
-                    self.answer(env, common, client, Answer::GoIn);
+                    self.answer(env, common, client, Admission::GoIn);
                 }
                 Act::TurnAway(client) => {
-                    env.tell(GAVE_UP, 1);
-                    self.answer(env, common, client, Answer::Fail(Outcome::Timeout));
+                    env.emit(GAVE_UP, 1);
+                    self.answer(env, common, client, Admission::Fail(Outcome::Timeout));
                     self.rules.happen(env.now, Event::Leaves { client, is_sound: true });
                 }
             }
@@ -155,13 +161,13 @@ impl<R: Rules> Pool<R> {
     }
 
     /// A client has what it wants, or never will.
-    fn answer(&mut self, env: &mut Env<'_, '_>, common: &mut Common, id: u64, answer: Answer) {
+    fn answer(&mut self, env: &mut Env<'_, '_>, common: &mut Common, id: u64, answer: Admission) {
         let Some((client, since)) = common.clients.get_mut(&id).and_then(|one| Some((*one, one.waits.take()?))) else {
-            env.tell(WAIT, 0);
+            env.emit(WAIT, 0);
             common.answer = Some(answer);
             return;
         };
-        env.tell(WAIT, env.now.since(since).as_nanos());
+        env.emit(WAIT, env.now.since(since).as_nanos());
         env.resume(task(id), answer);
         if client.sessions == 0 {
             common.clients.remove(&id);
@@ -213,7 +219,7 @@ impl<R: Rules> Pool<R> {
         let number = self.rules.shelf().opened() + 1;
         self.connections.insert(number, (id, to));
         if env.now > Time::ZERO {
-            env.tell(OPENED, 1);
+            env.emit(OPENED, 1);
         }
         let luck = self.seed.unit();
         self.happen(env, common, Event::Opened { luck });
@@ -242,7 +248,7 @@ impl<R: Rules> Pool<R> {
 
     /// Calls the server on behalf of the pool, to log in.
     fn log_in(&self, env: &mut Env<'_, '_>, login: SiteId, to: ReplicaId, number: u32) {
-        let user = User {
+        let user = AccessContext {
             task: TaskId::from_word(0),
             does: 0,
             enter: 0,
@@ -286,7 +292,7 @@ impl<R: Rules> Pools<R> {
             seed: self.common.plan.seed.branch(if of.is_some() { env.identity(at) } else { 0 }),
             connections: BTreeMap::new(),
             opening: None,
-            wake: Some((env.now, env.after(Span::ZERO, number(of)))),
+            wake: Some((env.now, env.after(SimDuration::ZERO, number(of)))),
             levels: [0; 3],
         };
         self.pools.insert(of, pool);
@@ -304,8 +310,8 @@ impl<R: Rules> Pools<R> {
     }
 }
 
-impl<R: Rules + 'static> Bracket for Pools<R> {
-    fn enter(&mut self, env: &mut Env<'_, '_>, user: &User) -> Answer {
+impl<R: Rules + 'static> ComponentModel for Pools<R> {
+    fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
         let Pools { pools, common, .. } = self;
         let pool = pools.get_mut(&common.key(user.replica)).expect("a pool begins before its program takes requests");
         let known = pool.client_of(common, user.task).map(|(id, _)| id);
@@ -313,12 +319,12 @@ impl<R: Rules + 'static> Bracket for Pools<R> {
         let id = match session {
             Some((_, client)) if user.does == SESSION => {
                 client.sessions += 1;
-                return Answer::GoIn;
+                return Admission::GoIn;
             }
             Some((id, client)) => {
                 client.uses += 1;
                 if client.uses > 1 {
-                    return Answer::GoIn;
+                    return Admission::GoIn;
                 }
                 id
             }
@@ -332,23 +338,23 @@ impl<R: Rules + 'static> Bracket for Pools<R> {
         if user.does == SESSION {
             pool.happen(env, common, Event::Comes(id));
             if common.answer.take().is_some() {
-                return Answer::Fail(Outcome::Refused);
+                return Admission::Fail(Outcome::Refused);
             }
             common.clients.insert(id, Client { sessions: 1, ..Client::default() });
-            return Answer::GoIn;
+            return Admission::GoIn;
         }
         pool.happen(env, common, Event::Asks { client: id, for_transaction: user.does == TRANSACTION });
         match common.answer.take() {
-            Some(Answer::Fail(_)) => Answer::Fail(Outcome::Refused),
+            Some(Admission::Fail(_)) => Admission::Fail(Outcome::Refused),
             Some(answer) => answer,
             None => {
                 common.clients.entry(id).or_default().waits = Some(env.now);
-                Answer::Wait
+                Admission::Wait
             }
         }
     }
 
-    fn leave(&mut self, env: &mut Env<'_, '_>, user: &User) {
+    fn leave(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
         let Pools { pools, common, .. } = self;
         let Some(pool) = pools.get_mut(&common.key(user.replica)) else {
             // It has ended with its program, whose tasks follow.
@@ -374,11 +380,11 @@ impl<R: Rules + 'static> Bracket for Pools<R> {
     }
 
     /// Who waited has no connection to give back. A session that it may be in ends next.
-    fn abandon(&mut self, env: &mut Env<'_, '_>, user: &User, _waited: bool) {
+    fn abandon(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, _waited: bool) {
         self.leave(env, user);
     }
 
-    fn unfinished(&self, now: Time) -> Vec<(u8, Span)> {
+    fn unfinished(&self, now: Time) -> Vec<(u8, SimDuration)> {
         let waiting = self.common.clients.values().filter_map(|client| client.waits);
         waiting.map(|since| (WAIT, now.since(since))).collect()
     }
@@ -415,15 +421,15 @@ impl<R: Rules + 'static> Bracket for Pools<R> {
         }
     }
 
-    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: Program) {
+    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: ProcessEvent) {
         let (service, _) = env.upstream(replica);
         if !self.common.plan.users.contains(&service) {
             return;
         }
-        if program == Program::Listens {
+        if program == ProcessEvent::Listens {
             self.begin(env, replica);
         }
-        if program != Program::Ended {
+        if program != ProcessEvent::Ended {
             return;
         }
         if self.common.plan.is_shared {

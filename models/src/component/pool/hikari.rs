@@ -11,42 +11,42 @@
 //! Source: `HikariPool` and `ConcurrentBag` of HikariCP 6, and recordings of them. Left out: that a thread prefers the
 //! connection that it had last, signs of life to idle connections, and how long it takes to find a silent one dead.
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::Pool;
-use super::shelf::{Act, Connection, Shelf};
+use super::shelf::{Act, Connection, PoolState};
 use super::{Event, Rules};
 
 /// Between the opening of two connections.
-const PAUSE: Span = Span::from_millis(30);
+const PAUSE: SimDuration = SimDuration::from_millis(30);
 /// Before an opening that has failed is tried again; twice as long each time.
-const BACKOFF: Span = Span::from_millis(10);
-const BACKOFF_MAX: Span = Span::from_secs(5);
+const BACKOFF: SimDuration = SimDuration::from_millis(10);
+const BACKOFF_MAX: SimDuration = SimDuration::from_secs(5);
 /// After which a connection may be closed for being idle, unless the file says otherwise.
-const IDLE_TIMEOUT: Span = Span::from_secs(600);
+const IDLE_TIMEOUT: SimDuration = SimDuration::from_secs(600);
 /// Who was used so lately is taken to be alive.
-const ALIVE: Span = Span::from_millis(500);
+const ALIVE: SimDuration = SimDuration::from_millis(500);
 /// How much shorter than said a connection may live.
 const SHORTENING: f64 = 1.0 / 40.0;
 /// Connections that live so short all live as long as said.
-const SHORT: Span = Span::from_secs(10);
+const SHORT: SimDuration = SimDuration::from_secs(10);
 
 /// A pool as HikariCP keeps it.
 #[derive(Clone, Debug)]
 pub struct HikariCp {
-    shelf: Shelf,
+    shelf: PoolState,
     max: usize,
     min: usize,
-    timeout: Span,
-    idle_timeout: Span,
-    lifetime: Span,
+    timeout: SimDuration,
+    idle_timeout: SimDuration,
+    lifetime: SimDuration,
     /// How often the housekeeper comes, and when next.
-    housekeeping: Span,
+    housekeeping: SimDuration,
     round: Time,
     /// Connections that are to be opened if they are wanted still, the one that the opener is at included.
     asked: usize,
     opener: Opener,
-    backoff: Span,
+    backoff: SimDuration,
 }
 
 /// What the one is doing who opens connections.
@@ -63,9 +63,9 @@ enum Opener {
 
 impl HikariCp {
     /// A pool without connections, whose housekeeper comes so often.
-    pub fn new(settings: &Pool, housekeeping: Span) -> HikariCp {
+    pub fn new(settings: &Pool, housekeeping: SimDuration) -> HikariCp {
         HikariCp {
-            shelf: Shelf::default(),
+            shelf: PoolState::default(),
             max: settings.max as usize,
             min: settings.least() as usize,
             timeout: settings.timeout,
@@ -225,7 +225,7 @@ impl Rules for HikariCp {
         [waits, opens, keeps_house, self.shelf.first_end()].into_iter().flatten().min()
     }
 
-    fn shelf(&mut self) -> &mut Shelf {
+    fn shelf(&mut self) -> &mut PoolState {
         &mut self.shelf
     }
 }

@@ -21,14 +21,14 @@ mod tests;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::strategy::Lever;
-use sim_core::{Span, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{SimDuration, Time};
 
 use self::bracket::{Plan, Pools};
 pub use self::hikari::HikariCp;
 pub use self::pgbouncer::{Bouncer, Mode};
-pub use self::shelf::{Act, Shelf};
-use super::{Bracket, Kind, Reading, Settings, Surroundings, Use};
+pub use self::shelf::{Act, PoolState};
+use super::{BuildContext, ComponentModel, Kind, Reading, Settings, Use};
 use crate::support::refuse::refuse;
 
 /// What happens to a pool.
@@ -72,7 +72,7 @@ pub enum Event {
     Passes,
 }
 
-/// The rules by which a pool works: told what happens and when, it says what it wants done ([`Shelf::next_act`]).
+/// The rules by which a pool works: told what happens and when, it says what it wants done ([`PoolState::next_act`]).
 pub trait Rules: Clone {
     /// Something happens.
     fn happen(&mut self, now: Time, event: Event);
@@ -81,15 +81,15 @@ pub trait Rules: Clone {
     fn next(&self) -> Option<Time>;
 
     /// What it has, and wants done.
-    fn shelf(&mut self) -> &mut Shelf;
+    fn shelf(&mut self) -> &mut PoolState;
 }
 
 /// How often HikariCP's housekeeper comes.
-const HOUSEKEEPING: Span = Span::from_secs(30);
+const HOUSEKEEPING: SimDuration = SimDuration::from_secs(30);
 /// The least time for which HikariCP lets one wait.
-const TIMEOUT_MIN: Span = Span::from_millis(250);
+const TIMEOUT_MIN: SimDuration = SimDuration::from_millis(250);
 /// How long PgBouncer waits for a server that does not answer.
-const CONNECT_TIMEOUT: Span = Span::from_secs(15);
+const CONNECT_TIMEOUT: SimDuration = SimDuration::from_secs(15);
 
 /// Connections that a program keeps open, as HikariCP does. Each of its servers has its own pool.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -105,13 +105,13 @@ pub struct Pool {
     pub min: Option<u32>,
     /// How long one waits for a connection before it fails with a timeout. Default 30 s.
     #[serde(default = "half_a_minute")]
-    pub timeout: Span,
+    pub timeout: SimDuration,
     /// After how long one that nobody uses is closed. Default 10 min.
     #[serde(default)]
-    pub idle_timeout: Option<Span>,
+    pub idle_timeout: Option<SimDuration>,
     /// After how long one is closed and opened anew; up to 2.5 % earlier. Default 30 min.
     #[serde(default = "half_an_hour")]
-    pub lifetime: Span,
+    pub lifetime: SimDuration,
     /// Messages there and back that opening one takes. Default 4, as PostgreSQL with a password: one for TCP, three to log in.
     #[serde(default = "four")]
     pub round_trips: u32,
@@ -149,13 +149,13 @@ pub struct PgBouncer {
     pub clients: u32,
     /// How long one waits for a connection before it is cut off. Default 2 min.
     #[serde(default = "two_minutes")]
-    pub timeout: Span,
+    pub timeout: SimDuration,
     /// After how long one that nobody uses is closed. Default 10 min.
     #[serde(default = "ten_minutes")]
-    pub idle_timeout: Span,
+    pub idle_timeout: SimDuration,
     /// After how long one is closed. Default 1 h.
     #[serde(default = "an_hour")]
-    pub lifetime: Span,
+    pub lifetime: SimDuration,
     /// Messages there and back that opening one takes. Default 4, as PostgreSQL with a password: one for TCP, three to log in.
     #[serde(default = "four")]
     pub round_trips: u32,
@@ -175,7 +175,7 @@ pub struct Reserve {
     pub size: u32,
     /// For how long. Default 5 s.
     #[serde(default = "five_seconds")]
-    pub after: Span,
+    pub after: SimDuration,
 }
 
 fn yes() -> bool {
@@ -198,28 +198,28 @@ fn hundred() -> u32 {
     100
 }
 
-fn five_seconds() -> Span {
-    Span::from_secs(5)
+fn five_seconds() -> SimDuration {
+    SimDuration::from_secs(5)
 }
 
-fn half_a_minute() -> Span {
-    Span::from_secs(30)
+fn half_a_minute() -> SimDuration {
+    SimDuration::from_secs(30)
 }
 
-fn two_minutes() -> Span {
-    Span::from_secs(120)
+fn two_minutes() -> SimDuration {
+    SimDuration::from_secs(120)
 }
 
-fn ten_minutes() -> Span {
-    Span::from_secs(600)
+fn ten_minutes() -> SimDuration {
+    SimDuration::from_secs(600)
 }
 
-fn half_an_hour() -> Span {
-    Span::from_secs(1_800)
+fn half_an_hour() -> SimDuration {
+    SimDuration::from_secs(1_800)
 }
 
-fn an_hour() -> Span {
-    Span::from_secs(3_600)
+fn an_hour() -> SimDuration {
+    SimDuration::from_secs(3_600)
 }
 
 const READINGS: &[Reading] = &[
@@ -244,18 +244,22 @@ impl Settings for Pool {
         check_max(self.max)?;
         refuse!(min > self.max, "min: {min} connections are more than there may be, which is {}", self.max);
         refuse!(self.timeout < TIMEOUT_MIN, "timeout: HikariCP takes no less than {TIMEOUT_MIN}");
-        refuse!(self.lifetime < Span::from_secs(30), "lifetime: HikariCP takes no less than 30s");
+        refuse!(self.lifetime < SimDuration::from_secs(30), "lifetime: HikariCP takes no less than 30s");
         if let Some(idle_timeout) = self.idle_timeout {
-            refuse!(idle_timeout < Span::from_secs(10), "idle_timeout: HikariCP takes no less than 10s");
+            refuse!(idle_timeout < SimDuration::from_secs(10), "idle_timeout: HikariCP takes no less than 10s");
             refuse!(min == self.max, "idle_timeout: without a smaller `min` no connection is closed for being idle");
         }
         Ok(())
     }
 
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         let mut levers = other_sizes(self.max);
         if self.timeout > TIMEOUT_MIN {
-            levers.push(Lever::new("timeout", format!("\"{TIMEOUT_MIN}\""), "less patience for a connection"));
+            levers.push(CandidateChange::new(
+                "timeout",
+                format!("\"{TIMEOUT_MIN}\""),
+                "less patience for a connection",
+            ));
         }
         levers
     }
@@ -276,7 +280,7 @@ impl Settings for Pool {
         READINGS
     }
 
-    fn build(&self, surroundings: Surroundings) -> Box<dyn Bracket> {
+    fn build(&self, surroundings: BuildContext) -> Box<dyn ComponentModel> {
         let plan = Plan::new(surroundings, self.round_trips, self.timeout, self.least(), self.shared);
         Box::new(Pools::new(plan, HikariCp::new(self, HOUSEKEEPING)))
     }
@@ -288,14 +292,14 @@ impl Settings for PgBouncer {
         refuse!(self.clients == 0, "clients: nobody would be let in");
         refuse!(self.min > self.max, "min: {} connections are more than there may be, which is {}", self.min, self.max);
         refuse!(self.reserve.is_some_and(|reserve| reserve.size == 0), "reserve.size: no connection at all");
-        refuse!(self.lifetime < Span::from_secs(1), "lifetime: PgBouncer takes no less than 1s");
+        refuse!(self.lifetime < SimDuration::from_secs(1), "lifetime: PgBouncer takes no less than 1s");
         Ok(())
     }
 
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         let mut levers = other_sizes(self.max);
         if self.mode == Mode::Session {
-            levers.push(Lever::new("mode", "Transaction", "connections lent for a transaction"));
+            levers.push(CandidateChange::new("mode", "Transaction", "connections lent for a transaction"));
         }
         levers
     }
@@ -316,7 +320,7 @@ impl Settings for PgBouncer {
         READINGS
     }
 
-    fn build(&self, surroundings: Surroundings) -> Box<dyn Bracket> {
+    fn build(&self, surroundings: BuildContext) -> Box<dyn ComponentModel> {
         let plan = Plan::new(surroundings, self.round_trips, CONNECT_TIMEOUT, self.min, self.shared);
         Box::new(Pools::new(plan, Bouncer::new(self)))
     }
@@ -331,7 +335,13 @@ fn check_max(max: u32) -> Result<(), String> {
     Ok(())
 }
 
-fn other_sizes(max: u32) -> Vec<Lever> {
+fn other_sizes(max: u32) -> Vec<CandidateChange> {
     // Fewer may be what a database can bear.
-    [max.saturating_mul(2), (max / 2).max(1)].map(|max| Lever::new("max", max, format!("{max} connections"))).to_vec()
+    [max.saturating_mul(2), (max / 2).max(1)]
+        .map(|max| CandidateChange::new("max", max, format!("{max} connections")))
+        .to_vec()
 }
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `PoolState`")]
+pub use self::PoolState as Shelf;

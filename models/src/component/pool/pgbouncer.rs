@@ -15,17 +15,17 @@ use std::collections::BTreeMap;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
-use super::shelf::{Act, Connection, Shelf};
+use super::shelf::{Act, Connection, PoolState};
 use super::{Event, PgBouncer, Reserve, Rules};
 
 /// How often it looks at the clock.
-const ROUND: Span = Span::from_nanos(333_333_000);
+const ROUND: SimDuration = SimDuration::from_nanos(333_333_000);
 /// After an opening that has failed it opens none for so long.
-const LOGIN_RETRY: Span = Span::from_secs(15);
+const LOGIN_RETRY: SimDuration = SimDuration::from_secs(15);
 /// One moment: what is longer than a limit is so much longer at least.
-const MOMENT: Span = Span::from_nanos(1);
+const MOMENT: SimDuration = SimDuration::from_nanos(1);
 
 /// How long a client keeps its connection.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -43,7 +43,7 @@ pub enum Mode {
 #[derive(Clone, Debug)]
 pub struct Bouncer {
     settings: PgBouncer,
-    shelf: Shelf,
+    shelf: PoolState,
     /// Who is connected to it, and whether that client is at more than a statement.
     clients: BTreeMap<u64, bool>,
     is_opening: bool,
@@ -62,7 +62,7 @@ impl Bouncer {
     pub fn new(settings: &PgBouncer) -> Bouncer {
         Bouncer {
             settings: settings.clone(),
-            shelf: Shelf::default(),
+            shelf: PoolState::default(),
             clients: BTreeMap::new(),
             is_opening: false,
             has_failed: false,
@@ -236,7 +236,7 @@ impl Rules for Bouncer {
         Some(self.round + ROUND * rounds)
     }
 
-    fn shelf(&mut self) -> &mut Shelf {
+    fn shelf(&mut self) -> &mut PoolState {
         &mut self.shelf
     }
 }

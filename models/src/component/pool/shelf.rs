@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 /// What a pool wants done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub enum Act {
 
 /// The connections of a pool, and who wants one.
 #[derive(Clone, Debug, Default)]
-pub struct Shelf {
+pub struct PoolState {
     opened: u32,
     /// Those that nobody has, in the order in which they came back.
     idle: Vec<Connection>,
@@ -50,7 +50,7 @@ pub(super) struct Connection {
     pub(super) is_spent: bool,
 }
 
-impl Shelf {
+impl PoolState {
     /// The next thing that the pool wants done.
     pub fn next_act(&mut self) -> Option<Act> {
         self.acts.pop_front()
@@ -100,7 +100,7 @@ impl Shelf {
     }
 
     /// A connection has been opened, and nobody has it.
-    pub(super) fn add(&mut self, now: Time, lifetime: Span) {
+    pub(super) fn add(&mut self, now: Time, lifetime: SimDuration) {
         self.opened += 1;
         let (number, ends) = (self.opened, now + lifetime);
         self.idle.push(Connection { number, used: now, ends, is_spent: false });

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use sim_core::{Draw, Seed, Span, Time};
+use sim_core::{Draw, Seed, SimDuration, Time};
 
 use super::{Act, Bouncer, Event, HikariCp, PgBouncer, Pool, Rules};
 
@@ -85,7 +85,7 @@ impl<R: Rules> Played<R> {
 
 fn hikari(settings: &str) -> Played<HikariCp> {
     let settings: Pool = ron::from_str(&format!("#![enable(implicit_some)] (to: \"database\", {settings})")).unwrap();
-    Played::new(HikariCp::new(&settings, Span::from_secs(30)), settings.max)
+    Played::new(HikariCp::new(&settings, SimDuration::from_secs(30)), settings.max)
 }
 
 fn bouncer(settings: &str) -> Played<Bouncer> {

@@ -9,7 +9,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::{Overflow, Queue, QueueType};
 
@@ -112,7 +112,7 @@ impl Broker {
     }
 
     /// Somebody publishes a message, good for so long unless the queue's own limit is shorter. Its number, the first is 1; none if it is refused.
-    pub fn publish(&mut self, now: Time, priority: u8, ttl: Option<Span>) -> Option<u32> {
+    pub fn publish(&mut self, now: Time, priority: u8, ttl: Option<SimDuration>) -> Option<u32> {
         let is_full = self.settings.max_length.is_some_and(|max| self.waiting.len() >= max as usize);
         if is_full && self.settings.overflow == Overflow::RejectPublish {
             return None;
@@ -124,7 +124,7 @@ impl Broker {
         let good_until = ttl.map(|ttl| now + ttl);
         let message = Message { place, good_until, deliveries: 0, held: None, hidden_until: None };
         self.messages.insert(self.published, message);
-        if self.settings.delivery_delay == Span::ZERO {
+        if self.settings.delivery_delay == SimDuration::ZERO {
             self.waiting.insert(place, self.published);
         } else {
             self.hide(self.published, now + self.settings.delivery_delay);
@@ -183,7 +183,7 @@ impl Broker {
     }
 
     /// Nobody else gets a message for so long from now, also if it had come back already.
-    pub fn extend(&mut self, now: Time, message: u32, by: Span) {
+    pub fn extend(&mut self, now: Time, message: u32, by: SimDuration) {
         if let Some(Message { place, .. }) = self.messages.get(&message) {
             self.waiting.remove(place);
             self.hide(message, now + by);
@@ -295,7 +295,7 @@ impl Broker {
         message.held = None;
         message.place = place.unwrap_or(message.place);
         let back = message.place;
-        if self.settings.redelivery_delay > Span::ZERO {
+        if self.settings.redelivery_delay > SimDuration::ZERO {
             self.hide(number, now + self.settings.redelivery_delay);
             return;
         }

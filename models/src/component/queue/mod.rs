@@ -15,12 +15,12 @@ use std::collections::BTreeMap;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::strategy::Lever;
-use sim_core::{Span, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{SimDuration, Time};
 
 pub use self::broker::{Act, Broker, Why};
 use super::timer::Timer;
-use super::{Answer, Bracket, Env, Kind, Program, Reading, Settings, Surroundings, Use, User};
+use super::{AccessContext, Admission, BuildContext, ComponentModel, Env, Kind, ProcessEvent, Reading, Settings, Use};
 use crate::ids::{ReplicaId, SiteId};
 use crate::outcome::Outcome;
 use crate::support::refuse::refuse;
@@ -36,17 +36,17 @@ pub struct Queue {
     pub prefetch: u32,
     /// How long a message rests after it has failed, before it is delivered again. Default 1 s; RabbitMQ has 0 s.
     #[serde(default = "a_second")]
-    pub redelivery_delay: Span,
+    pub redelivery_delay: SimDuration,
     /// How long a new message rests before anybody gets it, as SQS's DelaySeconds. Default 0 s.
     #[serde(default)]
-    pub delivery_delay: Span,
+    pub delivery_delay: SimDuration,
     /// After how many deliveries in vain a message is given up: SQS's maxReceiveCount, one more than RabbitMQ's delivery-limit.
     /// Default never.
     #[serde(default)]
     pub max_deliveries: Option<u32>,
     /// After how long a message is delivered to somebody else, though its consumer still has it, as SQS does. Default never.
     #[serde(default)]
-    pub visibility_timeout: Option<Span>,
+    pub visibility_timeout: Option<SimDuration>,
     /// The most messages that wait; those with consumers do not count. Default any number.
     #[serde(default)]
     pub max_length: Option<u32>,
@@ -55,7 +55,7 @@ pub struct Queue {
     pub overflow: Overflow,
     /// How long a message is good while it waits. Default for ever.
     #[serde(default)]
-    pub message_ttl: Option<Span>,
+    pub message_ttl: Option<SimDuration>,
     /// Messages of requests with a higher `priority` go first, up to this. Default all are alike.
     #[serde(default)]
     pub max_priority: Option<u8>,
@@ -91,8 +91,8 @@ fn one() -> u32 {
     1
 }
 
-fn a_second() -> Span {
-    Span::from_secs(1)
+fn a_second() -> SimDuration {
+    SimDuration::from_secs(1)
 }
 
 const PUBLISHED: u8 = 0;
@@ -132,12 +132,12 @@ impl Settings for Queue {
     fn check(&self) -> Result<(), String> {
         refuse!(self.prefetch == 0, "prefetch: a consumer that has no message at once never gets one");
         refuse!(
-            self.redelivery_delay == Span::ZERO && self.max_deliveries.is_none(),
+            self.redelivery_delay == SimDuration::ZERO && self.max_deliveries.is_none(),
             "redelivery_delay: a message that always fails would be tried for ever at one instant; limit its `max_deliveries`"
         );
         refuse!(self.max_deliveries == Some(0), "max_deliveries: no message would ever be delivered");
         refuse!(
-            self.visibility_timeout == Some(Span::ZERO),
+            self.visibility_timeout == Some(SimDuration::ZERO),
             "visibility_timeout: each message would be delivered for ever at one instant"
         );
         refuse!(self.max_length == Some(0), "max_length: no message could wait");
@@ -146,7 +146,7 @@ impl Settings for Queue {
             "overflow: without a `max_length` the queue is never full"
         );
         refuse!(
-            self.message_ttl == Some(Span::ZERO),
+            self.message_ttl == Some(SimDuration::ZERO),
             "message_ttl: a message that is good for no time is never delivered"
         );
         refuse!(self.max_priority == Some(0), "max_priority: all would be alike, as they are without it");
@@ -157,9 +157,9 @@ impl Settings for Queue {
         Ok(())
     }
 
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         let prefetch = self.prefetch.saturating_mul(4);
-        vec![Lever::new("prefetch", prefetch, format!("{prefetch} messages a consumer"))]
+        vec![CandidateChange::new("prefetch", prefetch, format!("{prefetch} messages a consumer"))]
     }
 
     fn uses(&self) -> &'static [Use] {
@@ -183,7 +183,7 @@ impl Settings for Queue {
         true
     }
 
-    fn build(&self, surroundings: Surroundings) -> Box<dyn Bracket> {
+    fn build(&self, surroundings: BuildContext) -> Box<dyn ComponentModel> {
         Box::new(Messages {
             prefetch: self.prefetch,
             site: surroundings.sites[0],
@@ -203,7 +203,7 @@ struct Messages {
     site: SiteId,
     broker: Broker,
     /// Who has published those that are not done, and when.
-    messages: BTreeMap<u32, (User, Time)>,
+    messages: BTreeMap<u32, (AccessContext, Time)>,
     /// The replicas whose programs listen, by the number of the program.
     consumers: BTreeMap<u32, ReplicaId>,
     /// The same the other way round.
@@ -222,10 +222,10 @@ impl Messages {
                 Act::Deliver { tag, message, consumer, deliveries } => {
                     let (by, _) = self.messages[&message];
                     let seed = by.seed.branch(u64::from(deliveries));
-                    env.call(self.site, self.consumers[&consumer], tag, &User { seed, ..by });
-                    env.tell(DELIVERED, 1);
+                    env.call(self.site, self.consumers[&consumer], tag, &AccessContext { seed, ..by });
+                    env.emit(DELIVERED, 1);
                     if deliveries > 1 {
-                        env.tell(REDELIVERED, 1);
+                        env.emit(REDELIVERED, 1);
                     }
                 }
                 Act::GiveUp { message, why } => {
@@ -235,25 +235,25 @@ impl Messages {
                         Why::Expired => EXPIRED,
                         Why::Overflow => DROPPED,
                     };
-                    env.tell(reading, 1);
+                    env.emit(reading, 1);
                 }
             }
         }
         self.timer.set(env, self.broker.next(), 0);
-        env.tell(WAITING, self.broker.waiting() as u64);
-        env.tell(UNACKNOWLEDGED, (self.broker.len() - self.broker.waiting()) as u64);
+        env.emit(WAITING, self.broker.waiting() as u64);
+        env.emit(UNACKNOWLEDGED, (self.broker.len() - self.broker.waiting()) as u64);
     }
 }
 
-impl Bracket for Messages {
-    fn enter(&mut self, env: &mut Env<'_, '_>, user: &User) -> Answer {
+impl ComponentModel for Messages {
+    fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
         let message = self.broker.publish(env.now, user.customer.priority, None);
         if let Some(message) = message {
             self.messages.insert(message, (*user, env.now));
         }
-        env.tell(if message.is_some() { PUBLISHED } else { REFUSED }, 1);
+        env.emit(if message.is_some() { PUBLISHED } else { REFUSED }, 1);
         self.act(env);
-        if message.is_some() { Answer::PassOver } else { Answer::Fail(Outcome::QueueFull) }
+        if message.is_some() { Admission::PassOver } else { Admission::Fail(Outcome::QueueFull) }
     }
 
     fn answered(&mut self, env: &mut Env<'_, '_>, tag: u32, outcome: Outcome) {
@@ -261,7 +261,7 @@ impl Bracket for Messages {
             let message = self.broker.done(env.now, tag);
             // Whoever is second has done what was done already.
             if let Some((_, since)) = self.messages.remove(&message) {
-                env.tell(DELAY, env.now.since(since).as_nanos());
+                env.emit(DELAY, env.now.since(since).as_nanos());
             }
         } else {
             self.broker.fail(env.now, tag, matches!(outcome, Outcome::Reset | Outcome::Refused | Outcome::Lost));
@@ -275,8 +275,8 @@ impl Bracket for Messages {
         self.act(env);
     }
 
-    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: Program) {
-        if program != Program::Listens {
+    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: ProcessEvent) {
+        if program != ProcessEvent::Listens {
             if let Some(consumer) = self.listening.remove(&replica) {
                 self.consumers.remove(&consumer);
                 self.broker.leave(consumer);
@@ -290,7 +290,7 @@ impl Bracket for Messages {
         }
     }
 
-    fn unfinished(&self, now: Time) -> Vec<(u8, Span)> {
+    fn unfinished(&self, now: Time) -> Vec<(u8, SimDuration)> {
         self.messages.values().map(|(_, since)| (DELAY, now.since(*since))).collect()
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use sim_core::{Draw, Seed, Span, Time};
+use sim_core::{Draw, Seed, SimDuration, Time};
 
 use super::{Act, Broker, Overflow, Queue, QueueType, Settings};
 
@@ -20,7 +20,7 @@ fn play(settings: &Queue, seed: u64) -> (u32, u32, BTreeMap<u32, u32>) {
     let mut done: BTreeMap<u32, u32> = BTreeMap::new();
     let mut held: Vec<(u32, u32)> = Vec::new();
     for second in 0..2_000 {
-        let now = Time::ZERO + Span::from_secs(second);
+        let now = Time::ZERO + SimDuration::from_secs(second);
         broker.pass(now);
         if second > 1_500 {
             // All that is left is done.
@@ -74,14 +74,14 @@ fn each_message_is_done_or_given_up() {
         assert!(done.values().all(|times| *times == 1));
 
         let (published, given_up, done) =
-            play(&queue(|queue| queue.visibility_timeout = Some(Span::from_secs(9))), seed);
+            play(&queue(|queue| queue.visibility_timeout = Some(SimDuration::from_secs(9))), seed);
         assert_eq!((given_up, done.len() as u32), (0, published));
 
         let limited = queue(|queue| {
             queue.max_deliveries = Some(2);
             queue.max_length = Some(5);
-            queue.message_ttl = Some(Span::from_secs(60));
-            queue.redelivery_delay = Span::ZERO;
+            queue.message_ttl = Some(SimDuration::from_secs(60));
+            queue.redelivery_delay = SimDuration::ZERO;
             queue.queue_type = QueueType::Quorum;
         });
         let (published, given_up, done) = play(&limited, seed);
@@ -91,7 +91,7 @@ fn each_message_is_done_or_given_up() {
             queue.max_length = Some(3);
             queue.overflow = Overflow::RejectPublish;
             queue.max_priority = Some(3);
-            queue.delivery_delay = Span::from_secs(3);
+            queue.delivery_delay = SimDuration::from_secs(3);
         });
         let (published, _, done) = play(&refusing, seed);
         assert!(done.len() as u32 <= published);

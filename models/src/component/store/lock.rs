@@ -18,10 +18,10 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use sim_core::rng::{Draw, hash_words};
-use sim_core::{Ticket, Time};
+use sim_core::{EventHandle, Time};
 
 use super::{CAMPAIGN, Client, EXPIRED, KINDS, LEASE, LEAVES, LOCK, Members, OVERRUN, Stage};
-use crate::component::{Env, User};
+use crate::component::{AccessContext, Env};
 use crate::ids::{ReplicaId, TaskId};
 use crate::raft::{Input, MemberId};
 
@@ -53,7 +53,7 @@ struct Claim {
     /// Whether its holder led a service, and does not dare to any more.
     has_stepped_down: bool,
     /// When its lease is looked at again.
-    looks: Option<Ticket>,
+    looks: Option<EventHandle>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -130,7 +130,7 @@ impl Members {
         if let Some(ticket) = claim.looks {
             env.cancel(ticket);
         }
-        env.tell(EXPIRED, u64::from(claim.holder != Holder::Left));
+        env.emit(EXPIRED, u64::from(claim.holder != Holder::Left));
         let Claim { client, holder, .. } = claim;
         self.locks.lines.get_mut(&client.key).expect("a claim has a line").retain(|other| *other != id);
         if client.does == CAMPAIGN {
@@ -180,11 +180,11 @@ impl Members {
     }
 
     /// A task is out again, or will never be.
-    pub(super) fn give_back(&mut self, env: &mut Env<'_, '_>, user: &User) {
+    pub(super) fn give_back(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
         let id = self.locks.inside.remove(&user.task).expect("who leaves has been inside");
         match self.locks.claims.contains_key(&id) {
             true => self.let_go(env, id),
-            false => env.tell(OVERRUN, 1),
+            false => env.emit(OVERRUN, 1),
         }
     }
 
@@ -237,7 +237,7 @@ impl Members {
     }
 
     /// Whether a task is inside rather than waiting for an answer.
-    pub(super) fn is_inside(&self, user: &User) -> bool {
+    pub(super) fn is_inside(&self, user: &AccessContext) -> bool {
         user.does == LOCK && self.locks.inside.contains_key(&user.task)
     }
 }

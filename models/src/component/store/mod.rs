@@ -24,14 +24,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::rng::{Draw, Draws};
-use sim_core::strategy::Lever;
-use sim_core::{Span, Ticket, Time};
+use sim_core::rng::{Draw, RequestRng};
+use sim_core::strategy::CandidateChange;
+use sim_core::{EventHandle, SimDuration, Time};
 
 use self::history::{Did, Histories};
 use self::lock::Locks;
-use super::{Answer, Bracket, Env, Kind, Program, Reading, Settings, Surroundings, Use, User};
-use crate::council::{Council, RaftGroup};
+use super::{AccessContext, Admission, BuildContext, ComponentModel, Env, Kind, ProcessEvent, Reading, Settings, Use};
+use crate::council::{ConsensusGroup, RaftGroup};
 use crate::ids::{ReplicaId, ServiceId, TaskId};
 use crate::outcome::Outcome;
 use crate::raft::check::Rule;
@@ -47,9 +47,9 @@ pub struct Store {
     /// What becomes of a write that a member gets which does not lead. Default Forward.
     pub at_follower: AtFollower,
     /// How long a client waits for an answer before it fails with a timeout, at least 1ms. Default 7s, as etcd has it.
-    pub timeout: Span,
+    pub timeout: SimDuration,
     /// How long a lock stays with a holder that is not heard of. Default 60s, as etcd's sessions have it.
-    pub lease: Span,
+    pub lease: SimDuration,
     /// Whether it is watched that the members keep Raft's promises, and that clients see one consistent history. Changes
     /// nothing but the figure `violations`. Default false.
     pub check: bool,
@@ -68,7 +68,13 @@ pub enum AtFollower {
 impl Default for Store {
     fn default() -> Store {
         let (group, at_follower) = (RaftGroup::default(), AtFollower::default());
-        Store { group, at_follower, timeout: Span::from_secs(7), lease: Span::from_secs(60), check: false }
+        Store {
+            group,
+            at_follower,
+            timeout: SimDuration::from_secs(7),
+            lease: SimDuration::from_secs(60),
+            check: false,
+        }
     }
 }
 
@@ -110,20 +116,24 @@ impl Settings for Store {
         Ok(())
     }
 
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         let more = self.group.members.saturating_add(2);
-        let soon = Span::from_secs(1).min(self.timeout / 2);
+        let soon = SimDuration::from_secs(1).min(self.timeout / 2);
         let lease = self.lease / 3;
         let mut levers = vec![
-            Lever::new("group.members", more, format!("{more} members")),
-            Lever::new("timeout", format!("\"{soon}\""), format!("an answer within {soon} or none")),
-            Lever::new("lease", format!("\"{lease}\""), format!("leases of {lease}")),
+            CandidateChange::new("group.members", more, format!("{more} members")),
+            CandidateChange::new("timeout", format!("\"{soon}\""), format!("an answer within {soon} or none")),
+            CandidateChange::new("lease", format!("\"{lease}\""), format!("leases of {lease}")),
         ];
         // A heartbeat may still be lost without an election.
         let (least, most) = (self.group.raft.heartbeat * 3, self.group.raft.heartbeat * 6);
         if least < self.group.raft.election_timeout.0 {
             let about = format!("elections after {least} to {most}");
-            levers.push(Lever::new("group.raft.election_timeout", format!("(\"{least}\", \"{most}\")"), about));
+            levers.push(CandidateChange::new(
+                "group.raft.election_timeout",
+                format!("(\"{least}\", \"{most}\")"),
+                about,
+            ));
         }
         levers
     }
@@ -141,10 +151,10 @@ impl Settings for Store {
         Some(&self.group)
     }
 
-    fn build(&self, surroundings: Surroundings) -> Box<dyn Bracket> {
+    fn build(&self, surroundings: BuildContext) -> Box<dyn ComponentModel> {
         let mut council = surroundings.council.expect("a store has members");
         council.checked = self.check;
-        let council = Council::new(&council, surroundings.seed);
+        let council = ConsensusGroup::new(&council, surroundings.seed);
         let reached: Vec<Index> = council.ids().map(|id| council.member(id).applied()).collect();
         Box::new(Members {
             settings: self.clone(),
@@ -158,7 +168,7 @@ impl Settings for Store {
             called: 0,
             acknowledged: BTreeMap::new(),
             locks: Locks::default(),
-            phases: Draws::new(surroundings.seed.stream("leases").next_u64()),
+            phases: RequestRng::new(surroundings.seed.stream("leases").next_u64()),
             electorates: surroundings.electorates,
             histories: self.check.then(Histories::default),
             is_broken: false,
@@ -171,7 +181,7 @@ impl Settings for Store {
 #[derive(Clone)]
 struct Members {
     settings: Store,
-    council: Council,
+    council: ConsensusGroup,
     /// Who leads as far as each member knew when it was last looked at, and in which term.
     known: Vec<(Option<MemberId>, Term)>,
     /// Up to where the state of each member goes; its disk keeps that.
@@ -189,7 +199,7 @@ struct Members {
     acknowledged: BTreeMap<u64, Index>,
     locks: Locks,
     /// How long ago leaders of services had renewed their leases when the world began.
-    phases: Draws,
+    phases: RequestRng,
     /// Services whose leader holds a lock here.
     electorates: Vec<ServiceId>,
     histories: Option<Histories>,
@@ -212,12 +222,12 @@ struct Client {
 struct Operation {
     client: Client,
     since: Time,
-    gives_up: Ticket,
+    gives_up: EventHandle,
     /// The member that it has asked, if it reaches any.
     member: Option<MemberId>,
     stage: Stage,
     /// What is on its way: the question, the command to the leader, or the answer.
-    message: Option<Ticket>,
+    message: Option<EventHandle>,
     /// The last place in a log where a leader has put it; 0 if none did.
     place: Index,
     /// Its entry, as soon as it has taken effect.
@@ -252,16 +262,16 @@ const HEALED: u64 = 7;
 const KINDS: u64 = 8;
 
 /// How long a client waits before it asks another member, where one did not answer (etcd's `backoffWaitBetween`).
-const PAUSE: Span = Span::from_millis(25);
+const PAUSE: SimDuration = SimDuration::from_millis(25);
 
 /// The shortest timeout.
-const TIMEOUT_MIN: Span = Span::from_millis(1);
+const TIMEOUT_MIN: SimDuration = SimDuration::from_millis(1);
 
 /// How long a candidate waits at least before it asks again.
-const CAMPAIGN_MIN: Span = Span::from_secs(1);
+const CAMPAIGN_MIN: SimDuration = SimDuration::from_secs(1);
 
 /// The shortest lease.
-const LEASE_MIN: Span = Span::from_secs(1);
+const LEASE_MIN: SimDuration = SimDuration::from_secs(1);
 
 /// So many election timeouts after everything was mended, there is a leader again.
 const PATIENCE: u64 = 20;
@@ -297,11 +307,11 @@ impl Members {
         if let Some(histories) = self.histories.as_mut().filter(|_| matches!(client.does, GET | PUT)) {
             histories.called(id, client.key);
         }
-        self.ask(env, id, Span::ZERO);
+        self.ask(env, id, SimDuration::ZERO);
     }
 
     /// The client turns to the nearest member that it reaches, after a while.
-    fn ask(&mut self, env: &mut Env<'_, '_>, id: u64, after: Span) {
+    fn ask(&mut self, env: &mut Env<'_, '_>, id: u64, after: SimDuration) {
         let replica = self.operations[&id].client.replica;
         let (from, council) = (env.place(replica), &self.council);
         let is_there =
@@ -311,7 +321,7 @@ impl Members {
     }
 
     /// The client asks this member, after a while.
-    fn turn_to(&mut self, env: &mut Env<'_, '_>, id: u64, member: Option<MemberId>, after: Span) {
+    fn turn_to(&mut self, env: &mut Env<'_, '_>, id: u64, member: Option<MemberId>, after: SimDuration) {
         let operation = self.operations.get_mut(&id).expect("who asks is there");
         if let Some(ticket) = operation.message.take() {
             env.cancel(ticket);
@@ -331,11 +341,11 @@ impl Members {
             return self.ask(env, id, PAUSE);
         }
         operation.stage = Stage::Waits;
-        self.take_up(env, id);
+        self.start_operation(env, id);
     }
 
     /// A member does what it can for somebody who has asked it.
-    fn take_up(&mut self, env: &mut Env<'_, '_>, id: u64) {
+    fn start_operation(&mut self, env: &mut Env<'_, '_>, id: u64) {
         let operation = &self.operations[&id];
         let Operation { entry, member, client, .. } = *operation;
         let member = member.expect("a member was asked");
@@ -378,7 +388,7 @@ impl Members {
             }
             AtFollower::Refuse if is_reached => {
                 // Who is sent from one to the other pauses.
-                let pause = if self.leads(leader) { Span::ZERO } else { PAUSE };
+                let pause = if self.leads(leader) { SimDuration::ZERO } else { PAUSE };
                 self.turn_to(env, id, Some(leader), env.travel(here, home) + pause);
             }
             AtFollower::Refuse => {}
@@ -406,7 +416,7 @@ impl Members {
         let state = self.reached[member.index()];
         operation.stage = Stage::Answered;
         if let GET | PEEK = operation.client.does {
-            env.tell(STALE, u64::from(state < operation.due));
+            env.emit(STALE, u64::from(state < operation.due));
             operation.seen = state;
         }
         let way = env.travel(self.council.place(member), env.place(operation.client.replica));
@@ -427,10 +437,10 @@ impl Members {
         self.operations.remove(&id);
         let Some(task) = client.task else { return env.elect(client.replica) };
         self.waiting.remove(&task);
-        env.tell(client.does, now.since(since).as_nanos());
+        env.emit(client.does, now.since(since).as_nanos());
         if client.does == LOCK {
             self.locks.go_in(id, task);
-            return env.resume(task, Answer::GoIn);
+            return env.resume(task, Admission::GoIn);
         }
         if let Some(entry) = entry {
             let last = self.acknowledged.entry(client.key).or_default();
@@ -444,11 +454,11 @@ impl Members {
                 checks.acknowledged(now, entry, 2 * id);
             }
             if !is_consistent {
-                env.tell(VIOLATIONS, 1);
+                env.emit(VIOLATIONS, 1);
                 checks.report(now, Rule::Linearizable, || format!("of key {}", client.key));
             }
         }
-        env.resume(task, Answer::PassOver);
+        env.resume(task, Admission::PassOver);
     }
 
     /// Nobody waits for it any more. A write may still take effect.
@@ -514,7 +524,7 @@ impl Members {
         operation.entry = Some(entry);
         let (client, gives_up, is_abandoned) =
             (operation.client, operation.gives_up, operation.stage == Stage::Abandoned);
-        env.tell(COMMITTED, 1);
+        env.emit(COMMITTED, 1);
         if is_abandoned {
             self.operations.remove(&id);
         }
@@ -563,7 +573,7 @@ impl Members {
             };
             let waiting = self.operations.iter().filter(|(_, operation)| is_informed(operation)).map(|(id, _)| *id);
             let waiting: Vec<u64> = waiting.collect();
-            waiting.into_iter().for_each(|id| self.take_up(env, id));
+            waiting.into_iter().for_each(|id| self.start_operation(env, id));
         }
     }
 
@@ -587,11 +597,11 @@ impl Members {
         };
         let cut_off = self.operations.iter().filter(|(_, operation)| is_cut_off(operation)).map(|(id, _)| *id);
         let cut_off: Vec<u64> = cut_off.collect();
-        cut_off.into_iter().for_each(|id| self.ask(env, id, Span::ZERO));
+        cut_off.into_iter().for_each(|id| self.ask(env, id, SimDuration::ZERO));
     }
 
     /// Nothing more happens at this instant but what members do.
-    fn adjourn(&mut self, env: &mut Env<'_, '_>) {
+    fn schedule_next_step(&mut self, env: &mut Env<'_, '_>) {
         self.catch_up(env);
         if self.council.has_news() {
             env.tell_leader(self.council.leader());
@@ -599,36 +609,36 @@ impl Members {
         if let Some(rule) = self.council.broken().filter(|_| !self.is_broken) {
             self.is_broken = true;
             // Answers that were wrong are counted one by one.
-            env.tell(VIOLATIONS, u64::from(rule != Rule::Linearizable));
+            env.emit(VIOLATIONS, u64::from(rule != Rule::Linearizable));
             env.tell_broken(rule);
         }
-        if env.adjourn(&mut self.council, MEMBERS) {
+        if env.schedule_next_step(&mut self.council, MEMBERS) {
             self.ask_others(env);
         }
     }
 }
 
-impl Bracket for Members {
-    fn enter(&mut self, env: &mut Env<'_, '_>, user: &User) -> Answer {
-        let User { task, does, replica, key, .. } = *user;
+impl ComponentModel for Members {
+    fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
+        let AccessContext { task, does, replica, key, .. } = *user;
         self.call(env, Client { task: Some(task), does, replica, key });
-        Answer::Wait
+        Admission::Wait
     }
 
-    fn leave(&mut self, env: &mut Env<'_, '_>, user: &User) {
+    fn leave(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
         self.give_back(env, user);
     }
 
-    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: Program) {
+    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: ProcessEvent) {
         match program {
-            Program::Listens => self.campaign(env, replica),
-            Program::Leaves => self.resign(env, replica),
-            Program::Ended => self.die(env, replica),
-            Program::Leads | Program::Follows => {}
+            ProcessEvent::Listens => self.campaign(env, replica),
+            ProcessEvent::Leaves => self.resign(env, replica),
+            ProcessEvent::Ended => self.die(env, replica),
+            ProcessEvent::Leads | ProcessEvent::Follows => {}
         }
     }
 
-    fn abandon(&mut self, env: &mut Env<'_, '_>, user: &User, _: bool) {
+    fn abandon(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, _: bool) {
         if self.is_inside(user) {
             return self.give_back(env, user);
         }
@@ -653,8 +663,8 @@ impl Bracket for Members {
                 self.give_up(env, id);
                 match client.task {
                     Some(task) => {
-                        env.tell(GAVE_UP, 1);
-                        env.resume(task, Answer::Fail(Outcome::Timeout));
+                        env.emit(GAVE_UP, 1);
+                        env.resume(task, Admission::Fail(Outcome::Timeout));
                     }
                     None => self.call(env, client),
                 }
@@ -664,21 +674,21 @@ impl Bracket for Members {
             HEALED => self.is_lively(env.now),
             _ => {}
         }
-        self.adjourn(env);
+        self.schedule_next_step(env);
     }
 
-    fn council(&self) -> Option<&Council> {
+    fn council(&self) -> Option<&ConsensusGroup> {
         Some(&self.council)
     }
 
-    fn council_mut(&mut self) -> Option<&mut Council> {
+    fn council_mut(&mut self) -> Option<&mut ConsensusGroup> {
         Some(&mut self.council)
     }
 
     fn convene(&mut self, env: &mut Env<'_, '_>) {
         self.catch_up(env);
         self.ask_others(env);
-        self.adjourn(env);
+        self.schedule_next_step(env);
         if self.settings.check && self.council.is_well() != self.healed.is_some() {
             let patience = self.settings.group.raft.election_timeout.1 * PATIENCE;
             self.healed = self.council.is_well().then_some(env.now + patience);
@@ -694,7 +704,7 @@ mod tests {
     #[test]
     fn a_timeout_in_which_nothing_is_answered_is_refused() {
         let check = |timeout| Store { timeout, ..Store::default() }.check();
-        assert!(check(Span::from_nanos(1)).is_err_and(|why| why.contains("less than 1ms")));
+        assert!(check(SimDuration::from_nanos(1)).is_err_and(|why| why.contains("less than 1ms")));
         assert_eq!(check(TIMEOUT_MIN), Ok(()));
     }
 }

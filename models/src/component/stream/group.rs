@@ -13,12 +13,12 @@
 
 use std::collections::BTreeMap;
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::assign::{self, Assignor};
 
 /// How long the coordinator waits for more members when the first one comes.
-const INITIAL_DELAY: Span = Span::from_secs(3);
+const INITIAL_DELAY: SimDuration = SimDuration::from_secs(3);
 
 /// How a group is set.
 #[derive(Clone, Copy, Debug)]
@@ -26,13 +26,13 @@ pub struct Rules {
     /// Who gets what.
     pub assignor: Assignor,
     /// How often members tell that they live, and learn of rebalances.
-    pub heartbeat_interval: Span,
+    pub heartbeat_interval: SimDuration,
     /// How long a member may be silent.
-    pub session_timeout: Span,
+    pub session_timeout: SimDuration,
     /// How long a member may take for what it has polled, and a rebalance for those who have not joined.
-    pub max_poll_interval: Span,
+    pub max_poll_interval: SimDuration,
     /// How often members save their positions of their own accord, if they do.
-    pub auto_commit_interval: Option<Span>,
+    pub auto_commit_interval: Option<SimDuration>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -140,7 +140,7 @@ impl Group {
         if known.saves_at <= now && matches!(known.state, State::Reads | State::Learns(_)) {
             // Who waits for records polls all the time, and has saved when it was time.
             let late = if known.polls_by.is_none() { now.since(known.saves_at).as_nanos() } else { 0 };
-            known.saves_at = now + (interval - Span::from_nanos(late % interval.as_nanos()));
+            known.saves_at = now + (interval - SimDuration::from_nanos(late % interval.as_nanos()));
             self.save(member);
         }
     }
@@ -249,7 +249,7 @@ impl Group {
         let before: Vec<Option<u32>> = self.owners.iter_mut().map(Option::take).collect();
         for ((id, member), partitions) in self.members.iter_mut().zip(assigned) {
             member.state = State::Reads;
-            member.saves_at = now + self.rules.auto_commit_interval.unwrap_or(Span::MAX);
+            member.saves_at = now + self.rules.auto_commit_interval.unwrap_or(SimDuration::MAX);
             for (_, partition) in partitions {
                 self.owners[partition as usize] = Some(*id);
             }

@@ -9,13 +9,13 @@ use std::collections::VecDeque;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Span;
+use sim_core::SimDuration;
 
 /// When readers save their position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Commit {
     /// When they ask for more records, if the last time was so long ago: Kafka's auto-commit.
-    Every(Span),
+    Every(SimDuration),
     /// After so many records of a partition.
     Records(u32),
     /// Before the work, with each batch: nothing is done twice, and what was not done yet is lost.

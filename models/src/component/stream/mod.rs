@@ -22,13 +22,13 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::rng::hash_words;
-use sim_core::strategy::Lever;
-use sim_core::{Span, Ticket, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{EventHandle, SimDuration, Time};
 
 use self::assign::Assignor;
 use self::group::{Group, Rules};
 use self::log::{Commit, Log};
-use super::{Answer, Bracket, Env, Kind, Program, Reading, Settings, Surroundings, Use, User};
+use super::{AccessContext, Admission, BuildContext, ComponentModel, Env, Kind, ProcessEvent, Reading, Settings, Use};
 use crate::ids::{ReplicaId, SiteId};
 use crate::outcome::Outcome;
 use crate::support::refuse::refuse;
@@ -49,43 +49,43 @@ pub struct Stream {
     pub max_poll_records: u32,
     /// How long a reader may take for these. After that its partitions are given to others, who do them again. Default 5min.
     #[serde(default = "five_minutes")]
-    pub max_poll_interval: Span,
+    pub max_poll_interval: SimDuration,
     /// When readers save how far they are. Default `Every("5s")`, between two batches; with `Before` each record is done at most once.
     #[serde(default = "every_five_seconds")]
     pub commit: Commit,
     /// How long after it has died, or stands still, a reader is missed. Default 45 s.
     #[serde(default = "session_timeout")]
-    pub session_timeout: Span,
+    pub session_timeout: SimDuration,
     /// How often readers tell that they live, and learn of those who come and go. Default 3 s.
     #[serde(default = "three_seconds")]
-    pub heartbeat_interval: Span,
+    pub heartbeat_interval: SimDuration,
     /// How long a reader waits before it tries a record again that has failed. Those behind it wait too. Default 1 s.
     #[serde(default = "a_second")]
-    pub retry_delay: Span,
+    pub retry_delay: SimDuration,
 }
 
 fn five_hundred() -> u32 {
     500
 }
 
-fn five_minutes() -> Span {
-    Span::from_secs(300)
+fn five_minutes() -> SimDuration {
+    SimDuration::from_secs(300)
 }
 
 fn every_five_seconds() -> Commit {
-    Commit::Every(Span::from_secs(5))
+    Commit::Every(SimDuration::from_secs(5))
 }
 
-fn session_timeout() -> Span {
-    Span::from_secs(45)
+fn session_timeout() -> SimDuration {
+    SimDuration::from_secs(45)
 }
 
-fn three_seconds() -> Span {
-    Span::from_secs(3)
+fn three_seconds() -> SimDuration {
+    SimDuration::from_secs(3)
 }
 
-fn a_second() -> Span {
-    Span::from_secs(1)
+fn a_second() -> SimDuration {
+    SimDuration::from_secs(1)
 }
 
 /// More partitions than this are a typing error.
@@ -109,33 +109,33 @@ impl Settings for Stream {
         refuse!(self.partitions == 0, "partitions: without any, no record has a place");
         refuse!(self.partitions > PARTITIONS_MAX, "partitions: {} are more than {PARTITIONS_MAX}", self.partitions);
         refuse!(self.max_poll_records == 0, "max_poll_records: a reader that gets no record does none");
-        refuse!(self.max_poll_interval == Span::ZERO, "max_poll_interval: no reader is as fast as that");
+        refuse!(self.max_poll_interval == SimDuration::ZERO, "max_poll_interval: no reader is as fast as that");
         refuse!(
-            matches!(self.commit, Commit::Every(Span::ZERO) | Commit::Records(0)),
+            matches!(self.commit, Commit::Every(SimDuration::ZERO) | Commit::Records(0)),
             "commit: to save after every record is `Records(1)`"
         );
-        refuse!(self.heartbeat_interval == Span::ZERO, "heartbeat_interval: readers would do nothing else");
+        refuse!(self.heartbeat_interval == SimDuration::ZERO, "heartbeat_interval: readers would do nothing else");
         refuse!(
             self.session_timeout <= self.heartbeat_interval,
             "session_timeout: readers would be missed between two heartbeats, which come every {}",
             self.heartbeat_interval
         );
         refuse!(
-            self.retry_delay == Span::ZERO,
+            self.retry_delay == SimDuration::ZERO,
             "retry_delay: a record that always fails would be tried for ever at one instant"
         );
         Ok(())
     }
 
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         let partitions = self.partitions.saturating_mul(4).min(PARTITIONS_MAX);
-        let mut levers = vec![Lever::new("partitions", partitions, format!("{partitions} partitions"))];
+        let mut levers = vec![CandidateChange::new("partitions", partitions, format!("{partitions} partitions"))];
         if self.assignor != Assignor::CooperativeSticky {
-            levers.push(Lever::new("assignor", "CooperativeSticky", "rebalances that stop only what moves"));
+            levers.push(CandidateChange::new("assignor", "CooperativeSticky", "rebalances that stop only what moves"));
         }
-        let missed = Span::from_secs(10);
+        let missed = SimDuration::from_secs(10);
         if self.session_timeout > missed && missed > self.heartbeat_interval {
-            levers.push(Lever::new("session_timeout", format!("\"{missed}\""), "dead readers missed sooner"));
+            levers.push(CandidateChange::new("session_timeout", format!("\"{missed}\""), "dead readers missed sooner"));
         }
         levers
     }
@@ -176,7 +176,7 @@ impl Settings for Stream {
         true
     }
 
-    fn build(&self, surroundings: Surroundings) -> Box<dyn Bracket> {
+    fn build(&self, surroundings: BuildContext) -> Box<dyn ComponentModel> {
         let rules = Rules {
             assignor: self.assignor,
             heartbeat_interval: self.heartbeat_interval,
@@ -218,12 +218,12 @@ struct Partitions {
     /// That of the group when this last looked at it.
     generation: u32,
     /// When the group looks at the clock.
-    timer: Option<(Time, Ticket)>,
+    timer: Option<(Time, EventHandle)>,
 }
 
 #[derive(Clone)]
 struct Record {
-    by: User,
+    by: AccessContext,
     since: Time,
     /// How often somebody has begun it.
     tries: u64,
@@ -333,7 +333,7 @@ impl Partitions {
         let Record { by, tries, .. } = records.front().expect("what is done is removed");
         self.called = self.called.wrapping_add(1);
         self.calls.insert(self.called, (member, number));
-        env.call(self.site, reader.replica, self.called, &User { seed: by.seed.branch(*tries), ..*by });
+        env.call(self.site, reader.replica, self.called, &AccessContext { seed: by.seed.branch(*tries), ..*by });
     }
 
     /// A reader that has done what it had goes, or asks for more: if it can.
@@ -365,11 +365,11 @@ impl Partitions {
     fn look(&mut self, env: &mut Env<'_, '_>) {
         self.pause(env);
         for member in self.group.pass(env.now) {
-            env.tell(EXPELLED, u64::from(self.readers.contains_key(&member)));
+            env.emit(EXPELLED, u64::from(self.readers.contains_key(&member)));
             self.lose(member);
         }
         self.save();
-        env.tell(REBALANCES, u64::from(self.group.generation() - self.generation));
+        env.emit(REBALANCES, u64::from(self.group.generation() - self.generation));
         self.generation = self.group.generation();
         self.readers.values_mut().for_each(|reader| reader.partitions.clear());
         for number in 0..self.partitions.len() {
@@ -384,7 +384,7 @@ impl Partitions {
             self.poll(env, member);
         }
         let stopped = (0..self.partitions.len()).filter(|&number| self.group.reader(number).is_none()).count();
-        env.tell(STOPPED, stopped as u64);
+        env.emit(STOPPED, stopped as u64);
         self.set_timer(env);
         self.tell_lag(env);
     }
@@ -439,22 +439,22 @@ impl Partitions {
     }
 
     fn tell_lag(&self, env: &mut Env<'_, '_>) {
-        env.tell(LAG, self.lags.sum);
-        env.tell(LAG_OF_WORST, self.lags.partitions.last_key_value().map_or(0, |(lag, _)| *lag));
+        env.emit(LAG, self.lags.sum);
+        env.emit(LAG_OF_WORST, self.lags.partitions.last_key_value().map_or(0, |(lag, _)| *lag));
     }
 }
 
-impl Bracket for Partitions {
-    fn enter(&mut self, env: &mut Env<'_, '_>, user: &User) -> Answer {
+impl ComponentModel for Partitions {
+    fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
         let number = (hash_words(&[user.key, PARTITIONS]) % self.partitions.len() as u64) as usize;
         let record = Record { by: *user, since: env.now, tries: 0 };
         self.change(number, |log| log.append(record));
-        env.tell(PUBLISHED, 1);
+        env.emit(PUBLISHED, 1);
         if let Some(reader) = self.group.reader(number) {
             self.poll(env, reader);
         }
         self.tell_lag(env);
-        Answer::PassOver
+        Admission::PassOver
     }
 
     fn answered(&mut self, env: &mut Env<'_, '_>, call: u32, outcome: Outcome) {
@@ -471,11 +471,11 @@ impl Bracket for Partitions {
                 reader.batch.remove(&number);
             }
             let is_again = self.change(number, |log| log.finish(done, is_reader));
-            env.tell(if outcome.is_ok() { HANDLED } else { SKIPPED }, 1);
+            env.emit(if outcome.is_ok() { HANDLED } else { SKIPPED }, 1);
             if is_again {
-                env.tell(HANDLED_AGAIN, 1);
+                env.emit(HANDLED_AGAIN, 1);
             } else if outcome.is_ok() {
-                env.tell(DELAY, env.now.since(since).as_nanos());
+                env.emit(DELAY, env.now.since(since).as_nanos());
             }
         } else {
             reader.batch.remove(&number);
@@ -505,28 +505,28 @@ impl Bracket for Partitions {
         }
     }
 
-    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: Program) {
+    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: ProcessEvent) {
         if !env.is_behind(replica, self.site) {
             return;
         }
         let member = self.readers.iter().rfind(|(_, reader)| reader.replica == replica).map(|(member, _)| *member);
         match (program, member) {
-            (Program::Listens, None) => {
+            (ProcessEvent::Listens, None) => {
                 self.programs += 1;
                 let (partitions, batch) = Default::default();
                 let reader = Reader { replica, partitions, batch, leaves: false, is_paused: false };
                 self.readers.insert(self.programs, reader);
                 self.group.join(env.now, self.programs);
             }
-            (Program::Leaves, Some(member)) => {
+            (ProcessEvent::Leaves, Some(member)) => {
                 self.readers.get_mut(&member).expect("it was found").leaves = true;
                 self.finish(env.now, member);
             }
-            (Program::Ended, Some(member)) => {
+            (ProcessEvent::Ended, Some(member)) => {
                 self.group.fall_silent(env.now, member);
                 let reader = self.readers.remove(&member).expect("it was found");
                 if self.settings.commit == Commit::Before {
-                    env.tell(SKIPPED, reader.batch.values().map(|(_, records)| records.len() as u64).sum());
+                    env.emit(SKIPPED, reader.batch.values().map(|(_, records)| records.len() as u64).sum());
                 }
             }
             _ => {}
@@ -541,7 +541,7 @@ impl Bracket for Partitions {
         }
     }
 
-    fn unfinished(&self, now: Time) -> Vec<(u8, Span)> {
+    fn unfinished(&self, now: Time) -> Vec<(u8, SimDuration)> {
         let undone = self.partitions.iter().flat_map(|partition| partition.log.undone());
         undone.map(|record| (DELAY, now.since(record.since))).collect()
     }

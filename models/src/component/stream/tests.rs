@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sim_core::{Draw, Seed, Span, Time};
+use sim_core::{Draw, Seed, SimDuration, Time};
 
 use super::assign::{Assignor, Member, assign};
 use super::group::{Group, Rules};
@@ -27,10 +27,10 @@ impl Day {
     fn new(assignor: Assignor, members: u32) -> Day {
         let rules = Rules {
             assignor,
-            heartbeat_interval: Span::from_secs(3),
-            session_timeout: Span::from_secs(45),
-            max_poll_interval: Span::from_secs(60),
-            auto_commit_interval: Some(Span::from_secs(5)),
+            heartbeat_interval: SimDuration::from_secs(3),
+            session_timeout: SimDuration::from_secs(45),
+            max_poll_interval: SimDuration::from_secs(60),
+            auto_commit_interval: Some(SimDuration::from_secs(5)),
         };
         let mut day = Day { group: Group::new(rules, 12), now: 0, stood: [0; 12], polled: BTreeMap::new() };
         for member in 1..=members {

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use sim_core::rng::hash_name;
 use sim_core::sim::Cx;
-use sim_core::{Draw, Draws, Rng, Sampler, Span, Ticket, Time};
+use sim_core::{Draw, EventHandle, RequestRng, Rng, Sampler, SimDuration, Time};
 
 use super::concurrency::{Concurrency, Group};
 use super::{Conclusion, Graph, Job, Run};
@@ -19,7 +19,7 @@ use crate::support::table::Table;
 use crate::world::{Event, Fact, World};
 
 /// Who is not approved by then fails.
-const APPROVAL_MAX: Span = Span::from_secs(30 * 24 * 3_600);
+const APPROVAL_MAX: SimDuration = SimDuration::from_secs(30 * 24 * 3_600);
 
 /// What the choice of a change is drawn with, and that of an approval.
 const CHANGE: u64 = 1;
@@ -110,7 +110,7 @@ struct UnderWay {
     faulty: bool,
     /// Whether it began, and does not wait for its group.
     begun: bool,
-    draws: Draws,
+    draws: RequestRng,
     jobs: Vec<Stage>,
 }
 
@@ -121,13 +121,13 @@ enum Stage {
     #[default]
     Idle,
     /// People look at it, and approve it in time or not.
-    Approval(Ticket, bool),
+    Approval(EventHandle, bool),
     /// It waits for a runner.
     Queued,
     /// It works until then, and is cancelled at the other time.
-    Working(Ticket, Time, Time),
+    Working(EventHandle, Time, Time),
     /// Its release is under way.
-    Deploying(Ticket),
+    Deploying(EventHandle),
 }
 
 #[derive(Clone, Copy)]
@@ -227,7 +227,7 @@ impl World {
         self.pipelines.schedule_push(cx, id, of, Some(cx.now));
         let pipeline = &mut self.pipelines.all[id];
         let team = &mut pipeline.teams[usize::from(of)];
-        let draws = Draws::new(team.rng.next_u64());
+        let draws = RequestRng::new(team.rng.next_u64());
         let change = team.changes.pick(&mut draws.branch(CHANGE));
         let number = pipeline.pushes;
         pipeline.pushes += 1;
@@ -240,7 +240,7 @@ impl World {
         let faulty = pipeline.fault.is_some();
         pipeline.runs.insert(number, UnderWay { run, release, faulty, begun: false, draws, jobs });
         let concurrency = pipeline.concurrency.clone();
-        cx.tell(Fact::Pipeline { pipeline: id, run: number, news: News::Pushed(of, release) });
+        cx.emit(Fact::Pipeline { pipeline: id, run: number, news: News::Pushed(of, release) });
         self.contend(cx, Contender { pipeline: id, run: number, job: None }, concurrency.as_ref());
     }
 
@@ -309,7 +309,7 @@ impl World {
 
     fn end_run(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32, conclusion: Conclusion) {
         self.pipelines.all[id].runs.remove(&number);
-        cx.tell(Fact::Pipeline { pipeline: id, run: number, news: News::Finished(conclusion) });
+        cx.emit(Fact::Pipeline { pipeline: id, run: number, news: News::Finished(conclusion) });
         let concurrency = self.pipelines.all[id].concurrency.clone();
         self.leave_group(cx, Contender { pipeline: id, run: number, job: None }, concurrency.as_ref());
     }
@@ -377,7 +377,7 @@ impl World {
         let same = before.filter(|before| faulty && !before.failed && before.release == release);
         let culprit = same.map_or(number, |before| before.culprit);
         pipeline.production = Some(Deployment { run: number, job, release, faulty, culprit, failed: false });
-        cx.tell(Fact::Pipeline { pipeline: id, run: number, news: News::Deploying });
+        cx.emit(Fact::Pipeline { pipeline: id, run: number, news: News::Deploying });
         self.release(cx, release);
     }
 
@@ -408,7 +408,7 @@ impl World {
             Stage::Idle => false,
         };
         run.run.end(&pipeline.graph, usize::from(job.0), outcome);
-        cx.tell(Fact::Pipeline { pipeline: id, run: number, news: News::Ended(job, outcome) });
+        cx.emit(Fact::Pipeline { pipeline: id, run: number, news: News::Ended(job, outcome) });
         if has_runner {
             match pipeline.line.pop_front() {
                 Some((next, job)) => pipeline.work(cx, id, next, job),
@@ -483,9 +483,9 @@ impl Pipeline {
 
     /// Customers have what this run brought, and all that was pushed before.
     fn deliver(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, by: Deployment) {
-        cx.tell(Fact::Pipeline { pipeline: id, run: by.run, news: News::Deployed });
+        cx.emit(Fact::Pipeline { pipeline: id, run: by.run, news: News::Deployed });
         let delivered = self.undelivered.extract_if(.., |(push, _)| *push <= by.run);
-        delivered.for_each(|(run, _)| cx.tell(Fact::Pipeline { pipeline: id, run, news: News::Delivered }));
+        delivered.for_each(|(run, _)| cx.emit(Fact::Pipeline { pipeline: id, run, news: News::Delivered }));
         if !by.faulty {
             self.restore(cx, id);
         }
@@ -498,12 +498,12 @@ impl Pipeline {
             let release = production.release;
             self.broken.push(run);
             self.repair(release);
-            cx.tell(Fact::Pipeline { pipeline: id, run, news: News::Failed });
+            cx.emit(Fact::Pipeline { pipeline: id, run, news: News::Failed });
         }
     }
 
     fn restore(&mut self, cx: &mut Cx<'_, World>, id: PipelineId) {
         let restored = std::mem::take(&mut self.broken).into_iter();
-        restored.for_each(|run| cx.tell(Fact::Pipeline { pipeline: id, run, news: News::Restored }));
+        restored.for_each(|run| cx.emit(Fact::Pipeline { pipeline: id, run, news: News::Restored }));
     }
 }

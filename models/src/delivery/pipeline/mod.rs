@@ -21,7 +21,7 @@ mod run;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Distribution, Ratio, Span};
+use sim_core::{Distribution, Ratio, SimDuration};
 
 pub use concurrency::{Concurrency, Group};
 pub use condition::Condition;
@@ -51,7 +51,7 @@ pub struct Job {
     /// How long it works on its runner. Default no time.
     pub takes: Distribution,
     /// It is cancelled when it has run for so long. Default 6h.
-    pub timeout: Span,
+    pub timeout: SimDuration,
     /// The share of its runs that fail though nothing is wrong. Default 0%.
     pub flaky: Ratio,
     /// The share of faulty versions that it finds out. Default 0%.
@@ -69,8 +69,8 @@ impl Default for Job {
             r#if: None,
             concurrency: None,
             approval: None,
-            takes: Distribution::Constant(Span::ZERO),
-            timeout: Span::from_secs(6 * 3_600),
+            takes: Distribution::Constant(SimDuration::ZERO),
+            timeout: SimDuration::from_secs(6 * 3_600),
             flaky: Ratio::ZERO,
             catches: Ratio::ZERO,
             continue_on_error: false,
@@ -82,7 +82,7 @@ impl Default for Job {
 impl Job {
     /// What is wrong with it, if anything is: "field: complaint".
     pub fn check(&self) -> Result<(), String> {
-        refuse!(self.timeout == Span::ZERO, "timeout: nothing is done in no time");
+        refuse!(self.timeout == SimDuration::ZERO, "timeout: nothing is done in no time");
         for (field, share) in [("flaky", self.flaky), ("catches", self.catches)] {
             refuse!(share > Ratio::ONE, "{field}: {share} is more than all");
         }

@@ -29,7 +29,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::stats::experiment::sequential::{Rule, inflation};
 use sim_core::stats::experiment::{Aim, Difference, pooled_z, sample_ratio};
-use sim_core::{Draws, Ratio, Span, Time};
+use sim_core::{Ratio, RequestRng, SimDuration, Time};
 
 use super::analysis::{Check, Demand, Measured};
 use super::bandit::{Arm, Bandit};
@@ -52,7 +52,7 @@ pub struct AbTest {
     /// sample ratio is not checked. Default false.
     pub sticky: bool,
     /// How fast a good answer is. Default any that comes.
-    pub within: Option<Span>,
+    pub within: Option<SimDuration>,
     /// The share of good answers that is expected of the old version. Default 99%.
     pub baseline: Ratio,
     /// The smallest difference from that which matters, in points. Default 1%.
@@ -68,9 +68,9 @@ pub struct AbTest {
     /// Guardrails: what must hold of the new version all the while. Default none.
     pub checks: Vec<Check>,
     /// How often the checks look, and how long requests from before the test have to end. Default 10s.
-    pub interval: Span,
+    pub interval: SimDuration,
     /// Without a winner after this time the old version stays. Default 10min.
-    pub duration: Span,
+    pub duration: SimDuration,
     /// Who moves the traffic to the version that seems better, instead of a test. Default nobody.
     pub bandit: Option<Bandit>,
 }
@@ -88,8 +88,8 @@ impl Default for AbTest {
             looks: Some(5),
             bounds: Rule::ObrienFleming,
             checks: Vec::new(),
-            interval: Span::from_secs(10),
-            duration: Span::from_secs(600),
+            interval: SimDuration::from_secs(10),
+            duration: SimDuration::from_secs(600),
             bandit: None,
         }
     }
@@ -120,7 +120,7 @@ impl Settings for AbTest {
         refuse!(!(0.5..1.0).contains(&self.confidence.fraction()), "confidence: from 50% to less than 100%");
         refuse!(!(0.5..1.0).contains(&self.power.fraction()), "power: from 50% to less than 100%");
         refuse!(self.looks.is_some_and(|looks| !(1..=20).contains(&looks)), "looks: from 1 to 20, or None");
-        refuse!(self.interval < Span::from_secs(1), "interval: looks need time between them, at least 1s");
+        refuse!(self.interval < SimDuration::from_secs(1), "interval: looks need time between them, at least 1s");
         refuse!(self.duration <= self.interval, "duration: it is over before the first look");
         if let Some(bandit) = &self.bandit {
             bandit.check().map_err(|complaint| format!("bandit: {complaint}"))?;
@@ -128,8 +128,8 @@ impl Settings for AbTest {
         Check::check_all(&self.checks)
     }
 
-    fn min_ready(&self) -> Span {
-        Span::ZERO
+    fn min_ready(&self) -> SimDuration {
+        SimDuration::ZERO
     }
 
     fn demands(&self) -> Vec<Demand> {
@@ -298,7 +298,7 @@ impl Testing {
         if let Some(bandit) = &self.settings.bandit {
             let arms = [control, variant].map(|[wins, plays]| Arm { plays, wins });
             // How many of the next hundred it would send to each.
-            let mut draws = Draws::new(sizes[0] ^ sizes[1].rotate_left(32));
+            let mut draws = RequestRng::new(sizes[0] ^ sizes[1].rotate_left(32));
             self.share = (0..100).map(|_| bandit.pick(&arms, &mut draws) as u32).sum();
             let is_over = (sizes[0] + sizes[1]) as f64 >= 2.0 * self.needed;
             return is_over.then(|| self.seems_better());

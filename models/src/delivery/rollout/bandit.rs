@@ -10,7 +10,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::dist::beta;
-use sim_core::{Draw, Draws, Ratio, strategies};
+use sim_core::{Draw, Ratio, RequestRng, strategies};
 
 use crate::support::refuse::refuse;
 
@@ -38,7 +38,7 @@ impl Arm {
 /// How a bandit chooses.
 pub trait Play {
     /// The arm for the next customer; of equally good ones the first.
-    fn pick(&self, arms: &[Arm], draws: &mut Draws) -> usize;
+    fn pick(&self, arms: &[Arm], draws: &mut RequestRng) -> usize;
 
     /// What is wrong with the settings, if anything is: "field: complaint".
     fn check(&self) -> Result<(), String> {
@@ -64,7 +64,7 @@ strategies! {
 pub struct Thompson {}
 
 impl Play for Thompson {
-    fn pick(&self, arms: &[Arm], draws: &mut Draws) -> usize {
+    fn pick(&self, arms: &[Arm], draws: &mut RequestRng) -> usize {
         first_greatest(arms, |arm| beta((arm.wins + 1) as f64, (arm.plays - arm.wins + 1) as f64, draws))
     }
 }
@@ -75,7 +75,7 @@ impl Play for Thompson {
 pub struct Ucb1 {}
 
 impl Play for Ucb1 {
-    fn pick(&self, arms: &[Arm], _: &mut Draws) -> usize {
+    fn pick(&self, arms: &[Arm], _: &mut RequestRng) -> usize {
         let plays: u64 = arms.iter().map(|arm| arm.plays).sum();
         let hope = 2.0 * libm::log(plays as f64);
         untried(arms).unwrap_or_else(|| first_greatest(arms, |arm| arm.mean() + (hope / arm.plays as f64).sqrt()))
@@ -97,7 +97,7 @@ impl Default for EpsilonGreedy {
 }
 
 impl Play for EpsilonGreedy {
-    fn pick(&self, arms: &[Arm], draws: &mut Draws) -> usize {
+    fn pick(&self, arms: &[Arm], draws: &mut RequestRng) -> usize {
         if let Some(arm) = untried(arms) {
             return arm;
         }

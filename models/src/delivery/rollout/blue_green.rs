@@ -8,7 +8,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::analysis::{Analysis, Demand, Run, Verdict};
 use super::canary::WEIGHT_MAX;
@@ -23,21 +23,21 @@ pub struct BlueGreen {
     /// Pods of the new version before it is checked. Default as many as are wanted.
     pub preview_replicas: Option<u32>,
     /// How long a pod must be ready to count. Default 0s.
-    pub min_ready: Span,
+    pub min_ready: SimDuration,
     /// Whether the new set is tried with a copy of each request before the switch. Default false.
     pub mirror: bool,
     /// What must hold before the switch; without `mirror` it sees no requests. Default nothing.
     pub before: Option<Analysis>,
     /// From when the new set is there, and checked, to the switch. Default 0s.
-    pub auto_promotion: Span,
+    pub auto_promotion: SimDuration,
     /// What must hold after the switch; meanwhile the old set stays. Default nothing.
     pub after: Option<Analysis>,
     /// How long the old set stays once the new one is taken to be good. Default 30s.
-    pub scale_down_delay: Span,
+    pub scale_down_delay: SimDuration,
     /// How long the new set stays after it was given up. Default 30s.
-    pub abort_scale_down_delay: Span,
+    pub abort_scale_down_delay: SimDuration,
     /// Without progress for longer than this it has failed. Default 10min.
-    pub progress_deadline: Span,
+    pub progress_deadline: SimDuration,
     /// Whether it is given up then, rather than left as it is. Default false.
     pub progress_deadline_abort: bool,
 }
@@ -46,14 +46,14 @@ impl Default for BlueGreen {
     fn default() -> BlueGreen {
         BlueGreen {
             preview_replicas: None,
-            min_ready: Span::ZERO,
+            min_ready: SimDuration::ZERO,
             mirror: false,
             before: None,
-            auto_promotion: Span::ZERO,
+            auto_promotion: SimDuration::ZERO,
             after: None,
-            scale_down_delay: Span::from_secs(30),
-            abort_scale_down_delay: Span::from_secs(30),
-            progress_deadline: Span::from_secs(600),
+            scale_down_delay: SimDuration::from_secs(30),
+            abort_scale_down_delay: SimDuration::from_secs(30),
+            progress_deadline: SimDuration::from_secs(600),
             progress_deadline_abort: false,
         }
     }
@@ -80,7 +80,7 @@ impl Settings for BlueGreen {
         Ok(())
     }
 
-    fn min_ready(&self) -> Span {
+    fn min_ready(&self) -> SimDuration {
         self.min_ready
     }
 

@@ -6,8 +6,8 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::strategy::Lever;
-use sim_core::{Span, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{SimDuration, Time};
 
 use super::{Phase, Plan, Reason, RollOut, Settings, View};
 use crate::support::refuse::refuse;
@@ -17,18 +17,18 @@ use crate::support::refuse::refuse;
 #[serde(default, deny_unknown_fields)]
 pub struct DeployScript {
     /// Until the new image is there. Default 30s.
-    pub pull: Span,
+    pub pull: SimDuration,
     /// How long the backup takes, before anything is replaced. Default 1min.
-    pub backup: Span,
+    pub backup: SimDuration,
     /// How often it looks whether all servers are healthy. Default 10.
     pub checks: u32,
     /// From one look to the next. Default 20s.
-    pub interval: Span,
+    pub interval: SimDuration,
 }
 
 impl Default for DeployScript {
     fn default() -> DeployScript {
-        let [pull, backup, interval] = [30, 60, 20].map(Span::from_secs);
+        let [pull, backup, interval] = [30, 60, 20].map(SimDuration::from_secs);
         DeployScript { pull, backup, checks: 10, interval }
     }
 }
@@ -36,16 +36,16 @@ impl Default for DeployScript {
 impl Settings for DeployScript {
     fn check(&self) -> Result<(), String> {
         refuse!(self.checks == 0, "checks: who never looks never knows");
-        refuse!(self.interval == Span::ZERO, "interval: nothing becomes healthy in no time");
+        refuse!(self.interval == SimDuration::ZERO, "interval: nothing becomes healthy in no time");
         Ok(())
     }
 
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         super::careful_ways()
     }
 
-    fn min_ready(&self) -> Span {
-        Span::ZERO
+    fn min_ready(&self) -> SimDuration {
+        SimDuration::ZERO
     }
 
     fn routes(&self) -> bool {
@@ -134,7 +134,7 @@ mod tests {
                 stable_seen: &seen,
                 canary_seen: &seen,
             };
-            let plan = script.look(Time::ZERO + Span::from_secs(second), &view);
+            let plan = script.look(Time::ZERO + SimDuration::from_secs(second), &view);
             (stable, canary) = (plan.stable, plan.canary);
             let line = format!("{stable} old, {canary} new, {}", plan.phase.label());
             if lines.last().is_none_or(|last: &String| !last.ends_with(&line)) {

@@ -40,8 +40,8 @@ use dyn_clone::DynClone;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::stats::Histogram;
-use sim_core::strategy::Lever;
-use sim_core::{Span, Time, strategies};
+use sim_core::strategy::CandidateChange;
+use sim_core::{SimDuration, Time, strategies};
 
 use crate::outcome::Outcome;
 use crate::support::labelled::labelled;
@@ -60,7 +60,7 @@ pub trait Settings {
     fn check(&self) -> Result<(), String>;
 
     /// How long a pod must have been ready until it counts as available.
-    fn min_ready(&self) -> Span;
+    fn min_ready(&self) -> SimDuration;
 
     /// Whether a router divides the traffic; if not, each ready pod is as good as any other.
     fn routes(&self) -> bool {
@@ -79,7 +79,7 @@ pub trait Settings {
     }
 
     /// Changes worth trying.
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         Vec::new()
     }
 
@@ -114,12 +114,16 @@ impl Default for Rollout {
 }
 
 /// What is worth trying instead of a rollout that gives a new version to everybody.
-fn careful_ways() -> Vec<Lever> {
+fn careful_ways() -> Vec<CandidateChange> {
     let canary =
         r#"Canary(steps: [SetWeight(1), Analysis(checks: [ErrorRate(max: "2%")], interval: "30s", count: 2)])"#;
     vec![
-        Lever::new("", "Rolling(max_surge: 1, max_unavailable: 0)", "a release by one more server and none less"),
-        Lever::new("", canary, "a release to 1 % first, taken back if it fails"),
+        CandidateChange::new(
+            "",
+            "Rolling(max_surge: 1, max_unavailable: 0)",
+            "a release by one more server and none less",
+        ),
+        CandidateChange::new("", canary, "a release to 1 % first, taken back if it fails"),
     ]
 }
 
@@ -155,7 +159,7 @@ pub struct Observed {
 
 impl Observed {
     /// Counts one request that ended.
-    pub fn record(&mut self, outcome: Outcome, latency: Span) {
+    pub fn record(&mut self, outcome: Outcome, latency: SimDuration) {
         self.requests += 1;
         match outcome {
             Outcome::Wrong => self.wrong += 1,

@@ -1,6 +1,6 @@
 //! When a release last made progress, and when it is too late for more.
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::sync::{self, Status};
 use super::{SetView, View};
@@ -11,7 +11,7 @@ pub(super) struct Progress(Option<(Status, Time)>);
 
 impl Progress {
     /// Takes in how things stand; true if nothing has got better for longer than the deadline.
-    pub(super) fn is_late(&mut self, now: Time, status: Status, deadline: Span, through: bool) -> bool {
+    pub(super) fn is_late(&mut self, now: Time, status: Status, deadline: SimDuration, through: bool) -> bool {
         let (before, at) = self.0.get_or_insert((status, now));
         if status.is_progress(before) {
             *at = now;
@@ -26,9 +26,9 @@ impl Progress {
     }
 
     /// When it would be too late, if that is to come.
-    pub(super) fn expires(&self, now: Time, deadline: Span) -> Option<Time> {
+    pub(super) fn expires(&self, now: Time, deadline: SimDuration) -> Option<Time> {
         let (_, at) = self.0?;
-        Some(at + deadline + Span::from_nanos(1)).filter(|expires| *expires > now)
+        Some(at + deadline + SimDuration::from_nanos(1)).filter(|expires| *expires > now)
     }
 }
 

@@ -5,8 +5,8 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::strategy::Lever;
-use sim_core::{Span, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{SimDuration, Time};
 
 use super::progress::{Progress, forward};
 use super::{Phase, Plan, Reason, RollOut, Settings, View, sync};
@@ -16,14 +16,14 @@ use super::{Phase, Plan, Reason, RollOut, Settings, View, sync};
 #[serde(default, deny_unknown_fields)]
 pub struct Recreate {
     /// How long a pod must be ready to count. Default 0s.
-    pub min_ready: Span,
+    pub min_ready: SimDuration,
     /// Without progress for longer than this it has failed. Default 10min.
-    pub progress_deadline: Span,
+    pub progress_deadline: SimDuration,
 }
 
 impl Default for Recreate {
     fn default() -> Recreate {
-        Recreate { min_ready: Span::ZERO, progress_deadline: Span::from_secs(600) }
+        Recreate { min_ready: SimDuration::ZERO, progress_deadline: SimDuration::from_secs(600) }
     }
 }
 
@@ -32,11 +32,11 @@ impl Settings for Recreate {
         sync::check_deadline(self.progress_deadline, self.min_ready)
     }
 
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         super::careful_ways()
     }
 
-    fn min_ready(&self) -> Span {
+    fn min_ready(&self) -> SimDuration {
         self.min_ready
     }
 

@@ -7,8 +7,8 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::strategy::Lever;
-use sim_core::{Span, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{SimDuration, Time};
 
 use super::analysis::{Analysis, Demand, Run, Verdict};
 use super::canary::WEIGHT_MAX;
@@ -26,9 +26,9 @@ pub struct Rolling {
     /// Pods missing below the wanted number; percentages round down. Default 25%.
     pub max_unavailable: Amount,
     /// How long a pod must be ready to count. Default 0s.
-    pub min_ready: Span,
+    pub min_ready: SimDuration,
     /// Without progress for longer than this it has failed. Default 10min.
-    pub progress_deadline: Span,
+    pub progress_deadline: SimDuration,
     /// Old versions that are kept once they have no pods; without any, nothing can be undone then. Default 10.
     pub revision_history_limit: u32,
     /// Whether ending pods make room for others at once. Default TerminationStarted.
@@ -44,8 +44,8 @@ impl Default for Rolling {
         Rolling {
             max_surge: Amount::Percent(25),
             max_unavailable: Amount::Percent(25),
-            min_ready: Span::ZERO,
-            progress_deadline: Span::from_secs(600),
+            min_ready: SimDuration::ZERO,
+            progress_deadline: SimDuration::from_secs(600),
             revision_history_limit: 10,
             pod_replacement: sync::PodReplacement::TerminationStarted,
             undo: false,
@@ -92,11 +92,11 @@ impl Settings for Rolling {
         Analysis::check_in("analysis", self.analysis.as_ref())
     }
 
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         super::careful_ways()
     }
 
-    fn min_ready(&self) -> Span {
+    fn min_ready(&self) -> SimDuration {
         self.min_ready
     }
 

@@ -9,7 +9,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use super::SetView;
 use crate::kubernetes::amount::Amount;
@@ -45,7 +45,7 @@ pub(super) fn check_bounds(max_surge: Amount, max_unavailable: Amount) -> Result
 /// # Errors
 ///
 /// Why there is none.
-pub(super) fn check_deadline(progress_deadline: Span, min_ready: Span) -> Result<(), String> {
+pub(super) fn check_deadline(progress_deadline: SimDuration, min_ready: SimDuration) -> Result<(), String> {
     match progress_deadline > min_ready {
         true => Ok(()),
         false => {
@@ -213,7 +213,7 @@ impl Status {
 }
 
 /// Whether an update has failed that made its last progress `since` ago; one that is through never does.
-pub fn is_late(deadline: Option<Span>, since: Span, through: bool) -> bool {
+pub fn is_late(deadline: Option<SimDuration>, since: SimDuration, through: bool) -> bool {
     deadline.is_some_and(|deadline| !through && since > deadline)
 }
 

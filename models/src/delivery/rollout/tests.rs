@@ -1,7 +1,7 @@
 //! Rollouts without a world: a toy cluster carries out what they plan.
 
 use sim_core::stats::Histogram;
-use sim_core::{Draw, Draws, Ratio};
+use sim_core::{Draw, Ratio, RequestRng};
 
 use super::analysis::{Analysis, Check, ErrorRate, mann_whitney};
 use super::bandit::{Bandit, Thompson};
@@ -48,7 +48,7 @@ impl Toy {
             let seen = |requests: u64, errors: u64| {
                 let mut seen = Observed::default();
                 (0..requests).for_each(|one| {
-                    seen.record(if one >= errors { Outcome::Ok } else { Outcome::Error }, Span::from_millis(10))
+                    seen.record(if one >= errors { Outcome::Ok } else { Outcome::Error }, SimDuration::from_millis(10))
                 });
                 seen
             };
@@ -74,7 +74,7 @@ impl Toy {
                 *set = SetView { spec, pods: spec, ready: available, available, ending: 0 };
             }
             self.weight = plan.traffic.map_or(0, |traffic| traffic.canary);
-            self.now = self.now + Span::from_secs(5);
+            self.now = self.now + SimDuration::from_secs(5);
             self.plans.push(plan);
         }
         self.plans.last().expect("it has looked")
@@ -124,7 +124,7 @@ fn scaling_in_the_middle_of_a_rolling_update_keeps_both_versions_in_proportion()
 
 #[test]
 fn a_version_that_never_starts_stalls_a_rolling_update_or_is_undone() {
-    let deadline = Span::from_secs(60);
+    let deadline = SimDuration::from_secs(60);
     let settings = Rolling { progress_deadline: deadline, ..Rolling::default() };
     let mut toy = Toy::new(&settings, 8);
     toy.starts = false;
@@ -139,12 +139,12 @@ fn a_version_that_never_starts_stalls_a_rolling_update_or_is_undone() {
 
 #[test]
 fn a_canary_goes_up_its_steps_or_back() {
-    let analysis = Analysis { checks: errors(0.02), interval: Span::from_secs(10), ..Analysis::default() };
+    let analysis = Analysis { checks: errors(0.02), interval: SimDuration::from_secs(10), ..Analysis::default() };
     let steps = vec![
         canary::Step::SetWeight(20),
         canary::Step::Analysis(analysis),
         canary::Step::SetWeight(60),
-        canary::Step::Pause(Span::from_secs(10)),
+        canary::Step::Pause(SimDuration::from_secs(10)),
     ];
     for dynamic_stable_scale in [false, true] {
         let settings = Canary { steps: steps.clone(), dynamic_stable_scale, ..Canary::default() };
@@ -162,8 +162,8 @@ fn a_canary_goes_up_its_steps_or_back() {
 
 #[test]
 fn a_bad_canary_loses_its_traffic_at_once_though_old_pods_are_away() {
-    let analysis = Analysis { checks: errors(0.02), interval: Span::from_secs(10), ..Analysis::default() };
-    let steps = vec![canary::Step::SetWeight(50), canary::Step::Pause(Span::from_secs(600))];
+    let analysis = Analysis { checks: errors(0.02), interval: SimDuration::from_secs(10), ..Analysis::default() };
+    let steps = vec![canary::Step::SetWeight(50), canary::Step::Pause(SimDuration::from_secs(600))];
     let settings = Canary { steps, analysis: Some(analysis), ..Canary::default() };
     let mut toy = Toy::new(&settings, 10);
     (toy.error_rate, toy.away) = (50, 2);
@@ -182,7 +182,7 @@ fn a_bad_canary_loses_its_traffic_at_once_though_old_pods_are_away() {
 
 #[test]
 fn blue_green_switches_at_once_and_back_at_once() {
-    let after = Analysis { checks: errors(0.02), interval: Span::from_secs(10), ..Analysis::default() };
+    let after = Analysis { checks: errors(0.02), interval: SimDuration::from_secs(10), ..Analysis::default() };
     let settings = BlueGreen { after: Some(after), ..BlueGreen::default() };
     for (error_rate, end) in [(0, Phase::Promoted), (10, Phase::RolledBack)] {
         let mut toy = Toy::new(&settings, 4);
@@ -199,7 +199,7 @@ fn progressive_climbs_while_its_checks_hold() {
         checks: errors(0.02),
         step_weight: Some(20),
         max_weight: Some(50),
-        interval: Span::from_secs(10),
+        interval: SimDuration::from_secs(10),
         ..Progressive::default()
     };
     let mut toy = Toy::new(&settings, 6);
@@ -228,7 +228,7 @@ fn the_test_finds_a_shift_and_nothing_where_there_is_none() {
 /// How a test ends in which so many of a thousand answers of each version are good: its phase and reason, and the
 /// requests to the new one. Of these so many in a thousand never end.
 fn tested(rollout: &dyn RollOut, good: [u64; 2], lost: u64, seed: u64) -> (Phase, Option<Reason>, u64) {
-    let mut draws = Draws::new(seed);
+    let mut draws = RequestRng::new(seed);
     let full = SetView { spec: 4, pods: 4, ready: 4, available: 4, ending: 0 };
     let (mut rollout, mut now, mut traffic) = (dyn_clone::clone_box(rollout), Time::ZERO, Traffic::default());
     loop {
@@ -237,7 +237,7 @@ fn tested(rollout: &dyn RollOut, good: [u64; 2], lost: u64, seed: u64) -> (Phase
             let version = usize::from(draws.below(100) < traffic.canary as usize);
             if version == 0 || draws.below(1_000) >= lost as usize {
                 let is_good = draws.below(1_000) < good[version] as usize;
-                seen[version].record(if is_good { Outcome::Ok } else { Outcome::Error }, Span::from_millis(10));
+                seen[version].record(if is_good { Outcome::Ok } else { Outcome::Error }, SimDuration::from_millis(10));
             }
         }
         let view = View {

@@ -13,7 +13,7 @@
 //! Left out: that all ask for everything anew when a server is back; who reads through the API, as autoscalers do.
 
 use sim_core::sim::Cx;
-use sim_core::{Rng, Seed, Span, Time};
+use sim_core::{Rng, Seed, SimDuration, Time};
 
 use super::command::{Command, IssuedId};
 use super::{Cluster, Node};
@@ -24,15 +24,15 @@ use crate::kubernetes::node::lifecycle::LEASE_RENEW_INTERVAL;
 use crate::world::{Event, Fact, World};
 
 /// From one sum of what is asked to the next.
-const ROUND: Span = Span::from_secs(1);
+const ROUND: SimDuration = SimDuration::from_secs(1);
 /// How long kubelets wait for an answer (`nodeStatusUpdateFrequency`), and controllers (`--leader-elect-renew-deadline`).
-const LEASE_PATIENCE: Span = Span::from_secs(10);
+const LEASE_PATIENCE: SimDuration = SimDuration::from_secs(10);
 /// How long who looks up a name waits (`resolv.conf`).
-const NAME_PATIENCE: Span = Span::from_secs(5);
+const NAME_PATIENCE: SimDuration = SimDuration::from_secs(5);
 /// Requests until a new pod runs: it is created, bound, given its secrets, and says how it is.
 const REQUESTS_PER_POD: f64 = 10.0;
 /// What who was refused waits at first, and at most (`DefaultTypedControllerRateLimiter`).
-const BACKOFF: (Span, Span) = (Span::from_millis(5), Span::from_secs(1_000));
+const BACKOFF: (SimDuration, SimDuration) = (SimDuration::from_millis(5), SimDuration::from_secs(1_000));
 
 /// The API and who asks it.
 #[derive(Clone)]
@@ -69,7 +69,7 @@ impl Api {
     }
 
     /// Whether nobody is heard who waits no longer than this.
-    fn is_silent(&self, level: Level, patience: Span) -> bool {
+    fn is_silent(&self, level: Level, patience: SimDuration) -> bool {
         self.servers.wait(level) >= patience.min(self.servers.settings().patience)
     }
 
@@ -131,7 +131,7 @@ impl World {
                     true => self.chaos.lose_names(cx.now, cache),
                     false => self.chaos.find_names(),
                 }
-                cx.tell(Fact::NamesRenewed(!is_nameless));
+                cx.emit(Fact::NamesRenewed(!is_nameless));
             }
         }
         cx.after(ROUND, Event::ServeApi);
@@ -147,7 +147,7 @@ impl World {
         for id in old {
             let issued = self.cluster.commands[id];
             self.cluster.commands.remove(id);
-            cx.tell(Fact::Applied { command: issued.command, effective: false, after: cx.now.since(issued.at) });
+            cx.emit(Fact::Applied { command: issued.command, effective: false, after: cx.now.since(issued.at) });
         }
         self.ask_api(cx, id, 0);
     }
@@ -188,8 +188,8 @@ impl World {
 
 impl Cluster {
     /// How much longer it takes until balancers know what a pod says of itself.
-    pub(super) fn api_wait(&self) -> Span {
-        self.api.as_ref().map_or(Span::ZERO, |api| api.servers.wait(Level::System))
+    pub(super) fn api_wait(&self) -> SimDuration {
+        self.api.as_ref().map_or(SimDuration::ZERO, |api| api.servers.wait(Level::System))
     }
 
     /// Whether controllers are cut off from the API.
@@ -211,7 +211,7 @@ impl Cluster {
     /// Tells how the API has fared since it was last read.
     pub(super) fn survey_api(&mut self, cx: &mut Cx<'_, World>) {
         if let Some(api) = &mut self.api {
-            cx.tell(Fact::ApiRead(api.servers.read(cx.now)));
+            cx.emit(Fact::ApiRead(api.servers.read(cx.now)));
         }
     }
 }

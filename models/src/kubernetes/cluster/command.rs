@@ -1,7 +1,7 @@
 //! Commands: what controllers decide, applied by the control plane.
 
 use sim_core::sim::Cx;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::ControlPlane;
 use crate::delivery::rollout::Traffic;
@@ -52,9 +52,9 @@ pub type IssuedId = SlotId<Issued>;
 impl World {
     /// Hands a command to the control plane.
     pub(crate) fn command(&mut self, cx: &mut Cx<'_, World>, command: Command) {
-        cx.tell(Fact::Commanded { command });
+        cx.emit(Fact::Commanded { command });
         let has_api = self.cluster.api.is_some();
-        if let (ControlPlane::After(Span::ZERO), false) = (&self.cluster.settings.control_plane, has_api) {
+        if let (ControlPlane::After(SimDuration::ZERO), false) = (&self.cluster.settings.control_plane, has_api) {
             return self.agenda.push_back(Due::Apply(command, cx.now));
         }
         let id = self.cluster.commands.insert_with(|| Issued { command, at: cx.now });
@@ -91,7 +91,7 @@ impl World {
             Command::Undo { injection } => self.revert(cx, injection),
             Command::Delete { pod, cause } => self.delete_pod(cx, pod, cause),
         };
-        cx.tell(Fact::Applied { command, effective, after: cx.now.since(issued) });
+        cx.emit(Fact::Applied { command, effective, after: cx.now.since(issued) });
         self.touch_command(command);
     }
 }

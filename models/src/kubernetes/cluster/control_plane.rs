@@ -11,12 +11,12 @@
 use std::collections::BTreeMap;
 
 use sim_core::sim::Cx;
-use sim_core::{Seed, Span};
+use sim_core::{Seed, SimDuration};
 
 use super::Cluster;
 use super::command::IssuedId;
-use crate::council::{Council, CouncilSettings};
-use crate::ids::CouncilId;
+use crate::council::{ConsensusGroup, CouncilSettings};
+use crate::ids::ConsensusGroupId;
 use crate::raft::{Index, Input, MemberId, Output, Payload};
 use crate::world::{Due, Event, Fact, World};
 
@@ -24,7 +24,7 @@ use crate::world::{Due, Event, Fact, World};
 #[derive(Clone, Debug, PartialEq)]
 pub enum ControlPlane {
     /// After this span; zero is at once.
-    After(Span),
+    After(SimDuration),
     /// Once its members agree.
     Agreed(Box<CouncilSettings>),
 }
@@ -32,7 +32,7 @@ pub enum ControlPlane {
 /// Commands, and the members that agree on them.
 #[derive(Clone)]
 pub(super) struct Decisions {
-    council: Council,
+    council: ConsensusGroup,
     /// Commands without effect so far, by their number in the log.
     pending: BTreeMap<u64, IssuedId>,
     asked: u64,
@@ -45,7 +45,7 @@ pub(super) struct Decisions {
 impl Decisions {
     pub(super) fn new(settings: &ControlPlane, seed: Seed) -> Option<Decisions> {
         let ControlPlane::Agreed(settings) = settings else { return None };
-        let council = Council::new(settings, seed);
+        let council = ConsensusGroup::new(settings, seed);
         let applied = council.ids().map(|id| council.member(id).applied()).max().unwrap_or(0);
         Some(Decisions { council, pending: BTreeMap::new(), asked: 0, applied, is_broken: false })
     }
@@ -73,12 +73,12 @@ impl Decisions {
 
 impl Cluster {
     /// The members of the control plane, if it has any.
-    pub(crate) fn council(&self) -> Option<&Council> {
+    pub(crate) fn council(&self) -> Option<&ConsensusGroup> {
         self.decisions.as_ref().map(|decisions| &decisions.council)
     }
 
     /// The same, for what befalls them.
-    pub(crate) fn council_mut(&mut self) -> Option<&mut Council> {
+    pub(crate) fn council_mut(&mut self) -> Option<&mut ConsensusGroup> {
         self.decisions.as_mut().map(|decisions| &mut decisions.council)
     }
 }
@@ -91,7 +91,7 @@ impl World {
         decisions.asked += 1;
         decisions.pending.insert(decisions.asked, id);
         decisions.propose(&[decisions.asked]);
-        decisions.council.adjourn(cx, CouncilId::ControlPlane, Event::Convene);
+        decisions.council.schedule_next_step(cx, ConsensusGroupId::ControlPlane, Event::Convene);
     }
 
     /// It is time to look at the members.
@@ -116,14 +116,14 @@ impl World {
             }
         }
         if decisions.council.has_news() {
-            cx.tell(Fact::Led { of: CouncilId::ControlPlane, leader: decisions.council.leader() });
+            cx.emit(Fact::Led { of: ConsensusGroupId::ControlPlane, leader: decisions.council.leader() });
             let waiting: Vec<u64> = decisions.pending.keys().copied().collect();
             decisions.propose(&waiting);
         }
         if let Some(rule) = decisions.council.broken().filter(|_| !decisions.is_broken) {
             decisions.is_broken = true;
-            cx.tell(Fact::Broken { of: CouncilId::ControlPlane, rule });
+            cx.emit(Fact::Broken { of: ConsensusGroupId::ControlPlane, rule });
         }
-        decisions.council.adjourn(cx, CouncilId::ControlPlane, Event::Convene);
+        decisions.council.schedule_next_step(cx, ConsensusGroupId::ControlPlane, Event::Convene);
     }
 }

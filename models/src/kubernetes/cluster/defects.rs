@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::dist::Sampler;
 use sim_core::rng::hash_words;
 use sim_core::sim::Cx;
-use sim_core::{Bytes, Draw, Ratio, Span, Time};
+use sim_core::{Bytes, Draw, Ratio, SimDuration, Time};
 
 use super::PodEvent;
 use crate::ids::{DefectsId, EndpointId, PodId, ReplicaId, TaskId};
@@ -68,7 +68,7 @@ fn default_latency() -> f64 {
 
 impl Defects {
     /// How long a piece of work takes on a replica that holds so many requests.
-    pub(crate) fn under_load(&self, work: Span, held: u32) -> Span {
+    pub(crate) fn under_load(&self, work: SimDuration, held: u32) -> SimDuration {
         match self.under_load {
             Some(load) if held > load.above => work.scale(load.latency),
             _ => work,

@@ -3,7 +3,7 @@
 //! As `kubectl drain` does it: an eviction that a budget forbids is asked for again after a while.
 
 use sim_core::sim::Cx;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::{Cluster, ReplicaSet};
 use crate::ids::{PodId, ReplicaSetId};
@@ -14,7 +14,7 @@ use crate::place::NodeId;
 use crate::world::{Event, Fact, World};
 
 /// From an eviction that was refused until it is asked for again (kubectl).
-const RETRY: Span = Span::from_secs(5);
+const RETRY: SimDuration = SimDuration::from_secs(5);
 
 impl World {
     /// A node takes no more pods, and those on it are to go.
@@ -58,7 +58,7 @@ impl World {
         if (node.pods.is_empty() || is_forsaken)
             && let Some(incident) = node.drain.take()
         {
-            cx.tell(Fact::Recovered(Recovery { incident, success: true, took: cx.now.since(incident.since) }));
+            cx.emit(Fact::Recovered(Recovery { incident, success: true, took: cx.now.since(incident.since) }));
             self.leave(cx, id);
         }
     }
@@ -73,14 +73,14 @@ impl World {
         let node = self.cluster.node(id);
         node.cordoned = false;
         if let Some(incident) = node.drain.take() {
-            cx.tell(Fact::Recovered(Recovery { incident, success: false, took: cx.now.since(incident.since) }));
+            cx.emit(Fact::Recovered(Recovery { incident, success: false, took: cx.now.since(incident.since) }));
         }
         self.cluster.cordon(cx, id, false);
         self.schedule(cx);
     }
 
     /// The provider takes a node back after a notice, of which whoever can makes use.
-    pub(crate) fn reclaim(&mut self, cx: &mut Cx<'_, World>, id: NodeId, notice: Span) {
+    pub(crate) fn reclaim(&mut self, cx: &mut Cx<'_, World>, id: NodeId, notice: SimDuration) {
         self.drain(cx, id, Cause::Reclaimed);
         cx.after(notice, Event::Remove(id));
     }
@@ -94,7 +94,7 @@ impl World {
         let drain = node.drain.take();
         if let Some(incident) = drain {
             let success = node.pods.is_empty();
-            cx.tell(Fact::Recovered(Recovery { incident, success, took: cx.now.since(incident.since) }));
+            cx.emit(Fact::Recovered(Recovery { incident, success, took: cx.now.since(incident.since) }));
         }
         let cause = drain.map_or(Cause::NodeLost, |incident| incident.cause);
         self.cluster.node_recovered(cx, id, false);

@@ -3,7 +3,7 @@
 //! As with kube-proxy, a service without a ready endpoint sends its requests to those that still serve while
 //! they end.
 
-use sim_core::Span;
+use sim_core::SimDuration;
 use sim_core::sim::Cx;
 
 use crate::ids::{PodId, ReplicaId};
@@ -47,7 +47,11 @@ impl World {
             };
         }
         let lag = self.cluster.settings.endpoint_lag.draw(&mut record.draws) + self.cluster.api_wait();
-        if lag == Span::ZERO { self.update_endpoint(replica) } else { _ = cx.after(lag, Event::Endpoint(replica)) }
+        if lag == SimDuration::ZERO {
+            self.update_endpoint(replica)
+        } else {
+            _ = cx.after(lag, Event::Endpoint(replica))
+        }
     }
 
     /// A replica is reached otherwise from now on; a proxy that checks its servers finds out in time.

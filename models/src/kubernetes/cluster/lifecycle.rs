@@ -5,12 +5,12 @@
 
 use sim_core::rng::hash_words;
 use sim_core::sim::Cx;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::needs::LOOKS_EVERY;
 use super::pod::Container;
 use super::{Cluster, PodEvent};
-use crate::component::Program;
+use crate::component::ProcessEvent;
 use crate::ids::{PodId, ReplicaId, ServiceId};
 use crate::kubernetes::incident::{Action, Affected, Cause, Incident, Recovery};
 use crate::kubernetes::pod::Phase;
@@ -167,7 +167,7 @@ impl World {
                 self.set_startup_load(cx.now, pod, true);
             }
             None if template.needs.services.is_empty() => self.listen(cx, pod),
-            None => self.cluster.schedule_pod(cx, pod, Span::ZERO, PodEvent::Listen),
+            None => self.cluster.schedule_pod(cx, pod, SimDuration::ZERO, PodEvent::Listen),
         }
         self.begin_probing(cx, pod);
         self.judge(cx, pod);
@@ -183,7 +183,7 @@ impl World {
         record.ending = None;
         if let Some(replica) = record.replica {
             let worked = u64::try_from(self.servers[replica].working.integral(now)).unwrap_or(u64::MAX);
-            cx.tell(Fact::Booted { replica, worked });
+            cx.emit(Fact::Booted { replica, worked });
         }
         let service = self.cluster.replica_sets[record.replica_set].service;
         self.servers[service].levels.running.rise(now);
@@ -207,7 +207,7 @@ impl World {
         let id = self.cluster.pods[pod].replica.expect("a pod that runs has a replica");
         if !self.servers[id].settings.down {
             self.set_reachability(cx, id, Reachability::Listening);
-            self.tell_components(cx, id, Program::Listens);
+            self.tell_components(cx, id, ProcessEvent::Listens);
         }
     }
 
@@ -243,7 +243,7 @@ impl World {
         if let Some(replica) = self.cluster.pods[pod].replica {
             let left = if outcome.is_some() { Reachability::Refusing } else { Reachability::Unreachable };
             self.set_reachability(cx, replica, left);
-            self.tell_components(cx, replica, Program::Ended);
+            self.tell_components(cx, replica, ProcessEvent::Ended);
             self.drop_tasks(cx, replica, outcome);
             self.cut_clients(cx, replica, outcome.is_none());
             self.servers[replica].forget_pause(cx.now);
@@ -277,7 +277,7 @@ impl World {
 
 impl Cluster {
     /// Schedules the next step in a pod's life, in place of the one that was to come.
-    pub(crate) fn schedule_pod(&mut self, cx: &mut Cx<'_, World>, pod: PodId, after: Span, event: PodEvent) {
+    pub(crate) fn schedule_pod(&mut self, cx: &mut Cx<'_, World>, pod: PodId, after: SimDuration, event: PodEvent) {
         self.unschedule_pod(cx, pod);
         self.pods[pod].timer = Some(cx.after(after, Event::Pod { pod, event }));
     }
@@ -292,20 +292,20 @@ impl Cluster {
     pub(crate) fn fetch(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         let record = &mut self.pods[pod];
         let template = &self.replica_sets[record.replica_set].template;
-        let pull = template.pull.as_ref().map_or(Span::ZERO, |pull| pull.draw(&mut record.draws));
+        let pull = template.pull.as_ref().map_or(SimDuration::ZERO, |pull| pull.draw(&mut record.draws));
         let (node, replica_set) = (record.node.expect("a pod that is started has a node"), record.replica_set);
         let images = &mut self.node(node).images;
         let is_there = images.contains(&replica_set);
         if !is_there {
             images.push(replica_set);
         }
-        self.schedule_pod(cx, pod, if is_there { Span::ZERO } else { pull }, PodEvent::Start);
+        self.schedule_pod(cx, pod, if is_there { SimDuration::ZERO } else { pull }, PodEvent::Start);
     }
 
     /// A pod's incident is over, for good or bad.
     pub(crate) fn recovered(&mut self, cx: &mut Cx<'_, World>, pod: PodId, success: bool) {
         if let Some(incident) = self.pods[pod].incident.take() {
-            cx.tell(Fact::Recovered(Recovery { incident, success, took: cx.now.since(incident.since) }));
+            cx.emit(Fact::Recovered(Recovery { incident, success, took: cx.now.since(incident.since) }));
         }
     }
 }

@@ -37,7 +37,7 @@ mod termination;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::dist::{Distribution, Recordings, Sampler};
-use sim_core::{Seed, Span, Ticket, Time};
+use sim_core::{EventHandle, Seed, SimDuration, Time};
 
 pub(crate) use api::Api;
 pub use command::Command;
@@ -81,14 +81,14 @@ use crate::support::table::{Table, found_by_id};
 #[serde(default, deny_unknown_fields)]
 pub struct MetricsSettings {
     /// From one reading of all pods to the next; usage is the mean between two.
-    pub every: Span,
+    pub every: SimDuration,
     /// From a reading until autoscalers see it.
-    pub delay: Span,
+    pub delay: SimDuration,
 }
 
 impl Default for MetricsSettings {
     fn default() -> MetricsSettings {
-        MetricsSettings { every: Span::from_secs(15), delay: Span::ZERO }
+        MetricsSettings { every: SimDuration::from_secs(15), delay: SimDuration::ZERO }
     }
 }
 
@@ -113,9 +113,9 @@ pub struct ClusterSettings {
 
 impl Default for ClusterSettings {
     fn default() -> ClusterSettings {
-        let endpoint_lag = Distribution::Constant(Span::ZERO).sampler(&Recordings::default());
+        let endpoint_lag = Distribution::Constant(SimDuration::ZERO).sampler(&Recordings::default());
         ClusterSettings {
-            control_plane: ControlPlane::After(Span::ZERO),
+            control_plane: ControlPlane::After(SimDuration::ZERO),
             api: None,
             endpoint_lag,
             metrics: MetricsSettings::default(),
@@ -145,7 +145,7 @@ pub(crate) struct Cluster {
     /// Without one, each pod has a machine of its own.
     scheduler: Option<Scheduler>,
     /// When the scheduler looks again, if nothing happens before.
-    wake: Option<(Time, Ticket)>,
+    wake: Option<(Time, EventHandle)>,
     /// Whether the metrics pipeline reads pods.
     is_scraped: bool,
     pools: Table<PoolId, Pool>,

@@ -8,7 +8,7 @@
 //! hand; here that is so at every start. Pods that are there when the run begins were started long ago. Left out:
 //! names that are not resolved, and a program that needs a service again later.
 
-use sim_core::Span;
+use sim_core::SimDuration;
 use sim_core::sim::Cx;
 
 use crate::chaos::Side;
@@ -18,7 +18,7 @@ use crate::place::Reachability;
 use crate::world::{Fact, World};
 
 /// How often somebody looks who waits for others.
-pub(super) const LOOKS_EVERY: Span = Span::from_secs(1);
+pub(super) const LOOKS_EVERY: SimDuration = SimDuration::from_secs(1);
 
 /// The services that a program needs to start.
 #[derive(Clone, Debug, Default)]
@@ -44,7 +44,7 @@ impl World {
             record.incident.get_or_insert(Incident { affected, cause, action: Action::Restart, since: cx.now });
         if incident.since == cx.now || incident.cause != cause {
             incident.cause = cause;
-            cx.tell(Fact::Lacked { pod: affected, service });
+            cx.emit(Fact::Lacked { pod: affected, service });
         }
         true
     }

@@ -3,7 +3,7 @@
 //! A scenario that declares no nodes has them all the same: each pod gets a machine of its own.
 
 use sim_core::sim::Cx;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::{Cluster, Command};
 use crate::ids::{InjectionId, PodId, PoolId, ReplicaSetId};
@@ -63,7 +63,7 @@ impl Node {
         let from = if self.alive { self.changed } else { self.created };
         let until = if self.alive { now } else { self.changed };
         let passed = until.since(from).as_nanos();
-        from + Span::from_nanos(passed - passed % LEASE_RENEW_INTERVAL.as_nanos())
+        from + SimDuration::from_nanos(passed - passed % LEASE_RENEW_INTERVAL.as_nanos())
     }
 }
 
@@ -162,7 +162,7 @@ impl World {
         }
         match ready {
             true => self.cluster.node_recovered(cx, id, true),
-            false => cx.tell(Fact::NodeLost { node: id }),
+            false => cx.emit(Fact::NodeLost { node: id }),
         }
         for pod in self.cluster.node(id).pods.clone() {
             self.judge(cx, pod);
@@ -225,7 +225,7 @@ impl Cluster {
     /// A lost node is back, or will never be.
     pub(crate) fn node_recovered(&mut self, cx: &mut Cx<'_, World>, id: NodeId, success: bool) {
         if let Some(incident) = self.node(id).incident.take() {
-            cx.tell(Fact::Recovered(Recovery { incident, success, took: cx.now.since(incident.since) }));
+            cx.emit(Fact::Recovered(Recovery { incident, success, took: cx.now.since(incident.since) }));
         }
     }
 

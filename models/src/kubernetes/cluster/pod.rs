@@ -1,6 +1,6 @@
 //! A pod as the cluster keeps it.
 
-use sim_core::{Draws, Ticket, Time};
+use sim_core::{EventHandle, RequestRng, Time};
 
 use super::probing::Probing;
 use super::scaling::Scrape;
@@ -33,7 +33,7 @@ pub(crate) struct PodRecord {
     /// When its container has to end, once it has been told.
     pub(crate) ending: Option<Ending>,
     /// When its program will crash, if it is made so.
-    pub(crate) fate: Option<Ticket>,
+    pub(crate) fate: Option<EventHandle>,
     /// What its replica had taken up when its container started.
     pub(crate) served_before: u64,
     pub(crate) crash_loop: CrashLoop,
@@ -52,9 +52,9 @@ pub(crate) struct PodRecord {
     /// What is being healed of it, or by it.
     pub(crate) incident: Option<Incident>,
     /// The next step of its life.
-    pub(crate) timer: Option<Ticket>,
+    pub(crate) timer: Option<EventHandle>,
     /// Its own chance.
-    pub(crate) draws: Draws,
+    pub(crate) draws: RequestRng,
 }
 
 /// What its container does.

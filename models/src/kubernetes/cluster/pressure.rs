@@ -5,7 +5,7 @@
 //! above its request; and for five minutes the node takes no new pods. Left out: soft thresholds, disk.
 
 use sim_core::sim::Cx;
-use sim_core::{Bytes, Span, Time};
+use sim_core::{Bytes, SimDuration, Time};
 
 use super::pod::Container;
 use crate::ids::PodId;
@@ -16,9 +16,9 @@ use crate::service::Memory;
 use crate::world::{Event, World};
 
 /// How often a kubelet looks whether memory is short (`evictionMonitoringPeriod`).
-pub const EVICTION_MONITORING_PERIOD: Span = Span::from_secs(10);
+pub const EVICTION_MONITORING_PERIOD: SimDuration = SimDuration::from_secs(10);
 /// How long a node must be better before it is no longer called short of it (`evictionPressureTransitionPeriod`).
-pub const EVICTION_PRESSURE_TRANSITION_PERIOD: Span = Span::from_secs(300);
+pub const EVICTION_PRESSURE_TRANSITION_PERIOD: SimDuration = SimDuration::from_secs(300);
 /// With less free memory than this, a kubelet evicts pods (`memory.available<100Mi`).
 const EVICTION_MEMORY_AVAILABLE: Bytes = Bytes::new(100 << 20);
 /// What a node under pressure is marked with.

@@ -10,7 +10,7 @@
 //! (worker.go, `run`), so that not all ask at once.
 
 use sim_core::sim::Cx;
-use sim_core::{Draw, Ticket};
+use sim_core::{Draw, EventHandle};
 
 use super::Cluster;
 use super::pod::Container;
@@ -53,7 +53,7 @@ pub enum ProbeCheck {
 pub(crate) struct Probing {
     prober: Prober,
     check: ProbeCheck,
-    timer: Option<Ticket>,
+    timer: Option<EventHandle>,
 }
 
 impl Probing {
@@ -126,7 +126,7 @@ impl World {
         let prober = &mut record.probes[usize::from(probe)].prober;
         let (kind, replica_set) = (prober.kind(), record.replica_set);
         let change = prober.outcome(outcome);
-        cx.tell(Fact::Probed { replica_set, kind, ok: outcome == ProbeOutcome::Success });
+        cx.emit(Fact::Probed { replica_set, kind, ok: outcome == ProbeOutcome::Success });
         match change {
             Some(change) if kind.restarts() && change.to == Verdict::Failure => self.fail(cx, pod, kind),
             _ => self.judge(cx, pod),

@@ -10,7 +10,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rate, Span, Time};
+use sim_core::{Rate, SimDuration, Time};
 
 use super::Pool;
 use crate::support::refuse::refuse;
@@ -44,20 +44,20 @@ impl ProviderSettings {
 #[derive(Clone, Debug)]
 pub(crate) struct Provider {
     /// From one machine to the next, and how far ahead of that pace it may be.
-    interval: Span,
-    lead: Span,
+    interval: SimDuration,
+    lead: SimDuration,
     /// When the next machine would be due at that pace.
     due: Time,
 }
 
 impl Provider {
     pub(super) fn new(settings: &ProviderSettings) -> Provider {
-        let interval = Span::from_secs_f64(1.0 / settings.launches.as_per_second());
+        let interval = SimDuration::from_secs_f64(1.0 / settings.launches.as_per_second());
         Provider { interval, lead: interval * u64::from(settings.burst - 1), due: Time::ZERO }
     }
 
     /// How long whoever asks for a machine waits until it is launched.
-    pub(super) fn launch(&mut self, now: Time) -> Span {
+    pub(super) fn launch(&mut self, now: Time) -> SimDuration {
         self.due = self.due.max(now);
         let wait = self.due.since(now).saturating_sub(self.lead);
         self.due = self.due + self.interval;
@@ -92,7 +92,7 @@ mod tests {
     fn some_machines_come_at_once_and_more_at_a_pace() {
         let mut provider = Provider::new(&ProviderSettings { launches: Rate::per_second(0.5), burst: 3 });
         let mut waits = |at, count| {
-            let now = Time::ZERO + Span::from_secs(at);
+            let now = Time::ZERO + SimDuration::from_secs(at);
             (0..count).map(|_| provider.launch(now).as_secs_f64()).collect::<Vec<_>>()
         };
         assert_eq!(waits(10, 5), [0.0, 0.0, 0.0, 2.0, 4.0]);

@@ -3,7 +3,7 @@
 
 use sim_core::dist::Sampler;
 use sim_core::sim::Cx;
-use sim_core::{Rng, Span};
+use sim_core::{Rng, SimDuration};
 
 use super::{Cluster, Command};
 use crate::ids::PoolId;
@@ -22,7 +22,7 @@ pub struct Provision {
     /// From asking for a node until it is ready.
     pub delay: Sampler,
     /// After how long a node is wanted back, and how long before it is told so.
-    pub spot: Option<(Sampler, Span)>,
+    pub spot: Option<(Sampler, SimDuration)>,
     /// How many nodes of it the provider has, if they are few.
     pub capacity: Option<u32>,
     /// What a node costs an hour.
@@ -37,7 +37,7 @@ pub struct Provision {
 #[derive(Clone)]
 pub(crate) struct NodeScaling {
     autoscaler: ClusterAutoscaler,
-    scan_interval: Span,
+    scan_interval: SimDuration,
     /// Nodes that were asked for and have not come.
     starting: Vec<(u32, Starting)>,
     asked: u32,
@@ -185,15 +185,15 @@ impl Cluster {
         let available = self.pools[pool].available(count, starting as u32);
         if available < count {
             scaling.autoscaler.failed(cx.now, id);
-            cx.tell(Fact::SoldOut { count: count - available });
+            cx.emit(Fact::SoldOut { count: count - available });
         }
         let provision = &mut self.pools[pool].provision;
         for _ in 0..available {
             let order = scaling.asked;
             scaling.asked += 1;
             scaling.starting.push((order, Starting { pool: id, since: cx.now }));
-            let launched = self.provider.as_mut().map_or(Span::ZERO, |provider| provider.launch(cx.now));
-            cx.tell(Fact::Launched { after: launched });
+            let launched = self.provider.as_mut().map_or(SimDuration::ZERO, |provider| provider.launch(cx.now));
+            cx.emit(Fact::Launched { after: launched });
             cx.after(launched + provision.delay.draw(&mut provision.rng), Event::Deliver { pool, order });
         }
         available > 0

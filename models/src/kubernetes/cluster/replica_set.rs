@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 
 use sim_core::dist::Sampler;
 use sim_core::sim::Cx;
-use sim_core::{Draw, Draws, Time};
+use sim_core::{Draw, RequestRng, Time};
 
 use super::pod::Container;
 use super::probing::Probing;
@@ -81,7 +81,7 @@ pub(crate) struct ReplicaSet {
     /// How many of its pods each zone of the template has.
     pub(crate) spread: Vec<Vec<u32>>,
     /// Where the chance of its pods comes from.
-    pub(crate) draws: Draws,
+    pub(crate) draws: RequestRng,
     pub(crate) scaling: Option<Scaling>,
     /// Requests that reached pods which are gone.
     pub(crate) reached_before: u64,
@@ -108,7 +108,7 @@ impl World {
         let owner = &mut self.servers[service];
         let stream = format!("deployment/{:x}/{}", owner.settings.identity, owner.replica_sets);
         owner.replica_sets += 1;
-        let draws = Draws::new(self.cluster.seed.stream(&stream).next_u64());
+        let draws = RequestRng::new(self.cluster.seed.stream(&stream).next_u64());
         let spread = template.zones.iter().map(|zones| vec![0; zones.len()]).collect();
         self.cluster.replica_sets.push(ReplicaSet {
             service,

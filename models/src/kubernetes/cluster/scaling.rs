@@ -1,7 +1,7 @@
 //! Scaling: readings are taken and, with a delay, shown to the autoscalers, whose decisions are commands.
 
 use sim_core::sim::Cx;
-use sim_core::{Bytes, Cores, Span, Ticket, Time};
+use sim_core::{Bytes, Cores, EventHandle, SimDuration, Time};
 
 use super::pod::Container;
 use super::{Cluster, Command};
@@ -33,7 +33,7 @@ pub(crate) struct Scaling {
     counted: Vec<u64>,
     asked: Time,
     /// When it is asked next.
-    ticket: Option<Ticket>,
+    ticket: Option<EventHandle>,
 }
 
 impl Scaling {
@@ -113,7 +113,7 @@ impl World {
         cx.after(every, Event::Scrape);
     }
 
-    fn scrape_pod(&mut self, now: Time, pod: PodId, delay: Span) {
+    fn scrape_pod(&mut self, now: Time, pod: PodId, delay: SimDuration) {
         let record = &mut self.cluster.pods[pod];
         let runs = matches!(record.container, Container::Running | Container::Stopping);
         let Some(replica) = record.replica.filter(|_| runs) else {
@@ -155,11 +155,11 @@ impl World {
         let (desired, current) = (self.cluster.wanted(id), sets().map(|set| set.active).sum());
         let decision = scaling.scale.decide(cx.now, &Reading { desired, current, pods: &pods, signals: &signals });
         if let Some(forecast) = decision.forecast {
-            cx.tell(Fact::Forecast { replica_set: id, value: forecast.value, error: forecast.error });
+            cx.emit(Fact::Forecast { replica_set: id, value: forecast.value, error: forecast.error });
         }
         if decision.replicas != desired {
             let (from, to, reason) = (desired, decision.replicas, decision.reason);
-            cx.tell(Fact::Scaled { replica_set: id, from, to, reason });
+            cx.emit(Fact::Scaled { replica_set: id, from, to, reason });
             self.command(cx, Command::Scale { replica_set: id, replicas: to });
         }
         self.cluster.replica_sets[id].scaling = Some(scaling);

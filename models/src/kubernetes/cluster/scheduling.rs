@@ -196,7 +196,7 @@ impl Cluster {
 
     fn tell_unschedulable(&self, cx: &mut Cx<'_, World>, pod: PodKey) {
         let replica_set = self.pods[SlotId::from_word(pod.0)].replica_set;
-        cx.tell(Fact::Unschedulable { replica_set });
+        cx.emit(Fact::Unschedulable { replica_set });
     }
 
     /// Sees to it that the scheduler looks again when something in it is due.

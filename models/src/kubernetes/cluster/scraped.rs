@@ -7,7 +7,7 @@
 //! Source: Prometheus, whose targets are the pods that have an address, and who waits for ten seconds. Left out: links that are
 //! slow or lose messages, which few scrapes fail by.
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use crate::chaos::Side;
 use crate::ids::{PodId, ReplicaId, ReplicaSetId};
@@ -15,7 +15,7 @@ use crate::place::{Place, Reachability};
 use crate::world::World;
 
 /// How long a scrape waits for its answer.
-const TIMEOUT: Span = Span::from_secs(10);
+const TIMEOUT: SimDuration = SimDuration::from_secs(10);
 
 /// A pod whose metrics are asked for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -99,7 +99,7 @@ impl World {
                 desired = deployment.wanted;
                 (active, ready) = (sets().map(|set| set.active).sum(), sets().map(|set| set.ready).sum());
             }
-            cx.tell(Fact::Counted { replica_set: id, desired, active, ready });
+            cx.emit(Fact::Counted { replica_set: id, desired, active, ready });
         }
         self.survey_versions(cx);
         self.cluster.survey_api(cx);
@@ -120,7 +120,7 @@ impl World {
         for (pool, _) in self.cluster.pools.entries() {
             let nodes = || self.cluster.nodes.iter().filter(|node| node.pool == Some(pool) && !node.removed);
             let ready = nodes().filter(|node| node.ready).count() as u32;
-            cx.tell(Fact::Pooled { pool, nodes: nodes().count() as u32, ready });
+            cx.emit(Fact::Pooled { pool, nodes: nodes().count() as u32, ready });
         }
         for replica_set in &self.cluster.replica_sets {
             let requests = replica_set.template.requests.unwrap_or_default();
@@ -141,7 +141,7 @@ impl World {
             }
         }
         for gauge in ClusterGauge::ALL {
-            cx.tell(Fact::Surveyed { gauge, value: values[gauge as usize] });
+            cx.emit(Fact::Surveyed { gauge, value: values[gauge as usize] });
         }
     }
 

@@ -5,7 +5,7 @@ use sim_core::{Draw, Time};
 
 use super::pod::Container;
 use super::{Cluster, PodEvent};
-use crate::component::Program;
+use crate::component::ProcessEvent;
 use crate::ids::{PodId, ReplicaSetId};
 use crate::kubernetes::incident::{Action, Affected, Cause, Incident};
 use crate::kubernetes::pod::delete_rank::{Deletable, DeleteRank};
@@ -94,7 +94,7 @@ impl World {
         let is_done = on_term == OnTerm::Exit || (on_term == OnTerm::Drain && replica.held() == 0);
         if let Some(replica) = self.cluster.pods[pod].replica.filter(|_| on_term != OnTerm::Ignore) {
             self.set_reachability(cx, replica, Reachability::Refusing);
-            self.tell_components(cx, replica, Program::Leaves);
+            self.tell_components(cx, replica, ProcessEvent::Leaves);
             // What it has in hand it still answers.
             self.cut_connections(cx, replica);
         }

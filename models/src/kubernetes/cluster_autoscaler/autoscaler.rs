@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sim_core::{Bytes, Cores, Draw, Rng, Span, Time};
+use sim_core::{Bytes, Cores, Draw, Rng, SimDuration, Time};
 
 use super::eligibility::{eligible, is_being_deleted};
 use super::estimate::{Estimate, PodGroup, estimate};
@@ -23,18 +23,18 @@ use crate::place::NodeId;
 /// The most nodes that one scale-up adds.
 const MAX_NODES_PER_SCALE_UP: u32 = 1_000;
 /// What a pool that failed to grow waits at first (`utils/backoff`).
-const INITIAL_POOL_BACKOFF: Span = Span::from_secs(300);
+const INITIAL_POOL_BACKOFF: SimDuration = SimDuration::from_secs(300);
 /// What it waits at most.
-const MAX_POOL_BACKOFF: Span = Span::from_secs(1_800);
+const MAX_POOL_BACKOFF: SimDuration = SimDuration::from_secs(1_800);
 /// After so long without a failure, the next one counts as the first.
-const POOL_BACKOFF_RESET: Span = Span::from_secs(10_800);
+const POOL_BACKOFF_RESET: SimDuration = SimDuration::from_secs(10_800);
 /// A node whose pods fit nowhere else is not looked at again for so long.
-pub const UNREMOVABLE_RECHECK_TIME: Span = Span::from_secs(300);
+pub const UNREMOVABLE_RECHECK_TIME: SimDuration = SimDuration::from_secs(300);
 
 /// What a pool waits after it has failed to grow.
 #[derive(Clone, Copy, Debug)]
 struct Backoff {
-    wait: Span,
+    wait: SimDuration,
     until: Time,
     failed_at: Time,
 }
@@ -233,7 +233,7 @@ impl ClusterAutoscaler {
 
     fn is_cooling_down(&self, now: Time) -> bool {
         let settings = &self.settings;
-        let within = |at: Option<Time>, delay: Span| at.is_some_and(|at| now < at + delay);
+        let within = |at: Option<Time>, delay: SimDuration| at.is_some_and(|at| now < at + delay);
         within(self.added_at, settings.scale_down_delay_after_add)
             || within(self.removed_at, settings.scale_down_delay_after_delete)
             || within(self.failed_at, settings.scale_down_delay_after_failure)

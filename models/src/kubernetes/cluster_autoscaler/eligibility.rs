@@ -3,7 +3,7 @@
 //! Source: `core/scaledown/eligibility/eligibility.go` since release 1.35; before, a node whose pods asked for
 //! just the threshold was kept, and one that offered nothing was not.
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::settings::ClusterAutoscalerSettings;
 use super::utilization::utilization;
@@ -11,7 +11,7 @@ use super::view::NodeView;
 use crate::kubernetes::schedule::Cluster;
 
 /// A removal that takes longer than this is forgotten.
-const MAX_NODE_DELETION_TIME: Span = Span::from_secs(300);
+const MAX_NODE_DELETION_TIME: SimDuration = SimDuration::from_secs(300);
 
 /// Why a node is not up for removal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,7 +4,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, Span};
+use sim_core::{Ratio, SimDuration};
 
 use super::expander::{Expander, LeastWaste};
 use crate::support::refuse::refuse;
@@ -14,15 +14,15 @@ use crate::support::refuse::refuse;
 #[serde(default, deny_unknown_fields)]
 pub struct ClusterAutoscalerSettings {
     /// From one look at the cluster to the next.
-    pub scan_interval: Span,
+    pub scan_interval: SimDuration,
     /// Which of several pools grows.
     pub expander: Expander,
     /// How long a pod waits before nodes are added for it.
-    pub new_pod_scale_up_delay: Span,
+    pub new_pod_scale_up_delay: SimDuration,
     /// Pods with a lower priority than this bring no nodes and keep none.
     pub expendable_pods_priority_cutoff: i32,
     /// A node that has not come after so long will not.
-    pub max_node_provision_time: Span,
+    pub max_node_provision_time: SimDuration,
     /// The most nodes in all pools together; 0 is no limit.
     pub max_nodes_total: u32,
     /// Whether nodes are removed at all.
@@ -32,15 +32,15 @@ pub struct ClusterAutoscalerSettings {
     /// A node whose pods ask for no more than this share of it may be removed.
     pub scale_down_utilization_threshold: Ratio,
     /// How long a node must have been unneeded.
-    pub scale_down_unneeded_time: Span,
+    pub scale_down_unneeded_time: SimDuration,
     /// How long a node that is not ready must have been unneeded.
-    pub scale_down_unready_time: Span,
+    pub scale_down_unready_time: SimDuration,
     /// No node is removed for so long after one was added.
-    pub scale_down_delay_after_add: Span,
+    pub scale_down_delay_after_add: SimDuration,
     /// No node is removed for so long after one was removed.
-    pub scale_down_delay_after_delete: Span,
+    pub scale_down_delay_after_delete: SimDuration,
     /// No node is removed for so long after a scale-up failed.
-    pub scale_down_delay_after_failure: Span,
+    pub scale_down_delay_after_failure: SimDuration,
     /// Whether pods of daemon sets are left out of a node's utilization.
     pub ignore_daemon_sets_utilization: bool,
     /// Whether pods of the node itself are left out of its utilization.
@@ -58,20 +58,20 @@ pub struct ClusterAutoscalerSettings {
 impl Default for ClusterAutoscalerSettings {
     fn default() -> ClusterAutoscalerSettings {
         ClusterAutoscalerSettings {
-            scan_interval: Span::from_secs(10),
+            scan_interval: SimDuration::from_secs(10),
             expander: Expander::LeastWaste(LeastWaste::default()),
-            new_pod_scale_up_delay: Span::ZERO,
+            new_pod_scale_up_delay: SimDuration::ZERO,
             expendable_pods_priority_cutoff: -10,
-            max_node_provision_time: Span::from_secs(900),
+            max_node_provision_time: SimDuration::from_secs(900),
             max_nodes_total: 0,
             scale_down: true,
             scale_down_unready: true,
             scale_down_utilization_threshold: Ratio::new(0.5),
-            scale_down_unneeded_time: Span::from_secs(600),
-            scale_down_unready_time: Span::from_secs(1_200),
-            scale_down_delay_after_add: Span::from_secs(600),
-            scale_down_delay_after_delete: Span::ZERO,
-            scale_down_delay_after_failure: Span::from_secs(180),
+            scale_down_unneeded_time: SimDuration::from_secs(600),
+            scale_down_unready_time: SimDuration::from_secs(1_200),
+            scale_down_delay_after_add: SimDuration::from_secs(600),
+            scale_down_delay_after_delete: SimDuration::ZERO,
+            scale_down_delay_after_failure: SimDuration::from_secs(180),
             ignore_daemon_sets_utilization: false,
             ignore_mirror_pods_utilization: false,
             max_scale_down_parallelism: 10,
@@ -85,7 +85,7 @@ impl Default for ClusterAutoscalerSettings {
 impl ClusterAutoscalerSettings {
     /// Whether the parameters make sense; the error says which does not, and why.
     pub fn check(&self) -> Result<(), String> {
-        refuse!(self.scan_interval == Span::ZERO, "scan_interval: the autoscaler needs time between its looks");
+        refuse!(self.scan_interval == SimDuration::ZERO, "scan_interval: the autoscaler needs time between its looks");
         if self.scale_down_utilization_threshold > Ratio::ONE {
             let threshold = self.scale_down_utilization_threshold;
             return Err(format!("scale_down_utilization_threshold: {threshold} is more than all of it"));

@@ -1,6 +1,6 @@
 //! The loop as stories.
 
-use sim_core::{Bytes, Cores, Seed, Span, Time};
+use sim_core::{Bytes, Cores, Seed, SimDuration, Time};
 
 use super::*;
 use crate::kubernetes::pod::Resources;
@@ -15,7 +15,7 @@ fn resources(cpu: u64) -> Resources {
 }
 
 fn at(seconds: u64) -> Time {
-    Time::ZERO + Span::from_secs(seconds)
+    Time::ZERO + SimDuration::from_secs(seconds)
 }
 
 /// A cluster of pools, looked at every ten seconds.

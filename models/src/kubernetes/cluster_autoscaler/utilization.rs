@@ -3,7 +3,7 @@
 //! Source: `simulator/utilization/info.go`. Pods of daemon sets and of the node itself, where they
 //! are left out, are taken off what the node offers too. Accelerators are left out.
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::settings::ClusterAutoscalerSettings;
 use crate::kubernetes::pod::Resources;
@@ -11,7 +11,7 @@ use crate::kubernetes::schedule::{Cluster, Owner, Placed};
 use crate::place::NodeId;
 
 /// A pod that ends for longer than its grace time and this no longer counts.
-pub(crate) const LONG_TERMINATING_EXTRA: Span = Span::from_secs(30);
+pub(crate) const LONG_TERMINATING_EXTRA: SimDuration = SimDuration::from_secs(30);
 
 /// The shares of a node that its pods ask for.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rate, Ratio, Span, Time};
+use sim_core::{Rate, Ratio, SimDuration, Time};
 
 use super::zone::{Census, Zone};
 use crate::place::{NodeId, ZoneId};
@@ -23,18 +23,18 @@ use crate::support::refuse::refuse;
 pub use super::zone::{UNHEALTHY_NODES_TOLERATED, ZoneState};
 
 /// From one renewal of a kubelet's lease to the next (`nodeLeaseDurationSeconds` times `nodeLeaseRenewIntervalFraction`).
-pub const LEASE_RENEW_INTERVAL: Span = Span::from_secs(10);
+pub const LEASE_RENEW_INTERVAL: SimDuration = SimDuration::from_secs(10);
 
 /// How soon nodes are given up.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct LifecycleSettings {
     /// From one look at the nodes to the next (`nodeMonitorPeriod`).
-    pub monitor_period: Span,
+    pub monitor_period: SimDuration,
     /// A node not heard of for longer is unreachable (`nodeMonitorGracePeriod`; newer releases 50 s).
-    pub monitor_grace_period: Span,
+    pub monitor_grace_period: SimDuration,
     /// The same for a node that has never been heard of (`nodeStartupGracePeriod`).
-    pub startup_grace_period: Span,
+    pub startup_grace_period: SimDuration,
     /// Nodes of a zone that may be tainted in a time (`nodeEvictionRate`).
     pub eviction_rate: Rate,
     /// The same for a large zone in partial disruption; a small one stops (`secondaryNodeEvictionRate`).
@@ -45,20 +45,20 @@ pub struct LifecycleSettings {
     /// partial disruption (`unhealthyZoneThreshold`).
     pub unhealthy_zone_threshold: Ratio,
     /// How long pods stay on a tainted node (`DefaultTolerationSeconds`).
-    pub toleration: Span,
+    pub toleration: SimDuration,
 }
 
 impl Default for LifecycleSettings {
     fn default() -> LifecycleSettings {
         LifecycleSettings {
-            monitor_period: Span::from_secs(5),
-            monitor_grace_period: Span::from_secs(40),
-            startup_grace_period: Span::from_secs(60),
+            monitor_period: SimDuration::from_secs(5),
+            monitor_grace_period: SimDuration::from_secs(40),
+            startup_grace_period: SimDuration::from_secs(60),
             eviction_rate: Rate::per_second(0.1),
             secondary_eviction_rate: Rate::per_second(0.01),
             large_cluster_threshold: 50,
             unhealthy_zone_threshold: Ratio::new(0.55),
-            toleration: Span::from_secs(300),
+            toleration: SimDuration::from_secs(300),
         }
     }
 }
@@ -66,7 +66,10 @@ impl Default for LifecycleSettings {
 impl LifecycleSettings {
     /// Tells what is wrong with the settings, if anything is.
     pub fn check(&self) -> Result<(), String> {
-        refuse!(self.monitor_period == Span::ZERO, "monitor_period: the controller needs time between its looks");
+        refuse!(
+            self.monitor_period == SimDuration::ZERO,
+            "monitor_period: the controller needs time between its looks"
+        );
         refuse!(
             self.monitor_grace_period < self.monitor_period,
             "monitor_grace_period: {} is less than monitor_period, {}",

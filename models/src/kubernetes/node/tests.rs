@@ -1,11 +1,11 @@
 use insta::assert_snapshot;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::lifecycle::{Effect, Lifecycle, LifecycleSettings, NodeView};
 use crate::place::{NodeId, ZoneId};
 
 fn at(secs: u64) -> Time {
-    Time::ZERO + Span::from_secs(secs)
+    Time::ZERO + SimDuration::from_secs(secs)
 }
 
 /// Zones of so many nodes each, numbered through; `down` tells from when to when, in seconds, a
@@ -180,7 +180,7 @@ fn a_node_that_never_says_anything_has_a_minute() {
 fn settings_that_mean_nothing_are_refused() {
     let usual = LifecycleSettings::default();
     assert_eq!(usual.check(), Ok(()));
-    let hasty = LifecycleSettings { monitor_grace_period: Span::from_secs(4), ..usual.clone() };
+    let hasty = LifecycleSettings { monitor_grace_period: SimDuration::from_secs(4), ..usual.clone() };
     assert!(hasty.check().unwrap_err().starts_with("monitor_grace_period: "));
     let read: LifecycleSettings =
         ron::from_str("(eviction_rate: \"6/min\", unhealthy_zone_threshold: \"55%\")").unwrap();

@@ -6,7 +6,7 @@
 
 use std::collections::VecDeque;
 
-use sim_core::{Rate, Span, Time};
+use sim_core::{Rate, SimDuration, Time};
 
 use super::lifecycle::LifecycleSettings;
 use crate::place::NodeId;
@@ -102,8 +102,8 @@ impl Zone {
         };
     }
 
-    fn interval(&self) -> Span {
-        Span::from_secs_f64(1.0 / self.rate.as_per_second())
+    fn interval(&self) -> SimDuration {
+        SimDuration::from_secs_f64(1.0 / self.rate.as_per_second())
     }
 
     pub(super) fn enqueue(&mut self, node: NodeId) {

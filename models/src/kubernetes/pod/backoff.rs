@@ -6,44 +6,44 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use crate::support::refuse::refuse;
 
 /// The longest wait that a node may set, and Kubernetes' own (`MaxContainerBackOff`).
-const CRASH_LOOP_MAX: Span = Span::from_secs(300);
+const CRASH_LOOP_MAX: SimDuration = SimDuration::from_secs(300);
 /// The shortest maximum that a node may set (`crashLoopBackOff.maxContainerRestartPeriod`).
-const CRASH_LOOP_MAX_LOWEST: Span = Span::from_secs(1);
+const CRASH_LOOP_MAX_LOWEST: SimDuration = SimDuration::from_secs(1);
 
 /// Waits that double up to a limit, and are forgotten when nothing has happened for long.
 #[derive(Clone, Debug)]
 pub struct Backoff {
-    initial: Span,
-    max: Span,
-    expiry: Span,
+    initial: SimDuration,
+    max: SimDuration,
+    expiry: SimDuration,
     entry: Option<Entry>,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Entry {
-    wait: Span,
+    wait: SimDuration,
     updated: Time,
 }
 
 impl Backoff {
     /// Waits from `initial` to `max`, forgotten after twice `max`.
-    pub fn new(initial: Span, max: Span) -> Backoff {
+    pub fn new(initial: SimDuration, max: SimDuration) -> Backoff {
         Backoff { initial, max, expiry: max * 2, entry: None }
     }
 
     /// The same, forgotten after `expiry`.
-    pub fn expiring(self, expiry: Span) -> Backoff {
+    pub fn expiring(self, expiry: SimDuration) -> Backoff {
         Backoff { expiry, ..self }
     }
 
     /// The present wait; none at first.
-    pub fn get(&self) -> Span {
-        self.entry.map_or(Span::ZERO, |entry| entry.wait)
+    pub fn get(&self) -> SimDuration {
+        self.entry.map_or(SimDuration::ZERO, |entry| entry.wait)
     }
 
     /// Goes on to the next wait, or begins anew if `event` is long after the last step.
@@ -83,16 +83,20 @@ impl Backoff {
 #[serde(default, deny_unknown_fields)]
 pub struct CrashLoopSettings {
     /// The wait before the second restart (`containerBackOffPeriod`); the first comes at once. Each further one doubles.
-    pub initial: Span,
+    pub initial: SimDuration,
     /// The longest wait. Kubernetes allows 1s to 300s.
-    pub max: Span,
+    pub max: SimDuration,
     /// A container that ends this long after its last restart, or later, begins anew; twice the longest wait.
-    pub stable: Span,
+    pub stable: SimDuration,
 }
 
 impl Default for CrashLoopSettings {
     fn default() -> CrashLoopSettings {
-        CrashLoopSettings { initial: Span::from_secs(10), max: CRASH_LOOP_MAX, stable: Span::from_secs(600) }
+        CrashLoopSettings {
+            initial: SimDuration::from_secs(10),
+            max: CRASH_LOOP_MAX,
+            stable: SimDuration::from_secs(600),
+        }
     }
 }
 
@@ -104,7 +108,7 @@ impl CrashLoopSettings {
             "max: {} is not between {CRASH_LOOP_MAX_LOWEST} and {CRASH_LOOP_MAX}",
             self.max
         );
-        refuse!(self.initial == Span::ZERO, "initial: a wait of zero never grows");
+        refuse!(self.initial == SimDuration::ZERO, "initial: a wait of zero never grows");
         // Above `max` it is cut to that, as Kubernetes does.
         refuse!(
             self.initial > CRASH_LOOP_MAX,
@@ -131,7 +135,7 @@ impl CrashLoop {
 
     /// The container has ended: when it starts again.
     pub fn ended(&mut self, now: Time) -> Time {
-        let wait = if self.backoff.is_waiting_since(now, now) { self.backoff.get() } else { Span::ZERO };
+        let wait = if self.backoff.is_waiting_since(now, now) { self.backoff.get() } else { SimDuration::ZERO };
         let restart = now + wait;
         self.backoff.next(restart, now);
         self.restarts = self.restarts.saturating_add(1);
@@ -152,7 +156,7 @@ mod tests {
     fn waits(settings: &CrashLoopSettings, runs: &[u64]) -> Vec<u64> {
         let (mut crash_loop, mut started) = (CrashLoop::new(settings), Time::ZERO);
         let wait = |&run: &u64| {
-            let ended = started + Span::from_secs(run);
+            let ended = started + SimDuration::from_secs(run);
             started = crash_loop.ended(ended);
             started.since(ended).as_nanos() / 1_000_000_000
         };
@@ -164,22 +168,25 @@ mod tests {
         assert_eq!(waits(&CrashLoopSettings::default(), &[5; 9]), [0, 10, 20, 40, 80, 160, 300, 300, 300]);
         assert_eq!(waits(&CrashLoopSettings::default(), &[5, 5, 600, 5, 601, 5]), [0, 10, 20, 40, 0, 10]);
         // With Kubernetes' gate `ReduceDefaultCrashLoopBackOffDecay`.
-        let reduced =
-            CrashLoopSettings { initial: Span::from_secs(1), max: Span::from_secs(60), ..CrashLoopSettings::default() };
+        let reduced = CrashLoopSettings {
+            initial: SimDuration::from_secs(1),
+            max: SimDuration::from_secs(60),
+            ..CrashLoopSettings::default()
+        };
         assert_eq!(waits(&reduced, &[5; 9]), [0, 1, 2, 4, 8, 16, 32, 60, 60]);
-        let short = CrashLoopSettings { max: Span::from_secs(5), ..CrashLoopSettings::default() };
+        let short = CrashLoopSettings { max: SimDuration::from_secs(5), ..CrashLoopSettings::default() };
         assert_eq!(waits(&short, &[1; 4]), [0, 5, 5, 5]);
     }
 
     #[test]
     fn what_is_idle_is_forgotten() {
-        let at = |secs| Time::ZERO + Span::from_secs(secs);
-        let mut backoff = Backoff::new(Span::from_secs(1), Span::from_secs(5));
-        assert_eq!(backoff.get(), Span::ZERO);
+        let at = |secs| Time::ZERO + SimDuration::from_secs(secs);
+        let mut backoff = Backoff::new(SimDuration::from_secs(1), SimDuration::from_secs(5));
+        assert_eq!(backoff.get(), SimDuration::ZERO);
         assert!(!backoff.is_waiting_since(at(0), at(0)));
         backoff.next(at(0), at(0));
         backoff.next(at(1), at(1));
-        assert_eq!(backoff.get(), Span::from_secs(2));
+        assert_eq!(backoff.get(), SimDuration::from_secs(2));
         assert!(backoff.is_waiting_since(at(3), at(2)) && !backoff.is_waiting_since(at(4), at(2)));
         assert!(backoff.is_waiting_since_update(at(2)) && !backoff.is_waiting_since_update(at(3)));
         assert!(backoff.collect(at(11)));
@@ -188,7 +195,7 @@ mod tests {
 
     #[test]
     fn limits_are_those_of_kubernetes() {
-        let with = |max| CrashLoopSettings { max: Span::from_secs(max), ..CrashLoopSettings::default() };
+        let with = |max| CrashLoopSettings { max: SimDuration::from_secs(max), ..CrashLoopSettings::default() };
         assert_eq!([1, 300].map(|max| with(max).check()), [Ok(()), Ok(())]);
         assert!([0, 301].iter().all(|&max| with(max).check().unwrap_err().starts_with("max: ")));
     }

@@ -10,7 +10,7 @@ use std::cmp::Ordering;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::Phase;
 
@@ -120,7 +120,7 @@ fn stored(instant: Time) -> Time {
 }
 
 /// The power of two of an age in nanoseconds; `None` is younger than any.
-fn magnitude(age: Span) -> Option<u32> {
+fn magnitude(age: SimDuration) -> Option<u32> {
     age.as_nanos().checked_ilog2()
 }
 

@@ -13,7 +13,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::{ContainerId, Phase, RestartPolicy};
 use crate::support::refuse::refuse;
@@ -26,11 +26,11 @@ pub struct ProbeSettings {
     /// enough that somebody listens.
     pub endpoint: Option<String>,
     /// How long after its start a container is left alone.
-    pub initial_delay: Span,
+    pub initial_delay: SimDuration,
     /// From one probe to the next.
-    pub period: Span,
+    pub period: SimDuration,
     /// How long the answer may take; later is a failure.
-    pub timeout: Span,
+    pub timeout: SimDuration,
     /// Successes in a row that make the result a success.
     pub success_threshold: u32,
     /// Failures in a row that make it a failure.
@@ -41,9 +41,9 @@ impl Default for ProbeSettings {
     fn default() -> ProbeSettings {
         ProbeSettings {
             endpoint: None,
-            initial_delay: Span::ZERO,
-            period: Span::from_secs(10),
-            timeout: Span::from_secs(1),
+            initial_delay: SimDuration::ZERO,
+            period: SimDuration::from_secs(10),
+            timeout: SimDuration::from_secs(1),
             success_threshold: 1,
             failure_threshold: 3,
         }
@@ -53,8 +53,8 @@ impl Default for ProbeSettings {
 impl ProbeSettings {
     /// Tells what is wrong with the settings for such a probe, if anything is.
     pub fn check(&self, kind: ProbeKind) -> Result<(), String> {
-        refuse!(self.period == Span::ZERO, "period: a probe needs time between its tries");
-        refuse!(self.timeout == Span::ZERO, "timeout: a limit of zero fails every probe before it begins");
+        refuse!(self.period == SimDuration::ZERO, "period: a probe needs time between its tries");
+        refuse!(self.timeout == SimDuration::ZERO, "timeout: a limit of zero fails every probe before it begins");
         refuse!(self.success_threshold == 0, "success_threshold: a success takes at least 1");
         refuse!(self.failure_threshold == 0, "failure_threshold: a failure takes at least 1");
         refuse!(
@@ -305,9 +305,9 @@ impl Prober {
         self.tick_running(now.since(since), container.started)
     }
 
-    fn tick_running(&mut self, age: Span, started: bool) -> Tick {
+    fn tick_running(&mut self, age: SimDuration, started: bool) -> Tick {
         const SECOND: u64 = 1_000_000_000;
-        let whole_seconds = Span::from_secs(age.as_nanos() / SECOND);
+        let whole_seconds = SimDuration::from_secs(age.as_nanos() / SECOND);
         if whole_seconds < self.settings.initial_delay && !self.long_running {
             return Tick::Skip(Skip::TooEarly);
         }

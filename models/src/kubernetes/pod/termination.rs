@@ -7,20 +7,20 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 /// What a process has after its TERM at the least, however long the hook before it took
 /// (`minimumGracePeriodInSeconds`).
-pub const GRACE_PERIOD_MIN: Span = Span::from_secs(2);
+pub const GRACE_PERIOD_MIN: SimDuration = SimDuration::from_secs(2);
 
 /// How a pod wants to end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Termination {
     /// From the request to KILL.
-    pub grace_period: Span,
+    pub grace_period: SimDuration,
     /// How long the hook before TERM takes; zero is no hook.
-    pub pre_stop: Span,
+    pub pre_stop: SimDuration,
     /// What the process does at TERM.
     pub on_term: OnTerm,
 }
@@ -39,7 +39,11 @@ pub enum OnTerm {
 
 impl Default for Termination {
     fn default() -> Termination {
-        Termination { grace_period: Span::from_secs(30), pre_stop: Span::ZERO, on_term: OnTerm::default() }
+        Termination {
+            grace_period: SimDuration::from_secs(30),
+            pre_stop: SimDuration::ZERO,
+            on_term: OnTerm::default(),
+        }
     }
 }
 
@@ -68,7 +72,7 @@ impl Termination {
         const SECOND: u64 = 1_000_000_000;
         let hook = self.pre_stop.min(self.grace_period);
         // The kubelet takes off whole seconds.
-        let spent = Span::from_secs(hook.as_nanos() / SECOND);
+        let spent = SimDuration::from_secs(hook.as_nanos() / SECOND);
         let left = self.grace_period.saturating_sub(spent).max(GRACE_PERIOD_MIN);
         let term = requested + hook;
         Ending { term, kill: term + left, on_term: self.on_term }
@@ -104,7 +108,7 @@ mod tests {
         for (grace, hook, drained) in
             [(30, 0, 0), (30, 0, 4), (30, 0, 99), (30, 5, 3), (30, 5, 12), (30, 29, 40), (30, 60, 31), (0, 5, 9)]
         {
-            let [grace_period, pre_stop, done] = [grace, hook, drained].map(Span::from_secs);
+            let [grace_period, pre_stop, done] = [grace, hook, drained].map(SimDuration::from_secs);
             let ending = Termination { grace_period, pre_stop, ..Termination::default() }.begin(Time::ZERO);
             let Exit { at, killed } = ending.exit(Time::ZERO + done);
             let Ending { term, kill, .. } = ending;
@@ -128,7 +132,7 @@ mod tests {
     #[test]
     fn a_process_may_be_rude() {
         let with = |on_term| Termination { on_term, ..Termination::default() }.begin(Time::ZERO);
-        let at = |secs| Time::ZERO + Span::from_secs(secs);
+        let at = |secs| Time::ZERO + SimDuration::from_secs(secs);
         assert_eq!(with(OnTerm::Exit).exit(at(9)), Exit { at: at(0), killed: false });
         assert_eq!(with(OnTerm::Ignore).exit(at(9)), Exit { at: at(30), killed: true });
         assert!(with(OnTerm::Ignore).takes_work(at(9)) && !with(OnTerm::Drain).takes_work(at(0)));

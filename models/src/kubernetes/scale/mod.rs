@@ -26,8 +26,8 @@ pub use threshold::{MemoryThresholds, Step, Threshold};
 pub use unscaled::Unscaled;
 
 use dyn_clone::DynClone;
-use sim_core::strategy::Lever;
-use sim_core::{Span, Time, strategies};
+use sim_core::strategy::CandidateChange;
+use sim_core::{SimDuration, Time, strategies};
 
 use crate::traffic::Traces;
 
@@ -37,7 +37,7 @@ pub trait Scale: DynClone {
     fn decide(&mut self, now: Time, reading: &Reading<'_>) -> Decision;
 
     /// How often it wants to be asked.
-    fn period(&self) -> Span;
+    fn period(&self) -> SimDuration;
 
     /// Whether it looks at the pods of its readings; if not, it need not be shown any.
     fn looks_at_pods(&self) -> bool {
@@ -83,7 +83,7 @@ pub trait Settings {
     }
 
     /// Changes worth trying.
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         Vec::from_iter(self.limits().and_then(Limits::all_at_once))
     }
 
@@ -99,22 +99,22 @@ pub struct Limits {
     /// The most replicas.
     pub max: u32,
     /// How often it looks, and the field that says so.
-    pub period: (&'static str, Span),
+    pub period: (&'static str, SimDuration),
 }
 
 impl Limits {
     /// To have from the beginning all that there may be.
-    fn all_at_once(self) -> Option<Lever> {
+    fn all_at_once(self) -> Option<CandidateChange> {
         let about = format!("all {} servers from the beginning", self.max);
-        (self.min < self.max).then(|| Lever::new("min", self.max, about))
+        (self.min < self.max).then(|| CandidateChange::new("min", self.max, about))
     }
 
     /// To have them all there while a rush lasts that somebody knew of.
-    pub fn in_time(self, from: Span, until: Span) -> Lever {
+    pub fn in_time(self, from: SimDuration, until: SimDuration) -> CandidateChange {
         let Limits { min, max, .. } = self;
         let window = format!("(from: \"{from}\", until: \"{until}\", replicas: {max})");
         let scheduled = format!("Scheduled(min: {min}, max: {max}, windows: [{window}])");
-        Lever::new("", scheduled, format!("all {max} servers from {from} to {until}"))
+        CandidateChange::new("", scheduled, format!("all {max} servers from {from} to {until}"))
     }
 }
 

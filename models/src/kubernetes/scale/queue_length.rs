@@ -14,7 +14,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::hpa::behavior::Behavior;
 use super::hpa::controller::Controller;
@@ -45,31 +45,31 @@ pub struct QueueLength {
     pub idle: bool,
     /// How often it is looked whether there is work; whole seconds.
     #[serde(default = "polling_default")]
-    pub polling: Span,
+    pub polling: SimDuration,
     /// How long there must have been no work before the last replicas go.
     #[serde(default = "cooldown_default")]
-    pub cooldown: Span,
+    pub cooldown: SimDuration,
     /// The same from the run's beginning, where there was no work yet.
     #[serde(default)]
-    pub initial_cooldown: Span,
+    pub initial_cooldown: SimDuration,
     /// The HPA's limits between one and `max`.
     #[serde(default)]
     pub behavior: Option<Behavior>,
     /// How far back the HPA lets a higher recommendation hold off scaling down.
     #[serde(default = "hpa::downscale_stabilization_default")]
-    pub downscale_stabilization: Span,
+    pub downscale_stabilization: SimDuration,
 }
 
 fn max_default() -> u32 {
     100
 }
 
-fn polling_default() -> Span {
-    Span::from_secs(30)
+fn polling_default() -> SimDuration {
+    SimDuration::from_secs(30)
 }
 
-fn cooldown_default() -> Span {
-    Span::from_secs(300)
+fn cooldown_default() -> SimDuration {
+    SimDuration::from_secs(300)
 }
 
 impl QueueLength {
@@ -101,7 +101,8 @@ impl Settings for QueueLength {
         );
         refuse!(self.idle && self.min == 0, "idle: with a min of 0 the service is closed without work anyway");
         refuse!(
-            self.polling == Span::ZERO || !self.polling.as_nanos().is_multiple_of(Span::from_secs(1).as_nanos()),
+            self.polling == SimDuration::ZERO
+                || !self.polling.as_nanos().is_multiple_of(SimDuration::from_secs(1).as_nanos()),
             "polling: {} is not a whole number of seconds",
             self.polling
         );
@@ -136,7 +137,7 @@ struct Queue {
 }
 
 /// Whether something that happens every `period` is due, and if so, when next.
-fn take_turn(due: &mut Time, now: Time, period: Span) -> bool {
+fn take_turn(due: &mut Time, now: Time, period: SimDuration) -> bool {
     let is_due = *due <= now;
     while *due <= now {
         *due = *due + period;
@@ -185,11 +186,11 @@ impl Scale for Queue {
     }
 
     /// Often enough for both programs.
-    fn period(&self) -> Span {
+    fn period(&self) -> SimDuration {
         let (mut one, mut other) = (self.hpa.period().as_nanos(), self.settings.polling.as_nanos());
         while other > 0 {
             (one, other) = (other, one % other);
         }
-        Span::from_nanos(one)
+        SimDuration::from_nanos(one)
     }
 }

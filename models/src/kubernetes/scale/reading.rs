@@ -5,7 +5,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Bytes, Cores, Span, Time};
+use sim_core::{Bytes, Cores, SimDuration, Time};
 
 use crate::kubernetes::pod::{Phase, Resources};
 
@@ -57,7 +57,7 @@ pub struct PodSample {
     /// When the window ended.
     pub at: Time,
     /// Its length.
-    pub window: Span,
+    pub window: SimDuration,
     /// Processor used.
     pub cpu: Cores,
     /// Memory used.

@@ -9,7 +9,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::bounds::min_default;
 use super::hpa::sync_period_default;
@@ -27,16 +27,16 @@ pub struct Scheduled {
     pub max: u32,
     /// From when on how many replicas; in order.
     #[serde(default)]
-    pub steps: Vec<(Span, u32)>,
+    pub steps: Vec<(SimDuration, u32)>,
     /// After how long the steps start over.
     #[serde(default)]
-    pub every: Option<Span>,
+    pub every: Option<SimDuration>,
     /// Times of the run at which there shall be more.
     #[serde(default)]
     pub windows: Vec<Window>,
     /// How often it looks at the clock.
     #[serde(default = "sync_period_default")]
-    pub period: Span,
+    pub period: SimDuration,
 }
 
 /// A time of the run with at least so many replicas.
@@ -44,9 +44,9 @@ pub struct Scheduled {
 #[serde(deny_unknown_fields)]
 pub struct Window {
     /// When it begins.
-    pub from: Span,
+    pub from: SimDuration,
     /// When it is over.
-    pub until: Span,
+    pub until: SimDuration,
     /// How many.
     pub replicas: u32,
 }
@@ -56,7 +56,9 @@ impl Scheduled {
     fn replicas(&self, now: Time) -> u32 {
         let now = now.since(Time::ZERO);
         let (round, in_round) = match self.every {
-            Some(every) => (now.as_nanos() / every.as_nanos(), Span::from_nanos(now.as_nanos() % every.as_nanos())),
+            Some(every) => {
+                (now.as_nanos() / every.as_nanos(), SimDuration::from_nanos(now.as_nanos() % every.as_nanos()))
+            }
             None => (0, now),
         };
         let reached = self.steps.iter().rev().find(|&&(at, _)| at <= in_round);
@@ -83,7 +85,7 @@ impl Settings for Scheduled {
         if let Some(window) = self.windows.iter().find(|window| window.from >= window.until) {
             return Err(format!("windows: one from {} until {} has no time", window.from, window.until));
         }
-        refuse!(self.period == Span::ZERO, "period: it must be longer than zero");
+        refuse!(self.period == SimDuration::ZERO, "period: it must be longer than zero");
         Ok(())
     }
 
@@ -102,7 +104,7 @@ impl Scale for Scheduled {
         Decision::new(bounds.hold(self.replicas(now)), Reason::Schedule)
     }
 
-    fn period(&self) -> Span {
+    fn period(&self) -> SimDuration {
         self.period
     }
 

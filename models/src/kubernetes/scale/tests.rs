@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 use serde::de::DeserializeOwned;
-use sim_core::{Bytes, Cores, Span, Time};
+use sim_core::{Bytes, Cores, SimDuration, Time};
 
 use super::*;
 use crate::kubernetes::pod::{Phase, Resources};
@@ -26,7 +26,7 @@ fn pod(used: u64) -> PodReading {
         requests: Some(Resources { cpu: Cores::milli(1_000), memory: Bytes::new(1 << 30) }),
         sample: Some(PodSample {
             at: Time::ZERO,
-            window: Span::from_secs(15),
+            window: SimDuration::from_secs(15),
             cpu: Cores::milli(used),
             memory: Bytes::new(1 << 29),
             requests: 10_000,
@@ -42,8 +42,8 @@ fn script(settings: &str, replicas: u32, until: u64, steps: &[(u64, f64, u64)]) 
     settings.check().unwrap();
     let mut scaler = settings.build(&ScaleSurroundings::default());
     let (mut now, mut replicas, mut told) = (Time::ZERO, replicas, String::new());
-    while now <= Time::ZERO + Span::from_secs(until) {
-        let reached = |&&(from, ..): &&(u64, f64, u64)| Time::ZERO + Span::from_secs(from) <= now;
+    while now <= Time::ZERO + SimDuration::from_secs(until) {
+        let reached = |&&(from, ..): &&(u64, f64, u64)| Time::ZERO + SimDuration::from_secs(from) <= now;
         let &(_, signal, used) = steps.iter().rfind(reached).expect("the first step is at 0");
         let pods = vec![pod(used); replicas as usize];
         let signals = [Some((signal * 1e3) as i64)];
@@ -142,7 +142,7 @@ fn work_between_two_polls_is_not_overlooked() {
     // The one request came and was refused before 15 s; the second look at the queue is at 30 s.
     let replicas = [0, 1_000, 0].into_iter().zip([0, 15, 30]).map(|(waiting, at)| {
         let reading = Reading { desired: 0, current: 0, pods: &[], signals: &[Some(waiting)] };
-        scaler.decide(Time::ZERO + Span::from_secs(at), &reading).replicas
+        scaler.decide(Time::ZERO + SimDuration::from_secs(at), &reading).replicas
     });
     assert_eq!(replicas.collect::<Vec<_>>(), [0, 0, 1]);
 }
@@ -157,7 +157,7 @@ fn day(hour: u64) -> u64 {
 fn a_known_season_is_followed_ahead_of_time() {
     let settings: Predictive = ron(r#"(max: 1000, per_replica: "10/s", step: "1h", horizon: "2h", season: "24h",
         period: "1h", hold: "0s", history: (file: "days.csv"))"#);
-    let hour = Span::from_secs(3_600);
+    let hour = SimDuration::from_secs(3_600);
     let mut traces = Traces::default();
     let counts = (0..48).map(|hour| day(hour) * 3_600).collect();
     traces.insert_counts("days.csv", "requests", CountTrace { interval: hour, counts });
@@ -191,7 +191,7 @@ fn without_a_season_the_trend_leads() {
     for look in 1..=100 {
         let signals = [Some(look * 1_000)];
         let reading = Reading { desired: 1, current: 1, pods: &[], signals: &signals };
-        last = Some(scaler.decide(Time::ZERO + Span::from_secs(15) * look as u64, &reading));
+        last = Some(scaler.decide(Time::ZERO + SimDuration::from_secs(15) * look as u64, &reading));
     }
     let last = last.unwrap();
     let forecast = last.forecast.unwrap();

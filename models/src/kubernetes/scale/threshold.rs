@@ -12,7 +12,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, Span, Time};
+use sim_core::{Ratio, SimDuration, Time};
 
 use super::bounds::min_default;
 use super::hpa::sync_period_default;
@@ -43,13 +43,13 @@ pub struct Threshold {
     pub step: Step,
     /// The least time from one step out to the next.
     #[serde(default = "cooldown_out_default")]
-    pub cooldown_out: Span,
+    pub cooldown_out: SimDuration,
     /// The least time from any step to a step in.
     #[serde(default = "cooldown_in_default")]
-    pub cooldown_in: Span,
+    pub cooldown_in: SimDuration,
     /// How often it looks.
     #[serde(default = "sync_period_default")]
-    pub period: Span,
+    pub period: SimDuration,
 }
 
 /// Thresholds of the share of requested memory that is in use.
@@ -86,12 +86,12 @@ fn step_default() -> Step {
     Step::Percent(Ratio::new(0.2))
 }
 
-fn cooldown_out_default() -> Span {
-    Span::from_secs(60)
+fn cooldown_out_default() -> SimDuration {
+    SimDuration::from_secs(60)
 }
 
-fn cooldown_in_default() -> Span {
-    Span::from_secs(300)
+fn cooldown_in_default() -> SimDuration {
+    SimDuration::from_secs(300)
 }
 
 impl Step {
@@ -115,7 +115,7 @@ impl Settings for Threshold {
             matches!(self.step, Step::Pods(0)) || matches!(self.step, Step::Percent(share) if share == Ratio::ZERO),
             "step: a step of nothing leads nowhere"
         );
-        refuse!(self.period == Span::ZERO, "period: it must be longer than zero");
+        refuse!(self.period == SimDuration::ZERO, "period: it must be longer than zero");
         Ok(())
     }
 
@@ -180,7 +180,7 @@ impl Watched {
     }
 }
 
-fn is_within(now: Time, last: Option<Time>, cooldown: Span) -> bool {
+fn is_within(now: Time, last: Option<Time>, cooldown: SimDuration) -> bool {
     last.is_some_and(|last| now.since(last) < cooldown)
 }
 
@@ -227,7 +227,7 @@ impl Scale for Stepping {
         Decision::new(replicas, reason)
     }
 
-    fn period(&self) -> Span {
+    fn period(&self) -> SimDuration {
         self.settings.period
     }
 }

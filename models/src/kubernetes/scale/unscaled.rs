@@ -2,7 +2,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::hpa::sync_period_default;
 use super::{Decision, Reading, Reason, Scale, ScaleSurroundings, Settings};
@@ -23,7 +23,7 @@ impl Scale for Unscaled {
         Decision::new(reading.desired, Reason::NotScaled)
     }
 
-    fn period(&self) -> Span {
+    fn period(&self) -> SimDuration {
         sync_period_default()
     }
 }

@@ -6,7 +6,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Bytes, Cores, Span};
+use sim_core::{Bytes, Cores, SimDuration};
 
 use super::selector::{Labels, NodeAffinity, Selector};
 use super::taints::Toleration;
@@ -195,7 +195,7 @@ pub struct ClassSpec {
     /// Who put it there.
     pub owner: Owner,
     /// How long it may take to end.
-    pub grace: Span,
+    pub grace: SimDuration,
 }
 
 impl Default for ClassSpec {
@@ -217,7 +217,7 @@ impl Default for ClassSpec {
             host_ports: Vec::new(),
             images: Vec::new(),
             owner: Owner::default(),
-            grace: Span::from_secs(30),
+            grace: SimDuration::from_secs(30),
         }
     }
 }

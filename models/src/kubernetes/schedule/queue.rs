@@ -12,7 +12,7 @@ use std::hash::{BuildHasherDefault, Hasher};
 
 use priority_queue::PriorityQueue;
 use sim_core::rng::mix;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::class::{ClassId, PodKey};
 
@@ -80,9 +80,9 @@ struct Parked {
 /// The pods that wait for a node.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Queue {
-    initial_backoff: Span,
-    max_backoff: Span,
-    flush: Span,
+    initial_backoff: SimDuration,
+    max_backoff: SimDuration,
+    flush: SimDuration,
     waiting: BTreeMap<PodKey, Waiting>,
     active: Ordered<(i32, Reverse<u64>)>,
     backoff: Ordered<Reverse<(Time, u64)>>,
@@ -92,7 +92,7 @@ pub(super) struct Queue {
 }
 
 impl Queue {
-    pub(super) fn new(initial_backoff: Span, max_backoff: Span, flush: Span) -> Queue {
+    pub(super) fn new(initial_backoff: SimDuration, max_backoff: SimDuration, flush: SimDuration) -> Queue {
         Queue { initial_backoff, max_backoff, flush, ..Queue::default() }
     }
 
@@ -235,20 +235,20 @@ impl Queue {
 }
 
 /// What a pod waits after `attempts` failed attempts: doubled from the first to the longest.
-fn backoff(initial: Span, max: Span, attempts: u32) -> Span {
+fn backoff(initial: SimDuration, max: SimDuration, attempts: u32) -> SimDuration {
     let doublings = attempts.saturating_sub(1).min(32);
-    Span::from_nanos(initial.as_nanos().saturating_mul(1 << doublings)).min(max)
+    SimDuration::from_nanos(initial.as_nanos().saturating_mul(1 << doublings)).min(max)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const SECOND: Span = Span::from_secs(1);
+    const SECOND: SimDuration = SimDuration::from_secs(1);
 
     #[test]
     fn backoff_doubles_up_to_the_longest() {
-        let seconds = |attempts| backoff(SECOND, Span::from_secs(10), attempts).as_secs_f64();
+        let seconds = |attempts| backoff(SECOND, SimDuration::from_secs(10), attempts).as_secs_f64();
         assert_eq!([1, 2, 3, 4, 5, 40].map(seconds), [1.0, 2.0, 4.0, 8.0, 10.0, 10.0]);
     }
 
@@ -264,18 +264,18 @@ mod tests {
 
     #[test]
     fn a_parked_pod_waits_for_help_and_for_its_backoff() {
-        let mut queue = Queue::new(SECOND, Span::from_secs(10), Span::from_secs(300));
+        let mut queue = Queue::new(SECOND, SimDuration::from_secs(10), SimDuration::from_secs(300));
         queue.push(PodKey(1), ClassId(0), 0, Time::ZERO);
         queue.pop();
         queue.park(PodKey(1), Time::ZERO, 1);
-        assert_eq!(queue.wake_at(), Some(Time::ZERO + Span::from_secs(300)));
+        assert_eq!(queue.wake_at(), Some(Time::ZERO + SimDuration::from_secs(300)));
         queue.wake_class(ClassId(0), Time::ZERO);
         assert_eq!(queue.wake_at(), Some(Time::ZERO + SECOND));
         assert!(!queue.has_active());
         queue.wake(Time::ZERO + SECOND);
         assert_eq!(queue.pop(), Some((PodKey(1), ClassId(0))));
         queue.park(PodKey(1), Time::ZERO + SECOND, 1);
-        queue.wake(Time::ZERO + Span::from_secs(301));
+        queue.wake(Time::ZERO + SimDuration::from_secs(301));
         assert!(queue.has_active());
         assert!(queue.done(PodKey(1)));
         assert_eq!((queue.len(), queue.wake_at(), queue.has_active()), (0, None, false));

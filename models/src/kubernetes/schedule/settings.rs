@@ -4,7 +4,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use super::class::{NodePolicy, SpreadConstraint, WhenUnsatisfiable};
 use super::defaults::{
@@ -95,11 +95,11 @@ pub struct SchedulerSettings {
     /// How pods of services without spread constraints of their own are spread.
     pub default_spread: DefaultSpread,
     /// What a pod waits after its first failed attempt; doubles with each.
-    pub pod_initial_backoff: Span,
+    pub pod_initial_backoff: SimDuration,
     /// What a pod waits at most.
-    pub pod_max_backoff: Span,
+    pub pod_max_backoff: SimDuration,
     /// After so long without a helping event, an unschedulable pod is tried again.
-    pub unschedulable_flush: Span,
+    pub unschedulable_flush: SimDuration,
     /// Whether pods may take the place of pods with a lower priority.
     pub preemption: bool,
     /// The share of potential nodes in percent on which preemption is tried at least.
@@ -116,9 +116,9 @@ impl Default for SchedulerSettings {
             ties: Ties::default(),
             percentage_of_nodes_to_score: 0,
             default_spread: DefaultSpread::default(),
-            pod_initial_backoff: Span::from_secs(1),
-            pod_max_backoff: Span::from_secs(10),
-            unschedulable_flush: Span::from_secs(300),
+            pod_initial_backoff: SimDuration::from_secs(1),
+            pod_max_backoff: SimDuration::from_secs(10),
+            unschedulable_flush: SimDuration::from_secs(300),
             preemption: true,
             min_candidate_nodes_percentage: 10,
             min_candidate_nodes_absolute: 100,
@@ -174,7 +174,7 @@ impl SchedulerSettings {
         if let Some((name, percentage)) = percentages.into_iter().find(|(_, percentage)| *percentage > 100) {
             return Err(format!("{name}: a percentage is at most 100, not {percentage}"));
         }
-        refuse!(self.pod_initial_backoff == Span::ZERO, "pod_initial_backoff: a wait of zero never grows");
+        refuse!(self.pod_initial_backoff == SimDuration::ZERO, "pod_initial_backoff: a wait of zero never grows");
         if self.pod_initial_backoff > self.pod_max_backoff {
             let (first, most) = (self.pod_initial_backoff, self.pod_max_backoff);
             return Err(format!("pod_max_backoff: {most} is less than pod_initial_backoff, {first}"));

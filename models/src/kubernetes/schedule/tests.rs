@@ -1,7 +1,7 @@
 //! The scheduler as a whole: what it counts against a recount, and its behaviour as stories.
 
 use proptest::prelude::*;
-use sim_core::{Bytes, Cores, Seed, Span, Time};
+use sim_core::{Bytes, Cores, Seed, SimDuration, Time};
 
 use super::columns::NONE;
 use super::tally::TallyId;
@@ -36,7 +36,7 @@ fn class(app: &str, cpu: u64) -> ClassSpec {
 }
 
 fn at(seconds: u64) -> Time {
-    Time::ZERO + Span::from_secs(seconds)
+    Time::ZERO + SimDuration::from_secs(seconds)
 }
 
 /// Tries all pods that are due, and tells what came of it.

@@ -7,7 +7,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::stats::Histogram;
-use sim_core::{Draw, Draws, Ratio, Span, Time};
+use sim_core::{Draw, Ratio, RequestRng, SimDuration, Time};
 
 use super::{Estimate, EstimateSettings, Sample};
 use crate::support::refuse::refuse;
@@ -17,9 +17,9 @@ use crate::support::refuse::refuse;
 #[serde(default, deny_unknown_fields)]
 pub struct EnvoyGradient {
     /// How often the limit changes. Default 100ms.
-    pub interval: Span,
+    pub interval: SimDuration,
     /// How often the time without a line is measured anew, and up to `jitter` later. Default 60s.
-    pub measure_every: Span,
+    pub measure_every: SimDuration,
     /// Spreads that over proxies. Default 15%.
     pub jitter: Ratio,
     /// How many calls it takes to measure. Default 50.
@@ -37,8 +37,8 @@ pub struct EnvoyGradient {
 impl Default for EnvoyGradient {
     fn default() -> EnvoyGradient {
         EnvoyGradient {
-            interval: Span::from_millis(100),
-            measure_every: Span::from_secs(60),
+            interval: SimDuration::from_millis(100),
+            measure_every: SimDuration::from_secs(60),
             jitter: Ratio::new(0.15),
             measure_calls: 50,
             min: 3,
@@ -51,8 +51,8 @@ impl Default for EnvoyGradient {
 
 impl EstimateSettings for EnvoyGradient {
     fn check(&self) -> Result<(), String> {
-        refuse!(self.interval == Span::ZERO, "interval: at least some time");
-        refuse!(self.measure_every == Span::ZERO, "measure_every: at least some time");
+        refuse!(self.interval == SimDuration::ZERO, "interval: at least some time");
+        refuse!(self.measure_every == SimDuration::ZERO, "measure_every: at least some time");
         refuse!(self.measure_calls == 0, "measure_calls: at least one");
         refuse!(self.min == 0, "min: nobody would ever get through");
         refuse!(self.min > self.max, "min: {} is more than max, {}", self.min, self.max);
@@ -65,7 +65,7 @@ impl EstimateSettings for EnvoyGradient {
             settings: *self,
             limit: self.min,
             measures: Some(Measuring { since: Time::ZERO, before: self.min }),
-            without_line: Span::ZERO,
+            without_line: SimDuration::ZERO,
             seen: Histogram::default(),
             changes_at: Time::MAX,
             measures_at: Time::MAX,
@@ -90,7 +90,7 @@ struct Controller {
     settings: EnvoyGradient,
     limit: u32,
     measures: Option<Measuring>,
-    without_line: Span,
+    without_line: SimDuration,
     /// How long calls took since the last change.
     seen: Histogram,
     changes_at: Time,
@@ -120,10 +120,10 @@ impl Controller {
         }
     }
 
-    fn typical(&mut self) -> Span {
+    fn typical(&mut self) -> SimDuration {
         let nanos = self.seen.quantile(self.settings.percentile.fraction());
         self.seen.clear();
-        Span::from_nanos(nanos.max(1))
+        SimDuration::from_nanos(nanos.max(1))
     }
 
     fn change(&mut self) {
@@ -145,12 +145,12 @@ impl Estimate for Controller {
         true
     }
 
-    fn limit(&mut self, now: Time, _draws: &mut Draws) -> u32 {
+    fn limit(&mut self, now: Time, _draws: &mut RequestRng) -> u32 {
         self.catch_up(now);
         self.limit
     }
 
-    fn ended(&mut self, now: Time, sample: Sample, draws: &mut Draws) {
+    fn ended(&mut self, now: Time, sample: Sample, draws: &mut RequestRng) {
         self.catch_up(now);
         let Some(Measuring { since, before }) = self.measures else {
             return self.seen.record(sample.latency.as_nanos());

@@ -14,14 +14,14 @@ use dyn_clone::DynClone;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::{Draws, Span, Time, strategies};
+use sim_core::{RequestRng, SimDuration, Time, strategies};
 
 pub use envoy::EnvoyGradient;
 pub use netflix::{Aimd, Gradient2, Vegas};
 
 use window::Windowed;
 
-use super::{Admit, Passage, Policy, Report, Settings, Settle};
+use super::{Admit, CallContext, Policy, Report, Settings, Settle};
 use crate::outcome::Outcome;
 use crate::reading::{Kind, Reading};
 use crate::support::refuse::refuse;
@@ -34,10 +34,10 @@ pub trait Estimate: DynClone {
     }
 
     /// How many may be under way now.
-    fn limit(&mut self, now: Time, draws: &mut Draws) -> u32;
+    fn limit(&mut self, now: Time, draws: &mut RequestRng) -> u32;
 
     /// One has ended.
-    fn ended(&mut self, now: Time, sample: Sample, draws: &mut Draws);
+    fn ended(&mut self, now: Time, sample: Sample, draws: &mut RequestRng);
 }
 
 dyn_clone::clone_trait_object!(Estimate);
@@ -46,7 +46,7 @@ dyn_clone::clone_trait_object!(Estimate);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sample {
     /// How long it took.
-    pub latency: Span,
+    pub latency: SimDuration,
     /// How many were under way when it began, itself included.
     pub in_flight: u32,
     /// Whether it was refused for want of room, or came too late.
@@ -85,13 +85,13 @@ pub struct AdaptiveConcurrency {
     /// How long calls are gathered before they change the limit together, ten of them at least, as Netflix does where there are
     /// many. Default each changes it.
     #[serde(default)]
-    pub window: Option<Span>,
+    pub window: Option<SimDuration>,
 }
 
 impl Settings for AdaptiveConcurrency {
     fn check(&self) -> Result<(), String> {
         self.by.check().map_err(|complaint| format!("by: {complaint}"))?;
-        refuse!(self.window == Some(Span::ZERO), "window: in no time nothing is gathered");
+        refuse!(self.window == Some(SimDuration::ZERO), "window: in no time nothing is gathered");
         refuse!(
             self.window.is_some() && matches!(self.by, Estimator::EnvoyGradient(_)),
             "window: Envoy's has its own, `interval`"
@@ -136,7 +136,7 @@ struct Places {
 }
 
 impl Policy for Places {
-    fn admit(&mut self, now: Time, call: &mut Passage<'_>) -> Admit {
+    fn admit(&mut self, now: Time, call: &mut CallContext<'_>) -> Admit {
         self.limit = self.estimate.limit(now, call.draws);
         if self.taken >= self.limit {
             self.refused += 1;
@@ -148,7 +148,7 @@ impl Policy for Places {
         Admit::Pass
     }
 
-    fn settle(&mut self, now: Time, call: &mut Passage<'_>, outcome: Outcome) -> Settle {
+    fn settle(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome) -> Settle {
         self.taken -= 1;
         let late = matches!(outcome, Outcome::Timeout | Outcome::DeadlineExceeded);
         let dropped = late || outcome.is_refusal() || outcome == Outcome::Throttled;

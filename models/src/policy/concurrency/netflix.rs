@@ -2,7 +2,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, Draws, Ratio, Span, Time};
+use sim_core::{Draw, Ratio, RequestRng, SimDuration, Time};
 
 use super::{Estimate, EstimateSettings, Sample};
 use crate::support::refuse::refuse;
@@ -27,12 +27,12 @@ pub struct Aimd {
     /// What is left of it when a call is dropped. Default 90%.
     pub backoff: Ratio,
     /// A call that takes longer counts as dropped. Default 5s.
-    pub slow: Span,
+    pub slow: SimDuration,
 }
 
 impl Default for Aimd {
     fn default() -> Aimd {
-        Aimd { first: 20, min: 20, max: 200, backoff: Ratio::new(0.9), slow: Span::from_secs(5) }
+        Aimd { first: 20, min: 20, max: 200, backoff: Ratio::new(0.9), slow: SimDuration::from_secs(5) }
     }
 }
 
@@ -54,11 +54,11 @@ struct AimdLimit {
 }
 
 impl Estimate for AimdLimit {
-    fn limit(&mut self, _now: Time, _draws: &mut Draws) -> u32 {
+    fn limit(&mut self, _now: Time, _draws: &mut RequestRng) -> u32 {
         self.limit
     }
 
-    fn ended(&mut self, _now: Time, sample: Sample, _draws: &mut Draws) {
+    fn ended(&mut self, _now: Time, sample: Sample, _draws: &mut RequestRng) {
         let Aimd { min, max, backoff, slow, .. } = self.settings;
         if sample.dropped || sample.latency > slow {
             self.limit = (f64::from(self.limit) * backoff.fraction()) as u32;
@@ -143,11 +143,11 @@ struct GradientLimit {
 }
 
 impl Estimate for GradientLimit {
-    fn limit(&mut self, _now: Time, _draws: &mut Draws) -> u32 {
+    fn limit(&mut self, _now: Time, _draws: &mut RequestRng) -> u32 {
         self.limit as u32
     }
 
-    fn ended(&mut self, _now: Time, sample: Sample, _draws: &mut Draws) {
+    fn ended(&mut self, _now: Time, sample: Sample, _draws: &mut RequestRng) {
         let Gradient2 { min, max, smoothing, queue, tolerance, long_run, .. } = self.settings;
         let short = (sample.latency.as_nanos() as f64).max(1.0);
         let long = self.long.add(short, long_run);
@@ -202,7 +202,7 @@ impl EstimateSettings for Vegas {
 struct VegasLimit {
     settings: Vegas,
     limit: f64,
-    fastest: Option<Span>,
+    fastest: Option<SimDuration>,
     /// Since the fastest was forgotten.
     calls: u64,
     /// When it is forgotten next, as a share of the longest time; drawn when it is needed.
@@ -210,7 +210,7 @@ struct VegasLimit {
 }
 
 impl VegasLimit {
-    fn forgets(&mut self, draws: &mut Draws) -> bool {
+    fn forgets(&mut self, draws: &mut RequestRng) -> bool {
         if self.settings.forget == 0 {
             return false;
         }
@@ -225,11 +225,11 @@ impl VegasLimit {
 }
 
 impl Estimate for VegasLimit {
-    fn limit(&mut self, _now: Time, _draws: &mut Draws) -> u32 {
+    fn limit(&mut self, _now: Time, _draws: &mut RequestRng) -> u32 {
         self.limit as u32
     }
 
-    fn ended(&mut self, _now: Time, sample: Sample, draws: &mut Draws) {
+    fn ended(&mut self, _now: Time, sample: Sample, draws: &mut RequestRng) {
         let forgets = self.forgets(draws);
         let Some(fastest) = self.fastest.filter(|fastest| !forgets && sample.latency >= *fastest) else {
             self.fastest = Some(sample.latency);

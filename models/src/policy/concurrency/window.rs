@@ -1,38 +1,38 @@
 //! Calls of a window, taken together: one sample of how long they took on average. Source: Netflix' `WindowedLimit`.
 
-use sim_core::{Draws, Span, Time};
+use sim_core::{RequestRng, SimDuration, Time};
 
 use super::{Estimate, Sample};
 
 /// Calls that make a window.
 const CALLS: u32 = 10;
 /// Calls that are quicker than this have done nothing.
-const QUICKEST: Span = Span::from_micros(100);
+const QUICKEST: SimDuration = SimDuration::from_micros(100);
 
 /// An estimator that is told of windows.
 #[derive(Clone)]
 pub(super) struct Windowed {
     estimate: Box<dyn Estimate>,
-    length: Span,
+    length: SimDuration,
     ends: Time,
     calls: u32,
-    took: Span,
+    took: SimDuration,
     in_flight: u32,
     dropped: bool,
 }
 
 impl Windowed {
-    pub(super) fn new(estimate: Box<dyn Estimate>, length: Span) -> Windowed {
-        Windowed { estimate, length, ends: Time::ZERO, calls: 0, took: Span::ZERO, in_flight: 0, dropped: false }
+    pub(super) fn new(estimate: Box<dyn Estimate>, length: SimDuration) -> Windowed {
+        Windowed { estimate, length, ends: Time::ZERO, calls: 0, took: SimDuration::ZERO, in_flight: 0, dropped: false }
     }
 }
 
 impl Estimate for Windowed {
-    fn limit(&mut self, now: Time, draws: &mut Draws) -> u32 {
+    fn limit(&mut self, now: Time, draws: &mut RequestRng) -> u32 {
         self.estimate.limit(now, draws)
     }
 
-    fn ended(&mut self, now: Time, sample: Sample, draws: &mut Draws) {
+    fn ended(&mut self, now: Time, sample: Sample, draws: &mut RequestRng) {
         if sample.latency < QUICKEST {
             return;
         }
@@ -52,6 +52,6 @@ impl Estimate for Windowed {
             self.estimate.ended(now, sample, draws);
         }
         self.ends = now + self.length;
-        (self.calls, self.took, self.in_flight, self.dropped) = (0, Span::ZERO, 0, false);
+        (self.calls, self.took, self.in_flight, self.dropped) = (0, SimDuration::ZERO, 0, false);
     }
 }

@@ -5,8 +5,8 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::strategy::Lever;
-use sim_core::{Rate, Span, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{Rate, SimDuration, Time};
 
 use super::{Limit, LimitSettings};
 use crate::support::refuse::refuse;
@@ -36,13 +36,13 @@ pub struct LeakyBucket {
 }
 
 /// From one call to the next.
-fn between(rate: Rate) -> Span {
-    Span::from_secs(1).scale(1.0 / rate.as_per_second())
+fn between(rate: Rate) -> SimDuration {
+    SimDuration::from_secs(1).scale(1.0 / rate.as_per_second())
 }
 
 fn check(rate: Rate) -> Result<(), String> {
     refuse!(rate.as_per_second() == 0.0, "rate: nobody ever gets through");
-    refuse!(between(rate) == Span::ZERO, "rate: {rate} is no limit");
+    refuse!(between(rate) == SimDuration::ZERO, "rate: {rate} is no limit");
     Ok(())
 }
 
@@ -52,7 +52,7 @@ impl LimitSettings for TokenBucket {
         check(self.rate)
     }
 
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         super::other_rates(self.rate)
     }
 
@@ -68,7 +68,7 @@ impl LimitSettings for LeakyBucket {
         check(self.rate)
     }
 
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         super::other_rates(self.rate)
     }
 
@@ -81,20 +81,20 @@ impl LimitSettings for LeakyBucket {
 
 #[derive(Clone, Copy, Debug)]
 struct Bucket {
-    between: Span,
+    between: SimDuration,
     /// How far ahead of the rate calls may be.
-    most: Span,
+    most: SimDuration,
     at_once: bool,
     /// When the rate has caught up with all calls so far.
     clear: Time,
 }
 
 impl Limit for Bucket {
-    fn ask(&mut self, now: Time) -> Option<Span> {
+    fn ask(&mut self, now: Time) -> Option<SimDuration> {
         let ahead = self.clear.max(now).since(now);
         (ahead <= self.most).then(|| {
             self.clear = now + ahead + self.between;
-            if self.at_once { Span::ZERO } else { ahead }
+            if self.at_once { SimDuration::ZERO } else { ahead }
         })
     }
 

@@ -5,8 +5,8 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::strategy::Lever;
-use sim_core::{Span, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{SimDuration, Time};
 
 use super::{Limit, LimitSettings};
 use crate::support::refuse::refuse;
@@ -18,24 +18,24 @@ pub struct Cycles {
     /// How many calls may go on in each.
     pub limit: u32,
     /// How long each is.
-    pub period: Span,
+    pub period: SimDuration,
     /// How long a call waits at most for a permit of a later one. Default 5s.
     #[serde(default = "patience")]
-    pub timeout: Span,
+    pub timeout: SimDuration,
 }
 
-fn patience() -> Span {
-    Span::from_secs(5)
+fn patience() -> SimDuration {
+    SimDuration::from_secs(5)
 }
 
 impl LimitSettings for Cycles {
     fn check(&self) -> Result<(), String> {
         refuse!(self.limit == 0, "limit: nobody ever gets through");
-        refuse!(self.period == Span::ZERO, "period: a cycle takes some time");
+        refuse!(self.period == SimDuration::ZERO, "period: a cycle takes some time");
         Ok(())
     }
 
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         super::other_limits(self.limit, self.period)
     }
 
@@ -60,7 +60,7 @@ impl Permits {
     }
 
     /// How long who asks now for so many waits; `None` refuses him.
-    pub fn reserve(&mut self, now: Time, wanted: u32) -> Option<Span> {
+    pub fn reserve(&mut self, now: Time, wanted: u32) -> Option<SimDuration> {
         let Cycles { limit, period, timeout } = self.settings;
         let limit = i64::from(limit);
         let (nanos, period) = (now.as_nanos(), period.as_nanos());
@@ -70,11 +70,11 @@ impl Permits {
         self.left = self.left.saturating_add(renewed).min(limit);
         let missing = i64::from(wanted) - self.left;
         let wait = match missing {
-            ..=0 => Span::ZERO,
+            ..=0 => SimDuration::ZERO,
             // The next cycle brings so many, each after it as many again.
             _ => {
                 let cycles = (missing - limit + limit - 1).max(0) / limit;
-                Span::from_nanos((self.cycle + 1) * period - nanos + cycles as u64 * period)
+                SimDuration::from_nanos((self.cycle + 1) * period - nanos + cycles as u64 * period)
             }
         };
         (wait <= timeout).then(|| {
@@ -85,7 +85,7 @@ impl Permits {
 }
 
 impl Limit for Permits {
-    fn ask(&mut self, now: Time) -> Option<Span> {
+    fn ask(&mut self, now: Time) -> Option<SimDuration> {
         self.reserve(now, 1)
     }
 

@@ -13,14 +13,14 @@ use dyn_clone::DynClone;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::strategy::Lever;
-use sim_core::{Rate, Span, Time, strategies};
+use sim_core::strategy::CandidateChange;
+use sim_core::{Rate, SimDuration, Time, strategies};
 
 pub use bucket::{LeakyBucket, TokenBucket};
 pub use cycles::{Cycles, Permits};
 pub use window::{FixedWindow, SlidingWindow};
 
-use super::{Admit, Passage, Policy, Report, Settings, Settle};
+use super::{Admit, CallContext, Policy, Report, Settings, Settle};
 use crate::outcome::Outcome;
 use crate::reading::{Kind, Reading};
 
@@ -30,7 +30,7 @@ const KEYS: usize = 1_024;
 /// Says who may go on.
 pub trait Limit: DynClone {
     /// How long who asks now waits for his turn; `None` refuses him.
-    fn ask(&mut self, now: Time) -> Option<Span>;
+    fn ask(&mut self, now: Time) -> Option<SimDuration>;
 
     /// Whether it would treat whoever asks now as if nobody had asked before.
     fn is_fresh(&self, now: Time) -> bool;
@@ -44,7 +44,7 @@ pub trait LimitSettings {
     fn check(&self) -> Result<(), String>;
 
     /// Changes worth trying.
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         Vec::new()
     }
 
@@ -53,15 +53,15 @@ pub trait LimitSettings {
 }
 
 /// Half and twice as many calls as `rate` lets through.
-fn other_rates(rate: Rate) -> Vec<Lever> {
+fn other_rates(rate: Rate) -> Vec<CandidateChange> {
     let rates = [0.5, 2.0].map(|times| Rate::per_second(times * rate.as_per_second()));
-    rates.map(|rate| Lever::new("rate", format!("\"{rate}\""), format!("a limit of {rate}"))).into()
+    rates.map(|rate| CandidateChange::new("rate", format!("\"{rate}\""), format!("a limit of {rate}"))).into()
 }
 
 /// The same where `limit` is for a span.
-fn other_limits(limit: u32, span: Span) -> Vec<Lever> {
+fn other_limits(limit: u32, span: SimDuration) -> Vec<CandidateChange> {
     let limits = [(limit / 2).max(1), limit.saturating_mul(2)];
-    limits.map(|limit| Lever::new("limit", limit, format!("a limit of {limit} in {span}"))).into()
+    limits.map(|limit| CandidateChange::new("limit", limit, format!("a limit of {limit} in {span}"))).into()
 }
 
 strategies! {
@@ -114,7 +114,7 @@ impl Settings for RateLimit {
         ]
     }
 
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         self.by.levers().into_iter().map(|lever| lever.below("by")).collect()
     }
 
@@ -144,7 +144,7 @@ struct Gate {
 }
 
 impl Policy for Gate {
-    fn admit(&mut self, now: Time, call: &mut Passage<'_>) -> Admit {
+    fn admit(&mut self, now: Time, call: &mut CallContext<'_>) -> Admit {
         let limit = match &mut self.by_key {
             None => &mut self.all,
             Some(keys) => {
@@ -160,7 +160,7 @@ impl Policy for Gate {
                 self.refused += 1;
                 Admit::Reject(Outcome::Throttled)
             }
-            Some(Span::ZERO) => Admit::Pass,
+            Some(SimDuration::ZERO) => Admit::Pass,
             Some(wait) => {
                 self.held += 1;
                 Admit::PassAfter(wait)
@@ -168,7 +168,7 @@ impl Policy for Gate {
         }
     }
 
-    fn settle(&mut self, _now: Time, _call: &mut Passage<'_>, outcome: Outcome) -> Settle {
+    fn settle(&mut self, _now: Time, _call: &mut CallContext<'_>, outcome: Outcome) -> Settle {
         Settle::Deliver(outcome)
     }
 

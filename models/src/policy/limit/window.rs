@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::strategy::Lever;
-use sim_core::{Span, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{SimDuration, Time};
 
 use super::{Limit, LimitSettings};
 use crate::support::refuse::refuse;
@@ -17,7 +17,7 @@ pub struct FixedWindow {
     /// How many calls.
     pub limit: u32,
     /// How long it is.
-    pub window: Span,
+    pub window: SimDuration,
 }
 
 /// So many calls in the time just passed.
@@ -27,16 +27,16 @@ pub struct SlidingWindow {
     /// How many calls.
     pub limit: u32,
     /// How far it goes back.
-    pub window: Span,
+    pub window: SimDuration,
     /// Whether it only counts, and takes calls of the last window to have come evenly, rather than to know when each
     /// came. Default false.
     #[serde(default)]
     pub estimated: bool,
 }
 
-fn check(limit: u32, window: Span) -> Result<(), String> {
+fn check(limit: u32, window: SimDuration) -> Result<(), String> {
     refuse!(limit == 0, "limit: nobody ever gets through");
-    refuse!(window == Span::ZERO, "window: it takes some time");
+    refuse!(window == SimDuration::ZERO, "window: it takes some time");
     Ok(())
 }
 
@@ -45,7 +45,7 @@ impl LimitSettings for FixedWindow {
         check(self.limit, self.window)
     }
 
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         super::other_limits(self.limit, self.window)
     }
 
@@ -60,7 +60,7 @@ impl LimitSettings for SlidingWindow {
         check(self.limit, self.window)
     }
 
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         super::other_limits(self.limit, self.window)
     }
 
@@ -77,7 +77,7 @@ impl LimitSettings for SlidingWindow {
 #[derive(Clone, Copy, Debug)]
 struct Counts {
     limit: u32,
-    window: Span,
+    window: SimDuration,
     /// Whether the last one still counts, as far as the time just passed reaches into it.
     slides: bool,
     number: u64,
@@ -97,7 +97,7 @@ impl Counts {
 }
 
 impl Limit for Counts {
-    fn ask(&mut self, now: Time) -> Option<Span> {
+    fn ask(&mut self, now: Time) -> Option<SimDuration> {
         self.turn(now);
         let window = u128::from(self.window.as_nanos());
         let left = window - u128::from(now.as_nanos()) % window;
@@ -106,7 +106,7 @@ impl Limit for Counts {
         let counted = before + u128::from(self.counts[1]) * window;
         (counted + window <= u128::from(self.limit) * window).then(|| {
             self.counts[1] += 1;
-            Span::ZERO
+            SimDuration::ZERO
         })
     }
 
@@ -120,18 +120,18 @@ impl Limit for Counts {
 #[derive(Clone, Debug)]
 struct Log {
     limit: u32,
-    window: Span,
+    window: SimDuration,
     calls: VecDeque<Time>,
 }
 
 impl Limit for Log {
-    fn ask(&mut self, now: Time) -> Option<Span> {
+    fn ask(&mut self, now: Time) -> Option<SimDuration> {
         while self.calls.front().is_some_and(|call| now.since(*call) >= self.window) {
             self.calls.pop_front();
         }
         (self.calls.len() < self.limit as usize).then(|| {
             self.calls.push_back(now);
-            Span::ZERO
+            SimDuration::ZERO
         })
     }
 

@@ -7,7 +7,7 @@ mod trial;
 
 use sim_core::search::Explorer;
 use sim_core::stats::Welford;
-use sim_core::{Seed, Span, Time};
+use sim_core::{Seed, SimDuration, Time};
 
 use super::check::Checks;
 use super::group::{Group, GroupSettings};
@@ -127,7 +127,7 @@ fn every_mutant_is_found() {
 fn failover_ms(rests: bool, seed: u64) -> f64 {
     let mut group =
         Group::new(&GroupSettings { rests, ..GroupSettings::default() }, Seed::new(seed), Checks::default());
-    group.run_until(Time::ZERO + Span::from_secs(10) + Span::from_micros(137 * seed));
+    group.run_until(Time::ZERO + SimDuration::from_secs(10) + SimDuration::from_micros(137 * seed));
     let leader = group.leader().expect("ten seconds are enough to elect one");
     group.crash(leader, Loss::Power);
     let crash = group.now();

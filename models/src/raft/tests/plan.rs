@@ -3,10 +3,10 @@
 //! Each plan has a mix of its own ("swarm testing", Groce and others 2012): what one mix never does, another does all the time.
 
 use sim_core::search::{Space, fewer};
-use sim_core::{Draw, Draws, Span, Time};
+use sim_core::{Draw, RequestRng, SimDuration, Time};
 
 /// After the last fault things stay as they are for so long, before all is mended.
-const AFTERMATH: Span = Span::from_millis(500);
+const AFTERMATH: SimDuration = SimDuration::from_millis(500);
 
 /// What can go wrong, or be done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,9 +62,9 @@ pub(super) struct Plans {
 
 impl Plans {
     /// `plan` with more faults `from` then on, of a new mix and at a new pace.
-    fn continued(&self, mut plan: Plan, from: Time, mut mix: Vec<Fault>, draws: &mut Draws) -> Plan {
+    fn continued(&self, mut plan: Plan, from: Time, mut mix: Vec<Fault>, draws: &mut RequestRng) -> Plan {
         mix.extend((0..=draws.below(5)).map(|_| FAULTS[draws.below(FAULTS.len())]));
-        let every = Span::from_millis([30, 120, 300][draws.below(3)]);
+        let every = SimDuration::from_millis([30, 120, 300][draws.below(3)]);
         let mut at = from;
         while plan.strikes.len() < self.faults {
             plan.strikes.push(Strike { at, fault: mix[draws.below(mix.len())], number: draws.next_u64() });
@@ -77,18 +77,18 @@ impl Plans {
 impl Space for Plans {
     type Case = Plan;
 
-    fn draw(&self, draws: &mut Draws) -> Plan {
+    fn draw(&self, draws: &mut RequestRng) -> Plan {
         let voters = 3 + draws.below(3);
         let members = self.members.min(voters + draws.below(3));
         let (settings, seed) = (draws.next_u64(), draws.next_u64());
         let plan = Plan { settings, seed, members, voters, strikes: Vec::new(), calm: Time::ZERO };
-        let from = Time::ZERO + Span::from_millis(200).scale(draws.unit());
+        let from = Time::ZERO + SimDuration::from_millis(200).scale(draws.unit());
         self.continued(plan, from, vec![Fault::Heal], draws)
     }
 
     /// The very same until that moment, or shortly before; then more of what has led there, and something else.
-    fn vary(&self, plan: &Plan, moment: Time, draws: &mut Draws) -> Plan {
-        let back = Span::from_millis([0, 20, 200][draws.below(3)]).scale(draws.unit());
+    fn vary(&self, plan: &Plan, moment: Time, draws: &mut RequestRng) -> Plan {
+        let back = SimDuration::from_millis([0, 20, 200][draws.below(3)]).scale(draws.unit());
         let from = Time::ZERO + moment.since(Time::ZERO).saturating_sub(back);
         // Room for one more at least.
         let from = from.min(plan.strikes.last().map_or(Time::MAX, |last| last.at));

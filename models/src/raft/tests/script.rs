@@ -4,7 +4,7 @@
 //! Members are numbers, or `leader`, `follower` and `other` (who leads, and the first two who do not), or
 //! `dead`.
 
-use sim_core::{Distribution, Seed, Span, Time};
+use sim_core::{Distribution, Seed, SimDuration, Time};
 
 use crate::raft::group::{Group, GroupSettings};
 use crate::raft::transcript::Transcript;
@@ -35,16 +35,16 @@ fn group(words: &str) -> Group<Transcript> {
         members: 3,
         voters: 3,
         raft: Settings {
-            election_timeout: (Span::from_millis(150), Span::from_millis(300)),
-            heartbeat: Span::from_millis(50),
+            election_timeout: (SimDuration::from_millis(150), SimDuration::from_millis(300)),
+            heartbeat: SimDuration::from_millis(50),
             pre_vote: false,
             check_quorum: false,
             trailing: 0,
             chunk: 100,
             ..Settings::default()
         },
-        delay: Distribution::Constant(Span::from_millis(1)),
-        sync: Distribution::Constant(Span::from_millis(1)),
+        delay: Distribution::Constant(SimDuration::from_millis(1)),
+        sync: Distribution::Constant(SimDuration::from_millis(1)),
         ..GroupSettings::default()
     };
     let mut seed = 1;
@@ -57,7 +57,7 @@ fn group(words: &str) -> Group<Transcript> {
             "learners" => settings.members = settings.voters + number() as usize,
             "pre_vote" => settings.raft.pre_vote = true,
             "check_quorum" => settings.raft.check_quorum = true,
-            "lease" => settings.raft.reads = Reads::Lease(Span::from_millis(100)),
+            "lease" => settings.raft.reads = Reads::Lease(SimDuration::from_millis(100)),
             "batch" => settings.raft.batch = number(),
             "in_flight" => settings.raft.in_flight = number(),
             "seed" => seed = number(),
@@ -117,12 +117,12 @@ impl Script {
 
     fn elect(&mut self) {
         while self.group.leader().is_none() {
-            self.run(Span::from_millis(1));
+            self.run(SimDuration::from_millis(1));
         }
-        self.run(Span::from_millis(10));
+        self.run(SimDuration::from_millis(10));
     }
 
-    fn run(&mut self, span: Span) {
+    fn run(&mut self, span: SimDuration) {
         let end: Time = self.group.now() + span;
         while let Some((id, output)) = self.group.next(end) {
             if let Output::Apply(index) = output {

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use sim_core::{Distribution, Draw, Draws, Seed, Span, Time};
+use sim_core::{Distribution, Draw, RequestRng, Seed, SimDuration, Time};
 
 use super::plan::{Fault, Plan, Strike};
 use crate::raft::check::{Checks, Rule, Violation};
@@ -16,9 +16,9 @@ use crate::raft::{Input, Loss, MemberId, Members, Mutant, Output, Payload, Reads
 const KEYS: usize = 3;
 const CLIENTS: usize = 5;
 /// Somebody saves its state at least so often.
-const SAVES_EVERY: Span = Span::from_millis(100);
+const SAVES_EVERY: SimDuration = SimDuration::from_millis(100);
 /// How soon it is noticed that somebody leads.
-const LOOKS_EVERY: Span = Span::from_micros(500);
+const LOOKS_EVERY: SimDuration = SimDuration::from_micros(500);
 /// How many of the longest election timeouts the group has to recover in.
 const PATIENCE: u64 = 20;
 
@@ -42,9 +42,9 @@ enum Event {
     Save,
     Restart(MemberId),
     /// An ambush is sprung.
-    Ambush(Draws),
+    Ambush(RequestRng),
     /// The reign of this leader is over.
-    Overthrow(MemberId, Draws),
+    Overthrow(MemberId, RequestRng),
 }
 
 /// An operation under way.
@@ -59,7 +59,7 @@ struct Open {
 
 struct Trial<W> {
     group: Group<(Checks, W)>,
-    draws: Draws,
+    draws: RequestRng,
     agenda: BTreeMap<(Time, u64), Event>,
     /// Grows with everything that happens.
     stamp: u64,
@@ -85,7 +85,7 @@ struct Trial<W> {
 pub(super) fn run<W: Watch>(plan: &Plan, mutant: Option<Mutant>, watch: W) -> (W, Result<usize, Violation>) {
     let settings = settings(plan, mutant);
     settings.raft.check().expect("the settings make sense");
-    let (seed, members, draws) = (plan.seed, plan.members, Draws::new(plan.seed).branch(0));
+    let (seed, members, draws) = (plan.seed, plan.members, RequestRng::new(plan.seed).branch(0));
     let mut trial = Trial {
         group: Group::new(&settings, Seed::new(seed), (Checks::default(), watch)),
         draws,
@@ -102,15 +102,15 @@ pub(super) fn run<W: Watch>(plan: &Plan, mutant: Option<Mutant>, watch: W) -> (W
         terms: (0, 0),
         asked: [MemberId(0); CLIENTS],
     };
-    (0..CLIENTS).for_each(|client| trial.plan(Span::from_millis(100), Event::Client { client, waits_for: 0 }));
+    (0..CLIENTS).for_each(|client| trial.plan(SimDuration::from_millis(100), Event::Client { client, waits_for: 0 }));
     trial.plan(SAVES_EVERY, Event::Save);
     let result = trial.live(plan.calm, settings.raft.election_timeout.1 * PATIENCE);
     (trial.group.into_watch().1, result)
 }
 
 fn settings(plan: &Plan, mutant: Option<Mutant>) -> GroupSettings {
-    let mut draws = Draws::new(plan.settings);
-    let shortest = Span::from_millis(40 + draws.below(60) as u64);
+    let mut draws = RequestRng::new(plan.settings);
+    let shortest = SimDuration::from_millis(40 + draws.below(60) as u64);
     let check_quorum = draws.chance(0.5);
     // Clocks differ by a tenth at most, so two thirds of the time that followers wait are safe.
     let has_lease = check_quorum && draws.chance(0.5);
@@ -122,7 +122,7 @@ fn settings(plan: &Plan, mutant: Option<Mutant>) -> GroupSettings {
         voters: plan.voters,
         raft: Settings {
             // Close together, two often stand at the same time.
-            election_timeout: (shortest, shortest + [Span::from_millis(30), shortest][draws.below(2)]),
+            election_timeout: (shortest, shortest + [SimDuration::from_millis(30), shortest][draws.below(2)]),
             heartbeat: shortest / 4,
             pre_vote: draws.chance(0.5),
             check_quorum,
@@ -135,25 +135,25 @@ fn settings(plan: &Plan, mutant: Option<Mutant>) -> GroupSettings {
             trailing: draws.below(20) as u64,
             mutant,
         },
-        delay: delay(Span::from_micros(delay_max), [0.0, 0.05, 0.2][draws.below(3)]),
+        delay: delay(SimDuration::from_micros(delay_max), [0.0, 0.05, 0.2][draws.below(3)]),
         loss: [0.0, 0.01, 0.1][draws.below(3)],
         duplicates: [0.0, 0.05][draws.below(2)],
         ordered: draws.chance(0.5),
-        write: Distribution::Constant(Span::from_micros(draws.below(2) as u64 * 50)),
-        sync: Distribution::Uniform { low: Span::from_micros(50), high: Span::from_micros(sync_max) },
+        write: Distribution::Constant(SimDuration::from_micros(draws.below(2) as u64 * 50)),
+        sync: Distribution::Uniform { low: SimDuration::from_micros(50), high: SimDuration::from_micros(sync_max) },
         sync_candidate: None,
         rests: draws.chance(0.5),
     }
 }
 
 /// Most messages take up to `usual`; of those that are `late`, each may arrive in another reign.
-fn delay(usual: Span, late: f64) -> Distribution {
-    let uniform = |high| Distribution::Uniform { low: Span::from_micros(50), high };
-    Distribution::Mixture(vec![(1.0 - late, uniform(usual)), (late, uniform(Span::from_millis(400)))])
+fn delay(usual: SimDuration, late: f64) -> Distribution {
+    let uniform = |high| Distribution::Uniform { low: SimDuration::from_micros(50), high };
+    Distribution::Mixture(vec![(1.0 - late, uniform(usual)), (late, uniform(SimDuration::from_millis(400)))])
 }
 
 impl<W: Watch> Trial<W> {
-    fn live(&mut self, calm: Time, patience: Span) -> Result<usize, Violation> {
+    fn live(&mut self, calm: Time, patience: SimDuration) -> Result<usize, Violation> {
         self.run_until(calm)?;
         self.mend();
         self.run_until(calm + patience / 2)?;
@@ -168,12 +168,12 @@ impl<W: Watch> Trial<W> {
         self.check_histories()
     }
 
-    fn plan(&mut self, within: Span, event: Event) {
+    fn plan(&mut self, within: SimDuration, event: Event) {
         let after = within.scale(self.draws.unit());
         self.after(after, event);
     }
 
-    fn after(&mut self, span: Span, event: Event) {
+    fn after(&mut self, span: SimDuration, event: Event) {
         self.stamp += 1;
         self.agenda.insert((self.group.now() + span, self.stamp), event);
     }
@@ -200,7 +200,7 @@ impl<W: Watch> Trial<W> {
                 self.handle(event);
             } else if next == strike {
                 let strike = self.strikes.pop_front().expect("it was there");
-                let mut draws = Draws::new(strike.number);
+                let mut draws = RequestRng::new(strike.number);
                 self.suffer(strike, self.somebody(&mut draws), &mut draws);
             }
         }
@@ -227,7 +227,7 @@ impl<W: Watch> Trial<W> {
         if std::mem::replace(&mut self.terms.0, term) < term
             && let Some(mut draws) = self.take(Fault::Ambush)
         {
-            self.after(Span::from_millis(5).scale(draws.unit()), Event::Ambush(draws));
+            self.after(SimDuration::from_millis(5).scale(draws.unit()), Event::Ambush(draws));
         }
         if let Some(leader) = self.group.leader()
             && self.group.member(leader).term() > self.terms.1
@@ -236,19 +236,19 @@ impl<W: Watch> Trial<W> {
             self.terms.1 = self.group.member(leader).term();
             let others = Members::first(self.group.hosts().len()).without(leader);
             self.group.cut(leader, others.iter().filter(|_| draws.chance(0.7)).collect());
-            let reign = Span::from_millis([5, 20, 80][draws.below(3)]).scale(draws.unit());
+            let reign = SimDuration::from_millis([5, 20, 80][draws.below(3)]).scale(draws.unit());
             self.after(reign, Event::Overthrow(leader, draws));
         }
     }
 
     /// The chance of the first fault of this kind that waits, which then waits no longer.
-    fn take(&mut self, fault: Fault) -> Option<Draws> {
+    fn take(&mut self, fault: Fault) -> Option<RequestRng> {
         let first = self.waiting.iter().position(|strike| strike.fault == fault)?;
-        Some(Draws::new(self.waiting.remove(first).number))
+        Some(RequestRng::new(self.waiting.remove(first).number))
     }
 
     /// A leader dies, or nobody hears it any more.
-    fn overthrow(&mut self, id: MemberId, draws: &mut Draws) {
+    fn overthrow(&mut self, id: MemberId, draws: &mut RequestRng) {
         if draws.chance(0.8) {
             self.group.heal();
         }
@@ -273,7 +273,7 @@ impl<W: Watch> Trial<W> {
             }
             Output::ReadRefused(number) | Output::Refused(number, _) => {
                 if let Some(Open { client, .. }) = self.open.remove(&number) {
-                    self.plan(Span::from_millis(20), Event::Client { client, waits_for: 0 });
+                    self.plan(SimDuration::from_millis(20), Event::Client { client, waits_for: 0 });
                 }
             }
             _ => {}
@@ -332,13 +332,13 @@ impl<W: Watch> Trial<W> {
             true => self.group.step(at, Input::Propose(&[number])),
             false => self.group.step(at, Input::Read(number)),
         }
-        let at = self.group.now() + Span::from_millis(150);
+        let at = self.group.now() + SimDuration::from_millis(150);
         self.agenda.insert((at, number), Event::Client { client, waits_for: number });
     }
 
     /// How long clients rest at most. Once the group is whole, a few operations show that it serves.
-    fn pause(&self) -> Span {
-        Span::from_millis(if self.is_calm { 100 } else { 10 })
+    fn pause(&self) -> SimDuration {
+        SimDuration::from_millis(if self.is_calm { 100 } else { 10 })
     }
 
     fn anybody(&mut self) -> MemberId {
@@ -346,20 +346,20 @@ impl<W: Watch> Trial<W> {
     }
 
     /// Somebody for whom trouble tells: often the leader.
-    fn somebody(&self, draws: &mut Draws) -> MemberId {
+    fn somebody(&self, draws: &mut RequestRng) -> MemberId {
         let anybody = MemberId(draws.below(self.group.hosts().len()) as u8);
         draws.chance(0.4).then(|| self.group.leader()).flatten().unwrap_or(anybody)
     }
 
-    fn crash(&mut self, id: MemberId, draws: &mut Draws) {
+    fn crash(&mut self, id: MemberId, draws: &mut RequestRng) {
         let torn = Loss::Torn(draws.below(4) as u32);
         self.group.crash(id, [Loss::Process, Loss::Power, torn][draws.below(3)]);
-        self.after(Span::from_millis([10, 200][draws.below(2)]).scale(draws.unit()), Event::Restart(id));
+        self.after(SimDuration::from_millis([10, 200][draws.below(2)]).scale(draws.unit()), Event::Restart(id));
     }
 
-    fn suffer(&mut self, strike: Strike, id: MemberId, draws: &mut Draws) {
+    fn suffer(&mut self, strike: Strike, id: MemberId, draws: &mut RequestRng) {
         let all = Members::first(self.group.hosts().len());
-        let some = |draws: &mut Draws| all.iter().filter(|_| draws.chance(0.5)).collect::<Members>();
+        let some = |draws: &mut RequestRng| all.iter().filter(|_| draws.chance(0.5)).collect::<Members>();
         match strike.fault {
             Fault::Ambush | Fault::ShortReign => self.waiting.push(strike),
             Fault::Crash => self.crash(id, draws),
@@ -415,7 +415,7 @@ impl<W: Watch> Trial<W> {
         self.is_calm = true;
         self.waiting.clear();
         self.group.heal();
-        self.group.set_links(&delay(Span::from_millis(2), 0.0), 0.0, 0.0);
+        self.group.set_links(&delay(SimDuration::from_millis(2), 0.0), 0.0, 0.0);
         for id in Members::first(self.group.hosts().len()).iter() {
             self.group.start(id);
             self.group.slow_disk(id, 1.0);

@@ -76,7 +76,7 @@ impl World {
             ..call
         });
         requests.forks.entry(id).or_default().push(fork);
-        cx.tell(Fact::Forked { call: id, fork });
+        cx.emit(Fact::Forked { call: id, fork });
         self.agenda.push_back(Due::Admit(fork, layer + 1));
     }
 

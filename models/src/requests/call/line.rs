@@ -1,7 +1,7 @@
 //! The line that a proxy keeps in front of servers who are full.
 
 use sim_core::sim::Cx;
-use sim_core::{Span, Ticket, Time};
+use sim_core::{EventHandle, SimDuration, Time};
 
 use super::{Blame, CallRecord, Origin};
 use crate::balance::{BackendId, Settled};
@@ -18,7 +18,7 @@ pub(crate) struct Queued {
     /// The only one that will do, if any will not.
     waits_for: Option<BackendId>,
     until: Time,
-    gives_up: Ticket,
+    gives_up: EventHandle,
 }
 
 impl World {
@@ -78,7 +78,7 @@ impl World {
         self.requests.called_off.remove(&(call, attempt));
         if let Some((replica, picked)) = self.requests.abandoned.remove(&(call, attempt)) {
             let from = self.servers[replica].settings.place.region;
-            let settled = Settled { outcome: Outcome::Cancelled, latency: Span::ZERO, from };
+            let settled = Settled { outcome: Outcome::Cancelled, latency: SimDuration::ZERO, from };
             self.servers.pool_of(replica).settle(now, picked, settled);
             self.agenda.push_back(Due::ServeLine(replica));
         }
@@ -122,9 +122,9 @@ impl World {
         cx.cancel(queued.gives_up);
         let call = &mut calls[queued.call];
         (call.sent, call.in_line, call.picked) = (cx.now, false, Some(picked));
-        cx.tell(Fact::Sent { service: service_id, call: queued.call });
+        cx.emit(Fact::Sent { service: service_id, call: queued.call });
         self.requests.note_going_on(cx.now, queued.call);
-        self.set_out(cx, queued.call, replica);
+        self.dispatch(cx, queued.call, replica);
         // There may be room for more, as after a start.
         self.agenda.push_back(Due::ServeLine(replica));
     }

@@ -4,7 +4,7 @@ use sim_core::sim::Cx;
 
 use super::{Blame, CallRecord, Origin};
 use crate::balance::BackendId;
-use crate::component::{Answers, Ask};
+use crate::component::{EligibleReplicas, RoutingQuery};
 use crate::ids::CallId;
 use crate::requests::plan::Asks;
 use crate::requests::setback::Repeat;
@@ -22,10 +22,9 @@ impl World {
         let asks_each = matches!(self.requests.plan().sites[site].asks, Asks::EachShard);
         let shard = asks_each.then_some(call.upstream / self.servers[service].subsets());
         let (shard, answers) = match self.servers[service].data {
-            Some(data) => {
-                self.ask_component(cx, data, |data, env| data.answers(env, &Ask { key, shard, endpoint, home }))
-            }
-            None => (0, Answers::Any),
+            Some(data) => self
+                .ask_component(cx, data, |data, env| data.answers(env, &RoutingQuery { key, shard, endpoint, home })),
+            None => (0, EligibleReplicas::Any),
         };
         let service = &mut self.servers[service];
         let call = &mut self.requests[id];
@@ -37,8 +36,8 @@ impl World {
             mirror = versions.mirror().map(|subset| 2 * shard + u16::from(subset));
         }
         let chosen = match answers {
-            Answers::Any => None,
-            Answers::AllBut(others) => {
+            EligibleReplicas::Any => None,
+            EligibleReplicas::AllBut(others) => {
                 for backend in others.into_iter().map(|other| self.servers[other].backend) {
                     if !self.requests.tried.get(self.requests.calls[id].tried).contains(&backend) {
                         self.requests.tried.push(&mut self.requests.calls[id].tried, backend);
@@ -46,11 +45,11 @@ impl World {
                 }
                 None
             }
-            Answers::Only(replica) => {
+            EligibleReplicas::Only(replica) => {
                 self.requests[id].upstream = self.servers[replica].upstream;
                 Some(self.servers[replica].backend)
             }
-            Answers::Nobody => Some(BackendId::NOBODY),
+            EligibleReplicas::Nobody => Some(BackendId::NOBODY),
         };
         if let Some(upstream) = mirror {
             let copy = CallRecord {
@@ -65,7 +64,7 @@ impl World {
                 ..self.requests[id]
             };
             let copy = self.requests.begin(cx, || copy);
-            cx.tell(Fact::Repeated { site, by: Repeat::Shadow });
+            cx.emit(Fact::Repeated { site, by: Repeat::Shadow });
             self.agenda.push_back(Due::Mirror(copy));
         }
         chosen

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use sim_core::Time;
 use sim_core::sim::Cx;
 
-use super::{Kind, Part, Setback};
+use super::{DegradationCause, Kind, Part};
 use crate::ids::{CallId, ServiceId, SiteId, TaskId, WorkloadId};
 use crate::place::RegionId;
 use crate::requests::call::{CallRecord, Origin};
@@ -35,7 +35,7 @@ pub struct Holder {
     /// What.
     pub held: Held,
     /// What keeps it, other than its own work.
-    pub kept_by: Option<Setback>,
+    pub kept_by: Option<DegradationCause>,
     /// For whose customers.
     pub workload: Option<WorkloadId>,
     /// Whether its caller has given up, or one further up.
@@ -59,7 +59,7 @@ impl World {
         for ((site, setback), count) in std::mem::take(&mut self.requests.failures) {
             let holder =
                 Holder { held: Held::Failure(site), kept_by: Some(setback), workload: None, is_in_vain: false };
-            cx.tell(Fact::Holding { holder, count });
+            cx.emit(Fact::Holding { holder, count });
         }
         let requests = &mut self.requests;
         let slots = requests.tasks.capacity().max(requests.calls.capacity()) as u64;
@@ -71,9 +71,9 @@ impl World {
         if !std::mem::take(&mut requests.is_troubled) && !requests.calls.iter().any(is_overdue) {
             return;
         }
-        self.holders(cx.now).into_iter().for_each(|(holder, count)| cx.tell(Fact::Holding { holder, count }));
+        self.holders(cx.now).into_iter().for_each(|(holder, count)| cx.emit(Fact::Holding { holder, count }));
         for service in self.servers.services().ids() {
-            self.lines(service).into_iter().for_each(|lines| cx.tell(Fact::Lined { service, lines }));
+            self.lines(service).into_iter().for_each(|lines| cx.emit(Fact::Lined { service, lines }));
         }
     }
 
@@ -116,12 +116,14 @@ impl World {
     }
 
     /// What keeps a task that waits for no call.
-    fn kept_by(&self, id: TaskId) -> Option<Setback> {
+    fn kept_by(&self, id: TaskId) -> Option<DegradationCause> {
         let of = self.requests.tasks[id].replica;
         let replica = &self.servers[of];
         match self.requests.at_door(id) {
             _ if replica.is_paused() => Some(self.setback_on(of, Kind::Paused)),
-            Some(component) => Some(Setback { at: Part::Component(component), ..self.setback_on(of, Kind::Wait) }),
+            Some(component) => {
+                Some(DegradationCause { at: Part::Component(component), ..self.setback_on(of, Kind::Wait) })
+            }
             None => replica.is_slow().then(|| self.setback_on(of, Kind::SlowServer)),
         }
     }

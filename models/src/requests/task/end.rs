@@ -1,11 +1,11 @@
 //! How tasks end: with an answer that sets out for its caller, or with their server.
 
-use sim_core::Span;
+use sim_core::SimDuration;
 use sim_core::sim::Cx;
 
 use super::{ON_THE_WAY, TaskRecord};
 use crate::chaos::Message;
-use crate::component::Program;
+use crate::component::ProcessEvent;
 use crate::ids::{ReplicaId, TaskId};
 use crate::kubernetes::incident::Cause;
 use crate::outcome::Outcome;
@@ -21,11 +21,11 @@ impl World {
         match self.servers[of].pod {
             Some(pod) => self.crash(cx, pod, Cause::OutOfMemory),
             None => {
-                self.tell_components(cx, of, Program::Ended);
+                self.tell_components(cx, of, ProcessEvent::Ended);
                 self.drop_tasks(cx, of, Some(Outcome::Reset));
                 self.cut_clients(cx, of, false);
                 // It is there again at once.
-                self.tell_components(cx, of, Program::Listens);
+                self.tell_components(cx, of, ProcessEvent::Listens);
             }
         }
     }
@@ -100,7 +100,7 @@ impl World {
             Transit::Instant => self.reply(cx, call, attempt, outcome),
             Transit::Fixed(lane) => _ = cx.after_lane(lane, reply),
             Transit::Drawn => match self.network.delay(route, &mut draws) {
-                Some(Span::ZERO) => self.reply(cx, call, attempt, outcome),
+                Some(SimDuration::ZERO) => self.reply(cx, call, attempt, outcome),
                 Some(delay) => {
                     cx.after(delay, reply);
                     self.note_transit(call, route, delay);

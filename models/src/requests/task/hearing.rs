@@ -1,7 +1,7 @@
 //! What a task hears of the calls that it has made, and when that is enough: all must succeed, or some; most must say the same; or one
 //! answers after the other, until there is one that will do.
 
-use sim_core::{Draw, Draws};
+use sim_core::{Draw, RequestRng};
 
 use super::TaskRecord;
 use crate::ids::SiteId;
@@ -13,7 +13,7 @@ const DOUBT: u64 = 1 << 39;
 
 /// What a task has of its present calls.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Hearing {
+pub(super) struct JoinState {
     /// Calls under way, and how many of them must still succeed.
     pub(super) pending: u16,
     pub(super) needed: u16,
@@ -33,10 +33,10 @@ pub(super) enum Heard {
     Nothing,
 }
 
-impl Hearing {
+impl JoinState {
     /// So many calls are made at once, of which so many must succeed.
-    pub(super) fn of(pending: u16, needed: u16) -> Hearing {
-        Hearing { pending, needed, ..Hearing::default() }
+    pub(super) fn of(pending: u16, needed: u16) -> JoinState {
+        JoinState { pending, needed, ..JoinState::default() }
     }
 }
 
@@ -85,7 +85,7 @@ impl TaskRecord {
         if outcome == Outcome::Degraded {
             self.lower(outcome);
         }
-        let Hearing { pending, needed, lead, .. } = self.hearing;
+        let JoinState { pending, needed, lead, .. } = self.hearing;
         if needed > 0 && pending > 0 {
             return Heard::TooLittle;
         }
@@ -117,7 +117,7 @@ impl TaskRecord {
     }
 
     /// The chance that decides what an answer is taken for, by which of its endpoint's calls has brought it.
-    fn doubt(&self, call: u32) -> Draws {
+    fn doubt(&self, call: u32) -> RequestRng {
         self.seed.branch(DOUBT | u64::from(call))
     }
 }

@@ -4,7 +4,7 @@
 //! request costs. Here they are looked up once. Whatever is not plain goes the long way from there on: events, facts,
 //! draws and their order are the same.
 
-use sim_core::Span;
+use sim_core::SimDuration;
 use sim_core::sim::Cx;
 
 use super::TaskRecord;
@@ -17,9 +17,9 @@ use crate::requests::setback::Kind;
 use crate::world::{Due, Event, Fact, Transit, World};
 
 impl World {
-    /// A call of a customer begins around which all policies have [habits](crate::policy::Habit).
+    /// A call of a customer begins around which all policies have [habits](crate::policy::FastPathHint).
     #[inline]
-    pub(crate) fn ask_plainly(&mut self, cx: &mut Cx<'_, World>, id: CallId) {
+    pub(crate) fn dispatch_fast_path(&mut self, cx: &mut Cx<'_, World>, id: CallId) {
         self.requests.pass_habits(cx, id, self.requests.calls[id].site);
         let World { requests, servers, .. } = self;
         let call = &mut requests.calls[id];
@@ -35,16 +35,16 @@ impl World {
             service.unserved += 1;
             return self.settle(cx, id, Outcome::NoBackend);
         };
-        cx.tell(Fact::Sent { service: site.service, call: id });
+        cx.emit(Fact::Sent { service: site.service, call: id });
         (call.picked, call.attempts, call.in_flight) = (Some(picked), 1, true);
         let replica = upstream.replicas[picked.backend.index()];
-        self.set_out(cx, id, replica);
+        self.dispatch(cx, id, replica);
     }
 
     /// A task has reached its replica: if that has a free worker and the task begins with work, it is at it.
     /// False if something else is to be seen to.
     #[inline(always)]
-    pub(super) fn begin_plainly(&mut self, cx: &mut Cx<'_, World>, id: TaskId) -> bool {
+    pub(super) fn start_fast_path(&mut self, cx: &mut Cx<'_, World>, id: TaskId) -> bool {
         let World { requests, servers, .. } = self;
         let task = &mut requests.tasks[id];
         let (replica, service) = servers.with_service(task.replica);
@@ -61,15 +61,15 @@ impl World {
         service.levels.busy.rise(cx.now);
         service.levels.working.rise(cx.now);
         let (service, replica) = (replica.service, task.replica);
-        cx.tell(Fact::Started { service, replica, call: task.call, waited: Span::ZERO });
+        cx.emit(Fact::Started { service, replica, call: task.call, waited: SimDuration::ZERO });
         cx.after(work, Event::Step(id));
-        self.note_longer(id, Kind::Contention, Span::ZERO, crowd);
+        self.note_longer(id, Kind::Contention, SimDuration::ZERO, crowd);
         true
     }
 
     /// A task's work is done: if that was its last step, its answer sets out. False if something else is to be seen to.
     #[inline(always)]
-    pub(super) fn end_plainly(&mut self, cx: &mut Cx<'_, World>, id: TaskId) -> bool {
+    pub(super) fn finish_fast_path(&mut self, cx: &mut Cx<'_, World>, id: TaskId) -> bool {
         let World { requests, servers, transits, chaos, .. } = self;
         let &TaskRecord { call, attempt, replica: of, route, at, quality, .. } = &requests.tasks[id];
         let (replica, service) = servers.with_service(of);
@@ -89,7 +89,7 @@ impl World {
                 Transit::Fixed(lane) => _ = cx.after_lane(lane, Event::Reply { call, attempt, outcome: Outcome::Ok }),
                 // What arrives at once is awaited still.
                 _ => {
-                    if !self.settle_plainly(cx, call) {
+                    if !self.settle_fast_path(cx, call) {
                         self.reply(cx, call, attempt, Outcome::Ok);
                     }
                 }
@@ -106,7 +106,7 @@ impl World {
     /// A call has its good answer: if its policies have habits and no release looks on, it is over. False if somebody
     /// has to be asked.
     #[inline]
-    pub(crate) fn settle_plainly(&mut self, cx: &mut Cx<'_, World>, id: CallId) -> bool {
+    pub(crate) fn settle_fast_path(&mut self, cx: &mut Cx<'_, World>, id: CallId) -> bool {
         let World { requests, servers, chaos, agenda, .. } = self;
         let call = &requests.calls[id];
         let site = &requests.plan.sites[call.site];
@@ -126,7 +126,7 @@ impl World {
             service.upstreams[usize::from(call.upstream)].pool.settle(cx.now, picked, settled);
         }
         let (service, endpoint, number) = (site.service, site.target, call.seed.number());
-        cx.tell(Fact::Returned {
+        cx.emit(Fact::Returned {
             site: call.site,
             service,
             endpoint,

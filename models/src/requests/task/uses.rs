@@ -3,9 +3,9 @@
 use sim_core::Time;
 use sim_core::sim::Cx;
 
-use super::hearing::Hearing;
+use super::hearing::JoinState;
 use super::{ENDPOINT, TaskRecord};
-use crate::component::{Answer, User};
+use crate::component::{AccessContext, Admission};
 use crate::ids::{CallId, ComponentId, ReplicaId, TaskId};
 use crate::network::Route;
 use crate::outcome::Outcome;
@@ -13,7 +13,7 @@ use crate::place::RegionId;
 use crate::requests::Requests;
 use crate::requests::call::Origin;
 use crate::requests::plan::{Op, Position};
-use crate::requests::setback::{Kind, Meets};
+use crate::requests::setback::{Kind, WaitOrFailure};
 use crate::world::{Due, World};
 
 /// Keeps the chance of a task's uses of components apart from that of its calls.
@@ -23,10 +23,10 @@ const USES: u64 = 1 << 32;
 const NOBODY: u64 = 0;
 
 impl TaskRecord {
-    fn user(&self, id: TaskId, enter: Position, op: &Op) -> (ComponentId, User) {
+    fn user(&self, id: TaskId, enter: Position, op: &Op) -> (ComponentId, AccessContext) {
         let &Op::Enter { component, does, before } = op else { unreachable!("a use begins where one enters") };
         let seed = self.seed.branch(USES | u64::from(before));
-        let user = User {
+        let user = AccessContext {
             task: id,
             does,
             replica: self.replica,
@@ -43,7 +43,7 @@ impl TaskRecord {
     }
 
     /// One that does the steps inside of a use once more, and answers nobody.
-    fn errand(user: &User, at: RegionId, route: Route, now: Time) -> TaskRecord {
+    fn errand(user: &AccessContext, at: RegionId, route: Route, now: Time) -> TaskRecord {
         TaskRecord {
             call: CallId::from_word(NOBODY),
             attempt: 0,
@@ -51,7 +51,7 @@ impl TaskRecord {
             route,
             // Behind the entrance and the door.
             at: user.enter + 2,
-            hearing: Hearing::default(),
+            hearing: JoinState::default(),
             working: false,
             in_line: false,
             quality: Outcome::Ok,
@@ -92,15 +92,15 @@ impl Requests {
     }
 
     /// A task that has come to a component is where the answer sends it: inside, behind, or still at the door.
-    pub(crate) fn leave_door(&mut self, id: TaskId, answer: Answer) {
+    pub(crate) fn leave_door(&mut self, id: TaskId, answer: Admission) {
         let task = &mut self.tasks[id];
-        let Op::Door { behind } = self.plan.ops[task.at as usize] else {
+        let Op::AwaitAdmission { behind } = self.plan.ops[task.at as usize] else {
             unreachable!("who is told to go on waits at a door")
         };
         match answer {
-            Answer::GoIn => task.at += 1,
-            Answer::PassOver | Answer::Fail(_) => task.at = behind,
-            Answer::Wait => {}
+            Admission::GoIn => task.at += 1,
+            Admission::PassOver | Admission::Fail(_) => task.at = behind,
+            Admission::Wait => {}
         }
     }
 
@@ -139,7 +139,7 @@ impl Requests {
     }
 
     /// A task begins that does the steps inside of this use, on the replica where they were to be done.
-    pub(crate) fn begin_errand(&mut self, user: &User, at: RegionId, route: Route, now: Time) -> TaskId {
+    pub(crate) fn begin_errand(&mut self, user: &AccessContext, at: RegionId, route: Route, now: Time) -> TaskId {
         self.tasks.insert_with(|| TaskRecord::errand(user, at, route, now))
     }
 }
@@ -153,9 +153,9 @@ impl World {
         let answer = self.ask_component(cx, component, |component, env| component.enter(env, &user));
         self.requests.leave_door(id, answer);
         match answer {
-            Answer::Wait => self.note(id, Meets::Wait(Kind::Wait, cx.now), Some(component)),
-            Answer::Fail(_) => self.note(id, Meets::Failure(Kind::Rejected), Some(component)),
-            Answer::GoIn | Answer::PassOver => {}
+            Admission::Wait => self.note(id, WaitOrFailure::Wait(Kind::Wait, cx.now), Some(component)),
+            Admission::Fail(_) => self.note(id, WaitOrFailure::Failure(Kind::Rejected), Some(component)),
+            Admission::GoIn | Admission::PassOver => {}
         }
         self.follow(cx, id, answer)
     }
@@ -180,12 +180,12 @@ impl World {
         while let Some(enter) = self.requests.innermost(id) {
             let task = &mut self.requests.tasks[id];
             let (component, user) = task.user(id, enter, &self.requests.plan.ops[enter as usize]);
-            let Op::Door { behind } = self.requests.plan.ops[enter as usize + 1] else {
+            let Op::AwaitAdmission { behind } = self.requests.plan.ops[enter as usize + 1] else {
                 unreachable!("behind an entrance is a door")
             };
             task.at = behind;
             // What it has heard of its calls is over with the step that made them.
-            task.hearing = Hearing::default();
+            task.hearing = JoinState::default();
             let has_answer = self.ask_component(cx, component, |component, env| component.fail(env, &user, outcome));
             if has_answer {
                 self.requests.lower(id, Outcome::Degraded);
@@ -196,15 +196,15 @@ impl World {
     }
 
     /// A task has a component's answer. False if it does not go on now.
-    fn follow(&mut self, cx: &mut Cx<'_, World>, id: TaskId, answer: Answer) -> bool {
-        if let Answer::Fail(outcome) = answer {
+    fn follow(&mut self, cx: &mut Cx<'_, World>, id: TaskId, answer: Admission) -> bool {
+        if let Admission::Fail(outcome) = answer {
             self.finish_task(cx, id, outcome);
         }
-        matches!(answer, Answer::GoIn | Answer::PassOver)
+        matches!(answer, Admission::GoIn | Admission::PassOver)
     }
 
     /// A task that waited for a component goes on, unless it has ended.
-    pub(crate) fn resume_task(&mut self, cx: &mut Cx<'_, World>, id: TaskId, answer: Answer) {
+    pub(crate) fn resume_task(&mut self, cx: &mut Cx<'_, World>, id: TaskId, answer: Admission) {
         let Some(task) = self.requests.tasks.get(id) else { return };
         let of = task.replica;
         if self.servers[of].condition.is_some() && self.servers.keep_for_later(of, Due::Resume(id, answer)) {

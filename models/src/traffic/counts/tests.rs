@@ -3,16 +3,16 @@ use sim_core::Seed;
 
 use super::*;
 
-const INTERVAL: Span = Span::from_millis(10);
+const INTERVAL: SimDuration = SimDuration::from_millis(10);
 
-fn surroundings(counts: &[u64]) -> Surroundings {
-    let mut surroundings = Surroundings::default();
+fn surroundings(counts: &[u64]) -> BuildContext {
+    let mut surroundings = BuildContext::default();
     let trace = CountTrace { interval: INTERVAL, counts: counts.to_vec() };
     surroundings.traces.insert_counts("log.csv", "requests", trace);
     surroundings
 }
 
-fn settings(scale: f64, from: Span) -> Counts {
+fn settings(scale: f64, from: SimDuration) -> Counts {
     Counts { file: "log.csv".to_owned(), column: "requests".to_owned(), scale: Ratio::new(scale), from }
 }
 
@@ -55,14 +55,14 @@ fn counts() -> impl Strategy<Value = Vec<u64>> {
 proptest! {
     #[test]
     fn every_interval_gets_exactly_its_count_in_order(counts in counts(), seed: u64) {
-        let arrivals = arrivals(&settings(1.0, Span::ZERO), &counts, seed);
+        let arrivals = arrivals(&settings(1.0, SimDuration::ZERO), &counts, seed);
         prop_assert!(arrivals.is_sorted());
         prop_assert_eq!(binned(&arrivals, counts.len()), counts);
     }
 
     #[test]
     fn scaling_keeps_every_running_total(counts in counts(), scale in 0.0..3.0_f64) {
-        let bins = binned(&arrivals(&settings(scale, Span::ZERO), &counts, 1), counts.len());
+        let bins = binned(&arrivals(&settings(scale, SimDuration::ZERO), &counts, 1), counts.len());
         let (mut total, mut recorded) = (0, 0);
         for (bin, count) in bins.into_iter().zip(counts) {
             total += bin;
@@ -103,7 +103,7 @@ proptest! {
     #[test]
     fn beginning_in_the_middle_leaves_out_what_came_before(counts in counts(), seed: u64, share in 0.0..1.0_f64) {
         let from = (INTERVAL * counts.len() as u64).scale(share);
-        let whole = arrivals(&settings(1.0, Span::ZERO), &counts, seed);
+        let whole = arrivals(&settings(1.0, SimDuration::ZERO), &counts, seed);
         let part = arrivals(&settings(1.0, from), &counts, seed);
         let intervals = |times: &[u64], from: u64| -> usize {
             let next = (from / INTERVAL.as_nanos() + 1) * INTERVAL.as_nanos();
@@ -129,7 +129,7 @@ fn arrivals_within_an_interval_follow_its_density() {
     let runs = 400;
     let mut cells = vec![0.0; CELLS * counts.len()];
     for seed in 0..runs {
-        for time in arrivals(&settings(1.0, Span::ZERO), &counts, seed) {
+        for time in arrivals(&settings(1.0, SimDuration::ZERO), &counts, seed) {
             cells[(time as usize * CELLS) / INTERVAL.as_nanos() as usize] += 1.0;
         }
     }
@@ -156,7 +156,8 @@ fn arrivals_within_an_interval_are_independent() {
     let (mut sum, mut squares) = (0.0, 0.0);
     for seed in 0..runs {
         let half = INTERVAL.as_nanos() / 2;
-        let early = arrivals(&settings(1.0, Span::ZERO), &[20], seed).iter().filter(|&&time| time < half).count();
+        let early =
+            arrivals(&settings(1.0, SimDuration::ZERO), &[20], seed).iter().filter(|&&time| time < half).count();
         sum += early as f64;
         squares += (early * early) as f64;
     }
@@ -169,7 +170,7 @@ fn arrivals_within_an_interval_are_independent() {
 #[test]
 fn a_beginning_after_the_end_is_refused() {
     let surroundings = surroundings(&[1, 2]);
-    assert_eq!(settings(1.0, Span::from_millis(19)).check(&surroundings), Ok(()));
-    let wrong = settings(1.0, Span::from_millis(20)).check(&surroundings).unwrap_err();
+    assert_eq!(settings(1.0, SimDuration::from_millis(19)).check(&surroundings), Ok(()));
+    let wrong = settings(1.0, SimDuration::from_millis(20)).check(&surroundings).unwrap_err();
     assert_eq!(wrong, "from: \"log.csv\" is only 20ms long");
 }

@@ -5,10 +5,10 @@ use std::ops::Range;
 use language::layout::Caller;
 use language::schema::{Step, walk};
 use models::component::ComponentId;
-use models::council::CouncilId;
+use models::council::ConsensusGroupId;
 use models::incident::{self, Affected};
 use models::reading;
-use models::requests::setback::{Held, Holder, Kind, Part, Setback};
+use models::requests::setback::{DegradationCause, Held, Holder, Kind, Part};
 use models::requests::workload::WorkloadId;
 use models::service::{Discipline, ServiceId};
 use models::world::Gauge;
@@ -46,7 +46,7 @@ pub(super) fn tell_once(chain: &mut [Cause]) {
 
 impl Inquiry<'_> {
     /// What is wrong, in words.
-    pub(super) fn claim(&self, setback: &Setback) -> String {
+    pub(super) fn claim(&self, setback: &DegradationCause) -> String {
         let (at, caller) = (place(self.layout, setback), caller(self.layout, setback));
         let is_full =
             matches!(setback.at, Part::Service(of) if is_overload(setback.kind) && self.overloaded(of).is_some());
@@ -182,7 +182,7 @@ impl Inquiry<'_> {
     }
 
     /// Whether a service is full that would be so at the speed that it had before, too.
-    pub(super) fn is_full_anyway(&self, setback: &Setback) -> bool {
+    pub(super) fn is_full_anyway(&self, setback: &DegradationCause) -> bool {
         let Part::Service(id) = setback.at else { return false };
         let anyway = |steps| {
             self.ms_each(id, Gauge::Busy, &steps) <= CHANGED * self.before(|steps| self.ms_each(id, Gauge::Busy, steps))
@@ -193,7 +193,7 @@ impl Inquiry<'_> {
 
     /// What takes most of a request's time may always have done so. Then the cause is likely what takes longer than it did: of the
     /// services on the way whose time has grown by much, one that calls no other such.
-    pub(super) fn grown(&self, root: &Setback, reached: &[bool]) -> Option<(ServiceId, Cause)> {
+    pub(super) fn grown(&self, root: &DegradationCause, reached: &[bool]) -> Option<(ServiceId, Cause)> {
         let rise = |id: ServiceId| {
             let each = |steps: &Range<usize>| self.ms_each(id, Gauge::Busy, steps);
             self.time_each(id, &self.during).map_or(0.0, |_| each(&self.during) - self.before(each))
@@ -262,7 +262,7 @@ impl Inquiry<'_> {
         let incidents: Vec<String> =
             incidents.map(|(cause, count)| format!("{} ({count})", cause.label().replace('_', " "))).collect();
         let ended = (!incidents.is_empty()).then(|| Evidence::Seen(format!("pods ended: {}", incidents.join(", "))));
-        [fewer.or(short), ended, self.leaderless(CouncilId::ControlPlane)].into_iter().flatten().collect()
+        [fewer.or(short), ended, self.leaderless(ConsensusGroupId::ControlPlane)].into_iter().flatten().collect()
     }
 
     /// What was wrong with a service's pods in these steps, and how often; the most frequent first.
@@ -277,13 +277,13 @@ impl Inquiry<'_> {
     }
 
     /// For how much of the trouble nobody led these members, if that is much.
-    fn leaderless(&self, of: CouncilId) -> Option<Evidence> {
+    fn leaderless(&self, of: ConsensusGroupId) -> Option<Evidence> {
         let log = &self.measure.cluster.leaders.get(&of)?.log.0;
         let (from, to) = (self.time(self.during.start), self.time(self.during.end));
         let at = |index: usize| log.get(index).map_or(to, |(at, _)| at.as_secs_f64().clamp(from, to));
         let without: f64 =
             (0..log.len()).filter(|index| log[*index].1.is_none()).map(|index| at(index + 1) - at(index)).sum();
-        let whose = if of == CouncilId::ControlPlane { "the control plane" } else { "it" };
+        let whose = if of == ConsensusGroupId::ControlPlane { "the control plane" } else { "it" };
         let share = without / (to - from);
         (share >= LIKELY).then(|| Evidence::Share { share, of: format!("of the time {whose} has no leader") })
     }
@@ -294,7 +294,7 @@ impl Inquiry<'_> {
         let meters =
             meters.filter(|meter| !matches!(meter.reading.kind, reading::Kind::Count(_) | reading::Kind::Loss(_)));
         let worse = meters.filter_map(|meter| self.of_reading(meter)).take(READINGS);
-        self.leaderless(CouncilId::Component(id)).into_iter().chain(worse).collect()
+        self.leaderless(ConsensusGroupId::Component(id)).into_iter().chain(worse).collect()
     }
 
     fn of_reading(&self, meter: &ReadingMeter) -> Option<Evidence> {
@@ -309,7 +309,7 @@ impl Inquiry<'_> {
     }
 
     /// For whom a part works, where that is not who suffers, and whom it waits for that is as fast as ever.
-    fn of_holders(&self, setback: &Setback, suffering: Option<WorkloadId>) -> Vec<Evidence> {
+    fn of_holders(&self, setback: &DegradationCause, suffering: Option<WorkloadId>) -> Vec<Evidence> {
         let holders = || self.holders(Held::Place(setback.at));
         let all: f64 = holders().map(|(_, count)| count).sum();
         let whom = |holder: &Holder| match holder.workload {
@@ -332,7 +332,7 @@ impl Inquiry<'_> {
     }
 
     /// The component that spares a service calls, if it does so less than before. Only likely: a miss is no failure, and is not followed.
-    pub(super) fn cold_cache(&self, root: &Setback) -> Option<Cause> {
+    pub(super) fn cold_cache(&self, root: &DegradationCause) -> Option<Cause> {
         let Part::Service(of) = root.at else { return None };
         let scenario = self.layout.scenario;
         let mut in_front = Vec::new();

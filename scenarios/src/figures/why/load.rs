@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use language::layout::Caller;
 use models::incident::Cause;
-use models::requests::setback::{Kind, Part, Repeat, Setback};
+use models::requests::setback::{DegradationCause, Kind, Part, Repeat};
 use models::service::ServiceId;
 use models::world::Gauge;
 use sim_core::Time;
@@ -167,7 +167,7 @@ impl Inquiry<'_> {
     }
 
     /// Whether a trouble with this root went on when all that could have begun it was over.
-    pub(super) fn metastable(&self, root: &Setback) -> Option<Metastable> {
+    pub(super) fn metastable(&self, root: &DegradationCause) -> Option<Metastable> {
         match (subject(root).0, root.at) {
             (Kind::Queue, Part::Service(of)) => self.fed_by_retries(of).or_else(|| self.outlasting(of)),
             (Kind::NoBackend, Part::Service(of)) => self.outlasting(of),

@@ -122,7 +122,7 @@ pub fn inflation(bounds: &[f64], aim: Aim) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rng::Draws;
+    use crate::rng::RequestRng;
     use crate::ziggurat::normal;
 
     #[test]
@@ -138,7 +138,7 @@ mod tests {
 
     #[test]
     fn looking_at_any_time_fools_nobody() {
-        let mut draws = Draws::new(3);
+        let mut draws = RequestRng::new(3);
         let fooled = |_: &u32| {
             let mut sum = 0.0;
             (1..=500).any(|count| {

@@ -12,7 +12,7 @@ mod values;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use sim_core::Span;
+use sim_core::SimDuration;
 use sim_core::units::{Rate, Ratio};
 
 use super::*;
@@ -21,7 +21,7 @@ use super::*;
 #[serde(deny_unknown_fields)]
 struct Scenario {
     name: String,
-    duration: Span,
+    duration: SimDuration,
     #[serde(default)]
     services: BTreeMap<String, Service>,
     #[serde(default)]
@@ -86,14 +86,14 @@ enum Step {
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 enum Duration {
-    Constant(Span),
-    LogNormal { mean: Span, cv: f64 },
+    Constant(SimDuration),
+    LogNormal { mean: SimDuration, cv: f64 },
 }
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 enum Policy {
-    Timeout(Span),
+    Timeout(SimDuration),
     Retry(Retry),
 }
 
@@ -116,7 +116,7 @@ struct Workload {
 #[serde(deny_unknown_fields)]
 enum Profile {
     Constant(Rate),
-    Steps(Vec<(Span, Rate)>),
+    Steps(Vec<(SimDuration, Rate)>),
 }
 
 const GOOD: &str = r#"// A shop and its stock.

@@ -27,14 +27,14 @@ fn overrides_change_and_add_values() {
     assert_eq!(shop.balancer, Some(Balancer::PowerOfChoices(PowerOfChoices { choices: 3 })));
     assert_eq!(stock.balancer, Some(Balancer::LeastConnections(LeastConnections { weighted: true })));
     assert_eq!(stock.speed, Some(0.5));
-    let mean = Span::from_millis(1_500);
+    let mean = SimDuration::from_millis(1_500);
     assert_eq!(shop.endpoints["buy"][0], Step::Work(Duration::LogNormal { mean, cv: 0.8 }));
     assert_eq!(stock.autoscaler, Some(Autoscaler::Hpa { min: 1, max: 9, cpu: Ratio::new(0.7) }));
     assert_eq!(scenario.workloads["crowd"].rate, Profile::Constant(Rate::per_second(5000.0)));
     assert_eq!(scenario.workloads["bots"].from.as_deref(), Some("europe"));
     assert_eq!(scenario.workloads["a=b"].to, "shop/buy");
-    assert_eq!(stock.endpoints["reserve"][2], Step::Work(Duration::Constant(Span::from_millis(9))));
-    assert_eq!(scenario.duration, Span::from_secs(5400));
+    assert_eq!(stock.endpoints["reserve"][2], Step::Work(Duration::Constant(SimDuration::from_millis(9))));
+    assert_eq!(scenario.duration, SimDuration::from_secs(5400));
     assert_eq!(scenario.name, "The \"big\" day");
 }
 

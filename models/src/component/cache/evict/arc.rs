@@ -8,7 +8,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Comes, Entries, EntryId, Evict, List, Settings};
+use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings};
 
 /// `Lru` for what was asked for once, and for the others; what returns decides how much room each has.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -35,7 +35,7 @@ struct Adaptive {
 
 impl Adaptive {
     /// The paper's REPLACE: the last of the list that is longer than it should be, whose key is remembered.
-    fn replace(&self, entries: &mut Entries, comes: &Comes) {
+    fn replace(&self, entries: &mut Entries, comes: &IncomingEntry) {
         let once = entries.size_of_list(ONCE) as f64;
         let is_long = once > self.once_room || (once == self.once_room && comes.ghost == Some(OFTEN_GONE));
         let (list, gone) = if (once > 0.0 && is_long) || entries.back(OFTEN).is_none() {
@@ -63,7 +63,7 @@ impl Evict for Adaptive {
         };
     }
 
-    fn evict(&mut self, entries: &mut Entries, comes: &Comes) {
+    fn evict(&mut self, entries: &mut Entries, comes: &IncomingEntry) {
         let room = entries.capacity();
         let once = entries.size_of_list(ONCE) + entries.size_of_list(ONCE_GONE);
         let often = entries.size_of_list(OFTEN) + entries.size_of_list(OFTEN_GONE);
@@ -80,7 +80,7 @@ impl Evict for Adaptive {
         self.replace(entries, comes);
     }
 
-    fn admit(&mut self, entries: &mut Entries, comes: &Comes) -> EntryId {
+    fn admit(&mut self, entries: &mut Entries, comes: &IncomingEntry) -> EntryId {
         entries.add(comes, if comes.ghost.is_some() { OFTEN } else { ONCE })
     }
 }

@@ -5,7 +5,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Comes, Entries, Evict, List, Settings};
+use super::{Entries, Evict, IncomingEntry, List, Settings};
 
 /// The one that came first.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -22,7 +22,7 @@ impl Settings for Fifo {
 struct ByArrival;
 
 impl Evict for ByArrival {
-    fn evict(&mut self, entries: &mut Entries, _: &Comes) {
+    fn evict(&mut self, entries: &mut Entries, _: &IncomingEntry) {
         entries.drop_back(List::ONLY);
     }
 }

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Comes, Entries, EntryId, Evict, List, Settings};
+use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings};
 
 /// The one that was asked for least often since it came.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -65,14 +65,14 @@ impl Evict for ByCount {
         self.count(id, more);
     }
 
-    fn evict(&mut self, entries: &mut Entries, _: &Comes) {
+    fn evict(&mut self, entries: &mut Entries, _: &IncomingEntry) {
         if let Some(id) = entries.front(List::ONLY) {
             self.lose(entries, id);
             entries.drop(id);
         }
     }
 
-    fn admit(&mut self, entries: &mut Entries, comes: &Comes) -> EntryId {
+    fn admit(&mut self, entries: &mut Entries, comes: &IncomingEntry) -> EntryId {
         let id = entries.add(comes, List::ONLY);
         if let Some(last) = self.last.get(&1) {
             entries.put_behind(id, *last);

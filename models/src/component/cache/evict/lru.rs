@@ -6,7 +6,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Comes, Entries, EntryId, Evict, List, Settings};
+use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings};
 
 /// The one that has not been asked for longest.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -27,7 +27,7 @@ impl Evict for ByUse {
         entries.put(id, List::ONLY);
     }
 
-    fn evict(&mut self, entries: &mut Entries, _: &Comes) {
+    fn evict(&mut self, entries: &mut Entries, _: &IncomingEntry) {
         entries.drop_back(List::ONLY);
     }
 }

@@ -79,10 +79,10 @@ pub trait Evict: DynClone {
     fn returns(&mut self, _entries: &Entries, _ghost: EntryId) {}
 
     /// Somebody has to go for what comes: [drop](Entries::drop) an entry, or [put](Entries::put) it among the ghosts.
-    fn evict(&mut self, entries: &mut Entries, comes: &Comes);
+    fn evict(&mut self, entries: &mut Entries, comes: &IncomingEntry);
 
     /// There is room for what comes: [add](Entries::add) it.
-    fn admit(&mut self, entries: &mut Entries, comes: &Comes) -> EntryId {
+    fn admit(&mut self, entries: &mut Entries, comes: &IncomingEntry) -> EntryId {
         entries.add(comes, List::ONLY)
     }
 
@@ -94,7 +94,7 @@ dyn_clone::clone_trait_object!(Evict);
 
 /// What comes into a cache.
 #[derive(Clone, Copy, Debug)]
-pub struct Comes {
+pub struct IncomingEntry {
     /// Its key.
     pub key: u64,
     /// How much room it takes.

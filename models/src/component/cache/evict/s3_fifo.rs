@@ -9,7 +9,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Ratio;
 
-use super::{Comes, Entries, EntryId, Evict, List, Settings, part};
+use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings, part};
 use crate::support::refuse::refuse;
 
 /// What is new passes through a small queue first; most of it is never asked for again and soon gone.
@@ -87,13 +87,13 @@ impl Evict for Queues {
         entries.set_note(id, (entries.note(id) + 1).min(COUNT_MAX));
     }
 
-    fn evict(&mut self, entries: &mut Entries, _: &Comes) {
+    fn evict(&mut self, entries: &mut Entries, _: &IncomingEntry) {
         if entries.size_of_list(MAIN) > self.main || !self.evict_small(entries) {
             Queues::evict_main(entries);
         }
     }
 
-    fn admit(&mut self, entries: &mut Entries, comes: &Comes) -> EntryId {
+    fn admit(&mut self, entries: &mut Entries, comes: &IncomingEntry) -> EntryId {
         entries.add(comes, if comes.ghost.is_some() { MAIN } else { SMALL })
     }
 }

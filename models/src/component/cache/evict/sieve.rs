@@ -8,7 +8,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Comes, Entries, EntryId, Evict, List, Settings};
+use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings};
 
 /// As `Fifo`, but a hand goes round that takes the first that was not asked for since it came by.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -32,7 +32,7 @@ impl Evict for Hand {
         entries.set_note(id, 1);
     }
 
-    fn evict(&mut self, entries: &mut Entries, _: &Comes) {
+    fn evict(&mut self, entries: &mut Entries, _: &IncomingEntry) {
         while let Some(id) = self.at.or(entries.back(List::ONLY)) {
             self.at = entries.ahead(id);
             if entries.note(id) == 0 {

@@ -9,7 +9,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Comes, Entries, EntryId, Evict, List, Settings};
+use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings};
 use crate::support::refuse::refuse;
 
 /// `Lru` in steps: each time an entry is found it rises by one.
@@ -95,13 +95,13 @@ impl Evict for Segments {
         self.push_down(entries, next);
     }
 
-    fn evict(&mut self, entries: &mut Entries, _: &Comes) {
+    fn evict(&mut self, entries: &mut Entries, _: &IncomingEntry) {
         if let Some(last) = self.last(entries) {
             entries.drop(last);
         }
     }
 
-    fn admit(&mut self, entries: &mut Entries, comes: &Comes) -> EntryId {
+    fn admit(&mut self, entries: &mut Entries, comes: &IncomingEntry) -> EntryId {
         entries.add(comes, self.entrance(entries, comes.size))
     }
 }

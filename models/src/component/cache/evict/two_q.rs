@@ -9,7 +9,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Ratio;
 
-use super::{Comes, Entries, EntryId, Evict, List, Settings, part};
+use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings, part};
 use crate::support::refuse::refuse;
 
 /// What is new has a queue of its own, and joins the others if it is asked for after it has left that.
@@ -58,7 +58,7 @@ impl Evict for Queues {
         }
     }
 
-    fn evict(&mut self, entries: &mut Entries, _: &Comes) {
+    fn evict(&mut self, entries: &mut Entries, _: &IncomingEntry) {
         let from_new = entries.size_of_list(NEW) > self.incoming || entries.back(MAIN).is_none();
         match entries.back(NEW) {
             Some(last) if from_new => entries.remember(last, LEFT, self.remembered),
@@ -66,7 +66,7 @@ impl Evict for Queues {
         }
     }
 
-    fn admit(&mut self, entries: &mut Entries, comes: &Comes) -> EntryId {
+    fn admit(&mut self, entries: &mut Entries, comes: &IncomingEntry) -> EntryId {
         entries.add(comes, if comes.ghost.is_some() { MAIN } else { NEW })
     }
 }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::Ratio;
 
 use super::slru::Segments;
-use super::{Comes, Entries, EntryId, Evict, List, Settings, part};
+use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings, part};
 use crate::support::refuse::refuse;
 
 /// What is new gets in only if it was asked for more often than what would have to go.
@@ -65,7 +65,7 @@ impl Evict for Tiny {
         self.sketch.age();
     }
 
-    fn evict(&mut self, entries: &mut Entries, comes: &Comes) {
+    fn evict(&mut self, entries: &mut Entries, comes: &IncomingEntry) {
         while let Some(new) = entries.back(WINDOW) {
             let (key, size) = (entries.key(new), entries.size(new));
             let has_room = self.segments.held(entries) + size <= self.main;
@@ -85,7 +85,7 @@ impl Evict for Tiny {
         self.segments.evict(entries, comes);
     }
 
-    fn admit(&mut self, entries: &mut Entries, comes: &Comes) -> EntryId {
+    fn admit(&mut self, entries: &mut Entries, comes: &IncomingEntry) -> EntryId {
         self.sketch.count(comes.key);
         entries.add(comes, WINDOW)
     }

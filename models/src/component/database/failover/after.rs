@@ -5,14 +5,14 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draws, Span, Time};
+use sim_core::{RequestRng, SimDuration, Time};
 
 use super::{Promote, Settings, Verdict, View};
 
 /// Promotes the copy that lacks least after this span; written `After("1min")`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
-pub struct After(pub Span);
+pub struct After(pub SimDuration);
 
 impl Settings for After {
     fn build(&self) -> Box<dyn Promote> {
@@ -21,7 +21,7 @@ impl Settings for After {
 }
 
 impl Promote for After {
-    fn look(&mut self, now: Time, view: &View<'_>, _draws: &mut Draws) -> Verdict {
+    fn look(&mut self, now: Time, view: &View<'_>, _draws: &mut RequestRng) -> Verdict {
         let at = view.lost_since + self.0;
         if now < at {
             return Verdict::Again(at);
@@ -39,7 +39,7 @@ mod tests {
 
     #[test]
     fn the_copy_that_lacks_least_is_promoted_when_it_is_time() {
-        let mut failover = After(Span::from_secs(60)).build();
+        let mut failover = After(SimDuration::from_secs(60)).build();
         let mut look = |secs, lacking: &[u64]| {
             let copies = lacking.iter().zip(0..);
             let copies: Vec<Candidate> = copies
@@ -47,9 +47,9 @@ mod tests {
                 .collect();
             let view =
                 View { lost_since: Time::ZERO, copies: &copies, all: copies.len() + 1, masters_reached: 0, masters: 1 };
-            failover.look(Time::ZERO + Span::from_secs(secs), &view, &mut Draws::new(0))
+            failover.look(Time::ZERO + SimDuration::from_secs(secs), &view, &mut RequestRng::new(0))
         };
-        assert_eq!(look(0, &[4, 2, 2]), Verdict::Again(Time::ZERO + Span::from_secs(60)));
+        assert_eq!(look(0, &[4, 2, 2]), Verdict::Again(Time::ZERO + SimDuration::from_secs(60)));
         assert_eq!(look(60, &[]), Verdict::Again(Time::MAX));
         assert_eq!(look(75, &[4, 2, 2]), Verdict::Promote(CopyId(1)));
     }

@@ -14,7 +14,7 @@
 
 use std::collections::BTreeSet;
 
-use sim_core::{Draw, Draws, Span};
+use sim_core::{Draw, RequestRng, SimDuration};
 
 /// A node looks at the others ten times a second, and a little later than that, as it has other things to do. All times
 /// here are in microseconds.
@@ -57,7 +57,13 @@ struct Bus {
 
 /// From the death of a master until somebody declares it failed, where so many others are up, a majority of masters
 /// among them.
-pub(super) fn until_failed(timeout: Span, masters: usize, majority: usize, replicas: usize, draws: &mut Draws) -> Span {
+pub(super) fn until_failed(
+    timeout: SimDuration,
+    masters: usize,
+    majority: usize,
+    replicas: usize,
+    draws: &mut RequestRng,
+) -> SimDuration {
     let all = masters + replicas;
     let shrunk = |count: usize| if all > NODES_MAX { (count * NODES_MAX).div_ceil(all) } else { count };
     let count = 1 + shrunk(masters) + shrunk(replicas);
@@ -79,7 +85,7 @@ pub(super) fn until_failed(timeout: Span, masters: usize, majority: usize, repli
         let (now, id, tick) = ticks.pop_first().expect("after each tick there is another");
         ticks.insert((now + TICK, id, tick + 1));
         if bus.tick(now, id, tick % TICKS_A_PING == 0, draws) {
-            return Span::from_micros(now - death);
+            return SimDuration::from_micros(now - death);
         }
     }
 }
@@ -93,7 +99,7 @@ fn is_longer(from: u64, to: u64, span: u64) -> bool {
 
 impl Bus {
     /// What a node does ten times a second; whether somebody declares the dead one failed.
-    fn tick(&mut self, now: u64, id: usize, pings_one: bool, draws: &mut Draws) -> bool {
+    fn tick(&mut self, now: u64, id: usize, pings_one: bool, draws: &mut RequestRng) -> bool {
         if id == DEAD && now >= self.death {
             return false;
         }
@@ -117,7 +123,7 @@ impl Bus {
     }
 
     /// One pings another, which answers if it can.
-    fn ping(&mut self, now: u64, id: usize, other: usize, draws: &mut Draws) -> bool {
+    fn ping(&mut self, now: u64, id: usize, other: usize, draws: &mut RequestRng) -> bool {
         if other == DEAD && now >= self.death {
             self.nodes[id].waits_since = Some(now);
             return false;
@@ -127,7 +133,7 @@ impl Bus {
     }
 
     /// One tells another of a few nodes, and of the one that it suspects; whether the other then declares that failed.
-    fn tell(&mut self, from: usize, to: usize, draws: &mut Draws) -> bool {
+    fn tell(&mut self, from: usize, to: usize, draws: &mut RequestRng) -> bool {
         let count = self.nodes.len();
         let suspects = self.nodes[from].suspects;
         for _ in 0..TOLD_OF.max(count / 10) {

@@ -5,7 +5,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draws, Time};
+use sim_core::{RequestRng, Time};
 
 use super::{Promote, Settings, Verdict, View};
 
@@ -28,7 +28,7 @@ impl Settings for Lease {
 struct UpToOthers;
 
 impl Promote for UpToOthers {
-    fn look(&mut self, _: Time, _: &View<'_>, _: &mut Draws) -> Verdict {
+    fn look(&mut self, _: Time, _: &View<'_>, _: &mut RequestRng) -> Verdict {
         Verdict::Never
     }
 }

@@ -3,7 +3,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draws, Time};
+use sim_core::{RequestRng, Time};
 
 use super::{Promote, Settings, Verdict, View};
 
@@ -19,7 +19,7 @@ impl Settings for Manual {
 }
 
 impl Promote for Manual {
-    fn look(&mut self, _now: Time, _view: &View<'_>, _draws: &mut Draws) -> Verdict {
+    fn look(&mut self, _now: Time, _view: &View<'_>, _draws: &mut RequestRng) -> Verdict {
         Verdict::Never
     }
 }

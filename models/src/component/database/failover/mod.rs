@@ -14,7 +14,7 @@ mod raft;
 mod redis_cluster;
 
 use dyn_clone::DynClone;
-use sim_core::{Draws, Time, strategies};
+use sim_core::{RequestRng, Time, strategies};
 
 pub use after::After;
 pub use lease::Lease;
@@ -70,7 +70,7 @@ pub trait Settings {
 pub trait Promote: DynClone {
     /// Looks at how things stand: when the leader is lost, at the time that it asked for, and whenever something has
     /// changed.
-    fn look(&mut self, now: Time, view: &View<'_>, draws: &mut Draws) -> Verdict;
+    fn look(&mut self, now: Time, view: &View<'_>, draws: &mut RequestRng) -> Verdict;
 
     /// Whether by now all other shards refuse requests too, until somebody leads this one.
     fn stops_all(&self, _now: Time) -> bool {

@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, Draws, Seed, Span, Time};
+use sim_core::{Draw, RequestRng, Seed, SimDuration, Time};
 
 use super::{Promote, Settings, Verdict, View};
 use crate::raft::Loss;
@@ -21,10 +21,10 @@ use crate::support::refuse::refuse;
 pub struct Raft(pub crate::raft::Settings);
 
 /// For how long a group has had its leader when it loses it.
-const AGE: Span = Span::from_secs(600);
+const AGE: SimDuration = SimDuration::from_secs(600);
 
 /// A leader that tells more often than this that it still leads does little else.
-const HEARTBEAT_MIN: Span = Span::from_millis(10);
+const HEARTBEAT_MIN: SimDuration = SimDuration::from_millis(10);
 
 /// More members hardly take longer. Two that elect both have to be there, as two of three have.
 const MEMBERS: RangeInclusive<usize> = 3..=9;
@@ -56,12 +56,12 @@ struct Election {
 
 impl Election {
     /// How long a group is without a leader that has lost one of so many members.
-    fn takes(&self, members: usize, draws: &mut Draws) -> Span {
+    fn takes(&self, members: usize, draws: &mut RequestRng) -> SimDuration {
         let members = members.clamp(*MEMBERS.start(), *MEMBERS.end());
         let settings = GroupSettings { members, voters: members, raft: self.raft, ..GroupSettings::default() };
         let mut group = Group::new(&settings, Seed::new(draws.next_u64()), ());
         group.run_until(Time::ZERO + AGE);
-        let Some(leader) = group.leader() else { return Span::ZERO };
+        let Some(leader) = group.leader() else { return SimDuration::ZERO };
         let since = group.now();
         group.crash(leader, Loss::Power);
         group.run_while(|group| group.leader().is_none());
@@ -70,7 +70,7 @@ impl Election {
 }
 
 impl Promote for Election {
-    fn look(&mut self, now: Time, view: &View<'_>, draws: &mut Draws) -> Verdict {
+    fn look(&mut self, now: Time, view: &View<'_>, draws: &mut RequestRng) -> Verdict {
         let electable = || view.copies.iter().filter(|copy| 2 * copy.reaches > view.all);
         if electable().next().is_none() {
             self.ends = None;
@@ -105,13 +105,16 @@ mod tests {
         let look = |failover: &mut dyn Promote, now: Time, missing: &[u64]| {
             let copies: Vec<Candidate> = missing.iter().zip(1..).map(|copy| candidate(missing, copy)).collect();
             let view = View { lost_since: Time::ZERO, copies: &copies, all: 3, masters_reached: 0, masters: 1 };
-            failover.look(now, &view, &mut Draws::new(7))
+            failover.look(now, &view, &mut RequestRng::new(7))
         };
         let mut failover = Raft::default().build();
         assert_eq!(look(&mut *failover, Time::ZERO, &[0]), Verdict::Again(Time::MAX));
         let Verdict::Again(ends) = look(&mut *failover, Time::ZERO, &[3, 0]) else { panic!("an election takes time") };
         // etcd's members wait for one to two seconds.
-        assert!((Time::ZERO + Span::from_millis(900)..Time::ZERO + Span::from_secs(6)).contains(&ends), "{ends:?}");
+        assert!(
+            (Time::ZERO + SimDuration::from_millis(900)..Time::ZERO + SimDuration::from_secs(6)).contains(&ends),
+            "{ends:?}"
+        );
         assert_eq!(look(&mut *failover, ends, &[3, 0]), Verdict::Promote(CopyId(2)));
     }
 }

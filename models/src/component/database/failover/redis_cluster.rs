@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, Draws, Span, Time};
+use sim_core::{Draw, RequestRng, SimDuration, Time};
 
 use super::bus::until_failed;
 use super::{Promote, Settings, Verdict, View};
@@ -31,7 +31,7 @@ use crate::component::database::CopyId;
 pub struct RedisCluster {
     /// How long a node may not answer before it is suspected, from 100ms to 10min. Default 15s.
     #[serde(default = "node_timeout")]
-    pub node_timeout: Span,
+    pub node_timeout: SimDuration,
     /// A replica may have been without its master for 10s and one node timeout more than so many, or else does not take
     /// over; 0 is without limit. Default 10.
     #[serde(default = "replica_validity_factor")]
@@ -41,8 +41,8 @@ pub struct RedisCluster {
     pub require_full_coverage: bool,
 }
 
-fn node_timeout() -> Span {
-    Span::from_secs(15)
+fn node_timeout() -> SimDuration {
+    SimDuration::from_secs(15)
 }
 
 fn replica_validity_factor() -> u32 {
@@ -56,19 +56,21 @@ fn yes() -> bool {
 /// Milliseconds from one look of a replica at its master to the next.
 const TICK: u64 = 100;
 /// How often a master tells its replicas that it is there, `repl-ping-replica-period`.
-const REPLICA_PING: Span = Span::from_secs(10);
+const REPLICA_PING: SimDuration = SimDuration::from_secs(10);
 /// Time for everybody to hear that the master has failed; as much again is left to chance.
 const SPREAD: u64 = 500;
 /// What a replica waits for each one that has more, in milliseconds.
 const RANK: u64 = 1000;
 /// The shortest time in which votes are waited for.
-const BALLOT_MIN: Span = Span::from_secs(2);
+const BALLOT_MIN: SimDuration = SimDuration::from_secs(2);
 
 impl Settings for RedisCluster {
     fn check(&self) -> Result<(), String> {
         match self.node_timeout {
-            short if short < Span::from_millis(TICK) => Err("node_timeout: nodes ping only every 100ms".to_owned()),
-            long if long > Span::from_secs(600) => Err("node_timeout: at most 10min".to_owned()),
+            short if short < SimDuration::from_millis(TICK) => {
+                Err("node_timeout: nodes ping only every 100ms".to_owned())
+            }
+            long if long > SimDuration::from_secs(600) => Err("node_timeout: at most 10min".to_owned()),
             _ => Ok(()),
         }
     }
@@ -94,7 +96,7 @@ struct Election {
 }
 
 impl Promote for Election {
-    fn look(&mut self, now: Time, view: &View<'_>, draws: &mut Draws) -> Verdict {
+    fn look(&mut self, now: Time, view: &View<'_>, draws: &mut RequestRng) -> Verdict {
         let RedisCluster { node_timeout, replica_validity_factor: factor, .. } = self.settings;
         let majority = view.masters / 2 + 1;
         if now < self.fails_at {
@@ -110,7 +112,8 @@ impl Promote for Election {
                 return Verdict::Again(self.fails_at);
             }
         }
-        let age_max = if factor == 0 { Span::MAX } else { REPLICA_PING + node_timeout.scale(f64::from(factor) + 1.0) };
+        let age_max =
+            if factor == 0 { SimDuration::MAX } else { REPLICA_PING + node_timeout.scale(f64::from(factor) + 1.0) };
         if now.since(view.lost_since) > age_max {
             return Verdict::Never;
         }
@@ -141,11 +144,11 @@ impl Promote for Election {
 }
 
 /// How long a replica waits before it asks for votes, given what each replica lacks.
-fn wait(id: CopyId, missing: &BTreeMap<CopyId, u64>, draws: &mut Draws) -> Span {
+fn wait(id: CopyId, missing: &BTreeMap<CopyId, u64>, draws: &mut RequestRng) -> SimDuration {
     let rank = missing.values().filter(|other| **other < missing[&id]).count() as u64;
     let delay = SPREAD + draws.below(SPREAD as usize) as u64 + RANK * rank;
     // It begins to wait at one of its ticks, and asks at another.
-    Span::from_millis(draws.below(TICK as usize) as u64 + delay.next_multiple_of(TICK))
+    SimDuration::from_millis(draws.below(TICK as usize) as u64 + delay.next_multiple_of(TICK))
 }
 
 #[cfg(test)]
@@ -161,12 +164,12 @@ mod tests {
     /// What becomes of a shard of three that lost its leader, and how many seconds later.
     fn play(settings: RedisCluster, masters: usize, stands: &[Stands]) -> (Verdict, f64) {
         let mut election = settings.build();
-        let mut draws = Draws::new(1);
+        let mut draws = RequestRng::new(1);
         let mut now = LOST;
         loop {
             let (_, masters_reached, missing) = *stands
                 .iter()
-                .rfind(|(from, ..)| now >= LOST + Span::from_secs_f64(*from))
+                .rfind(|(from, ..)| now >= LOST + SimDuration::from_secs_f64(*from))
                 .expect("the first is from 0 on");
             let copies = missing.iter().zip(0..);
             let copies = copies.map(|(missing_writes, id)| Candidate {
@@ -180,7 +183,7 @@ mod tests {
                 &View { lost_since: LOST, copies: &copies, all: copies.len() + 1, masters_reached, masters },
                 &mut draws,
             );
-            let changes = stands.iter().map(|(from, ..)| LOST + Span::from_secs_f64(*from)).find(|at| *at > now);
+            let changes = stands.iter().map(|(from, ..)| LOST + SimDuration::from_secs_f64(*from)).find(|at| *at > now);
             now = match (verdict, changes) {
                 (Verdict::Again(at), Some(change)) => at.min(change),
                 (Verdict::Again(at), None) if at < Time::MAX => at,

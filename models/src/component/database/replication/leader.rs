@@ -1,7 +1,7 @@
 //! One copy leads: it takes all writes, and the others follow its log.
 //!
 //! What a failover costs depends on three things that are set apart from each other: what a write waits for, who leads next, and
-//! where reads go. [`Copies`] knows how far each copy is; this puts them on servers.
+//! where reads go. [`ShardReplicas`] knows how far each copy is; this puts them on servers.
 //!
 //! Left out: a former leader that nobody has fenced off, and that goes on to take writes from those who still reach it. Here they fail, as
 //! with a leader that steps down.
@@ -9,17 +9,17 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::strategy::Lever;
-use sim_core::{Draws, Span, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{RequestRng, SimDuration, Time};
 
 use super::super::CopyId;
-use super::super::copies::{Commit, Copies, Following, State, Synchronous};
+use super::super::copies::{Commit, Following, ShardReplicas, State, Synchronous};
 use super::super::failover::{After, Candidate, Failover, Promote, Verdict, View};
 use super::super::members::Members;
 use super::{Ended, Read, Replicate, Serving, Settings, Write};
 use crate::component::database::restore::{OF_BACKUPS, and_of_backups};
 use crate::component::database::{COMMON, OF_ROWS};
-use crate::component::{Answers, Deed, Env, Kind, Reading, User};
+use crate::component::{AccessContext, EligibleReplicas, Env, Kind, Reading, SideEffect};
 use crate::outcome::Outcome;
 use crate::support::refuse::refuse;
 
@@ -34,9 +34,9 @@ pub struct Leader {
     /// How long a write waits for them at most; then the leader goes on alone until they have caught up, as MySQL's does after 10s.
     /// Default for ever.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub patience: Option<Span>,
+    pub patience: Option<SimDuration>,
     /// How long a copy takes to apply a write; it applies one after the other. Default 50us.
-    pub apply: Span,
+    pub apply: SimDuration,
     /// Who answers reads. Default Leader.
     pub reads: Reads,
     /// Who leads when the leader is gone. Default After("30s").
@@ -49,9 +49,9 @@ impl Default for Leader {
             synchronous: Synchronous::default(),
             commit: Commit::default(),
             patience: None,
-            apply: Span::from_micros(50),
+            apply: SimDuration::from_micros(50),
             reads: Reads::default(),
-            failover: Failover::After(After(Span::from_secs(30))),
+            failover: Failover::After(After(SimDuration::from_secs(30))),
         }
     }
 }
@@ -65,7 +65,7 @@ pub enum Reads {
     /// Any copy, however far it is behind; the service's balancer chooses.
     Any,
     /// Any that is not further behind than this.
-    Within(Span),
+    Within(SimDuration),
 }
 
 const LAG: u8 = (COMMON.len() + OF_ROWS.len()) as u8;
@@ -96,21 +96,25 @@ impl Settings for Leader {
         self.failover.check().map_err(|wrong| format!("failover.{wrong}"))
     }
 
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         let mut levers = Vec::new();
         if self.reads == Reads::Leader {
-            levers.push(Lever::new("reads", "Any", "every copy answers reads"));
+            levers.push(CandidateChange::new("reads", "Any", "every copy answers reads"));
         } else {
             let apply = format!("\"{}\"", self.apply / 2);
-            levers.push(Lever::new("apply", apply, "copies that apply writes twice as fast"));
-            levers.push(Lever::new("reads", "Leader", "only the leader answers reads"));
+            levers.push(CandidateChange::new("apply", apply, "copies that apply writes twice as fast"));
+            levers.push(CandidateChange::new("reads", "Leader", "only the leader answers reads"));
         }
         if let Failover::After(After(wait)) = self.failover {
             let soon = wait / 3;
-            levers.push(Lever::new("failover", format!("After(\"{soon}\")"), format!("another leader after {soon}")));
+            levers.push(CandidateChange::new(
+                "failover",
+                format!("After(\"{soon}\")"),
+                format!("another leader after {soon}"),
+            ));
         }
         if self.synchronous == Synchronous::Nobody {
-            levers.push(Lever::new("synchronous", "Any(1)", "a write waits until one copy has it"));
+            levers.push(CandidateChange::new("synchronous", "Any(1)", "a write waits until one copy has it"));
         }
         levers
     }
@@ -135,10 +139,10 @@ impl Settings for Leader {
         self.failover.shards_min()
     }
 
-    fn build(&self, draws: Draws) -> Box<dyn Replicate> {
+    fn build(&self, draws: RequestRng) -> Box<dyn Replicate> {
         let Leader { synchronous, commit, patience, apply, .. } = *self;
         Box::new(Led {
-            copies: Copies::new(Following { commit, synchronous, patience, apply }),
+            copies: ShardReplicas::new(Following { commit, synchronous, patience, apply }),
             elects: self.failover.build(),
             settings: self.clone(),
             draws,
@@ -154,8 +158,8 @@ impl Settings for Leader {
 #[derive(Clone)]
 struct Led {
     settings: Leader,
-    draws: Draws,
-    copies: Copies,
+    draws: RequestRng,
+    copies: ShardReplicas,
     elects: Box<dyn Promote>,
     /// Since when the leader is gone, if it is.
     lost_since: Option<Time>,
@@ -190,7 +194,7 @@ impl Led {
             };
             let way = leader
                 .and_then(|leader| members.get(leader))
-                .map_or(Span::ZERO, |leader| env.travel(leader.place, member.place));
+                .map_or(SimDuration::ZERO, |leader| env.travel(leader.place, member.place));
             self.copies.place(id, way, env.slowness(member.replica));
             let lost = self.copies.set_state(env.now, id, state);
             self.tell_lost(env, lost);
@@ -211,10 +215,10 @@ impl Led {
 
     fn tell_lost(&self, env: &mut Env<'_, '_>, writes: u64) {
         if let Some(writer) = self.copies.first_lost().filter(|_| writes > 0) {
-            env.tell_effect(Deed::Lost, writer, None);
+            env.tell_effect(SideEffect::Lost, writer, None);
         }
         if writes > 0 {
-            env.tell(LOST, writes);
+            env.emit(LOST, writes);
         }
     }
 
@@ -288,28 +292,28 @@ impl Replicate for Led {
         }
     }
 
-    fn answers(&self, now: Time, members: &Members, writes: bool) -> Answers {
+    fn answers(&self, now: Time, members: &Members, writes: bool) -> EligibleReplicas {
         let leader = self.copies.leader().filter(|_| self.serves_from <= now).and_then(|leader| members.get(leader));
         let is_behind = |id: CopyId| match self.settings.reads {
             Reads::Within(most) => self.copies.lag(now, id) > most,
             _ => false,
         };
         if writes || self.settings.reads == Reads::Leader {
-            return leader.map_or(Answers::Nobody, |leader| Answers::Only(leader.replica));
+            return leader.map_or(EligibleReplicas::Nobody, |leader| EligibleReplicas::Only(leader.replica));
         }
         let unfit = members.iter().filter(|(id, _)| is_behind(*id) || !self.copies.is_whole(now, *id));
         let unfit: Vec<_> = unfit.map(|(_, member)| member.replica).collect();
-        if unfit.is_empty() { Answers::Any } else { Answers::AllBut(unfit) }
+        if unfit.is_empty() { EligibleReplicas::Any } else { EligibleReplicas::AllBut(unfit) }
     }
 
-    fn read(&mut self, env: &mut Env<'_, '_>, _: &Members, copy: CopyId, user: &User) -> Option<Read> {
+    fn read(&mut self, env: &mut Env<'_, '_>, _: &Members, copy: CopyId, user: &AccessContext) -> Option<Read> {
         if self.settings.reads != Reads::Leader {
-            env.tell(LAG, self.copies.lag(env.now, copy).as_nanos());
+            env.emit(LAG, self.copies.lag(env.now, copy).as_nanos());
         }
         Some(Read { at: env.now, missed: usize::from(self.copies.is_stale(env.now, copy, user.key)) })
     }
 
-    fn write(&mut self, env: &mut Env<'_, '_>, _: &Members, copy: CopyId, user: &User) -> Write {
+    fn write(&mut self, env: &mut Env<'_, '_>, _: &Members, copy: CopyId, user: &AccessContext) -> Write {
         if self.copies.leader() != Some(copy) || self.serves_from > env.now {
             // It only reads.
             return Write::Fails(Outcome::Error);
@@ -368,7 +372,7 @@ impl Replicate for Led {
         self.copies.next(now).into_iter().chain(self.looks_at).min()
     }
 
-    fn check_recovered(&self, now: Time, long: Span) {
+    fn check_recovered(&self, now: Time, long: SimDuration) {
         // Whose leader has lost its disk may wait for it for ever.
         if self.copies.leader().is_none() {
             return;

@@ -4,15 +4,15 @@ mod leader;
 mod quorum;
 
 use dyn_clone::DynClone;
-use sim_core::strategy::Lever;
-use sim_core::{Draws, Span, Time, strategies};
+use sim_core::strategy::CandidateChange;
+use sim_core::{RequestRng, SimDuration, Time, strategies};
 
 pub use leader::{Leader, Reads};
 pub use quorum::Quorum;
 
 use super::CopyId;
 use super::members::Members;
-use crate::component::{Answers, Env, Reading, User};
+use crate::component::{AccessContext, EligibleReplicas, Env, Reading};
 use crate::outcome::Outcome;
 
 strategies! {
@@ -31,7 +31,7 @@ pub trait Settings {
     fn check(&self) -> Result<(), String>;
 
     /// Changes worth trying.
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         Vec::new()
     }
 
@@ -59,7 +59,7 @@ pub trait Settings {
     }
 
     /// The running replication of one shard, with chance of its own.
-    fn build(&self, draws: Draws) -> Box<dyn Replicate>;
+    fn build(&self, draws: RequestRng) -> Box<dyn Replicate>;
 }
 
 /// The replication of one shard.
@@ -86,13 +86,13 @@ pub trait Replicate: DynClone {
     fn hand_over(&mut self, _env: &mut Env<'_, '_>, _members: &Members, _copy: CopyId) {}
 
     /// Who may answer.
-    fn answers(&self, now: Time, members: &Members, writes: bool) -> Answers;
+    fn answers(&self, now: Time, members: &Members, writes: bool) -> EligibleReplicas;
 
     /// A copy reads a key. `None` if it cannot.
-    fn read(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId, user: &User) -> Option<Read>;
+    fn read(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId, user: &AccessContext) -> Option<Read>;
 
     /// A copy writes a key.
-    fn write(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId, user: &User) -> Write;
+    fn write(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId, user: &AccessContext) -> Write;
 
     /// A transaction has written a key (`None`), or has ended, and was committed or not. Not asked of who has none.
     fn decide(&mut self, _key: u64, _is_committed: Option<bool>) {}
@@ -124,7 +124,7 @@ pub trait Replicate: DynClone {
     fn check(&self) {}
 
     /// Panics unless all copies know what was written this long ago; for tests.
-    fn check_recovered(&self, now: Time, long: Span);
+    fn check_recovered(&self, now: Time, long: SimDuration);
 }
 
 dyn_clone::clone_trait_object!(Replicate);

@@ -1,22 +1,22 @@
 //! No copy leads: any takes reads and writes, and answers when enough copies have.
 //!
 //! Copies in several regions can serve all of them so: who only asks copies of its own region answers fast, and the regions agree later.
-//! [`Spread`] knows who has which write; this puts them on servers.
+//! [`LeaderlessState`] knows who has which write; this puts them on servers.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::strategy::Lever;
-use sim_core::{Draws, Span, Time};
+use sim_core::strategy::CandidateChange;
+use sim_core::{RequestRng, SimDuration, Time};
 
 use super::super::CopyId;
 use super::super::members::Members;
 use super::super::merge::Conflicts;
-use super::super::spread::{Spread, Way};
+use super::super::spread::{LeaderlessState, Way};
 use super::{Read, Replicate, Settings, Write};
 use crate::component::database::COMMON;
 use crate::component::database::restore::{OF_BACKUPS, and_of_backups};
-use crate::component::{Answers, Env, Kind, Reading, User};
+use crate::component::{AccessContext, EligibleReplicas, Env, Kind, Reading};
 use crate::outcome::Outcome;
 use crate::support::refuse::refuse;
 
@@ -36,7 +36,12 @@ pub struct Quorum {
 
 impl Default for Quorum {
     fn default() -> Quorum {
-        Quorum { write: 2, read: 2, local: false, conflicts: Conflicts::LastWriterWins { clock_error: Span::ZERO } }
+        Quorum {
+            write: 2,
+            read: 2,
+            local: false,
+            conflicts: Conflicts::LastWriterWins { clock_error: SimDuration::ZERO },
+        }
     }
 }
 
@@ -64,8 +69,8 @@ impl Settings for Quorum {
         Ok(())
     }
 
-    fn levers(&self) -> Vec<Lever> {
-        let merged = || Lever::new("conflicts", "Merge", "conflicting writes merged");
+    fn levers(&self) -> Vec<CandidateChange> {
+        let merged = || CandidateChange::new("conflicts", "Merge", "conflicting writes merged");
         matches!(self.conflicts, Conflicts::LastWriterWins { .. }).then(merged).into_iter().collect()
     }
 
@@ -77,10 +82,10 @@ impl Settings for Quorum {
         (u32::from(self.write.max(self.read)), self.local)
     }
 
-    fn build(&self, draws: Draws) -> Box<dyn Replicate> {
+    fn build(&self, draws: RequestRng) -> Box<dyn Replicate> {
         Box::new(Leaderless {
             settings: *self,
-            spread: Spread::new(self.conflicts),
+            spread: LeaderlessState::new(self.conflicts),
             clocks: draws,
             away: Vec::new(),
             whole_at: Vec::new(),
@@ -91,9 +96,9 @@ impl Settings for Quorum {
 #[derive(Clone)]
 struct Leaderless {
     settings: Quorum,
-    spread: Spread,
+    spread: LeaderlessState,
     /// By how much the clocks of copies are wrong.
-    clocks: Draws,
+    clocks: RequestRng,
     /// Which copies somebody may have missed at the last look.
     away: Vec<bool>,
     /// When each copy has everything.
@@ -102,12 +107,12 @@ struct Leaderless {
 
 impl Leaderless {
     /// How long messages take between a copy and all others, itself included, as this request has it.
-    fn ways(&self, env: &Env<'_, '_>, members: &Members, copy: CopyId, user: &User) -> Vec<Way> {
+    fn ways(&self, env: &Env<'_, '_>, members: &Members, copy: CopyId, user: &AccessContext) -> Vec<Way> {
         let from = members.get(copy).map(|member| member.place);
         let way = |to: CopyId| {
             let (from, other) = (from?, members.get(to)?);
             if to == copy {
-                return Some((Span::ZERO, Span::ZERO));
+                return Some((SimDuration::ZERO, SimDuration::ZERO));
             }
             let mut draws = user.seed.branch(to.0.into());
             let is_reached = self.whole_at[to.index()] <= env.now && members.are_in_touch(env, copy, to);
@@ -118,11 +123,11 @@ impl Leaderless {
     }
 
     /// A copy is reached by all, after so long a way, and gets what it has missed.
-    fn rejoin(&mut self, env: &mut Env<'_, '_>, copy: CopyId, way: Span) {
+    fn rejoin(&mut self, env: &mut Env<'_, '_>, copy: CopyId, way: SimDuration) {
         let (took, lost) = self.spread.rejoin(env.now, copy.index(), way);
-        took.into_iter().for_each(|took| env.tell(CONVERGENCE, took.as_nanos()));
+        took.into_iter().for_each(|took| env.emit(CONVERGENCE, took.as_nanos()));
         if lost > 0 {
-            env.tell(LOST, lost);
+            env.emit(LOST, lost);
         }
     }
 
@@ -153,7 +158,7 @@ impl Replicate for Leaderless {
         self.whole_at[copy.index()] = Time::MAX;
         let lost = self.spread.leave(env.now, copy.index());
         if lost > 0 {
-            env.tell(LOST, lost);
+            env.emit(LOST, lost);
         }
     }
 
@@ -170,42 +175,42 @@ impl Replicate for Leaderless {
             let is_away = is_cut || !self.is_whole(env.now, id);
             if (std::mem::replace(&mut self.away[id.index()], is_away) || has_news) && !is_away {
                 let way = others().map(|(_, other)| env.travel(other.place, member.place)).min();
-                self.rejoin(env, id, way.unwrap_or(Span::ZERO));
+                self.rejoin(env, id, way.unwrap_or(SimDuration::ZERO));
             }
         }
     }
 
-    fn answers(&self, now: Time, members: &Members, _: bool) -> Answers {
+    fn answers(&self, now: Time, members: &Members, _: bool) -> EligibleReplicas {
         let unfit = members.iter().filter(|(id, _)| self.whole_at[id.index()] > now).map(|(_, member)| member.replica);
         let unfit: Vec<_> = unfit.collect();
-        if unfit.is_empty() { Answers::Any } else { Answers::AllBut(unfit) }
+        if unfit.is_empty() { EligibleReplicas::Any } else { EligibleReplicas::AllBut(unfit) }
     }
 
-    fn read(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId, user: &User) -> Option<Read> {
+    fn read(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId, user: &AccessContext) -> Option<Read> {
         let (ways, counts) = (self.ways(env, members, copy, user), self.counts(members, copy));
         let need = usize::from(self.settings.read);
         let (at, missed) = self.spread.read(env.now, user.key, &ways, |id| counts[id], need)?;
         Some(Read { at, missed })
     }
 
-    fn write(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId, user: &User) -> Write {
+    fn write(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId, user: &AccessContext) -> Write {
         let (ways, counts) = (self.ways(env, members, copy, user), self.counts(members, copy));
         let clock = self.settings.conflicts.clock(env.clock(user.replica), self.clocks.branch(copy.0.into()));
         let need = usize::from(self.settings.write);
         let written = self.spread.write((env.now, clock), user.key, copy.index(), &ways, |id| counts[id], need);
         if written.is_conflict {
-            env.tell(CONFLICTS, 1);
+            env.emit(CONFLICTS, 1);
         }
         if written.lost > 0 {
-            env.tell(LOST, written.lost);
+            env.emit(LOST, written.lost);
         }
         if let Some(everywhere) = written.everywhere {
-            env.tell(CONVERGENCE, everywhere.since(env.now).as_nanos());
+            env.emit(CONVERGENCE, everywhere.since(env.now).as_nanos());
         }
         written.at.map_or(Write::Fails(Outcome::Error), Write::At)
     }
 
-    fn check_recovered(&self, now: Time, long: Span) {
+    fn check_recovered(&self, now: Time, long: SimDuration) {
         self.spread.check_recovered(now, long);
     }
 }

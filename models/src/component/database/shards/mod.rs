@@ -19,7 +19,7 @@ mod whole;
 
 use dyn_clone::DynClone;
 use sim_core::rng::hash_words;
-use sim_core::{Bytes, Draws, Time, strategies};
+use sim_core::{Bytes, RequestRng, Time, strategies};
 
 pub use by_region::ByRegion;
 pub use modulo::Modulo;
@@ -82,7 +82,7 @@ pub struct Data {
     /// How many regions keep data.
     pub regions: u16,
     /// What rules draw from that look at samples.
-    pub draws: Draws,
+    pub draws: RequestRng,
 }
 
 /// More shards than this are a typing error.

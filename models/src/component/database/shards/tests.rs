@@ -1,12 +1,12 @@
 //! Shards as their owner sees them: what moves, when it lives where, and what the rules do with load and growth.
 
-use sim_core::{Bytes, Draw, Draws, Rate, Span, Time};
+use sim_core::{Bytes, Draw, Rate, RequestRng, SimDuration, Time};
 
 use super::ranges::{Balance, Split};
 use super::*;
 
 fn data(records: u64) -> Data {
-    Data { records, record_size: Bytes::new(1 << 20), regions: 3, draws: Draws::new(1) }
+    Data { records, record_size: Bytes::new(1 << 20), regions: 3, draws: RequestRng::new(1) }
 }
 
 fn ranges(shards: u16, empty: u16) -> Ranges {
@@ -107,12 +107,12 @@ fn a_range_that_moves_is_not_split_and_its_shards_do_nothing_else() {
 }
 
 /// Asks for keys at so many requests a second, for a minute, and does what is due every second; says where ranges begin then.
-fn under_load(rate: u64, mut key: impl FnMut(&mut Draws) -> u64) -> Vec<u64> {
+fn under_load(rate: u64, mut key: impl FnMut(&mut RequestRng) -> u64) -> Vec<u64> {
     let load_qps_threshold = Some(Rate::per_second(1_000.0));
     let settings = Ranges { load_qps_threshold, max_size: Bytes::new(1 << 40), ..ranges(1, 0) };
-    let (mut shards, mut draws) = (settings.build(&data(1_000)), Draws::new(5));
+    let (mut shards, mut draws) = (settings.build(&data(1_000)), RequestRng::new(5));
     for request in 0..60 * rate {
-        let now = Time::ZERO + Span::from_nanos(request * 1_000_000_000 / rate);
+        let now = Time::ZERO + SimDuration::from_nanos(request * 1_000_000_000 / rate);
         shards.asked(now, key(&mut draws));
         if request % rate == 0 {
             while shards.due(now).is_some() {}
@@ -123,7 +123,7 @@ fn under_load(rate: u64, mut key: impl FnMut(&mut Draws) -> u64) -> Vec<u64> {
 
 #[test]
 fn load_splits_a_range_where_that_divides_it() {
-    let anywhere = |draws: &mut Draws| 1 + draws.below(1_000) as u64;
+    let anywhere = |draws: &mut RequestRng| 1 + draws.below(1_000) as u64;
     assert_eq!(under_load(900, anywhere), [0], "less than the threshold");
     let halves = under_load(1_500, anywhere);
     assert!(halves.len() == 2 && (380..620).contains(&halves[1]), "each half has less than the threshold: {halves:?}");

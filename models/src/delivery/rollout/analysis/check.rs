@@ -3,7 +3,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, Span};
+use sim_core::{Ratio, SimDuration};
 
 use super::super::{Observed, Reason};
 use super::mann_whitney;
@@ -49,7 +49,7 @@ pub struct LatencyCheck {
     /// Which percentile. Default 99%.
     pub percentile: Ratio,
     /// The most it may be.
-    pub max: Option<Span>,
+    pub max: Option<SimDuration>,
     /// How many times as long as the old version's it may be.
     pub times_stable: Option<f64>,
 }

@@ -1,6 +1,6 @@
 //! What an analysis demands of the traffic: without so many requests its measurements say nothing.
 
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use super::{Analysis, Check};
 
@@ -12,7 +12,7 @@ pub struct Demand {
     /// The new version's share, in percent.
     pub percent: f64,
     /// From one measurement to the next.
-    pub interval: Span,
+    pub interval: SimDuration,
     /// What the settings call that time.
     pub setting: &'static str,
     /// How many it needs.

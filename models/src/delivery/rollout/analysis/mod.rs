@@ -19,7 +19,7 @@ pub use limits::{CONSECUTIVE_ERROR_LIMIT, Counters, Limits, Status, verdict};
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::{Observed, Reason, View};
 use crate::support::refuse::refuse;
@@ -31,7 +31,7 @@ pub struct Analysis {
     /// What must hold.
     pub checks: Vec<Check>,
     /// From one measurement to the next, and before the first. Default 60s.
-    pub interval: Span,
+    pub interval: SimDuration,
     /// Measurements that are taken; `None` for as long as the release lasts. Default 1.
     pub count: Option<u32>,
     /// Failed measurements of a check that are put up with; -1 for any number. Default 0.
@@ -48,7 +48,7 @@ impl Default for Analysis {
     fn default() -> Analysis {
         Analysis {
             checks: Vec::new(),
-            interval: Span::from_secs(60),
+            interval: SimDuration::from_secs(60),
             count: Some(1),
             failure_limit: 0,
             inconclusive_limit: 0,
@@ -66,7 +66,7 @@ impl Analysis {
 
     fn check(&self) -> Result<(), String> {
         refuse!(self.checks.is_empty(), "checks: an analysis needs something to look at");
-        refuse!(self.interval == Span::ZERO, "interval: measurements need time between them");
+        refuse!(self.interval == SimDuration::ZERO, "interval: measurements need time between them");
         refuse!(
             self.count == Some(0) || self.consecutive_success_limit == Some(0),
             "count: without a measurement there is no verdict"

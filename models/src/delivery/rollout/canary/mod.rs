@@ -12,7 +12,7 @@ mod stepping;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Span;
+use sim_core::SimDuration;
 use stepping::Stepping;
 
 use super::analysis::{Analysis, Demand};
@@ -40,15 +40,15 @@ pub struct Canary {
     /// With a router, the fewest pods of a set that is not empty. Default 1.
     pub min_pods: u32,
     /// How long a pod must be ready to count. Default 0s.
-    pub min_ready: Span,
+    pub min_ready: SimDuration,
     /// What is looked at all the time. Default nothing.
     pub analysis: Option<Analysis>,
     /// With a router, how long the old set stays after the promotion. Default 30s.
-    pub scale_down_delay: Span,
+    pub scale_down_delay: SimDuration,
     /// With a router, how long the new set stays after an abort; 0s for ever. Default 30s.
-    pub abort_scale_down_delay: Span,
+    pub abort_scale_down_delay: SimDuration,
     /// Without progress for longer than this it has failed. Default 10min.
-    pub progress_deadline: Span,
+    pub progress_deadline: SimDuration,
     /// Whether it is aborted then, rather than left as it is. Default false.
     pub progress_deadline_abort: bool,
 }
@@ -62,11 +62,11 @@ impl Default for Canary {
             max_unavailable: Amount::Percent(25),
             dynamic_stable_scale: false,
             min_pods: 1,
-            min_ready: Span::ZERO,
+            min_ready: SimDuration::ZERO,
             analysis: None,
-            scale_down_delay: Span::from_secs(30),
-            abort_scale_down_delay: Span::from_secs(30),
-            progress_deadline: Span::from_secs(600),
+            scale_down_delay: SimDuration::from_secs(30),
+            abort_scale_down_delay: SimDuration::from_secs(30),
+            progress_deadline: SimDuration::from_secs(600),
             progress_deadline_abort: false,
         }
     }
@@ -79,7 +79,7 @@ pub enum Step {
     /// The new version gets so many percent of the traffic.
     SetWeight(u32),
     /// Nothing changes for so long.
-    Pause(Span),
+    Pause(SimDuration),
     /// An analysis has to succeed.
     Analysis(Analysis),
     /// The new version gets so many pods, whatever its traffic; only with a router.
@@ -125,7 +125,7 @@ impl Settings for Canary {
         Analysis::check_in("analysis", self.analysis.as_ref())
     }
 
-    fn min_ready(&self) -> Span {
+    fn min_ready(&self) -> SimDuration {
         self.min_ready
     }
 
@@ -143,7 +143,7 @@ impl Settings for Canary {
         if !self.router {
             return Vec::new();
         }
-        let (mut demands, mut weight, mut paused) = (Vec::new(), 0, Span::ZERO);
+        let (mut demands, mut weight, mut paused) = (Vec::new(), 0, SimDuration::ZERO);
         let mut background = self.analysis.as_ref();
         for (index, step) in self.steps.iter().enumerate() {
             match step {

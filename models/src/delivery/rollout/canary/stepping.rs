@@ -1,6 +1,6 @@
 //! A canary at work: it goes up its steps, and back if an analysis fails.
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::counts::{self, Basic, Counts, Retreat, Routed, Scale};
 use super::{Canary, CanaryScale, Step, WEIGHT_MAX};
@@ -254,7 +254,7 @@ impl Stepping {
                 self.end = Some((now, Some(reason)));
             }
             let gone = self.end.map(|(since, _)| since + self.settings.abort_scale_down_delay);
-            let for_ever = self.settings.abort_scale_down_delay == Span::ZERO;
+            let for_ever = self.settings.abort_scale_down_delay == SimDuration::ZERO;
             if for_ever || Some(now) < gone {
                 counts.canary = view.canary.spec;
                 again = gone.filter(|_| !for_ever);

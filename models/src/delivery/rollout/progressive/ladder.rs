@@ -14,7 +14,7 @@ pub const TOTAL_WEIGHT: u32 = 100;
 
 /// How the weight rises.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Rungs {
+pub struct StepWeights {
     /// What is added each tick.
     pub step_weight: u32,
     /// The weights themselves, instead of `step_weight`.
@@ -56,7 +56,7 @@ impl Default for Ladder {
     }
 }
 
-impl Rungs {
+impl StepWeights {
     fn weight_max(&self) -> u32 {
         match self.step_weights.last() {
             Some(last) => (*last).min(TOTAL_WEIGHT),
@@ -84,7 +84,7 @@ impl Ladder {
     }
 
     /// One tick; `passes` runs the checks, and is asked only where Flagger runs them.
-    pub fn tick(&mut self, rungs: &Rungs, passes: impl FnOnce() -> bool) {
+    pub fn tick(&mut self, rungs: &StepWeights, passes: impl FnOnce() -> bool) {
         match self.phase {
             None => self.phase = Some(Phase::Progressing),
             Some(Phase::Promoting) => self.shift_back(rungs),
@@ -108,7 +108,7 @@ impl Ladder {
         (self.canary, self.primary, self.mirrored) = (canary, TOTAL_WEIGHT - canary, mirrored);
     }
 
-    fn advance(&mut self, rungs: &Rungs) {
+    fn advance(&mut self, rungs: &StepWeights) {
         if rungs.iterations > 0 {
             return self.compare(rungs);
         }
@@ -123,7 +123,7 @@ impl Ladder {
     }
 
     /// A comparison of so many ticks: of those who match, or of a second set without traffic.
-    fn compare(&mut self, rungs: &Rungs) {
+    fn compare(&mut self, rungs: &StepWeights) {
         let left = rungs.iterations > self.iterations;
         match (rungs.matches, left) {
             (true, true) => self.route(TOTAL_WEIGHT, false),
@@ -135,7 +135,7 @@ impl Ladder {
     }
 
     /// The primary runs the new version now and takes the traffic back.
-    fn shift_back(&mut self, rungs: &Rungs) {
+    fn shift_back(&mut self, rungs: &StepWeights) {
         let step = if rungs.step_weight_promotion == 0 { TOTAL_WEIGHT } else { rungs.step_weight_promotion };
         self.route(self.canary.saturating_sub(step), false);
         if self.canary == 0 {
@@ -143,3 +143,7 @@ impl Ladder {
         }
     }
 }
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `StepWeights`")]
+pub use self::StepWeights as Rungs;

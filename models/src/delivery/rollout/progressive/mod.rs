@@ -10,23 +10,23 @@ pub mod ladder;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, Span, Time};
+use sim_core::{Ratio, SimDuration, Time};
 
-use self::ladder::{Ladder, Rungs, TOTAL_WEIGHT};
+use self::ladder::{Ladder, StepWeights, TOTAL_WEIGHT};
 use super::analysis::{Check, Demand, Measured};
 use super::progress::{Progress, forward};
 use super::{Observed, Phase, Plan, Reason, RollOut, Settings, Traffic, View, earlier};
 use crate::support::refuse::refuse;
 
 /// The shortest interval there can be.
-pub const INTERVAL_MIN: Span = Span::from_secs(10);
+pub const INTERVAL_MIN: SimDuration = SimDuration::from_secs(10);
 
 /// A release interval by interval.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Progressive {
     /// From one look to the next. Default 60s.
-    pub interval: Span,
+    pub interval: SimDuration,
     /// What must hold.
     pub checks: Vec<Check>,
     /// Failed looks after which it goes back. Default 1.
@@ -48,13 +48,13 @@ pub struct Progressive {
     /// With fewer requests to the new version a check fails. Default 1.
     pub min_requests: u64,
     /// Without progress for longer than this it goes back. Default 10min.
-    pub progress_deadline: Span,
+    pub progress_deadline: SimDuration,
 }
 
 impl Default for Progressive {
     fn default() -> Progressive {
         Progressive {
-            interval: Span::from_secs(60),
+            interval: SimDuration::from_secs(60),
             checks: Vec::new(),
             threshold: 1,
             step_weight: None,
@@ -65,15 +65,15 @@ impl Default for Progressive {
             matching: None,
             mirror: false,
             min_requests: 1,
-            progress_deadline: Span::from_secs(600),
+            progress_deadline: SimDuration::from_secs(600),
         }
     }
 }
 
 impl Progressive {
-    fn rungs(&self) -> Rungs {
+    fn rungs(&self) -> StepWeights {
         let default = if self.step_weights.is_empty() { 10 } else { 0 };
-        Rungs {
+        StepWeights {
             step_weight: self.step_weight.unwrap_or(default),
             step_weights: self.step_weights.clone(),
             max_weight: self.max_weight,
@@ -114,7 +114,7 @@ impl Settings for Progressive {
         );
         refuse!(self.threshold == 0, "threshold: it would go back before anything failed; at least 1");
         refuse!(
-            self.progress_deadline == Span::ZERO,
+            self.progress_deadline == SimDuration::ZERO,
             "progress_deadline: without any time for progress it goes back at once"
         );
         refuse!(
@@ -125,8 +125,8 @@ impl Settings for Progressive {
         Check::check_all(&self.checks)
     }
 
-    fn min_ready(&self) -> Span {
-        Span::ZERO
+    fn min_ready(&self) -> SimDuration {
+        SimDuration::ZERO
     }
 
     /// That of the first look at the new version with traffic: without enough of it, it goes back.
@@ -161,7 +161,7 @@ impl Settings for Progressive {
 #[derive(Clone)]
 struct Climbing {
     settings: Progressive,
-    rungs: Rungs,
+    rungs: StepWeights,
     ladder: Ladder,
     /// The next tick.
     next: Option<Time>,

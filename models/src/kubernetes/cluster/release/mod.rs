@@ -18,7 +18,7 @@ mod traffic;
 mod views;
 
 use sim_core::sim::Cx;
-use sim_core::{Span, Ticket, Time};
+use sim_core::{EventHandle, SimDuration, Time};
 
 pub use status::{ReleaseStatus, VersionStatus};
 
@@ -33,7 +33,7 @@ use crate::service::Versions;
 use crate::world::{Due, Event, Fact, World};
 
 /// For how long after a release the last old pods may still end, and balancers not know it.
-const AFTERMATH: Span = Span::from_secs(60);
+const AFTERMATH: SimDuration = SimDuration::from_secs(60);
 
 /// A new version of a service.
 #[derive(Clone, Debug)]
@@ -45,7 +45,7 @@ pub struct Release {
     /// How it gets from the version before to this one.
     pub rollout: Rollout,
     /// An answer later than this harms who asked; by default only failures do.
-    pub slow: Option<Span>,
+    pub slow: Option<SimDuration>,
     /// What is done to the data of a component before that.
     pub migration: Option<(ComponentId, Migration)>,
     /// Whether it may come again and again, each time as a version that was not there before.
@@ -70,7 +70,7 @@ pub(crate) struct Releasing {
     other: Option<ReplicaSetId>,
     at: Option<Time>,
     pub(crate) rollout: Rollout,
-    slow: Option<Span>,
+    slow: Option<SimDuration>,
     /// What has to be done to data before it begins.
     migration: Option<(ComponentId, Migration)>,
     /// Whether it has begun; a manifest that is applied again changes nothing.
@@ -114,7 +114,7 @@ pub(crate) struct Active {
     replicas: u32,
     /// The new version's share at the last look, in percent.
     share: u32,
-    timer: Option<(Time, Ticket)>,
+    timer: Option<(Time, EventHandle)>,
 }
 
 impl World {
@@ -428,7 +428,7 @@ impl World {
         }
         let status = self.release_status(release);
         let error_rates = [status.stable.error_rate, status.canary.error_rate];
-        cx.tell(Fact::Released { release, phase, share, reason, judged, error_rates });
+        cx.emit(Fact::Released { release, phase, share, reason, judged, error_rates });
     }
 
     /// Nothing is left to be done: the version that has won is the stable one.

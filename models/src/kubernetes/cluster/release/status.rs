@@ -1,6 +1,6 @@
 //! How a release stands, as a user would ask for it.
 
-use sim_core::Span;
+use sim_core::SimDuration;
 
 use super::Releasing;
 use crate::delivery::rollout::{Phase, Reason};
@@ -37,7 +37,7 @@ pub struct VersionStatus {
     /// The share of these that failed.
     pub error_rate: Option<f64>,
     /// The 99th percentile of the time that the others took.
-    pub latency_p99: Option<Span>,
+    pub latency_p99: Option<SimDuration>,
 }
 
 impl World {
@@ -69,7 +69,7 @@ impl World {
         let set = &self.cluster.replica_sets[id];
         let versions = self.servers[set.service].versions.as_ref();
         let seen = &versions.expect("a service with releases has versions").meters[usize::from(set.version)].release;
-        let p99 = (!seen.latency.is_empty()).then(|| Span::from_nanos(seen.latency.quantile(0.99)));
+        let p99 = (!seen.latency.is_empty()).then(|| SimDuration::from_nanos(seen.latency.quantile(0.99)));
         VersionStatus {
             desired: set.desired,
             ready: set.ready,

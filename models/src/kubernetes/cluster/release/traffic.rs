@@ -8,7 +8,7 @@
 //! cannot be told from what it is like by itself.
 
 use sim_core::sim::Cx;
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::Deployment;
 use crate::balance::Picked;
@@ -20,7 +20,7 @@ use crate::world::{Fact, World};
 
 impl World {
     /// An attempt has ended that a version of a service with releases was sent.
-    pub(crate) fn observe(&mut self, now: Time, id: CallId, picked: Picked, outcome: Outcome, latency: Span) {
+    pub(crate) fn observe(&mut self, now: Time, id: CallId, picked: Picked, outcome: Outcome, latency: SimDuration) {
         let call = &self.requests[id];
         let service = self.requests.target(call.site).1;
         let is_retry = call.attempts > 1;
@@ -62,13 +62,13 @@ impl World {
         service: ServiceId,
         blame: Blame,
         outcome: Outcome,
-        latency: Span,
+        latency: SimDuration,
         key: u64,
     ) {
         let late = self.servers.versions_of(service).slow.is_some_and(|slow| latency > slow);
         if !outcome.is_ok() || late {
             let release = self.cluster.last_release(service).0.last.expect("it is blamed");
-            cx.tell(Fact::Harmed { release, canary: blame == Blame::Canary, key });
+            cx.emit(Fact::Harmed { release, canary: blame == Blame::Canary, key });
         }
     }
 }

@@ -86,7 +86,7 @@ impl World {
             for (&replica_set, meter) in deployment.sets.iter().zip(&versions.meters) {
                 let (requests, errors, wrong) = (meter.requests, meter.errors, meter.wrong);
                 let ready = self.cluster.replica_sets[replica_set].ready;
-                cx.tell(Fact::Versioned { replica_set, ready, requests, errors, wrong });
+                cx.emit(Fact::Versioned { replica_set, ready, requests, errors, wrong });
             }
         }
     }

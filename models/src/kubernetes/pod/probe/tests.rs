@@ -6,7 +6,7 @@ fn verdicts(prober: &mut Prober, pod: &ProbedPod, outcomes: &str) -> String {
     let mut outcomes = outcomes.chars();
     let mut verdicts = String::new();
     for second in 0..30 {
-        if prober.tick(Time::ZERO + Span::from_secs(second), pod) == Tick::Probe {
+        if prober.tick(Time::ZERO + SimDuration::from_secs(second), pod) == Tick::Probe {
             let Some(outcome) = outcomes.next() else { break };
             prober.outcome(match outcome {
                 '+' => ProbeOutcome::Success,
@@ -40,7 +40,7 @@ fn only_a_streak_turns_the_result() {
 
 #[test]
 fn a_slow_starter_is_left_alone_by_liveness() {
-    let settings = ProbeSettings { initial_delay: Span::from_secs(3), ..ProbeSettings::default() };
+    let settings = ProbeSettings { initial_delay: SimDuration::from_secs(3), ..ProbeSettings::default() };
     let mut startup = Prober::new(ProbeKind::Startup, settings);
     let mut liveness = Prober::new(ProbeKind::Liveness, ProbeSettings::default());
     assert_eq!(verdicts(&mut startup, &running(1, false), "--+")[..7].to_owned(), "?????SS");
@@ -77,13 +77,13 @@ fn settings_that_mean_nothing_are_refused() {
     assert_eq!(twice.check(ProbeKind::Deep), Ok(()));
     for (field, kind, settings) in [
         ("success_threshold", ProbeKind::Liveness, twice),
-        ("period", ProbeKind::Readiness, ProbeSettings { period: Span::ZERO, ..usual.clone() }),
-        ("timeout", ProbeKind::Readiness, ProbeSettings { timeout: Span::ZERO, ..usual.clone() }),
+        ("period", ProbeKind::Readiness, ProbeSettings { period: SimDuration::ZERO, ..usual.clone() }),
+        ("timeout", ProbeKind::Readiness, ProbeSettings { timeout: SimDuration::ZERO, ..usual.clone() }),
         ("failure_threshold", ProbeKind::Deep, ProbeSettings { failure_threshold: 0, ..usual.clone() }),
     ] {
         let wrong = settings.check(kind).expect_err(field);
         assert!(wrong.starts_with(&format!("{field}: ")), "{wrong}");
     }
     let read: ProbeSettings = ron::from_str("(period: \"5s\")").unwrap();
-    assert_eq!(read, ProbeSettings { period: Span::from_secs(5), ..usual });
+    assert_eq!(read, ProbeSettings { period: SimDuration::from_secs(5), ..usual });
 }

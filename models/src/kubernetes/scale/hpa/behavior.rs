@@ -5,19 +5,19 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, Span};
+use sim_core::{Ratio, SimDuration};
 
 use super::history::Windows;
 use crate::support::refuse::refuse;
 
 /// The shortest period that a policy may have.
-pub const POLICY_PERIOD_MIN: Span = Span::from_secs(1);
+pub const POLICY_PERIOD_MIN: SimDuration = SimDuration::from_secs(1);
 /// The longest period that a policy may have.
-pub const POLICY_PERIOD_MAX: Span = Span::from_secs(1_800);
+pub const POLICY_PERIOD_MAX: SimDuration = SimDuration::from_secs(1_800);
 /// The longest stabilisation window.
-pub const STABILIZATION_WINDOW_MAX: Span = Span::from_secs(3_600);
+pub const STABILIZATION_WINDOW_MAX: SimDuration = SimDuration::from_secs(3_600);
 /// The period of the default policies.
-const POLICY_PERIOD: Span = Span::from_secs(15);
+const POLICY_PERIOD: SimDuration = SimDuration::from_secs(15);
 
 /// Rules for both directions, as a file gives them.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -34,7 +34,7 @@ pub struct Behavior {
 #[serde(default, deny_unknown_fields)]
 pub struct ScalingRules {
     /// How far back recommendations against this direction count; at most an hour.
-    pub window: Option<Span>,
+    pub window: Option<SimDuration>,
     /// What may change how fast.
     pub policies: Option<Vec<Policy>>,
     /// Which of the policies holds.
@@ -52,14 +52,14 @@ pub enum Policy {
         /// How many.
         value: u32,
         /// In this span, from a second to half an hour.
-        period: Span,
+        period: SimDuration,
     },
     /// Such a share of the pods that there were when the period began.
     Percent {
         /// What share; upwards it may be more than all.
         value: Ratio,
         /// In this span, from a second to half an hour.
-        period: Span,
+        period: SimDuration,
     },
 }
 
@@ -78,7 +78,7 @@ pub enum Select {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Rules {
     /// How far back recommendations against this direction count.
-    pub window: Span,
+    pub window: SimDuration,
     /// What may change how fast.
     pub policies: Vec<Policy>,
     /// Which of the policies holds.
@@ -96,7 +96,7 @@ pub struct Directions {
 
 impl Policy {
     /// The period it limits.
-    pub const fn period(&self) -> Span {
+    pub const fn period(&self) -> SimDuration {
         match *self {
             Policy::Pods { period, .. } | Policy::Percent { period, .. } => period,
         }
@@ -152,7 +152,7 @@ impl Behavior {
     }
 
     /// With the defaults in place; `downscale_stabilization` is the controller's own.
-    pub fn filled(&self, downscale_stabilization: Span) -> Directions {
+    pub fn filled(&self, downscale_stabilization: SimDuration) -> Directions {
         Directions {
             up: ScalingRules::filled(self.scale_up.as_ref(), Rules::up_default()),
             down: ScalingRules::filled(self.scale_down.as_ref(), Rules::down_default(downscale_stabilization)),
@@ -165,11 +165,11 @@ impl Rules {
     fn up_default() -> Rules {
         let pods = Policy::Pods { value: 4, period: POLICY_PERIOD };
         let percent = Policy::Percent { value: Ratio::ONE, period: POLICY_PERIOD };
-        Rules { window: Span::ZERO, policies: vec![pods, percent], select: Select::Max }
+        Rules { window: SimDuration::ZERO, policies: vec![pods, percent], select: Select::Max }
     }
 
     /// All at once, when the window is over.
-    fn down_default(window: Span) -> Rules {
+    fn down_default(window: SimDuration) -> Rules {
         let percent = Policy::Percent { value: Ratio::ONE, period: POLICY_PERIOD };
         Rules { window, policies: vec![percent], select: Select::Max }
     }

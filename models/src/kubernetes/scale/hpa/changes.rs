@@ -1,6 +1,6 @@
 //! Which changes were made lately: what rate limits count.
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::behavior::Rules;
 
@@ -31,7 +31,7 @@ impl Changes {
     }
 
     /// The sum of the changes younger than `period`.
-    pub fn within(&self, now: Time, period: Span) -> i64 {
+    pub fn within(&self, now: Time, period: SimDuration) -> i64 {
         self.slots.iter().filter(|change| now.since(change.at) < period).map(|change| i64::from(change.replicas)).sum()
     }
 
@@ -39,7 +39,7 @@ impl Changes {
     /// too old for that. Without rules nobody will ask, and nothing is kept.
     pub fn record(&mut self, now: Time, replicas: u32, rules: Option<&Rules>) {
         let Some(rules) = rules else { return };
-        let longest = rules.policies.iter().map(|policy| policy.period()).max().unwrap_or(Span::ZERO);
+        let longest = rules.policies.iter().map(|policy| policy.period()).max().unwrap_or(SimDuration::ZERO);
         let outdated = self.slots.iter().rposition(|change| now.since(change.at) > longest);
         let change = Change { at: now, replicas };
         match outdated {

@@ -1,6 +1,6 @@
 //! One look at a deployment after the other: `reconcileAutoscaler` in horizontal.go.
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use super::behavior::Directions;
 use super::calculator::Calculator;
@@ -21,9 +21,9 @@ pub struct Spec {
     /// `behavior`, if it is given.
     pub rules: Option<Directions>,
     /// Without `behavior`: how far back a higher recommendation counts.
-    pub downscale_stabilization: Span,
+    pub downscale_stabilization: SimDuration,
     /// How often it is looked at.
-    pub sync_period: Span,
+    pub sync_period: SimDuration,
 }
 
 /// What it says of itself, as the object's status does.
@@ -151,7 +151,7 @@ impl Scale for Controller {
         Decision::new(replicas, reason)
     }
 
-    fn period(&self) -> Span {
+    fn period(&self) -> SimDuration {
         self.spec.sync_period
     }
 }

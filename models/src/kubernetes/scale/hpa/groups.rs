@@ -3,7 +3,7 @@
 //! A pod that is starting burns CPU that says nothing of its load, and one that is leaving serves no
 //! more. The rules are those of `groupPods` in replica_calculator.go; the first that fits decides.
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 use crate::kubernetes::pod::Phase;
 use crate::kubernetes::scale::reading::{PodReading, PodSample};
@@ -12,9 +12,9 @@ use crate::kubernetes::scale::reading::{PodReading, PodSample};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Startup {
     /// How long after its start a pod's CPU counts only while it is ready and its sample is young.
-    pub cpu_initialization: Span,
+    pub cpu_initialization: SimDuration,
     /// A pod that became unready within this span of its start was never ready.
-    pub initial_readiness_delay: Span,
+    pub initial_readiness_delay: SimDuration,
 }
 
 /// The pods by what their samples mean, as indices into the list of pods.

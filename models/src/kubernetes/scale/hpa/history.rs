@@ -4,7 +4,7 @@
 //! hold for ever. The list is that of horizontal.go, slot for slot: the last slot that is too old to
 //! count is used again.
 
-use sim_core::{Span, Time};
+use sim_core::{SimDuration, Time};
 
 /// What the metrics proposed at some time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,9 +19,9 @@ pub struct Recommendation {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Windows {
     /// Lower ones, against scaling up.
-    pub up: Span,
+    pub up: SimDuration,
     /// Higher ones, against scaling down.
-    pub down: Span,
+    pub down: SimDuration,
 }
 
 /// The recommendations of the recent past.
@@ -42,7 +42,7 @@ impl Recommendations {
     }
 
     /// Without `behavior`: the highest recommendation that is not older than `window`.
-    pub fn stabilize(&mut self, now: Time, window: Span, proposed: u32) -> u32 {
+    pub fn stabilize(&mut self, now: Time, window: SimDuration, proposed: u32) -> u32 {
         let (old, recent): (Vec<_>, Vec<_>) =
             (0..self.slots.len()).partition(|&slot| now.since(self.slots[slot].at) > window);
         let stable = recent.into_iter().map(|slot| self.slots[slot].replicas).fold(proposed, u32::max);

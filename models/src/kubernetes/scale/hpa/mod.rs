@@ -31,8 +31,8 @@ pub(super) use metric::target;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::strategy::Lever;
-use sim_core::{Ratio, Span};
+use sim_core::strategy::CandidateChange;
+use sim_core::{Ratio, SimDuration};
 
 use self::behavior::{Behavior, ScalingRules};
 use self::calculator::{Calculator, Tolerances};
@@ -75,36 +75,36 @@ pub struct Hpa {
     pub tolerance: Ratio,
     /// How often it looks.
     #[serde(default = "sync_period_default")]
-    pub sync_period: Span,
+    pub sync_period: SimDuration,
     /// How far back a higher recommendation holds off scaling down.
     #[serde(default = "downscale_stabilization_default")]
-    pub downscale_stabilization: Span,
+    pub downscale_stabilization: SimDuration,
     /// How long after its start a pod's CPU counts only while it is ready and its sample is young.
     #[serde(default = "cpu_initialization_default")]
-    pub cpu_initialization: Span,
+    pub cpu_initialization: SimDuration,
     /// A pod that became unready within this span of its start was never ready.
     #[serde(default = "initial_readiness_delay_default")]
-    pub initial_readiness_delay: Span,
+    pub initial_readiness_delay: SimDuration,
 }
 
 fn tolerance_default() -> Ratio {
     Ratio::new(0.1)
 }
 
-pub(super) fn sync_period_default() -> Span {
-    Span::from_secs(15)
+pub(super) fn sync_period_default() -> SimDuration {
+    SimDuration::from_secs(15)
 }
 
-pub(super) fn downscale_stabilization_default() -> Span {
-    Span::from_secs(300)
+pub(super) fn downscale_stabilization_default() -> SimDuration {
+    SimDuration::from_secs(300)
 }
 
-fn cpu_initialization_default() -> Span {
-    Span::from_secs(300)
+fn cpu_initialization_default() -> SimDuration {
+    SimDuration::from_secs(300)
 }
 
-fn initial_readiness_delay_default() -> Span {
-    Span::from_secs(30)
+fn initial_readiness_delay_default() -> SimDuration {
+    SimDuration::from_secs(30)
 }
 
 impl Hpa {
@@ -179,7 +179,7 @@ impl Settings for Hpa {
             self.min == 0 && !self.metrics.iter().any(Metric::is_shared),
             "min: from 0 only an Object or External metric can lead back"
         );
-        refuse!(self.sync_period == Span::ZERO, "sync_period: it must be longer than zero");
+        refuse!(self.sync_period == SimDuration::ZERO, "sync_period: it must be longer than zero");
         self.behavior.as_ref().map_or(Ok(()), Behavior::check)
     }
 
@@ -187,14 +187,14 @@ impl Settings for Hpa {
         Some(Limits { min: self.min, max: self.max, period: ("sync_period", self.sync_period) })
     }
 
-    fn levers(&self) -> Vec<Lever> {
+    fn levers(&self) -> Vec<CandidateChange> {
         let mut levers = Vec::from_iter(self.limits().and_then(Limits::all_at_once));
         if self.cpu.is_some_and(|cpu| cpu > Ratio::new(0.5)) {
-            levers.push(Lever::new("cpu", "50%", "servers half busy"));
+            levers.push(CandidateChange::new("cpu", "50%", "servers half busy"));
         }
         if self.behavior.is_none() {
             let patient = "no more servers until they were needed for 3min";
-            levers.push(Lever::new("behavior", "(scale_up: (window: \"3min\"))", patient));
+            levers.push(CandidateChange::new("behavior", "(scale_up: (window: \"3min\"))", patient));
         }
         levers
     }

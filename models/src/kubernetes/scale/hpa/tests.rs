@@ -10,7 +10,7 @@ use crate::kubernetes::pod::{Phase, Resources};
 use crate::kubernetes::scale::{PodReading, PodSample, Reading, Reason};
 
 fn secs(secs: u64) -> Time {
-    Time::ZERO + Span::from_secs(secs)
+    Time::ZERO + SimDuration::from_secs(secs)
 }
 
 /// A pod that has long been ready and uses `used` of the `requested` thousandths of a core.
@@ -24,7 +24,7 @@ fn pod(now: Time, used: u64, requested: u64) -> PodReading {
         requests: Some(Resources { cpu: Cores::milli(requested), memory: Bytes::new(1) }),
         sample: Some(PodSample {
             at: now,
-            window: Span::ZERO,
+            window: SimDuration::ZERO,
             cpu: Cores::milli(used),
             memory: Bytes::new(0),
             requests: 0,
@@ -52,7 +52,7 @@ fn follow(settings: &Hpa, mut replicas: u32, requested: u64, looks: &[u64], load
 /// 200 s, and again, looked at every minute from the moment the pods run; target 60 %, no
 /// stabilisation.
 fn kubernetriks(target: Metric) -> Vec<u32> {
-    let settings = Hpa { metrics: vec![target], downscale_stabilization: Span::ZERO, ..Hpa::up_to(100) };
+    let settings = Hpa { metrics: vec![target], downscale_stabilization: SimDuration::ZERO, ..Hpa::up_to(100) };
     let requested = 100_000;
     let load = |at| if at % 700 < 500 { 8 * requested } else { 2 * requested };
     let looks: Vec<u64> = (120..=1_080).step_by(60).collect();
@@ -129,13 +129,13 @@ fn a_file_says_it_shortly_or_in_full() {
     );
     assert_eq!(spec.calculator.tolerances, Tolerances { down: 0.1, up: 0.02 });
     let rules = spec.rules.unwrap();
-    let period = Span::from_secs(15);
+    let period = SimDuration::from_secs(15);
     let default = [Policy::Pods { value: 4, period }, Policy::Percent { value: Ratio::ONE, period }];
     assert_eq!(
         (rules.up.select, &rules.up.policies[..], rules.up.window),
-        (Select::Disabled, &default[..], Span::ZERO)
+        (Select::Disabled, &default[..], SimDuration::ZERO)
     );
-    assert_eq!((&rules.down.policies[..], rules.down.window), (&default[1..], Span::from_secs(300)));
+    assert_eq!((&rules.down.policies[..], rules.down.window), (&default[1..], SimDuration::from_secs(300)));
 }
 
 #[test]
@@ -172,7 +172,7 @@ fn one_metric_that_fails_forbids_to_take_away_but_not_to_add() {
         Metric::Cpu { utilization: Some(Ratio::new(0.5)), average: None },
         Metric::External { signal: Signal::Rate(String::new()), value: None, average: Some(1.0) },
     ];
-    let settings = Hpa { metrics, downscale_stabilization: Span::ZERO, ..Hpa::up_to(10) };
+    let settings = Hpa { metrics, downscale_stabilization: SimDuration::ZERO, ..Hpa::up_to(10) };
     let decide = |used| {
         let now = secs(1_000);
         let pods = [pod(now, used, 1_000); 4];

@@ -2,7 +2,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, Span};
+use sim_core::{Ratio, SimDuration};
 
 use crate::traffic::{CountTrace, Traces, counts};
 
@@ -21,7 +21,7 @@ pub struct History {
     /// The time in the recording at which the run begins; its end if not given. What comes after is
     /// not looked at.
     #[serde(default)]
-    pub until: Option<Span>,
+    pub until: Option<SimDuration>,
 }
 
 impl History {
@@ -38,22 +38,22 @@ impl History {
 
     /// The load in requests a second, in steps of which the last one ends as the run begins; oldest
     /// first. Panics if the recording has not been read.
-    pub(super) fn steps(&self, traces: &Traces, step: Span) -> Vec<f64> {
+    pub(super) fn steps(&self, traces: &Traces, step: SimDuration) -> Vec<f64> {
         let trace = traces.counts(&self.file, &self.column).expect("a recording of counts has not been read");
         let until = self.until.unwrap_or(length(trace)).min(length(trace));
         let count = until.as_nanos() / step.as_nanos();
         let ends = (0..count).rev().map(|back| until.saturating_sub(step * back));
-        let load = |end: Span| (before(trace, end) - before(trace, end - step)) / step.as_secs_f64();
+        let load = |end: SimDuration| (before(trace, end) - before(trace, end - step)) / step.as_secs_f64();
         ends.map(|end| load(end) * self.scale.fraction()).collect()
     }
 }
 
-fn length(trace: &CountTrace) -> Span {
+fn length(trace: &CountTrace) -> SimDuration {
     trace.interval * trace.counts.len() as u64
 }
 
 /// The requests recorded before `at`, those of an interval spread evenly.
-fn before(trace: &CountTrace, at: Span) -> f64 {
+fn before(trace: &CountTrace, at: SimDuration) -> f64 {
     let interval = trace.interval.as_nanos();
     let whole = (at.as_nanos() / interval) as usize;
     let part = (at.as_nanos() % interval) as f64 / interval as f64;

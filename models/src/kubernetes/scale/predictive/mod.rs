@@ -19,7 +19,7 @@ use std::collections::VecDeque;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rate, Ratio, Span, Time};
+use sim_core::{Rate, Ratio, SimDuration, Time};
 
 use self::holt_winters::{HoltWinters, Smoothing};
 use super::bounds::min_default;
@@ -44,13 +44,13 @@ pub struct Predictive {
     pub load: Signal,
     /// How far ahead: as long as a new replica takes to be of use, and a little more.
     #[serde(default = "horizon_default")]
-    pub horizon: Span,
+    pub horizon: SimDuration,
     /// After how long the load repeats itself; a multiple of `step`.
     #[serde(default = "season_default")]
-    pub season: Span,
+    pub season: SimDuration,
     /// The steps in which the load is averaged; at least `period`.
     #[serde(default = "step_default")]
-    pub step: Span,
+    pub step: SimDuration,
     /// What is known of the load before the run.
     #[serde(default)]
     pub history: Option<History>,
@@ -65,26 +65,26 @@ pub struct Predictive {
     pub seasonality: Ratio,
     /// For how long the highest need keeps its replicas.
     #[serde(default = "hold_default")]
-    pub hold: Span,
+    pub hold: SimDuration,
     /// How often it looks.
     #[serde(default = "sync_period_default")]
-    pub period: Span,
+    pub period: SimDuration,
 }
 
 fn load_default() -> Signal {
     Signal::Rate(String::new())
 }
 
-fn horizon_default() -> Span {
-    Span::from_secs(300)
+fn horizon_default() -> SimDuration {
+    SimDuration::from_secs(300)
 }
 
-fn season_default() -> Span {
-    Span::from_secs(86_400)
+fn season_default() -> SimDuration {
+    SimDuration::from_secs(86_400)
 }
 
-fn step_default() -> Span {
-    Span::from_secs(60)
+fn step_default() -> SimDuration {
+    SimDuration::from_secs(60)
 }
 
 fn level_default() -> Ratio {
@@ -95,8 +95,8 @@ fn tenth() -> Ratio {
     Ratio::new(0.1)
 }
 
-fn hold_default() -> Span {
-    Span::from_secs(300)
+fn hold_default() -> SimDuration {
+    SimDuration::from_secs(300)
 }
 
 /// More steps than any season needs; a backstop against typing errors.
@@ -118,7 +118,7 @@ impl Settings for Predictive {
         Bounds { min: self.min, max: self.max }.check()?;
         self.load.check().map_err(|complaint| format!("load: {complaint}"))?;
         refuse!(self.per_replica.as_per_second() <= 0.0, "per_replica: a replica that carries nothing is no use");
-        refuse!(self.period == Span::ZERO, "period: it must be longer than zero");
+        refuse!(self.period == SimDuration::ZERO, "period: it must be longer than zero");
         refuse!(self.step < self.period, "step: {} is less than period, {}", self.step, self.period);
         refuse!(
             self.season < self.step || !self.season.as_nanos().is_multiple_of(self.step.as_nanos()),
@@ -260,7 +260,7 @@ impl Scale for Predicting {
         Decision { replicas, reason, forecast }
     }
 
-    fn period(&self) -> Span {
+    fn period(&self) -> SimDuration {
         self.settings.period
     }
 

@@ -7,10 +7,10 @@
 //! Source: CockroachDB, `pkg/kv/kvserver/split`. Left out: scans over several keys, and the minute that it waits before it suggests
 //! a split again, for here the first suggestion is followed.
 
-use sim_core::{Draw, Draws, Rate, Span, Time};
+use sim_core::{Draw, Rate, RequestRng, SimDuration, Time};
 
-const COUNTED_FOR: Span = Span::from_secs(1);
-const SAMPLED_FOR: Span = Span::from_secs(10);
+const COUNTED_FOR: SimDuration = SimDuration::from_secs(1);
+const SAMPLED_FOR: SimDuration = SimDuration::from_secs(10);
 const SAMPLES: usize = 20;
 /// A sample with fewer requests on both sides together says nothing.
 const REQUESTS_MIN: u64 = 100;
@@ -44,7 +44,7 @@ impl Decider {
         Decider { threshold, since: now, asked: 0, finder: None }
     }
 
-    pub(super) fn asked(&mut self, now: Time, position: u64, draws: &mut Draws) {
+    pub(super) fn asked(&mut self, now: Time, position: u64, draws: &mut RequestRng) {
         self.asked += 1;
         self.count(now);
         if let Some(finder) = &mut self.finder {
@@ -74,7 +74,7 @@ impl Decider {
 
 impl Finder {
     /// Each request is as likely as any other to be among the samples.
-    fn asked(&mut self, position: u64, draws: &mut Draws) {
+    fn asked(&mut self, position: u64, draws: &mut RequestRng) {
         let sample = Sample { position, left: 0, right: 0 };
         self.asked += 1;
         if self.samples.len() < SAMPLES {

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Bytes, Draws, Rate, Time};
+use sim_core::{Bytes, Rate, RequestRng, Time};
 
 use self::balance::{Load, migration};
 use self::load::Decider;
@@ -161,7 +161,7 @@ const RANGES_MAX: u64 = 4_096;
 struct Rules {
     settings: Ranges,
     record_size: u64,
-    draws: Draws,
+    draws: RequestRng,
     /// What is asked of each range, by its beginning; only where that can split it.
     deciders: BTreeMap<u64, Decider>,
 }
