@@ -4,6 +4,7 @@
 //! and results without a cluster yield nothing here.
 
 use sim_core::figure::MetricValue;
+use sim_core::metric;
 use sim_core::order::Order;
 use sim_core::results::{Results, Table};
 
@@ -22,13 +23,13 @@ pub(crate) struct Fleet<'a> {
 
 /// The figures of replicas that tables show, with their headings.
 pub(crate) const FLEET: [(&str, &str); 7] = [
-    ("replicas.mean", "on average"),
-    ("replicas.desired.max", "most wanted"),
-    ("replicas.ready.max", "most ready"),
-    ("replicas.desired.end", "wanted at the end"),
-    ("replica_hours", "replica-hours"),
-    ("scaled.out", "scaled out"),
-    ("scaled.in", "scaled in"),
+    (metric::REPLICAS_MEAN, "on average"),
+    (metric::REPLICAS_DESIRED_MAX, "most wanted"),
+    (metric::REPLICAS_READY_MAX, "most ready"),
+    (metric::REPLICAS_DESIRED_END, "wanted at the end"),
+    (metric::REPLICA_HOURS, "replica-hours"),
+    (metric::SCALED_OUT, "scaled out"),
+    (metric::SCALED_IN, "scaled in"),
 ];
 
 impl<'a> Fleet<'a> {
@@ -51,7 +52,7 @@ pub(crate) fn fleets<'a>(results: &'a Results) -> Vec<Fleet<'a>> {
         let figures = FLEET.map(|(name, _)| results.figure("service", service, name));
         let fleet = Fleet { service, desired, figures };
         let is_released = || results.entries("releases", ["service"]).contains(&[service]);
-        let can_change = fleet.figure("scaled.out").is_some() || columns.iter().any(|column| changes(column));
+        let can_change = fleet.figure(metric::SCALED_OUT).is_some() || columns.iter().any(|column| changes(column));
         (can_change || is_released()).then_some(fleet)
     };
     known.filter_map(fleet).collect()
@@ -128,11 +129,18 @@ pub(crate) fn facts(results: &Results) -> Vec<(&'static str, String)> {
         (!parts.is_empty()).then(|| parts.join(" · "))
     };
     let facts = [
-        ("nodes", all_of(&[("nodes", "on average"), ("nodes.ready", "ready")])),
-        ("pods", all_of(&[("pods.running", "running"), ("pods.pending", "pending"), ("pods.ending", "ending")])),
-        ("CPU", all_of(&[("cpu.requested", "requested"), ("cpu.used", "used")])),
-        ("memory", all_of(&[("memory.requested", "requested"), ("memory.used", "used")])),
-        ("node-hours", number("node_hours")),
+        ("nodes", all_of(&[("nodes", "on average"), (metric::NODES_READY, "ready")])),
+        (
+            "pods",
+            all_of(&[
+                (metric::PODS_RUNNING, "running"),
+                (metric::PODS_PENDING, "pending"),
+                (metric::PODS_ENDING, "ending"),
+            ]),
+        ),
+        ("CPU", all_of(&[(metric::CPU_REQUESTED, "requested"), (metric::CPU_USED, "used")])),
+        ("memory", all_of(&[(metric::MEMORY_REQUESTED, "requested"), ("memory.used", "used")])),
+        ("node-hours", number(metric::NODE_HOURS)),
         ("cost", number("cost")),
         ("commands", number("commands")),
     ];

@@ -4,14 +4,19 @@
 //! the busiest subjects all need the same few of them; they are looked up here and nowhere else.
 
 use sim_core::figure::{Metric, MetricValue};
+use sim_core::metric;
 use sim_core::order::Order;
 use sim_core::results::Results;
 
 use crate::words;
 
 /// The percentiles that tables show, with their headings.
-pub(crate) const PERCENTILES: [(&str, &str); 4] =
-    [("latency.p50", "p50"), ("latency.p95", "p95"), ("latency.p99", "p99"), ("latency.p999", "p99.9")];
+pub(crate) const PERCENTILES: [(&str, &str); 4] = [
+    (metric::LATENCY_P50, "p50"),
+    (metric::LATENCY_P95, "p95"),
+    (metric::LATENCY_P99, "p99"),
+    (metric::LATENCY_P999, "p99.9"),
+];
 
 /// How much of what a service has was in use, with their headings. A worker that waits for an answer is
 /// busy and needs no processor, so the two differ; what pods request and are scaled by is the latter.
@@ -65,8 +70,8 @@ pub(crate) fn rows<'a>(results: &'a Results, kind: &str) -> Vec<Row<'a>> {
             "requests" => row.requests = Some(figure),
             "calls" => row.requests = row.requests.or(Some(figure)),
             "ok" => *ok = Some(figure.value),
-            "ok_share" => row.ok = Some(figure.value),
-            "degraded_share" => row.degraded = Some(figure),
+            metric::OK_SHARE => row.ok = Some(figure.value),
+            metric::DEGRADED_SHARE => row.degraded = Some(figure),
             "accuracy" => row.accuracy = Some(figure),
             "invalid" => row.invalid = Some(figure),
             "failed" => *failed = Some(figure.value),

@@ -11,6 +11,7 @@
 
 use std::collections::BTreeSet;
 
+use sim_core::metric;
 use sim_core::results::{Counters, DEPLOYMENT_BOUNDS_S, Results, Series};
 
 use crate::exposition::{self, Labels, help, histogram, sample};
@@ -52,7 +53,7 @@ fn deployments(results: &Results) -> Vec<Deployment<'_>> {
         let at = at.parse().unwrap_or(f64::NAN);
         let over = match phase {
             "promoted" => Some((at, None)),
-            "rolled_back" => Some((at, Some(reason))),
+            metric::ROLLED_BACK => Some((at, Some(reason))),
             _ => None,
         };
         let under_way =

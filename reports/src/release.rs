@@ -1,6 +1,7 @@
 //! Releases, looked up once for pages, terminals and sentences: how they ended and whom they harmed.
 
 use sim_core::figure::MetricValue;
+use sim_core::metric;
 use sim_core::results::Results;
 
 use crate::{cluster, words};
@@ -22,7 +23,7 @@ pub(crate) struct Release<'a> {
 /// The figures of releases that tables show, with their headings.
 pub(crate) const FIGURES: [(&str, &str); 6] = [
     ("harmed", "requests harmed"),
-    ("users_harmed", "users harmed"),
+    (metric::USERS_HARMED, "users harmed"),
     ("detect", "detected after"),
     ("recover", "over after"),
     ("judged", "requests judged"),
@@ -39,7 +40,7 @@ pub(crate) fn releases(results: &Results) -> Vec<Release<'_>> {
                 name,
                 figures: FIGURES.map(|(figure, _)| results.figure("release", name, figure)),
                 promoted: Some(figure),
-                rolled_back: results.figure("release", name, "rolled_back"),
+                rolled_back: results.figure("release", name, metric::ROLLED_BACK),
                 replications: results.replications,
                 reason: reason(results, name),
             }

@@ -8,6 +8,7 @@ mod cluster;
 mod delivery;
 mod why;
 
+use sim_core::metric;
 use sim_core::results::{Alarm, DegradedPeriod, Notice, Results, Series, Verdict};
 
 use crate::checks;
@@ -138,8 +139,8 @@ fn missed(results: &Results) -> Vec<String> {
     const MISSED: [(&str, &str); 5] = [
         ("stale", "reads of {} missed a write that was acknowledged"),
         ("skipped", "records of {} were never handled"),
-        ("handled_again", "records of {} were handled again"),
-        ("dead_letters", "messages of {} were given up, as dead letters"),
+        (metric::HANDLED_AGAIN, "records of {} were handled again"),
+        (metric::DEAD_LETTERS, "messages of {} were given up, as dead letters"),
         ("dropped", "messages of {} were dropped"),
     ];
     MISSED.iter().flat_map(|(name, what)| told_of(results, name, what)).collect()
@@ -148,7 +149,7 @@ fn missed(results: &Results) -> Vec<String> {
 /// "The alert HighLatency rang 3 times though nobody was served badly."
 fn for_nothing(results: &Results) -> Option<String> {
     let alerts =
-        results.of_kind("alert").filter(|figure| figure.metric.name == "rang_for_nothing" && figure.value > 0.0);
+        results.of_kind("alert").filter(|figure| figure.metric.name == metric::RANG_FOR_NOTHING && figure.value > 0.0);
     let names: Vec<&str> = alerts.map(|figure| figure.metric.subject.as_str()).collect();
     let more = names.len().saturating_sub(TROUBLES_TOLD);
     let named = names.iter().take(TROUBLES_TOLD).copied().collect::<Vec<_>>().join(", ");
@@ -158,7 +159,7 @@ fn for_nothing(results: &Results) -> Option<String> {
 
 /// "Of 4,120 failed requests 3 left a trace." What those who look into an outage will have.
 fn untraced(results: &Results) -> Option<String> {
-    let share = results.figure("telemetry", "traces", "traced_of_failed")?.value;
+    let share = results.figure("telemetry", "traces", metric::TRACED_OF_FAILED)?.value;
     let failed = results.figure("run", "", "failed")?.value;
     let [traced, failed] = [share / 100.0 * failed, failed].map(|count| words::count(count.round()));
     let on_average = if results.replications > 1 { " on average" } else { "" };
@@ -175,7 +176,7 @@ fn broken_traces(results: &Results) -> Option<String> {
 
 /// "87.0 % of all log lines about failed calls were lost."
 fn unwritten(results: &Results) -> Option<String> {
-    let lost = results.figure("telemetry", "logs", "lost_of_failed").filter(|lost| lost.value > 0.0)?;
+    let lost = results.figure("telemetry", "logs", metric::LOST_OF_FAILED).filter(|lost| lost.value > 0.0)?;
     Some(format!("{} % of all log lines about failed calls were lost.", words::percentage(lost.value)))
 }
 
@@ -304,7 +305,7 @@ fn whole(results: &Results) -> String {
         Some(share) => format!("{failed}, {} % took over {}", words::percentage(share), words::length(results.limit_s)),
         None => failed,
     };
-    let degraded = results.figure("run", "", "degraded_share").map(|figure| figure.value);
+    let degraded = results.figure("run", "", metric::DEGRADED_SHARE).map(|figure| figure.value);
     let failed = match degraded.filter(|share| *share >= LATE_TOLD) {
         Some(share) => format!("{failed}, {} % got a degraded answer", words::percentage(share)),
         None => failed,
@@ -333,7 +334,7 @@ fn total_ok(results: &Results) -> Option<f64> {
 /// The share of requests that were answered, but late; where that is worth telling.
 fn late(results: &Results) -> Option<f64> {
     let share = |name: &str| results.figure("run", "", name).map(|figure| figure.value);
-    let late = share("ok_share")? - share("good_share")?;
+    let late = share(metric::OK_SHARE)? - share(metric::GOOD_SHARE)?;
     // What is slow from beginning to end is how the system is meant to be, unless somebody has said otherwise.
     let is_meant = late > MEANT && results.checks.is_empty();
     (late >= LATE_TOLD && results.limit_s.is_finite() && !is_meant).then_some(late)
@@ -344,7 +345,7 @@ fn tail(results: &Results) -> Option<String> {
     let workloads = figures::rows(results, "workload");
     let figure = match &workloads[..] {
         [only] => only.percentiles[2]?,
-        [] => results.figure("run", "", "latency.p99")?,
+        [] => results.figure("run", "", metric::LATENCY_P99)?,
         _ => return None,
     };
     let interval = figures::interval(figure);

@@ -5,25 +5,27 @@
 //! own uncertainty supports; counts keep all of them. Files for machines ([`crate::csv`]) do not
 //! round at all.
 
+use sim_core::metric;
+
 /// An interval that reaches so many times its figure further is none to tell.
 const UNSTEADY: f64 = 3.0;
 
 /// Figures with another name in a sentence than in a table.
 const SPOKEN: [(&str, &str); 14] = [
-    ("latency.mean", "mean latency"),
-    ("latency.p50", "median latency"),
-    ("latency.p95", "p95 latency"),
-    ("latency.p99", "p99 latency"),
-    ("latency.p999", "p99.9 latency"),
-    ("latency_all.p50", "median latency with failures as the slowest"),
-    ("latency_all.p99", "p99 latency with failures as the slowest"),
-    ("good_share", "share of requests served well"),
-    ("ok_share", "share of requests answered"),
+    (metric::LATENCY_MEAN, "mean latency"),
+    (metric::LATENCY_P50, "median latency"),
+    (metric::LATENCY_P95, "p95 latency"),
+    (metric::LATENCY_P99, "p99 latency"),
+    (metric::LATENCY_P999, "p99.9 latency"),
+    (metric::LATENCY_ALL_P50, "median latency with failures as the slowest"),
+    (metric::LATENCY_ALL_P99, "p99 latency with failures as the slowest"),
+    (metric::GOOD_SHARE, "share of requests served well"),
+    (metric::OK_SHARE, "share of requests answered"),
     ("failed", "number of failed requests"),
     ("harmed", "number of requests harmed"),
     ("cpu", "CPU in use"),
-    ("replica_hours", "server-hours"),
-    ("node_hours", "node-hours"),
+    (metric::REPLICA_HOURS, "server-hours"),
+    (metric::NODE_HOURS, "node-hours"),
 ];
 
 /// The sign shown where nothing was measured.

@@ -8,6 +8,7 @@ use language::schema::{Scenario, Service, Task};
 use language::text::{Code, Diagnostic, Diagnostics, Source};
 use language::{Loaded, outages};
 use serde::Serialize;
+use sim_core::metric;
 use sim_core::results::Results;
 
 /// The seeds on which a task is judged.
@@ -78,9 +79,9 @@ impl Attempt {
     pub fn score(&self, results: &Results) -> Score {
         let value = |kind, subject: &str, name| results.figure(kind, subject, name).map(|figure| figure.value);
         let servers_of = |(name, service): (&String, &Service)| {
-            value("service", name, "replicas.mean").unwrap_or(f64::from(service.replica_count()))
+            value("service", name, metric::REPLICAS_MEAN).unwrap_or(f64::from(service.replica_count()))
         };
-        let good_share = value("run", "", "good_share").unwrap_or(0.0) / 100.0;
+        let good_share = value("run", "", metric::GOOD_SHARE).unwrap_or(0.0) / 100.0;
         let servers = self.changed.scenario.services.iter().map(servers_of).sum();
         let (served, within_budget) =
             (good_share >= self.task.good.fraction(), servers <= f64::from(self.task.servers));

@@ -7,6 +7,7 @@ pub mod dist;
 pub mod figure;
 pub mod format;
 pub mod keys;
+pub mod metric;
 #[doc(hidden)]
 pub mod order;
 pub mod queue;

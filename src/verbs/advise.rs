@@ -12,6 +12,7 @@ use scenarios::study::{Advice, Factor, INDIFFERENCE, Mitigation, Request, Share,
 use scenarios::text::{Code, Diagnostic, Diagnostics};
 use serde_json::json;
 use sim_core::figure::{Attention, Metric};
+use sim_core::metric;
 use sim_core::study::Estimate;
 
 use crate::args::{AdviseArgs, Format};
@@ -125,9 +126,9 @@ fn told(advice: &Advice, columns: usize) -> String {
     let label = metric.label();
     // Of a share of customers who were served, people want to know how many were not.
     let (name, sign) = match label.as_str() {
-        "good_share" => ("served badly", -1.0),
-        "ok_share" => ("failed", -1.0),
-        "latency_all.p99" => ("99 % wait less than", 1.0),
+        metric::GOOD_SHARE => ("served badly", -1.0),
+        metric::OK_SHARE => ("failed", -1.0),
+        metric::LATENCY_ALL_P99 => ("99 % wait less than", 1.0),
         other => (other, 1.0),
     };
     let value = |estimate: &Estimate| if sign < 0.0 { 100.0 - estimate.mean } else { estimate.mean };
@@ -207,8 +208,8 @@ fn judged(advice: &Advice, metric: &Metric) -> String {
         (Standing::NearlyWell, _) => {
             format!("Hardly anybody was served badly (no good answer {within}), so it goes by how long people wait.\n")
         }
-        (_, "good_share") => format!("Served badly: no good answer {within}.\n"),
-        (_, "ok_share") => "Failed: no good answer, however late.\n".to_owned(),
+        (_, metric::GOOD_SHARE) => format!("Served badly: no good answer {within}.\n"),
+        (_, metric::OK_SHARE) => "Failed: no good answer, however late.\n".to_owned(),
         _ => String::new(),
     };
     let alike = 100.0 * INDIFFERENCE;

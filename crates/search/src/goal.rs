@@ -9,6 +9,7 @@ use scenarios::schema::{Bound, During, Expect, LIMIT_DEFAULT, Scenario};
 use scenarios::text::closest;
 use sim_core::SimDuration;
 use sim_core::figure::Better;
+use sim_core::metric;
 use sim_core::results::{Check, Verdict};
 
 /// From so many times its allowance on a goal is missed clearly.
@@ -61,7 +62,7 @@ impl Measured {
 pub(crate) fn counted(reading: &Reading) -> Option<SideEffect> {
     match (reading.kind, reading.name, reading.better) {
         (Kind::Loss(_), ..) => Some(SideEffect::Lost),
-        (_, "done_again", _) => Some(SideEffect::DoneAgain),
+        (_, metric::DONE_AGAIN, _) => Some(SideEffect::DoneAgain),
         (_, "stale", Better::Lower) => Some(SideEffect::Stale),
         _ => None,
     }

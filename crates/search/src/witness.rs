@@ -15,6 +15,7 @@ use models::world::{Event, Fact, World};
 use scenarios::Loaded;
 use scenarios::layout::{Caller, each_call};
 use scenarios::schema::{Expect, LIMIT_DEFAULT, Scenario};
+use sim_core::metric;
 use sim_core::{Observer, SimDuration, Time};
 
 use crate::goal::counted;
@@ -49,10 +50,10 @@ impl Harm {
         let within = |limit: &dyn Fn(&str) -> SimDuration| {
             scenario.workloads.keys().map(|name| whose.is_none_or(|whose| whose == name).then(|| limit(name))).collect()
         };
-        if expect.slo.is_some() || has("ok_share") || has("failed") {
+        if expect.slo.is_some() || has(metric::OK_SHARE) || has("failed") {
             return Some(Harm::Served(within(&|_| expect.within.unwrap_or(SimDuration::MAX)), true));
         }
-        if has("good_share") {
+        if has(metric::GOOD_SHARE) {
             return Some(Harm::Served(within(&|name| scenario.limit(name).unwrap_or(LIMIT_DEFAULT)), true));
         }
         let is_percentile = |part: &str| part.strip_prefix('p').is_some_and(|rest| rest.parse::<u32>().is_ok());

@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, VecDeque};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
+use sim_core::metric;
 use sim_core::strategy::CandidateChange;
 use sim_core::{SimDuration, Time};
 
@@ -56,8 +57,8 @@ impl Settings for Ledger {
 
     fn readings(&self) -> &'static [Reading] {
         &[
-            Reading { name: "done", kind: Kind::Count("operations"), better: Better::Neither },
-            Reading { name: "done_again", kind: Kind::Count("operations"), better: Better::Lower },
+            Reading { name: metric::DONE, kind: Kind::Count("operations"), better: Better::Neither },
+            Reading { name: metric::DONE_AGAIN, kind: Kind::Count("operations"), better: Better::Lower },
             Reading { name: "avoided", kind: Kind::Count("operations"), better: Better::Neither },
         ]
     }

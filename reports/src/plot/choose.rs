@@ -16,6 +16,7 @@ mod spread;
 mod tail;
 
 use plotters::style::RGBColor;
+use sim_core::metric;
 use sim_core::order::Order;
 use sim_core::results::{Distribution, Group, Results, Series};
 
@@ -265,8 +266,11 @@ impl<'a> Chooser<'a> {
 
     /// Bars that compare the subjects of each kind.
     fn comparisons(&self) -> Vec<Chart> {
-        let compared =
-            [("latency.p99", "99th percentile of latency"), ("cpu", "CPU in use"), ("utilisation", "Workers busy")];
+        let compared = [
+            (metric::LATENCY_P99, "99th percentile of latency"),
+            ("cpu", "CPU in use"),
+            ("utilisation", "Workers busy"),
+        ];
         let kinds = figures::kinds(self.results);
         let pairs = kinds.iter().flat_map(|kind| compared.map(|(figure, title)| (*kind, figure, title)));
         pairs.filter_map(|(kind, figure, title)| self.comparison(kind, figure, title)).collect()

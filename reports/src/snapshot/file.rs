@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use sim_core::figure::{Attention, Metric};
 use sim_core::format::{self, FormatError};
+use sim_core::metric;
 use sim_core::results::Results;
 
 use crate::format1;
@@ -77,7 +78,7 @@ impl<'a> Snapshot<'a> {
             }
         }
         let has = |name| snapshot.mentioned.contains(&("run", name));
-        snapshot.format = marker.unwrap_or(if has("requests") && !has("good_share") { 1 } else { 2 });
+        snapshot.format = marker.unwrap_or(if has("requests") && !has(metric::GOOD_SHARE) { 1 } else { 2 });
         Ok(snapshot)
     }
 

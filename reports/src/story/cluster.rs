@@ -1,6 +1,7 @@
 //! The cluster in sentences: how far services grew, what was healed, what it cost.
 
 use sim_core::figure::MetricValue;
+use sim_core::metric;
 use sim_core::results::Results;
 
 use crate::cluster::{self, Fleet, Healed};
@@ -50,10 +51,10 @@ fn size(fleet: &Fleet<'_>, results: &Results) -> String {
     let of_first = if results.replications > 1 { " in the first run" } else { "" };
     let mut clauses = vec![format!("{} to {} replicas{of_first}", words::count(least), words::count(most))];
     let figure = |name: &str| fleet.figure(name).map(cluster::count);
-    clauses.extend(figure("replica_hours").map(|hours| format!("{hours} replica-hours")));
+    clauses.extend(figure(metric::REPLICA_HOURS).map(|hours| format!("{hours} replica-hours")));
     let times = |name: &str, way: &str| fleet.figure(name).map(|times| format!("{} {way}", times_of(times)));
-    clauses.extend(times("scaled.out", "out"));
-    clauses.extend(times("scaled.in", "in"));
+    clauses.extend(times(metric::SCALED_OUT, "out"));
+    clauses.extend(times(metric::SCALED_IN, "in"));
     format!("{}: {}.", fleet.service, clauses.join(", "))
 }
 
@@ -96,8 +97,8 @@ fn people(results: &Results) -> Option<String> {
 /// "The control plane had no leader for 3 min 2 s; decisions waited up to 3 min 4 s." Where anybody may have noticed.
 fn undecided(results: &Results) -> Option<String> {
     let value = |name: &str| results.figure("cluster", "", name).map(|figure| figure.value);
-    let (leaderless, waited) = (value("leaderless").unwrap_or(0.0), value("decisions.wait.max")?);
-    let refused = value("api.refused").unwrap_or(0.0);
+    let (leaderless, waited) = (value("leaderless").unwrap_or(0.0), value(metric::DECISIONS_WAIT_MAX)?);
+    let refused = value(metric::API_REFUSED).unwrap_or(0.0);
     let waited_up_to = format!("ecisions waited up to {}", words::lasting(waited));
     match leaderless > 0.0 {
         _ if waited < NOTICED_S => None,
@@ -111,7 +112,7 @@ fn undecided(results: &Results) -> Option<String> {
 
 /// "The provider had no more machines when 19 were asked for." Where it had none, or not enough.
 fn sold_out(results: &Results) -> Option<String> {
-    let missing = results.figure("cluster", "", "nodes.sold_out")?.value;
+    let missing = results.figure("cluster", "", metric::NODES_SOLD_OUT)?.value;
     let verb = if missing == 1.0 { "was" } else { "were" };
     (missing > 0.0)
         .then(|| format!("The provider had no more machines when {} {verb} asked for.", words::count(missing)))
@@ -129,7 +130,7 @@ fn slow_provider(results: &Results) -> Option<String> {
 fn leaderless(results: &Results) -> Vec<String> {
     let sentence = |figure: &MetricValue| {
         let name = &figure.metric.subject;
-        let longest = results.figure("component", name, "leaderless.max")?.value;
+        let longest = results.figure("component", name, metric::LEADERLESS_MAX)?.value;
         let all = words::lasting(figure.value);
         (figure.value > 0.0)
             .then(|| format!("Nobody led {name} for {all} in all, {} at most.", words::lasting(longest)))
@@ -184,8 +185,8 @@ fn healing(healed: &[Healed]) -> Option<String> {
 fn bill(results: &Results) -> Option<String> {
     let metric = |name: &str| results.figure("cluster", "", name);
     let hours =
-        metric("node_hours").map_or(String::new(), |hours| format!(" for {} node-hours", cluster::count(hours)));
-    let tokens = metric("cost_per_million_tokens").filter(|cost| cost.value.is_finite());
+        metric(metric::NODE_HOURS).map_or(String::new(), |hours| format!(" for {} node-hours", cluster::count(hours)));
+    let tokens = metric(metric::COST_PER_MILLION_TOKENS).filter(|cost| cost.value.is_finite());
     let tokens = tokens.map_or(String::new(), |cost| format!(", {} for a million tokens", cluster::count(cost)));
     Some(format!("Cost: {}{hours}{tokens}.", cluster::count(metric("cost")?)))
 }

@@ -3,6 +3,7 @@
 //! The clusters are those of DORA's report of 2024 (Accelerate State of DevOps, page 13). They are not in line: of high
 //! performers a fifth of all changes fail, of medium ones a tenth; so a share belongs to the cluster whose own is nearest.
 
+use sim_core::metric;
 use sim_core::results::Results;
 
 use crate::words;
@@ -23,11 +24,11 @@ fn sentence(results: &Results, name: &str, pushes: f64) -> String {
     let value = |metric: &str| results.figure("pipeline", name, metric).map(|figure| figure.value);
     let deployments = words::plural(value("deployments").unwrap_or(0.0), "deployment");
     let mut text = format!("{name}: {deployments} of {}", words::plural(pushes, "push").replace("pushs", "pushes"));
-    if let Some(lead) = value("lead_time") {
+    if let Some(lead) = value(metric::LEAD_TIME) {
         let place = place(lead, [DAY, 7.0 * DAY, 30.0 * DAY]);
         text.push_str(&format!(", {} from push to production ({place})", words::lasting(lead)));
     }
-    if let Some(rate) = value("change_failure_rate") {
+    if let Some(rate) = value(metric::CHANGE_FAILURE_RATE) {
         let distance = |(_, of): &&(&str, f64)| (of - rate).abs();
         let nearest = FAILURES.iter().min_by(|one, other| distance(one).total_cmp(&distance(other)));
         let place = nearest.expect("there are clusters").0;

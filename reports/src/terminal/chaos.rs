@@ -1,5 +1,6 @@
 //! Chaos in a few lines: each fault with what it did and how soon that was over; each check.
 
+use sim_core::metric;
 use sim_core::results::Results;
 
 use super::Pen;
@@ -13,9 +14,11 @@ pub(super) fn paragraphs(results: &Results, width: usize, pen: Pen) -> [Vec<Stri
         Shown("strikes", 7, |of| words::count(of.figure("strikes"))),
         Shown("victims", 4, |of| words::count(of.figure("victims"))),
         Shown("detected", 3, |of| words::count(of.figure("detected"))),
-        Shown("after", 5, |of| words::lasting(of.figure("detect.mean"))),
-        Shown("recovered after", 6, |of| words::lasting(of.figure("recover.mean"))),
-        Shown("served well meanwhile", 2, |of| words::served(of.figure("good.before"), of.figure("good.during"))),
+        Shown("after", 5, |of| words::lasting(of.figure(metric::DETECT_MEAN))),
+        Shown("recovered after", 6, |of| words::lasting(of.figure(metric::RECOVER_MEAN))),
+        Shown("served well meanwhile", 2, |of| {
+            words::served(of.figure(metric::GOOD_BEFORE), of.figure(metric::GOOD_DURING))
+        }),
     ];
     let checks = [
         Shown("broken, times", 2, |of| words::count(of.figure("breaks"))),

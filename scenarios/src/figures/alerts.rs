@@ -7,6 +7,7 @@ use monitoring::alertmanager::Notification;
 use monitoring::rules::Alert;
 use sim_core::Time;
 use sim_core::figure::MetricValue;
+use sim_core::metric;
 use sim_core::results::{Alarm, DegradedPeriod, Group, Notice, Series, Table};
 
 use super::Replication;
@@ -44,7 +45,7 @@ pub(super) fn figures(
         let fired: Vec<(f64, f64)> = fired(alerts, name).map(|alert| span(alert, end)).collect();
         let for_nothing = fired.iter().filter(|fired| !troubles.iter().any(|trouble| is_about(fired, trouble))).count();
         list.push(figure("rang", "times", fired.len() as f64).counted());
-        list.push(figure("rang_for_nothing", "times", for_nothing as f64).counted().lower().rare());
+        list.push(figure(metric::RANG_FOR_NOTHING, "times", for_nothing as f64).counted().lower().rare());
         list.push(figure("rang_for", "s", fired.iter().fold(0.0, |sum, (from, to)| sum + to - from)));
     }
     list

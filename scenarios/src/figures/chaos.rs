@@ -3,6 +3,7 @@
 use language::layout::Layout;
 use models::incident::Affected;
 use sim_core::figure::MetricValue;
+use sim_core::metric;
 use sim_core::order::Order;
 use sim_core::results::Table;
 use sim_core::{SimDuration, Time};
@@ -30,10 +31,10 @@ pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
         list.push(figure("victims", "victims", injections.iter().map(|record| f64::from(record.victims)).sum()));
         let detected = injections.iter().filter(|record| record.detected.is_some()).count();
         list.push(figure("detected", "strikes", detected as f64));
-        list.push(figure("detect.mean", "s", since(|record| record.detected)).lower());
-        list.push(figure("recover.mean", "s", since(|record| record.recovered)).lower());
+        list.push(figure(metric::DETECT_MEAN, "s", since(|record| record.detected)).lower());
+        list.push(figure(metric::RECOVER_MEAN, "s", since(|record| record.recovered)).lower());
         let shares: Vec<_> = injections.iter().map(|record| good(chaos, record, replication.end)).collect();
-        for (at, name) in ["good.before", "good.during", "good.after"].into_iter().enumerate() {
+        for (at, name) in [metric::GOOD_BEFORE, metric::GOOD_DURING, "good.after"].into_iter().enumerate() {
             list.push(figure(name, "%", mean(shares.iter().filter_map(|shares| shares[at]))).higher());
         }
     }

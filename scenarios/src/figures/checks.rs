@@ -18,6 +18,7 @@ use language::schema::{Bound, During, Expect, Scenario, Service};
 use models::council::ConsensusGroupId;
 use models::raft::check::Rule;
 use sim_core::figure::{Metric, MetricValue};
+use sim_core::metric;
 use sim_core::results::{Check, Verdict, possible};
 use sim_core::stats::Interval;
 use sim_core::{SimDuration, Time};
@@ -184,7 +185,7 @@ fn observed(list: &[MetricValue], at: usize) -> f64 {
     let MetricValue { metric, value, .. } = &list[at];
     let none_served = |other: &MetricValue| {
         let Metric { kind, subject, name, .. } = &other.metric;
-        (kind, subject, name.as_str()) == (&metric.kind, &metric.subject, "ok_share") && other.value == 0.0
+        (kind, subject, name.as_str()) == (&metric.kind, &metric.subject, metric::OK_SHARE) && other.value == 0.0
     };
     let in_vain = metric.name.starts_with("latency.") && list.iter().any(none_served);
     if value.is_nan() && in_vain { f64::INFINITY } else { *value }

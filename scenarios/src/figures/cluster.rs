@@ -11,6 +11,7 @@ use models::raft::{MemberId, Role};
 use models::service::ServiceId;
 use sim_core::Time;
 use sim_core::figure::MetricValue;
+use sim_core::metric;
 use sim_core::results::{Group, Series, Table};
 
 use super::{Replication, chaos};
@@ -32,15 +33,15 @@ pub(super) fn service(layout: &Layout<'_>, replication: &Replication, index: usi
     let hours = measure.measured(replication.end).as_secs_f64() / 3_600.0;
     let sum = |of: fn(&ReplicaSetMeter) -> u64| meters.iter().map(|meter| of(meter)).sum::<u64>() as f64;
     let mut list = vec![
-        figure("replicas.mean", "replicas", running.mean()),
-        figure("replicas.desired.max", "replicas", most(|&(_, desired, _)| desired)),
-        figure("replicas.ready.max", "replicas", most(|&(_, _, ready)| ready)),
-        figure("replicas.desired.end", "replicas", counts.last().map_or(f64::NAN, |last| f64::from(last.1))),
-        figure("replica_hours", "h", running.mean() * hours).lower(),
+        figure(metric::REPLICAS_MEAN, "replicas", running.mean()),
+        figure(metric::REPLICAS_DESIRED_MAX, "replicas", most(|&(_, desired, _)| desired)),
+        figure(metric::REPLICAS_READY_MAX, "replicas", most(|&(_, _, ready)| ready)),
+        figure(metric::REPLICAS_DESIRED_END, "replicas", counts.last().map_or(f64::NAN, |last| f64::from(last.1))),
+        figure(metric::REPLICA_HOURS, "h", running.mean() * hours).lower(),
     ];
     if scenario.is_scaled(service) {
-        list.push(figure("scaled.out", "times", sum(|meter| meter.scaled_out)));
-        list.push(figure("scaled.in", "times", sum(|meter| meter.scaled_in)));
+        list.push(figure(metric::SCALED_OUT, "times", sum(|meter| meter.scaled_out)));
+        list.push(figure(metric::SCALED_IN, "times", sum(|meter| meter.scaled_in)));
         let errors: Vec<f64> = meters
             .iter()
             .filter(|meter| meter.forecast_error.count() > 0)
@@ -78,15 +79,15 @@ pub(super) fn whole(scenario: &Scenario, replication: &Replication) -> Vec<Metri
     };
     let mut list = vec![
         figure("nodes", "nodes", mean(ClusterGauge::Nodes)),
-        figure("nodes.ready", "nodes", mean(ClusterGauge::ReadyNodes)),
-        figure("pods.pending", "pods", mean(ClusterGauge::PendingPods)).lower(),
-        figure("pods.running", "pods", mean(ClusterGauge::RunningPods)),
-        figure("pods.ending", "pods", mean(ClusterGauge::EndingPods)),
-        figure("cpu.requested", "%", share(ClusterGauge::CpuRequested, ClusterGauge::CpuAllocatable)),
-        figure("cpu.used", "%", share(ClusterGauge::CpuUsed, ClusterGauge::CpuAllocatable)),
-        figure("memory.requested", "%", share(ClusterGauge::MemoryRequested, ClusterGauge::MemoryAllocatable)),
+        figure(metric::NODES_READY, "nodes", mean(ClusterGauge::ReadyNodes)),
+        figure(metric::PODS_PENDING, "pods", mean(ClusterGauge::PendingPods)).lower(),
+        figure(metric::PODS_RUNNING, "pods", mean(ClusterGauge::RunningPods)),
+        figure(metric::PODS_ENDING, "pods", mean(ClusterGauge::EndingPods)),
+        figure(metric::CPU_REQUESTED, "%", share(ClusterGauge::CpuRequested, ClusterGauge::CpuAllocatable)),
+        figure(metric::CPU_USED, "%", share(ClusterGauge::CpuUsed, ClusterGauge::CpuAllocatable)),
+        figure(metric::MEMORY_REQUESTED, "%", share(ClusterGauge::MemoryRequested, ClusterGauge::MemoryAllocatable)),
         figure("memory.used", "%", memory_used),
-        figure("node_hours", "h", replication.node_hours.iter().sum()).lower().headline(),
+        figure(metric::NODE_HOURS, "h", replication.node_hours.iter().sum()).lower().headline(),
         figure("commands", "commands", cluster.commands as f64),
         figure("unschedulable", "attempts", cluster.unschedulable as f64).lower(),
     ];
@@ -99,14 +100,15 @@ pub(super) fn whole(scenario: &Scenario, replication: &Replication) -> Vec<Metri
         list.push(figure("api.load", "%", super::mean(readings().map(|reading| 100.0 * reading.load))));
         list.push(figure("api.wait.max", "s", wait.as_secs_f64()).lower());
         list.push(
-            figure("api.refused", "requests", readings().map(|reading| reading.refused).sum::<f64>().round()).lower(),
+            figure(metric::API_REFUSED, "requests", readings().map(|reading| reading.refused).sum::<f64>().round())
+                .lower(),
         );
     }
     if scenario.raft_group().is_some() || scenario.api().is_some() {
-        list.push(figure("decisions.wait.max", "s", cluster.decision_wait_max.as_secs_f64()).lower());
+        list.push(figure(metric::DECISIONS_WAIT_MAX, "s", cluster.decision_wait_max.as_secs_f64()).lower());
     }
     if scenario.nodes.values().any(|pool| pool.capacity.is_some()) {
-        list.push(figure("nodes.sold_out", "nodes", cluster.sold_out as f64).lower());
+        list.push(figure(metric::NODES_SOLD_OUT, "nodes", cluster.sold_out as f64).lower());
     }
     if scenario.cluster().provider.is_some() {
         list.push(figure("nodes.launch_wait.max", "s", cluster.launch_wait_max.as_secs_f64()).lower());
@@ -122,7 +124,7 @@ pub(super) fn whole(scenario: &Scenario, replication: &Replication) -> Vec<Metri
         let readings = replication.measure.components.iter().flatten();
         let written = readings.filter(|meter| meter.reading.name == OUTPUT_TOKENS).map(|meter| meter.all.sum);
         let tokens = written.reduce(|one, other| one + other);
-        list.extend(tokens.map(|all| figure("cost_per_million_tokens", "$", 1e6 * cost_of_one(all)).lower()));
+        list.extend(tokens.map(|all| figure(metric::COST_PER_MILLION_TOKENS, "$", 1e6 * cost_of_one(all)).lower()));
     }
     for (cause, action) in Cause::ALL.into_iter().flat_map(|cause| ACTIONS.map(|action| (cause, action))) {
         let name = |what: &str| format!("healing.{}.{}.{what}", action.label(), cause.label());
@@ -158,7 +160,7 @@ pub(super) fn leaders(
     [
         figure("leader_changes", "times", leaders.changes as f64).lower(),
         figure("leaderless", "s", leaders.missing(replication.end).as_secs_f64()).lower(),
-        figure("leaderless.max", "s", leaders.longest(replication.end).as_secs_f64()).lower(),
+        figure(metric::LEADERLESS_MAX, "s", leaders.longest(replication.end).as_secs_f64()).lower(),
     ]
 }
 

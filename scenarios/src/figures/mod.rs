@@ -28,6 +28,7 @@ use models::cluster::ReplicaSetId;
 use models::outcome::Outcome;
 use models::schedule::Unfit;
 use sim_core::figure::{Attention, MetricValue};
+use sim_core::metric;
 use sim_core::results::{Distribution, Group, Series, Table};
 use sim_core::stats::Histogram;
 use sim_core::{SimDuration, Time};
@@ -174,16 +175,16 @@ fn stream(kind: &str, subject: &str, sections: &[Tally], span: SimDuration, pred
     // Of the whole run, studies report it.
     let headline = |figure: MetricValue| if kind == "run" { figure.headline() } else { figure };
     if kind != "service" {
-        list.push(headline(spread("good_share", "%", &|tally| tally.good().map(|share| 100.0 * share)).higher()));
-        for (name, q) in [("latency_all.p50", 0.5), ("latency_all.p99", 0.99)] {
+        list.push(headline(spread(metric::GOOD_SHARE, "%", &|tally| tally.good().map(|share| 100.0 * share)).higher()));
+        for (name, q) in [(metric::LATENCY_ALL_P50, 0.5), (metric::LATENCY_ALL_P99, 0.99)] {
             let of = |tally: &Tally| Some(tally.latency_of_all(q, ENDLESS)?.as_nanos() as f64 / 1e6);
             list.push(headline(spread(name, "ms", &of).lower()));
         }
     }
-    list.push(headline(spread("ok_share", "%", &|tally| tally.served(None).map(|share| 100.0 * share)).higher()));
+    list.push(headline(spread(metric::OK_SHARE, "%", &|tally| tally.served(None).map(|share| 100.0 * share)).higher()));
     let degraded =
         |tally: &Tally| (tally.ended() > 0).then(|| 100.0 * tally.of(Outcome::Degraded) as f64 / tally.ended() as f64);
-    list.push(spread("degraded_share", "%", &degraded).lower().rare());
+    list.push(spread(metric::DEGRADED_SHARE, "%", &degraded).lower().rare());
     if predicts {
         let accuracy = |tally: &Tally| {
             let answers = tally.ok() - tally.of(Outcome::Invalid);
@@ -192,7 +193,7 @@ fn stream(kind: &str, subject: &str, sections: &[Tally], span: SimDuration, pred
         list.push(headline(spread("accuracy", "%", &accuracy).higher()));
     }
     let mean = |tally: &Tally| (tally.ok() > 0).then(|| tally.latency.mean() / 1e6);
-    list.push(spread("latency.mean", "ms", &mean).lower());
+    list.push(spread(metric::LATENCY_MEAN, "ms", &mean).lower());
     for (name, q) in [("p50", 0.5), ("p95", 0.95), ("p99", 0.99), ("p999", 0.999)] {
         let mut figure = spread(&format!("latency.{name}"), "ms", &|tally| quantile_ms(&tally.latency, q)).lower();
         // A section with few answers beyond its quantile does not show how much that of the whole scatters.
@@ -232,7 +233,7 @@ fn load(name: &str, gauges: &[Readings; 4], service: &Service, mean: &dyn Fn(&Re
 fn waits(name: &str, meter: &ServiceMeter) -> [MetricValue; 2] {
     let mean = if meter.waits.is_empty() { f64::NAN } else { meter.waits.mean() / 1e6 };
     let p99 = quantile_ms(&meter.waits, 0.99).unwrap_or(f64::NAN);
-    [("wait.mean", mean), ("wait.p99", p99)]
+    [(metric::WAIT_MEAN, mean), ("wait.p99", p99)]
         .map(|(metric, of)| MetricValue::new("service", name, metric, "ms", of).lower())
 }
 

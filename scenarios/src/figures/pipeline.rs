@@ -12,6 +12,7 @@ use models::cluster::ReleaseId;
 use models::pipeline::PipelineId;
 use sim_core::Time;
 use sim_core::figure::MetricValue;
+use sim_core::metric;
 use sim_core::order::Order;
 use sim_core::results::Table;
 
@@ -49,8 +50,8 @@ fn one(
         figure("pushes", "pushes", pushes.len() as f64).counted(),
         figure("deployments", "deployments", deployed.len() as f64).counted().higher(),
         figure("deployments_a_day", "deployments", deployed.len() as f64 / days).higher(),
-        figure("lead_time", "s", leads.get(leads.len() / 2).copied().unwrap_or(f64::NAN)).lower(),
-        figure("change_failure_rate", "%", 100.0 * failed / deployed.len() as f64).lower().headline(),
+        figure(metric::LEAD_TIME, "s", leads.get(leads.len() / 2).copied().unwrap_or(f64::NAN)).lower(),
+        figure(metric::CHANGE_FAILURE_RATE, "%", 100.0 * failed / deployed.len() as f64).lower().headline(),
         figure("restore", "s", mean(deployed.iter().filter_map(|push| seconds(push.deploying, push.restored)))).lower(),
         figure("harmed", "requests", harmed.map(|meter| meter.harmed as f64).sum()).lower().headline(),
     ]

@@ -5,6 +5,7 @@ use models::cluster::ReleaseId;
 use models::rollout::Phase;
 use models::service::ServiceId;
 use sim_core::figure::MetricValue;
+use sim_core::metric;
 use sim_core::results::{Group, Series, Table};
 
 use super::{CHANCE, Replication};
@@ -36,10 +37,10 @@ fn one(name: &str, meter: &ReleaseMeter) -> Vec<MetricValue> {
     let recovered = meter.harmed_last.max(meter.detected).filter(|_| back);
     vec![
         figure("promoted", CHANCE, ended(Phase::Promoted)),
-        figure("rolled_back", CHANCE, ended(Phase::RolledBack)),
+        figure(metric::ROLLED_BACK, CHANCE, ended(Phase::RolledBack)),
         figure("took", "s", seconds(meter.began, meter.ended.map(|(at, _)| at))),
         figure("harmed", "requests", meter.harmed as f64).lower(),
-        figure("users_harmed", "users", meter.users.len() as f64).lower(),
+        figure(metric::USERS_HARMED, "users", meter.users.len() as f64).lower(),
         figure("detect", "s", seconds(harmed_since, meter.detected)).lower(),
         figure("recover", "s", seconds(meter.harmed_first, recovered)).lower(),
         figure("judged", "requests", if meter.judged > 0 { meter.judged as f64 } else { f64::NAN }),

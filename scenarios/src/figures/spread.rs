@@ -1,6 +1,7 @@
 //! How replications differ over time: at each step the median of all of them, and where the middle half and
 //! all but one in twenty lie.
 
+use sim_core::metric;
 use sim_core::order::Order;
 use sim_core::results::{Group, Series};
 
@@ -31,7 +32,7 @@ pub(crate) fn series(replications: &[Replication]) -> Option<Series> {
     }
     let columns = |name: &str, unit: &'static str| LINES.map(|(_, line)| (format!("{name}.{line}"), unit));
     let t_s = steps[0][..length].iter().map(|step| step.end.as_secs_f64()).collect();
-    let columns = [columns("failed", "1/s"), columns("latency.p99", "ms")].concat();
+    let columns = [columns("failed", "1/s"), columns(metric::LATENCY_P99, "ms")].concat();
     Some(Series::new("spread", "run", &columns, vec![Group { subject: String::new(), t_s, values }]))
 }
 

@@ -2,6 +2,7 @@
 
 use language::layout::Layout;
 use sim_core::figure::MetricValue;
+use sim_core::metric;
 
 use super::Replication;
 use crate::telemetry::Part;
@@ -14,7 +15,7 @@ pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
     let mut list = Vec::new();
     if monitoring.tracing.is_some() {
         let figure = |name: &str, unit, value| MetricValue::new("telemetry", "traces", name, unit, value);
-        let of_requests = ["traced", "traced_of_failed", "traced_of_late", "whole"].into_iter();
+        let of_requests = ["traced", metric::TRACED_OF_FAILED, "traced_of_late", "whole"].into_iter();
         let parts = left.traced.iter().chain([&left.whole]);
         list.extend(of_requests.zip(parts).map(|(name, part)| figure(name, "%", share(part.some, part.all)).higher()));
         let Part { some, all } = left.spans;
@@ -33,7 +34,7 @@ pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
         list.push(figure("lines", "1/s", all as f64 / seconds));
         list.push(figure("volume", "MB/s", (all * logs.line.count()) as f64 / 1e6 / seconds));
         list.push(figure("lost", "%", share(all - some, all)).lower());
-        list.push(figure("lost_of_failed", "%", share(failed.all - failed.some, failed.all)).lower());
+        list.push(figure(metric::LOST_OF_FAILED, "%", share(failed.all - failed.some, failed.all)).lower());
     }
     list
 }

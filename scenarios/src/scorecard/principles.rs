@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use language::layout::Caller;
 use language::text::key;
 use sim_core::SimDuration;
+use sim_core::metric;
 use sim_core::results::{Mark, Results, Score};
 
 use super::advice;
@@ -331,7 +332,7 @@ fn idempotency(trials: &Trials<'_>, _: &Results) -> Line {
     let sum = |of: &dyn Fn(&Seen) -> u64| trials.others.iter().map(|(_, seen)| of(seen)).sum::<u64>();
     let (again, avoided) = (sum(&|seen| seen.done_again), sum(&|seen| seen.avoided));
     let careless = trials.scenario.components.iter().find(|(_, component)| {
-        component.readings().iter().any(|reading| reading.name == "done_again") && !component.levers().is_empty()
+        component.readings().iter().any(|reading| reading.name == metric::DONE_AGAIN) && !component.levers().is_empty()
     });
     if again > 0 {
         let advice = careless.map(|(name, _)| advice::set(&format!("components.{}.once=true", key(name))));

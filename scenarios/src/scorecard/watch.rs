@@ -11,6 +11,7 @@ use models::outcome::Outcome;
 use models::requests::call::CallId;
 use models::service::ServiceId;
 use models::world::{Fact, World};
+use sim_core::metric;
 use sim_core::sim::{self, Observer};
 use sim_core::{SimDuration, Time};
 
@@ -169,7 +170,7 @@ impl Watch<'_> {
     fn told(&mut self, component: usize, reading: usize, value: u64) {
         let Some((_, component)) = self.layout.scenario.components.get_index(component) else { return };
         match component.readings().get(reading).map(|reading| reading.name) {
-            Some("done_again") => self.seen.done_again += value,
+            Some(metric::DONE_AGAIN) => self.seen.done_again += value,
             Some("avoided") => self.seen.avoided += value,
             _ => {}
         }

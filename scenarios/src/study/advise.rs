@@ -20,6 +20,7 @@ use language::schema::{LIMIT_DEFAULT, Scenario};
 use language::text::Diagnostics;
 use sim_core::SimDuration;
 use sim_core::figure::{Attention, Metric, MetricValue};
+use sim_core::metric;
 use sim_core::order::Order;
 use sim_core::results::DegradedPeriod;
 use sim_core::strategy::CandidateChange;
@@ -274,7 +275,7 @@ fn judge(plan: &mut Plan, scenario: &Scenario, samples: &[Sample]) -> Standing {
     if good >= 100.0 {
         return Standing::Well;
     }
-    let slowest = plan.metrics.iter().find(|metric| metric.label() == "latency_all.p99").cloned();
+    let slowest = plan.metrics.iter().find(|metric| metric.label() == metric::LATENCY_ALL_P99).cloned();
     if let Some(metric) = slowest.filter(|_| good >= NEARLY_ALL) {
         plan.goal = Some(Goal { metric, least: true });
         let text = format!("{} > {NEARLY_ALL}%", served.label());
@@ -303,12 +304,12 @@ fn path(set: &str) -> &str {
 
 /// The share of customers who are answered at all.
 fn answered() -> Metric {
-    MetricValue::new("run", "", "ok_share", "%", 0.0).higher().metric
+    MetricValue::new("run", "", metric::OK_SHARE, "%", 0.0).higher().metric
 }
 
 /// What the replicas of a service were there for, where their number can change.
 fn hours_of(service: &str) -> Metric {
-    MetricValue::new("service", service, "replica_hours", "h", 0.0).lower().metric
+    MetricValue::new("service", service, metric::REPLICA_HOURS, "h", 0.0).lower().metric
 }
 
 /// A race with so many runs to spend. Its first point is the scenario without a change.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use sim_core::digest::Digest;
 use sim_core::figure::{Better, Metric};
+use sim_core::metric;
 use sim_core::order::Order;
 use sim_core::stats::{Interval, Welford, holm, student_p_value};
 use sim_core::study::{Comparison, Estimate, Factor, Point, StudyResults, Verdict, Winner};
@@ -264,8 +265,8 @@ impl Judge<'_> {
             let is_told = |one: &Comparison| one.p.is_none() && one.difference.abs() >= SHARE_MARGIN;
             all.iter().any(|one| matches!(one.verdict, Verdict::Better | Verdict::Worse) || is_told(one))
         };
-        let shares: Vec<usize> = ["good_share", "ok_share"].into_iter().filter_map(of_run).collect();
-        let (first, slowest) = (*shares.first()?, of_run("latency_all.p99"));
+        let shares: Vec<usize> = [metric::GOOD_SHARE, metric::OK_SHARE].into_iter().filter_map(of_run).collect();
+        let (first, slowest) = (*shares.first()?, of_run(metric::LATENCY_ALL_P99));
         let deciding = shares.into_iter().find(|share| differs(*share));
         Some(deciding.map(|share| (share, false)).or(slowest.map(|slowest| (slowest, true))).unwrap_or((first, false)))
     }

@@ -10,6 +10,7 @@ use language::text::{Code, Diagnostics, Source};
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use sim_core::SimDuration;
 use sim_core::figure::{Attention, Metric};
+use sim_core::metric;
 use sim_core::stats::mser;
 
 use super::aims::{Goal, Limit};
@@ -94,7 +95,7 @@ impl Request {
             let limits = within(&scenarios[0]);
             let note = match limits.first() {
                 _ if scenarios.iter().any(|loaded| within(loaded) != limits) => {
-                    metrics.retain(|metric| metric.name != "good_share");
+                    metrics.retain(|metric| metric.name != metric::GOOD_SHARE);
                     "These differ in how soon a good answer comes, so late answers are not compared.".to_owned()
                 }
                 Some(limit) if limits.len() == 1 => format!("Served well is who is answered within {limit}."),

@@ -18,6 +18,7 @@ use std::collections::BTreeMap;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
+use sim_core::metric;
 use sim_core::strategy::CandidateChange;
 use sim_core::{Bytes, Distribution, Draw, EventHandle, Recordings, RequestRng, Sampler, SimDuration, Time};
 
@@ -143,10 +144,10 @@ const WRITES_LOST: u8 = 5;
 const READINGS: [Reading; 6] = [
     Reading { name: "hit_ratio", kind: Kind::Share, better: Better::Higher },
     Reading { name: "evicted", kind: Kind::Count("entries"), better: Better::Neither },
-    Reading { name: "stale", kind: Kind::Count("answers"), better: Better::Neither },
+    Reading { name: metric::STALE, kind: Kind::Count("answers"), better: Better::Neither },
     Reading { name: "coalesced", kind: Kind::Count("requests"), better: Better::Neither },
     Reading { name: "unwritten", kind: Kind::Level("writes"), better: Better::Neither },
-    Reading { name: "lost", kind: Kind::Loss("writes"), better: Better::Lower },
+    Reading { name: metric::LOST, kind: Kind::Loss("writes"), better: Better::Lower },
 ];
 /// Those of a cache that does nothing but keep and forget.
 const PLAIN: usize = 2;

@@ -30,6 +30,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
+use sim_core::metric;
 use sim_core::strategy::CandidateChange;
 use sim_core::{Bytes, Draw, RequestRng, SimDuration, Time};
 
@@ -124,9 +125,9 @@ const IN_DOUBT: u8 = 4;
 /// What every database tells.
 pub(super) const COMMON: [Reading; 2] = [
     // That missed a write which had been acknowledged.
-    Reading { name: "stale", kind: Kind::Count("reads"), better: Better::Lower },
+    Reading { name: metric::STALE, kind: Kind::Count("reads"), better: Better::Lower },
     // With the last disk of their shard or by a mistake, and no backup has them.
-    Reading { name: "destroyed", kind: Kind::Loss("records"), better: Better::Lower },
+    Reading { name: metric::DESTROYED, kind: Kind::Loss("records"), better: Better::Lower },
 ];
 
 /// What those tell besides, behind that, in which one write at a time has a row.

@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
+use sim_core::metric;
 use sim_core::strategy::CandidateChange;
 use sim_core::{SimDuration, Time};
 
@@ -115,9 +116,9 @@ const READINGS: &[Reading] = &[
     // With a consumer, or resting after a failure.
     Reading { name: "unacknowledged", kind: Kind::Level("messages"), better: Better::Lower },
     Reading { name: "redelivered", kind: Kind::Count("messages"), better: Better::Lower },
-    Reading { name: "dead_letters", kind: Kind::Count("messages"), better: Better::Lower },
+    Reading { name: metric::DEAD_LETTERS, kind: Kind::Count("messages"), better: Better::Lower },
     Reading { name: "expired", kind: Kind::Count("messages"), better: Better::Lower },
-    Reading { name: "dropped", kind: Kind::Count("messages"), better: Better::Lower },
+    Reading { name: metric::DROPPED, kind: Kind::Count("messages"), better: Better::Lower },
     Reading { name: "refused", kind: Kind::Count("messages"), better: Better::Lower },
 ];
 

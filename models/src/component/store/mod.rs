@@ -24,6 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
+use sim_core::metric;
 use sim_core::rng::{Draw, RequestRng};
 use sim_core::strategy::CandidateChange;
 use sim_core::{EventHandle, SimDuration, Time};
@@ -99,7 +100,7 @@ const READINGS: [Reading; 10] = [
     Reading { name: "peek", kind: Kind::Span, better: Better::Lower },
     Reading { name: "lock", kind: Kind::Span, better: Better::Lower },
     // That missed a write which had been acknowledged before they were asked for.
-    Reading { name: "stale", kind: Kind::Count("reads"), better: Better::Lower },
+    Reading { name: metric::STALE, kind: Kind::Count("reads"), better: Better::Lower },
     Reading { name: "committed", kind: Kind::Count("writes"), better: Better::Neither },
     Reading { name: "gave_up", kind: Kind::Count("requests"), better: Better::Lower },
     Reading { name: "expired", kind: Kind::Count("leases"), better: Better::Lower },

@@ -21,6 +21,7 @@ use std::collections::{BTreeMap, VecDeque};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
+use sim_core::metric;
 use sim_core::rng::hash_words;
 use sim_core::strategy::CandidateChange;
 use sim_core::{EventHandle, SimDuration, Time};
@@ -152,9 +153,9 @@ impl Settings for Stream {
         &[
             Reading { name: "published", kind: Kind::Count("records"), better: Better::Neither },
             Reading { name: "handled", kind: Kind::Count("records"), better: Better::Neither },
-            Reading { name: "handled_again", kind: Kind::Count("records"), better: Better::Lower },
+            Reading { name: metric::HANDLED_AGAIN, kind: Kind::Count("records"), better: Better::Lower },
             // Saved as done by a reader that died before it had done them, or failed.
-            Reading { name: "skipped", kind: Kind::Count("records"), better: Better::Lower },
+            Reading { name: metric::SKIPPED, kind: Kind::Count("records"), better: Better::Lower },
             // From being published to being done.
             Reading { name: "delay", kind: Kind::Span, better: Better::Lower },
             Reading { name: "lag", kind: Kind::Level("records"), better: Better::Lower },

@@ -1,5 +1,6 @@
 //! The call graph with its load, read off the log of the same name and the services' figures.
 
+use sim_core::metric;
 use sim_core::results::Table;
 
 use super::Chooser;
@@ -52,12 +53,12 @@ impl Chooser<'_> {
             return at;
         }
         let metric = |metric: &str| self.results.figure(kind, name, metric).filter(|metric| metric.value.is_finite());
-        let failed = metric("ok_share").map_or(0.0, |share| 100.0 - share.value);
+        let failed = metric(metric::OK_SHARE).map_or(0.0, |share| 100.0 - share.value);
         let rate = metric("rate").map(|rate| {
             let rate = format!("{}/s", words::figure(rate.value));
             if failed > 0.0 { format!("{rate}, {} % fail", words::percentage(failed)) } else { rate }
         });
-        let slow = metric("latency.p99").map(|slow| format!("p99 {}", words::milliseconds(slow.value)));
+        let slow = metric(metric::LATENCY_P99).map(|slow| format!("p99 {}", words::milliseconds(slow.value)));
         let busy = [("cpu", "CPU"), ("utilisation", "busy")].into_iter().find_map(|(name, label)| {
             metric(name).map(|figure| format!("{label} {} %", words::percentage(figure.value)))
         });

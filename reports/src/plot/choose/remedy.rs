@@ -3,6 +3,7 @@
 //! It shows the share of requests that fail; where hardly any do, how long the busiest workload waits.
 
 use plotters::style::RGBColor;
+use sim_core::metric;
 use sim_core::results::Results;
 
 use super::{Chooser, Scale, TICKS, line};
@@ -15,7 +16,7 @@ use crate::story::total_traffic;
 const ANSWERED: f64 = 99.0;
 
 pub(in crate::plot) fn chart(bad: &Results, mended: &Results, change: &str) -> Option<Chart> {
-    let fails = bad.figure("run", "", "ok_share")?.value < ANSWERED;
+    let fails = bad.figure("run", "", metric::OK_SHARE)?.value < ANSWERED;
     let curve = if fails { failed } else { median };
     let (label, unit) = if fails { ("requests that fail (%)", "%") } else { ("median latency (ms)", "ms") };
     let lines =

@@ -1,5 +1,7 @@
 //! A fan over time: how the replications of a run differ from each other.
 
+use sim_core::metric;
+
 use super::{Chooser, Line, Look, Panel, Scale};
 use crate::plot::chart::{Band, Chart};
 use crate::plot::style::{BLUE, VERMILION};
@@ -34,7 +36,7 @@ impl Chooser<'_> {
             Some(Panel { label: label.to_owned(), unit: unit.to_owned(), axis, lines: vec![line] })
         };
         let panels = [
-            panel("latency.p99", "99th percentile of latency (ms)", "ms", BLUE, Scale::Linear),
+            panel(metric::LATENCY_P99, "99th percentile of latency (ms)", "ms", BLUE, Scale::Linear),
             panel("failed", "failed requests per second", "1/s", VERMILION, Scale::Linear),
         ];
         let panels: Vec<Panel> = panels.into_iter().flatten().collect();

@@ -9,6 +9,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
+use sim_core::metric;
 use sim_core::strategy::CandidateChange;
 use sim_core::{RequestRng, SimDuration, Time};
 
@@ -83,7 +84,7 @@ const READINGS: [Reading; COMMON.len() + OF_ROWS.len() + 2 + OF_BACKUPS.len()] =
         // Of the copy that was read.
         Reading { name: "lag", kind: Kind::Span, better: Better::Lower },
         // Acknowledged, and gone with a leader.
-        Reading { name: "lost", kind: Kind::Loss("writes"), better: Better::Lower },
+        Reading { name: metric::LOST, kind: Kind::Loss("writes"), better: Better::Lower },
     ])
 };
 

@@ -6,6 +6,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
+use sim_core::metric;
 use sim_core::strategy::CandidateChange;
 use sim_core::{RequestRng, SimDuration, Time};
 
@@ -56,7 +57,7 @@ const READINGS: [Reading; COMMON.len() + 3 + OF_BACKUPS.len()] = {
         destroyed,
         Reading { name: "conflicts", kind: Kind::Count("writes"), better: Better::Lower },
         // Acknowledged, and gone with the only disk that had them, or overwritten by one that did not know of them.
-        Reading { name: "lost", kind: Kind::Loss("writes"), better: Better::Lower },
+        Reading { name: metric::LOST, kind: Kind::Loss("writes"), better: Better::Lower },
         // From a write until all copies have it.
         Reading { name: "convergence", kind: Kind::Span, better: Better::Lower },
     ])
