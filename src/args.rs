@@ -104,6 +104,8 @@ pub(crate) enum Verb {
     Completions(CompletionsArgs),
     /// Write the man pages to a folder
     Man(ManArgs),
+    /// Write the reference documentation as Markdown to a folder
+    Reference(ReferenceArgs),
 }
 
 /// Threads that each processor may have to share: more make nothing quicker, and each takes memory.
@@ -396,6 +398,13 @@ pub(crate) struct CompletionsArgs {
 #[derive(Debug, Args)]
 pub(crate) struct ManArgs {
     /// Folder for gameday.1 and one page per subcommand
+    #[arg(value_name = "DIR")]
+    pub(crate) folder: PathBuf,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ReferenceArgs {
+    /// Folder for the Markdown pages
     #[arg(value_name = "DIR")]
     pub(crate) folder: PathBuf,
 }

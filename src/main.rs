@@ -13,6 +13,7 @@ mod folder;
 mod interrupt;
 mod opener;
 mod progress;
+mod reference;
 mod stored;
 mod study;
 mod summary;
@@ -49,6 +50,7 @@ fn main() -> ExitCode {
         Verb::Mcp(args) => verbs::mcp::mcp(args, &console),
         Verb::Completions(args) => verbs::completions::completions(args, &console),
         Verb::Man(args) => verbs::man::man(args, &console),
+        Verb::Reference(args) => verbs::reference::reference(args, &console),
     };
     let exit = result.unwrap_or_else(|error| {
         console.error(&error);
