@@ -1,19 +1,85 @@
-//! Checks in words: what was found, how many held.
+//! Describes checks and scorecard marks for display: the observed value, the result and the totals.
 
-use sim_core::results::{Check, Results, Verdict};
+use sim_core::results::{Check, Mark, Results, Verdict};
 
-use crate::words;
+use crate::{placeholder, words};
 
-/// What was found, with its margin if wanted: "212.0 ± 6.4 ms".
+/// The value of [`Check::during`] for a check that covers the whole run.
+const WHOLE_RUN: &str = "whole run";
+
+/// The observed value, with its margin if `margin` is set: "212.0 ± 6.4 ms".
+///
+/// Prefer [`observed`], which also detects a placeholder in only some of the replications.
 pub(crate) fn found(check: &Check, margin: bool) -> String {
     let Some(value) = check.value else { return words::NOTHING.to_owned() };
-    if value.is_infinite() {
-        return "never".to_owned();
+    match placeholder::text(&check.figure).filter(|_| placeholder::is_placeholder(&check.figure, value)) {
+        Some(text) => text.to_owned(),
+        None if value.is_infinite() => "n/a (no request succeeded)".to_owned(),
+        None => words::with_margin(value, check.low.zip(check.high).filter(|_| margin), &check.unit),
     }
-    words::with_margin(value, check.low.zip(check.high).filter(|_| margin), &check.unit)
 }
 
-/// "2 of 3 checks passed, 1 inconclusive".
+/// The observed value of one of the checks in `results`, with its margin if `margin` is set.
+pub(crate) fn observed(results: &Results, check: &Check, margin: bool) -> String {
+    let is_in = |value| placeholder::is_in_mean(&check.figure, value, check.high, results.replications);
+    let text = placeholder::text(&check.figure).filter(|_| check.value.is_some_and(is_in));
+    text.map_or_else(|| found(check, margin), str::to_owned)
+}
+
+/// Whether the check reports that a consensus store violated its guarantees. No other check fails without a value.
+pub(crate) fn is_violation(check: &Check) -> bool {
+    check.verdict == Verdict::Fail && check.value.is_none()
+}
+
+/// The workload and the latency threshold (" within 500ms", or empty) of an SLO check.
+///
+/// [`Check::figure`] is an identifier that JUnit test names depend on: `users: good within 500ms`.
+fn slo(check: &Check) -> Option<(&str, &str)> {
+    check.figure.rsplit_once(": good").filter(|(_, within)| within.is_empty() || within.starts_with(" within "))
+}
+
+/// The displayed name of a check: its metric, "users SLO (within 500ms)" or "consistency guarantees of config".
+pub(crate) fn name(check: &Check) -> String {
+    match (slo(check), check.figure.strip_prefix("promises of ")) {
+        (Some((workload, "")), _) => format!("{workload} SLO"),
+        (Some((workload, within)), _) => format!("{workload} SLO ({})", within.trim_start()),
+        (None, Some(store)) => format!("consistency guarantees of {store}"),
+        (None, None) => check.figure.clone(),
+    }
+}
+
+/// The displayed target of a check: "below 250ms".
+pub(crate) fn target(check: &Check) -> &str {
+    if is_violation(check) { "no violation" } else { &check.demand }
+}
+
+/// A check's result, without its reason: "users SLO: 96.20% of requests succeeded within 500ms (target: at least 99%)".
+pub(crate) fn describe(results: &Results, check: &Check, margin: bool) -> String {
+    if is_violation(check) {
+        return format!("{} were violated", name(check));
+    }
+    let during = if check.during == WHOLE_RUN { String::new() } else { format!(", {}", check.during) };
+    let value = observed(results, check, margin);
+    let result = match (slo(check), check.value) {
+        (_, None) => format!("{}{during}: not measured", name(check)),
+        (Some((workload, within)), _) => format!("{workload} SLO{during}: {value} of requests succeeded{within}"),
+        (None, _) => format!("{}{during}: {value}", check.figure),
+    };
+    format!("{result} (target: {})", check.demand)
+}
+
+/// The displayed name of a scorecard mark. [`Mark::label`] is the value in JSON.
+pub(crate) fn mark(mark: Mark) -> &'static str {
+    match mark {
+        Mark::Kept => "PASS",
+        Mark::InPart => "PARTIAL",
+        Mark::Not => "FAIL",
+        Mark::Void => "N/A",
+        Mark::Unmeasured => "NOT MEASURED",
+    }
+}
+
+/// The totals of all checks: "2 of 3 checks passed, 1 inconclusive".
 pub(crate) fn sum(results: &Results) -> String {
     let [passed, failed, inconclusive] =
         [Verdict::Pass, Verdict::Fail, Verdict::Inconclusive].map(|verdict| results.checked(verdict));
@@ -29,4 +95,28 @@ pub(crate) fn sum(results: &Results) -> String {
         }
     }
     text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sample;
+
+    #[test]
+    fn a_placeholder_is_not_an_observed_value() {
+        let results = sample::checked();
+        let check = |value: f64, high: f64| Check {
+            figure: "crowd.latency_all.p99".to_owned(),
+            value: Some(value),
+            high: Some(high),
+            ..results.checks[0].clone()
+        };
+        assert_eq!(found(&check(3_600_000.0, 3_600_000.0), true), "n/a (over 1% failed)");
+        // One of the five replications had the placeholder.
+        let results = Results { checks: vec![Check { verdict: Verdict::Fail, ..check(720_100.0, 2.7e6) }], ..results };
+        let (junit, markdown) = (crate::junit::text(&results, true), crate::markdown::summary(&results, ""));
+        for text in [crate::terminal::summary(&results, 120, false), junit, markdown] {
+            assert!(text.contains("n/a (over 1% failed)") && !text.contains("12.0 min"), "{text}");
+        }
+    }
 }

@@ -20,6 +20,7 @@ pub mod markdown;
 pub mod openmetrics;
 #[cfg(feature = "parquet")]
 pub mod parquet;
+mod placeholder;
 pub mod plot;
 mod release;
 pub mod snapshot;
@@ -35,3 +36,4 @@ mod sample;
 mod sample_study;
 
 pub use plot::{Plot, plots, png, study_plots};
+pub use study::{Constraint, describe_regression};

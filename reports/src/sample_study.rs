@@ -1,9 +1,9 @@
-//! Studies for tests: two balancers at two loads, and larger ones.
+//! Study results for tests: two balancers at two loads, a tie, a regression, and studies of any size.
 
 use sim_core::figure::MetricValue;
 use sim_core::study::{Comparison, Estimate, Factor, Level, Point, StudyResults, Verdict, Winner};
 
-/// The study.
+/// Two balancers at two request rates.
 pub(crate) fn balancers() -> StudyResults {
     let level = |label: &str, magnitude| Level { label: label.to_owned(), magnitude };
     let factor = |name: &str, levels| Factor { name: name.to_owned(), path: format!("services.web.{name}"), levels };
@@ -63,7 +63,7 @@ pub(crate) fn balancers() -> StudyResults {
     }
 }
 
-/// The balancers at as many loads and with as many strategies as one likes, three figures, and a frontier.
+/// A study with the given numbers of loads and strategies, three metrics and a Pareto frontier.
 pub(crate) fn grown(loads: usize, strategies: usize) -> StudyResults {
     let mut results = balancers();
     let load = |at: usize| Level { label: format!("{}/s", 100 * (at + 1)), magnitude: Some(100.0 * (at + 1) as f64) };
@@ -81,7 +81,7 @@ pub(crate) fn grown(loads: usize, strategies: usize) -> StudyResults {
     let mut points = Vec::new();
     for at in 0..loads * strategies {
         let (load, strategy) = (at / strategies, at % strategies);
-        // Some strategies bear the load, others do not; dear ones are better.
+        // Some strategies degrade under load more than others.
         let strain = (load + 1) as f64 / loads as f64;
         let latency = 20.0 + 30.0 * strain / (1.3 - strain * (1.0 - 0.1 * (strategy % 4) as f64));
         let (latency, cost) = (latency + (at * 7919 % 13) as f64, 3.0 + (at * 104_729 % 17) as f64);
@@ -129,4 +129,79 @@ pub(crate) fn grown(loads: usize, strategies: usize) -> StudyResults {
     let on = |at: &usize| !results.points.iter().any(|other| beats(other, &results.points[*at]));
     results.frontier = (0..results.points.len()).filter(on).collect();
     results
+}
+
+/// A point with two replications and a mean and a half-width for each metric.
+fn point(label: &str, levels: &[usize], values: [(f64, f64); 2]) -> Point {
+    let estimate = |(mean, half)| Estimate { mean, half_width: Some(half), median: None, samples: vec![mean; 2] };
+    Point {
+        label: label.to_owned(),
+        levels: levels.to_vec(),
+        replications: 2,
+        digest: 7,
+        estimates: values.map(estimate).to_vec(),
+    }
+}
+
+/// A comparison of two points without sampling error; any difference is for the worse.
+fn compared(points: &[Point], metric: usize, baseline: usize, other: usize) -> Comparison {
+    let [from, to] = [baseline, other].map(|point| points[point].estimates[metric].mean);
+    let (difference, share) = (to - from, to / from - 1.0);
+    let (p, verdict) = if difference == 0.0 { (1.0, Verdict::NoDifference) } else { (0.001, Verdict::Worse) };
+    let (interval, relative) = (Some((difference, difference)), Some((share, share, share)));
+    Comparison { metric, baseline, other, pairs: 2, difference, interval, relative, p: Some(p), gain: None, verdict }
+}
+
+/// Two files. In the second 1.7% of requests fail, so its `latency_all.p99` is the placeholder.
+pub(crate) fn failing() -> StudyResults {
+    let points =
+        vec![point("base", &[], [(5.22, 0.14), (100.0, 0.0)]), point("pr", &[], [(3_600_000.0, 0.0), (98.3, 0.1)])];
+    let comparisons = vec![compared(&points, 0, 0, 1), compared(&points, 1, 0, 1)];
+    let winner = Winner {
+        metric: 0,
+        shared: Vec::new(),
+        best: 0,
+        rivals: Vec::new(),
+        excluded: Vec::new(),
+        comparisons: comparisons[..1].to_vec(),
+    };
+    let metrics = vec![
+        MetricValue::new("run", "", "latency_all.p99", "ms", 0.0).lower().metric,
+        MetricValue::new("run", "", "ok_share", "%", 0.0).higher().metric,
+    ];
+    StudyResults { factors: Vec::new(), metrics, points, comparisons, winners: vec![winner], ..balancers() }
+}
+
+/// A sweep for the fewest node-hours with `good_share > 99%`: two points tie, and one is infeasible.
+pub(crate) fn tied() -> StudyResults {
+    let factor = |name: &str, labels: [&str; 2]| Factor {
+        name: name.to_owned(),
+        path: format!("services.{name}.replicas"),
+        levels: labels.map(|label| Level { label: label.to_owned(), magnitude: label.parse().ok() }).to_vec(),
+    };
+    let points = vec![
+        point("3, 7", &[0, 0], [(0.333, 0.0), (98.1, 0.5)]),
+        point("3, 8", &[0, 1], [(0.367, 0.0), (99.35, 0.38)]),
+        point("4, 7", &[1, 0], [(0.367, 0.0), (99.49, 0.06)]),
+        point("4, 8", &[1, 1], [(0.4, 0.0), (99.8, 0.05)]),
+    ];
+    let winner = Winner {
+        metric: 0,
+        shared: vec![None, None],
+        best: 1,
+        rivals: vec![2],
+        excluded: vec![0],
+        comparisons: vec![compared(&points, 0, 1, 2), compared(&points, 0, 1, 3)],
+    };
+    StudyResults {
+        factors: vec![factor("web", ["3", "4"]), factor("orders", ["7", "8"])],
+        metrics: vec![
+            MetricValue::new("cluster", "", "node_hours", "h", 0.0).lower().metric,
+            MetricValue::new("run", "", "good_share", "%", 0.0).higher().metric,
+        ],
+        points,
+        comparisons: Vec::new(),
+        winners: vec![winner],
+        ..balancers()
+    }
 }

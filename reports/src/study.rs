@@ -1,216 +1,165 @@
-//! What a study says, in words: who wins where and how sure that is, and what was run for it.
+//! Describes a sweep or comparison in text: the best configuration, ties, differences and what was run.
 //!
-//! The terminal, the page and the charts share these, so that they cannot disagree.
+//! The terminal, the HTML report and the charts all use these functions, so they agree. Points are labelled with their
+//! parameter names, and [placeholders](crate::placeholder) are never shown as measurements.
 
+mod ranking;
+
+use sim_core::metric;
 use sim_core::order::Order;
 use sim_core::results::possible;
 use sim_core::stats::Interval;
-use sim_core::study::{Comparison, Estimate, StudyResults, Verdict, Winner};
+use sim_core::study::{Comparison, Estimate, StudyResults, Winner};
 
-use crate::words;
+use crate::{placeholder, words};
+pub(crate) use ranking::{headline, infeasible, leaders, nearest, sentence};
 
-/// Confidence of all intervals.
+/// The confidence level of all intervals.
 const LEVEL: f64 = 0.95;
-/// Pairing is worth a word from so many times the runs on.
-const GAIN_TOLD: f64 = 1.5;
-/// Names that a headline lists.
-const NAMES_MAX: usize = 4;
+/// The smallest variance reduction from pairing that is reported.
+const GAIN_MIN: f64 = 1.5;
+/// A difference below this fraction of the value is a rounding error.
+const ROUNDING: f64 = 1e-9;
 
-/// The answer in a sentence.
-pub(crate) fn headline(results: &StudyResults) -> String {
-    match &results.winners[..] {
-        [] if !results.unmet.is_empty() => {
-            format!("No candidate keeps the limits: {}. {}", results.unmet.join(", "), verdicts(results))
-        }
-        [] => verdicts(results),
-        [only] => format!("{}.", sentence(results, only)),
-        several => tally(results, several),
+/// A constraint of a sweep (`--subject-to`). [`StudyResults`] records only which points miss one.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Constraint {
+    /// The constraint as written: `good_share > 99%`.
+    pub text: String,
+    /// The index of its metric in [`StudyResults::metrics`].
+    pub metric: usize,
+    /// The limit, in the metric's unit.
+    pub limit: f64,
+}
+
+impl Constraint {
+    /// A constraint written as `text`, which limits the metric with the index `metric`.
+    pub fn new(text: &str, metric: usize, limit: f64) -> Constraint {
+        Constraint { text: text.to_owned(), metric, limit }
     }
 }
 
-/// "PeakEwma wins at 3 of 5 settings of rate, Random at 2, by latency.p99; 4 of 5 are clear."
-fn tally(results: &StudyResults, winners: &[Winner]) -> String {
-    let mut names: Vec<(String, usize)> = Vec::new();
-    for winner in winners {
-        let name = own(results, winner, winner.best);
-        match names.iter_mut().find(|(known, _)| *known == name) {
-            Some((_, times)) => *times += 1,
-            None => names.push((name, 1)),
-        }
+/// Describes a comparison whose verdict is "worse": "latency.p99 of pr is worse by 12.3% (from 100 ms to 112 ms)".
+///
+/// The `latency_all` metrics count a failed request as one hour. If the difference rests on that placeholder, the text
+/// gives the change in error rate instead: "latency_all.p99 of pr is n/a (over 1% failed); error rate from 0% to 1.70%".
+pub fn describe_regression(results: &StudyResults, comparison: &Comparison) -> String {
+    let metric = &results.metrics[comparison.metric];
+    let subject = format!("{} of {}", metric.label(), point_label(results, comparison.other));
+    if let Some(text) = placeholder_text(results, comparison) {
+        let instead = failure_change(results, comparison).map_or_else(String::new, |change| format!("; {change}"));
+        return format!("{subject} is {text}{instead}");
     }
-    names.order_by_key(|(_, times)| std::cmp::Reverse(*times));
-    let n = winners.len();
-    let shared = results.factors.iter().zip(&winners[0].shared).filter(|(_, shared)| shared.is_some());
-    let shared: Vec<&str> = shared.map(|(factor, _)| factor.name.as_str()).collect();
-    let told = names.iter().take(NAMES_MAX).enumerate().map(|(at, (name, times))| match at {
-        0 => format!("{name} wins at {times} of {n} settings of {}", shared.join(" and ")),
-        _ => format!("{name} at {times}"),
-    });
-    let told: Vec<String> = told.collect();
-    let more = if names.len() > NAMES_MAX { " and others at the rest" } else { "" };
-    let clear = winners.iter().filter(|winner| is_clear(winner)).count();
-    let sure = match clear {
-        0 => "nowhere by much".to_owned(),
-        all if all == n => "all of it is clear".to_owned(),
-        some => format!("{some} of {n} are clear"),
+    let by = comparison.relative.map(|(share, ..)| format!(" by {}%", words::grouped(100.0 * share.abs(), 1)));
+    let [from, to] = [comparison.baseline, comparison.other]
+        .map(|point| words::quantity(results.points[point].estimates[comparison.metric].mean, &metric.unit));
+    format!("{subject} is worse{} (from {from} to {to})", by.unwrap_or_default())
+}
+
+/// The change in error rate between the points of a comparison, or else in good request rate, if either was recorded.
+pub(crate) fn failure_change(results: &StudyResults, one: &Comparison) -> Option<String> {
+    let compared = &results.metrics[one.metric];
+    let means = |name: &str| {
+        let at = results.metrics.iter().position(|known| {
+            (&known.kind, &known.subject, known.name.as_str()) == (&compared.kind, &compared.subject, name)
+        })?;
+        Some([one.baseline, one.other].map(|point| results.points[point].estimates[at].mean))
     };
-    let metric = words::spoken(&results.metrics[winners[0].metric].name);
-    format!("{}{more}, by {metric}; {sure}{}.", told.join(", "), far_behind(results, winners))
+    let errors = means(metric::OK_SHARE).map(|means| ("error rate", means.map(|ok| 100.0 - ok)));
+    let (name, [from, to]) = errors.or_else(|| Some(("good request rate", means(metric::GOOD_SHARE)?)))?;
+    Some(format!("{name} from {} to {}", words::percent(from), words::percent(to)))
 }
 
-/// "; far behind: Fifo at 3". Who wins by a hair matters less than who falls off a cliff.
-fn far_behind(results: &StudyResults, winners: &[Winner]) -> String {
-    let mut names: Vec<(String, usize)> = Vec::new();
-    for winner in winners {
-        for one in winner.comparisons.iter().filter(|one| is_far(one)) {
-            let name = own(results, winner, one.other);
-            match names.iter_mut().find(|(known, _)| *known == name) {
-                Some((_, times)) => *times += 1,
-                None => names.push((name, 1)),
-            }
-        }
-    }
-    let told: Vec<String> = names.iter().take(NAMES_MAX).map(|(name, times)| format!("{name} at {times}")).collect();
-    if told.is_empty() { String::new() } else { format!("; far behind: {}", told.join(", ")) }
-}
-
-/// "Of 6 comparisons 2 are better, 1 worse, 3 inconclusive."
-fn verdicts(results: &StudyResults) -> String {
-    let all = [Verdict::Better, Verdict::Worse, Verdict::Different, Verdict::NoDifference, Verdict::Inconclusive];
-    let count = |verdict: Verdict| results.comparisons.iter().filter(|one| one.verdict == verdict).count();
-    let told = all.into_iter().map(|verdict| (count(verdict), verdict.words())).filter(|(n, _)| *n > 0);
-    let told: Vec<String> = told.map(|(n, words)| format!("{n} {words}")).collect();
-    match results.comparisons.len() {
-        // Nobody wins: there is no goal, or none keeps the limits.
-        0 if !results.frontier.is_empty() => {
-            let names: Vec<String> = results.frontier_metrics.iter().map(|at| results.metrics[*at].label()).collect();
-            let (on, all) = (results.frontier.len(), results.points.len());
-            format!("{on} of {all} points are beaten by no other in {} together.", names.join(" and "))
-        }
-        0 => format!(
-            "{} at {}.",
-            words::plural(runs(results) as f64, "run"),
-            words::plural(results.points.len() as f64, "point")
-        ),
-        n => format!("Of {}: {}.", words::plural(n as f64, "comparison"), told.join(", ")),
-    }
-}
-
-/// Runs in all.
+/// The total number of replications of all points.
 pub(crate) fn runs(results: &StudyResults) -> u64 {
     results.points.iter().map(|point| u64::from(point.replications)).sum()
 }
 
-/// What the points of a winner's group share: "rate 100/s"; empty if nothing.
+/// The parameter values that the points of a group share: "rate=100/s". Empty if there are none.
 pub(crate) fn place(results: &StudyResults, shared: &[Option<usize>]) -> String {
     let shared = results.factors.iter().zip(shared);
     let shared =
-        shared.filter_map(|(factor, level)| Some(format!("{} {}", factor.name, factor.levels[(*level)?].label)));
-    shared.collect::<Vec<_>>().join(", ")
+        shared.filter_map(|(factor, level)| Some(format!("{}={}", factor.name, factor.levels[(*level)?].label)));
+    shared.collect::<Vec<_>>().join(" ")
 }
 
-/// Who wins, over whom, and how sure that is.
-pub(crate) fn sentence(results: &StudyResults, winner: &Winner) -> String {
-    let place = place(results, &winner.shared);
-    let name = |point: usize| own(results, winner, point);
-    let metric = &results.metrics[winner.metric];
-    let best = &results.points[winner.best].estimates[winner.metric];
-    let mut text = if place.is_empty() { String::new() } else { format!("{place}: ") };
-    text.push_str(&format!(
-        "{} wins with {} {}",
-        name(winner.best),
-        words::spoken(&metric.label()),
-        estimate(best, &metric.unit)
-    ));
-    match (&winner.rivals[..], nearest(winner)) {
-        (_, None) => {}
-        (_, Some(nearest)) if runs(results) == results.points.len() as u64 => {
-            let apart = behind(nearest, &metric.unit);
-            text.push_str(&format!(
-                "; {} is {apart} behind, in one run each: chance may do that too",
-                name(nearest.other)
-            ));
-        }
-        ([], Some(nearest)) => {
-            // What is far worse is said before what is a little better.
-            let far: Vec<String> =
-                winner.comparisons.iter().filter(|one| is_far(one)).map(|one| name(one.other)).collect();
-            if !far.is_empty() && far.len() < winner.comparisons.len() {
-                text.push_str(&format!(", far ahead of {}", far.join(", ")));
-            }
-            let apart = behind(nearest, &metric.unit);
-            let little = if is_clear(winner) { "" } else { ": certain, but little" };
-            text.push_str(&format!("; the next, {}, is {apart} behind{little}", name(nearest.other)));
-        }
-        (rivals, Some(_)) => {
-            let names: Vec<String> = rivals.iter().map(|point| name(*point)).collect();
-            text.push_str(&format!(", but cannot be told from {}", names.join(", ")));
-        }
-    }
-    if let [first, others @ ..] = &winner.excluded[..] {
-        let names: Vec<String> = others.iter().take(NAMES_MAX).map(|point| name(*point)).collect();
-        let and = if names.is_empty() { String::new() } else { format!(", {}", names.join(", ")) };
-        let breaks = if names.is_empty() { "breaks" } else { "break" };
-        text.push_str(&format!("; {}{and} {breaks} the limits", name(*first)));
-    }
-    text
+/// A point with its parameter names: "web.replicas=4 orders.replicas=7". A compared file keeps its own label.
+pub(crate) fn point_label(results: &StudyResults, point: usize) -> String {
+    label_without(results, point, &[])
 }
 
-/// Whether the other has twice as much, or half, of what decides.
-fn is_far(one: &Comparison) -> bool {
-    one.relative.is_some_and(|(relative, ..)| !(-0.5..1.0).contains(&relative))
-}
-
-/// Whether nobody comes near the winner: the next is behind for certain, and by enough to matter.
-fn is_clear(winner: &Winner) -> bool {
-    winner.rivals.is_empty() && nearest(winner).is_none_or(|nearest| nearest.verdict != Verdict::NoDifference)
-}
-
-/// The comparison with who comes next.
-pub(crate) fn nearest(winner: &Winner) -> Option<&Comparison> {
-    winner.comparisons.iter().min_by(|a, b| a.difference.abs().total_cmp(&b.difference.abs()))
-}
-
-/// How far, with the margin of that.
-pub(crate) fn behind(one: &Comparison, unit: &str) -> String {
-    words::with_margin(one.difference.abs(), margin(one), unit)
-}
-
-/// What a point has of its own in the winner's group.
+/// Like [`point_label`], without the parameters that are the same throughout the winner's group.
 pub(crate) fn own(results: &StudyResults, winner: &Winner, point: usize) -> String {
-    let point = &results.points[point];
-    let own = results.factors.iter().zip(&winner.shared).zip(&point.levels);
-    let own: Vec<&str> = own
-        .filter(|((_, shared), _)| shared.is_none())
-        .map(|((factor, _), level)| factor.levels[*level].label.as_str())
-        .collect();
-    if own.is_empty() { point.label.clone() } else { own.join(", ") }
+    label_without(results, point, &winner.shared)
 }
 
-/// The interval of a difference whose sign is left out.
-fn margin(one: &Comparison) -> Option<(f64, f64)> {
-    let half = one.interval.map(|(low, high)| (high - low) / 2.0)?;
-    Some((one.difference.abs() - half, one.difference.abs() + half))
+fn label_without(results: &StudyResults, point: usize, shared: &[Option<usize>]) -> String {
+    let levels = results.points[point].levels.iter().enumerate();
+    let own = levels.map(|(factor, level)| shared.get(factor).is_none_or(Option::is_none).then_some(*level));
+    match place(results, &own.collect::<Vec<_>>()) {
+        label if label.is_empty() => results.points[point].label.clone(),
+        label => label,
+    }
 }
 
-/// A figure at a point, with half of its interval.
+/// An estimate with the half-width of its interval, unless that is zero. See [`value`] for one that may be a placeholder.
 pub(crate) fn estimate(estimate: &Estimate, unit: &str) -> String {
-    let interval = estimate.half_width.map(|half| possible(unit, estimate.mean, half));
+    let half = estimate.half_width.filter(|half| *half > ROUNDING * estimate.mean.abs());
+    let interval = half.map(|half| possible(unit, estimate.mean, half));
     if estimate.mean.is_nan() { words::NOTHING.to_owned() } else { words::with_margin(estimate.mean, interval, unit) }
 }
 
-/// A p-value.
+/// The estimate of a metric at a point, or "n/a (over 1% failed)" if it includes a placeholder.
+pub(crate) fn value(results: &StudyResults, point: usize, metric: usize) -> String {
+    let of = &results.metrics[metric];
+    match placeholder::text(&of.name).filter(|_| placeholder::is_in_estimate(results, point, metric)) {
+        Some(text) => text.to_owned(),
+        None => estimate(&results.points[point].estimates[metric], &of.unit),
+    }
+}
+
+/// The text that replaces the difference of a comparison, if that rests on a placeholder.
+pub(crate) fn placeholder_text(results: &StudyResults, one: &Comparison) -> Option<&'static str> {
+    placeholder::text(&results.metrics[one.metric].name).filter(|_| placeholder::is_in_comparison(results, one))
+}
+
+/// The difference of a comparison with its margin, or "n/a (over 1% failed)" if it rests on a placeholder.
+pub(crate) fn difference(results: &StudyResults, one: &Comparison) -> String {
+    let unit = difference_unit(&results.metrics[one.metric].unit);
+    placeholder_text(results, one).map_or_else(|| words::with_margin(one.difference, one.interval, unit), str::to_owned)
+}
+
+/// The relative difference and the ends of its interval, as fractions. `None` if it rests on a placeholder.
+pub(crate) fn relative(results: &StudyResults, one: &Comparison) -> Option<(f64, f64, f64)> {
+    one.relative.filter(|_| !placeholder::is_in_comparison(results, one))
+}
+
+/// The absolute difference of a comparison with its margin. The caller must rule out a placeholder.
+pub(crate) fn behind(one: &Comparison, unit: &str) -> String {
+    let size = one.difference.abs();
+    let half = one.interval.map(|(low, high)| (high - low) / 2.0).filter(|half| *half > ROUNDING * size);
+    words::with_margin(size, half.map(|half| (size - half, size + half)), difference_unit(unit))
+}
+
+/// Percentages differ by percentage points.
+fn difference_unit(unit: &str) -> &str {
+    if unit == "%" { "pp" } else { unit }
+}
+
+/// A p-value with four decimals.
 pub(crate) fn p_value(p: f64) -> String {
     if p < 1e-4 { "< 0.0001".to_owned() } else { format!("{p:.4}") }
 }
 
-/// A share as a difference in percent: "+12.3 %".
+/// A fraction as a signed percentage: "+12.3%".
 pub(crate) fn percent(share: f64) -> String {
-    format!("{}{} %", if share > 0.0 { "+" } else { "" }, words::grouped(100.0 * share, 1))
+    format!("{}{}%", if share > 0.0 { "+" } else { "" }, words::grouped(100.0 * share, 1))
 }
 
-/// The mean of `points` together with half of its 95 % interval: all points meet the same customers, so
-/// they are averaged replication by replication. `None` where the figure makes no sense.
+/// The mean of a metric over `points`, with the half-width of its 95% interval. `None` if the metric has no value.
+///
+/// All points see identical traffic, so they are averaged within each replication first.
 pub(crate) fn together(results: &StudyResults, metric: usize, points: &[usize]) -> Option<(f64, Option<f64>)> {
     let estimates: Vec<&Estimate> = points.iter().map(|point| &results.points[*point].estimates[metric]).collect();
     if let [only] = estimates[..] {
@@ -223,35 +172,34 @@ pub(crate) fn together(results: &StudyResults, metric: usize, points: &[usize]) 
     (!means.is_empty()).then(|| (means.iter().sum::<f64>() / means.len() as f64, half))
 }
 
-/// What was run, and what pairing was worth.
+/// The footer of a study, without a final full stop: what was run, and the median variance reduction from pairing.
 pub(crate) fn closing(results: &StudyResults) -> String {
     let mut text = format!(
-        "seed {} · {} · {}",
+        "Seed {}, {}, {} in total",
         results.seed,
-        words::plural(results.points.len() as f64, "point"),
-        words::plural(runs(results) as f64, "run")
+        words::plural(results.points.len() as f64, "configuration"),
+        words::plural(runs(results) as f64, "replication")
     );
     if results.warm_up_seconds > 0.0 {
-        let found = if results.warm_up_found { " (found)" } else { "" };
-        text.push_str(&format!(" · warm-up {}{found}", words::length(results.warm_up_seconds)));
+        let detected = if results.warm_up_found { " (detected)" } else { "" };
+        text.push_str(&format!(", warm-up {}{detected}", words::length(results.warm_up_seconds)));
     }
     let pairs = results.comparisons.iter().chain(results.winners.iter().flat_map(|winner| &winner.comparisons));
     let mut gains: Vec<f64> = pairs.filter_map(|one| one.gain).collect();
     gains.order_by(f64::total_cmp);
-    if let Some(middle) = gains.get(gains.len() / 2) {
-        text.push_str(" · the same customers everywhere");
-        if *middle >= GAIN_TOLD {
-            text.push_str(&format!(", as telling as {} times the runs", words::figure(*middle)));
+    if let Some(median) = gains.get(gains.len() / 2) {
+        text.push_str(". Paired runs on identical traffic");
+        if *median >= GAIN_MIN {
+            text.push_str(&format!(" ({}x variance reduction)", words::trimmed(*median, usize::from(*median < 100.0))));
         }
     }
-    text.push_str(" · ± is half of the 95 % confidence interval");
-    text
+    text + ". ± is the half-width of the 95% confidence interval"
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sample_study::balancers;
+    use crate::sample_study::{balancers, failing, tied};
 
     #[test]
     fn the_headline_names_winners_and_how_sure_they_are() {
@@ -277,5 +225,45 @@ mod tests {
         assert_eq!(mean, 50.5);
         assert!((half.unwrap() - 12.706).abs() < 0.01, "Student's quantile for one degree of freedom: {half:?}");
         assert_eq!(together(&results, 0, &[3]), Some((90.0, Some(1.8))));
+    }
+
+    #[test]
+    fn points_carry_their_parameter_names() {
+        let results = balancers();
+        assert_eq!(point_label(&results, 1), "rate=100/s balancer=LeastConnections");
+        assert_eq!(own(&results, &results.winners[0], 1), "balancer=LeastConnections");
+        assert_eq!(point_label(&failing(), 1), "pr");
+    }
+
+    #[test]
+    fn a_tie_is_called_a_tie_and_infeasible_points_are_counted() {
+        assert_eq!(
+            headline(&tied()),
+            "The best are web=3 orders=8 and web=4 orders=7, tied at node-hours 0.367 h; 1 of 4 configurations misses \
+             a constraint."
+        );
+        let mut results = failing();
+        results.points[1].estimates = results.points[0].estimates.clone();
+        assert_eq!(
+            headline(&results),
+            "No significant difference between base and pr (tied at p99 latency including failures 5.22 ± 0.14 ms)."
+        );
+    }
+
+    #[test]
+    fn a_placeholder_is_never_shown_as_a_measurement() {
+        let results = failing();
+        let worse = &results.comparisons[0];
+        assert_eq!(value(&results, 1, 0), "n/a (over 1% failed)");
+        assert_eq!((difference(&results, worse).as_str(), relative(&results, worse)), ("n/a (over 1% failed)", None));
+        assert!(headline(&results).ends_with("next is pr, n/a (over 1% failed), error rate from 0% to 1.70%."));
+        assert_eq!(
+            describe_regression(&results, worse),
+            "latency_all.p99 of pr is n/a (over 1% failed); error rate from 0% to 1.70%"
+        );
+        assert_eq!(
+            describe_regression(&results, &results.comparisons[1]),
+            "ok_share of pr is worse by 1.7% (from 100% to 98.30%)"
+        );
     }
 }

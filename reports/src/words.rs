@@ -1,34 +1,49 @@
-//! Numbers and times as people read them: `137,819,942`, `1.90 s`, `1:25:10`, `0.27 %`.
+//! Formats numbers, durations and names for display: `137,819,942`, `1.90 s`, `1:25:10`, `0.27%`.
 //!
-//! Every figure that a person sees goes through here, so that a table, a chart and a sentence never
-//! show the same value in two ways. Figures keep three significant digits, which is what a run's
-//! own uncertainty supports; counts keep all of them. Files for machines ([`crate::csv`]) do not
-//! round at all.
+//! Every displayed value passes through this module, so tables, charts and sentences format it the same way. Measured
+//! values keep three significant digits, which is what a run's uncertainty supports; counts keep all digits.
+//! Machine-readable files ([`crate::csv`]) are not rounded.
 
 use sim_core::metric;
 
-/// An interval that reaches so many times its figure further is none to tell.
+/// A latency whose margin exceeds this multiple of its value is shown as unstable, without the interval.
 const UNSTEADY: f64 = 3.0;
 
-/// Figures with another name in a sentence than in a table.
+/// The names that metrics have in sentences. Tables use the metric names themselves.
 const SPOKEN: [(&str, &str); 14] = [
     (metric::LATENCY_MEAN, "mean latency"),
     (metric::LATENCY_P50, "median latency"),
     (metric::LATENCY_P95, "p95 latency"),
     (metric::LATENCY_P99, "p99 latency"),
     (metric::LATENCY_P999, "p99.9 latency"),
-    (metric::LATENCY_ALL_P50, "median latency with failures as the slowest"),
-    (metric::LATENCY_ALL_P99, "p99 latency with failures as the slowest"),
-    (metric::GOOD_SHARE, "share of requests served well"),
-    (metric::OK_SHARE, "share of requests answered"),
-    ("failed", "number of failed requests"),
-    ("harmed", "number of requests harmed"),
-    ("cpu", "CPU in use"),
-    (metric::REPLICA_HOURS, "server-hours"),
+    (metric::LATENCY_ALL_P50, "median latency including failures"),
+    (metric::LATENCY_ALL_P99, "p99 latency including failures"),
+    (metric::GOOD_SHARE, "good request rate"),
+    (metric::OK_SHARE, "success rate"),
+    (metric::FAILED, "failed requests"),
+    (metric::HARMED, "affected requests"),
+    (metric::CPU, "CPU utilisation"),
+    (metric::REPLICA_HOURS, "replica-hours"),
     (metric::NODE_HOURS, "node-hours"),
 ];
 
-/// The sign shown where nothing was measured.
+/// Values of the `cause` column of causes.csv that are displayed under another name.
+const CAUSES: [(&str, &str); 12] = [
+    ("full queue", "queue full"),
+    ("wait for a worker", "queueing for a worker"),
+    ("shed", "load shedding"),
+    ("slow server", "slow replica"),
+    ("paused server", "paused replica"),
+    ("lost node", "node failure"),
+    ("wait", "waiting"),
+    ("distance", "cross-region latency"),
+    ("name not resolved", "DNS failure"),
+    ("open breaker", "open circuit breaker"),
+    ("expired limit", "timeout"),
+    ("long work", "long service time"),
+];
+
+/// The symbol shown where nothing was measured.
 pub(crate) const NOTHING: &str = "–";
 
 /// `value` with `decimals` decimals and a comma between thousands.
@@ -57,12 +72,12 @@ pub(crate) fn grouped(value: f64, decimals: usize) -> String {
     shown
 }
 
-/// A count: all its digits if it is whole, three significant ones otherwise.
+/// A count: all digits if it is an integer, otherwise three significant digits.
 pub(crate) fn count(value: f64) -> String {
     if value == value.floor() { grouped(value, 0) } else { figure(value) }
 }
 
-/// Three significant digits, never fewer than the whole ones.
+/// `value` with three significant digits, or all its integer digits if it has more.
 pub(crate) fn figure(value: f64) -> String {
     grouped(value, decimals(value))
 }
@@ -88,7 +103,7 @@ pub(crate) fn milliseconds(value: f64) -> String {
     if value.is_nan() { NOTHING.to_owned() } else { format!("{} {unit}", figure(value * factor)) }
 }
 
-/// The unit that suits a duration of `value` milliseconds, and what to multiply with.
+/// The conversion factor and the unit that suit a duration of `value` milliseconds.
 fn scale(value: f64) -> (f64, &'static str) {
     match value.abs() {
         0.0 => (1.0, "ms"),
@@ -100,55 +115,89 @@ fn scale(value: f64) -> (f64, &'static str) {
     }
 }
 
-/// Whether an interval reaches further on one side of `value`, as where zero or 100 % cuts it off.
+/// Whether an interval is asymmetric around `value`, as when it is clipped at zero or 100%.
 pub(crate) fn is_uneven(value: f64, (low, high): (f64, f64)) -> bool {
     let (below, above) = (value - low, high - value);
     below.min(above) < 0.99 * below.max(above)
 }
 
-/// `value` in its unit with half the width of its interval, as `212.3 ± 3.9 ms`; with both ends, where it is
-/// not in their middle, as `121 (0 to 340) ms`.
+/// `value` with its unit and the half-width of its interval: `212.3 ± 3.9 ms`. An asymmetric interval is shown by its
+/// ends: `121 (0 to 340) ms`.
 pub(crate) fn with_margin(value: f64, interval: Option<(f64, f64)>, unit: &str) -> String {
     let Some((low, high)) = interval.filter(|_| value.is_finite()) else { return quantity(value, unit) };
     let margin = (high - value).max(value - low);
     let (factor, shown_unit) = match unit {
         "ms" => scale(value.abs().max(margin)),
-        _ => (1.0, unit),
+        _ => (1.0, unit_name(unit)),
     };
     let uneven = is_uneven(value, (low, high));
-    // One number says nothing of what was now this and now that.
+    // An interval this wide means that the latency changed during the run.
     if uneven && unit == "ms" && margin > UNSTEADY * value.abs() {
-        return format!("{}, unsteady", milliseconds(value));
+        return format!("{}, unstable", milliseconds(value));
     }
     let [value, margin, low, high] = [value, margin, low, high].map(|figure| figure * factor);
-    // Two digits of the margin say all; the value shows no more than its margin supports.
+    // The margin gets two significant digits, and the value gets the same decimals.
     let places =
         if margin > 0.0 { decimals(margin).saturating_sub(1).min(decimals(value) + 2) } else { decimals(value) };
     let text = match uneven {
+        true if unit == "%" => {
+            return format!("{}% ({} to {}%)", grouped(value, places), trimmed(low, places), trimmed(high, places));
+        }
         true => format!("{} ({} to {})", grouped(value, places), trimmed(low, places), trimmed(high, places)),
         false => format!("{} ± {}", grouped(value, places), grouped(margin, places)),
     };
     match shown_unit {
         "" => text,
         "$" => format!("${text}"),
-        "1/s" => format!("{text} /s"),
+        "%" => format!("{text}%"),
+        "1/s" => format!("{text}/s"),
         _ => format!("{text} {shown_unit}"),
     }
 }
 
-/// `value` in its unit: durations and shares in their own way, anything else as a figure.
+/// `value` with its unit. Durations are scaled to a suitable unit.
 pub(crate) fn quantity(value: f64, unit: &str) -> String {
     match unit {
         "ms" => milliseconds(value),
-        "%" => format!("{} %", percentage(value)),
+        "%" => percent(value),
         "" => count(value),
         "1/s" => format!("{}/s", count(value)),
         "$" => format!("${}", grouped(value, 2)),
-        _ => format!("{} {unit}", count(value)),
+        _ => format!("{} {}", count(value), unit_name(unit)),
     }
 }
 
-/// A percentage without its sign. It never rounds to 100 or to 0 what is not: 99.9996, 0.0000021.
+/// The displayed name of a metric's unit.
+fn unit_name(unit: &str) -> &str {
+    if unit == "answers" { "responses" } else { unit }
+}
+
+/// A percentage with its sign: `3.70%`.
+pub(crate) fn percent(value: f64) -> String {
+    if value.is_nan() { NOTHING.to_owned() } else { format!("{}%", percentage(value)) }
+}
+
+/// The displayed name of a cause in causes.csv: "slow replica" for `slow server`.
+pub(crate) fn cause(label: &str) -> &str {
+    CAUSES.iter().find(|(known, _)| *known == label).map_or(label, |(_, shown)| shown)
+}
+
+/// `text` with its first letter in upper case.
+pub(crate) fn capitalised(text: &str) -> String {
+    let mut letters = text.chars();
+    letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
+}
+
+/// At most `most` of `items` as a list: "a and b", "a, b, c and 2 more".
+pub(crate) fn list(items: &[String], most: usize) -> String {
+    match items {
+        _ if items.len() > most => format!("{} and {} more", items[..most].join(", "), items.len() - most),
+        [first @ .., last] if !first.is_empty() => format!("{} and {last}", first.join(", ")),
+        _ => items.concat(),
+    }
+}
+
+/// A percentage without its sign. Values close to 100 or 0 are never rounded to them: 99.9996, 0.0000021.
 pub(crate) fn percentage(value: f64) -> String {
     if value > 90.0 && value < 100.0 {
         let shown = (2..=8).map(|decimals| grouped(value, decimals)).find(|shown| !shown.starts_with("100"));
@@ -160,15 +209,10 @@ pub(crate) fn percentage(value: f64) -> String {
     figure(value)
 }
 
-/// A share of requests that were served well, in percent, with that before where it was greater: what went better
-/// meanwhile did so for reasons of its own.
+/// The good request rate during a fault, in percent. The rate before it is added only if it was higher, because an
+/// improvement is not an effect of the fault.
 pub(crate) fn served(before: f64, during: f64) -> String {
-    let share = |share: f64| format!("{} %", percentage(share));
-    match during {
-        during if during.is_nan() => NOTHING.to_owned(),
-        during if before > during => format!("{}, {} before", share(during), share(before)),
-        during => share(during),
-    }
+    if before > during { format!("{} ({} before)", percent(during), percent(before)) } else { percent(during) }
 }
 
 /// An instant as hours, minutes and seconds since the start: `1:25:10`.
@@ -183,7 +227,7 @@ pub(crate) fn clock(seconds: f64) -> String {
     format!("{hours}:{minutes:02}:{secs:02}{fraction}")
 }
 
-/// A length of time in words: `6 h`, `1 h 30 min`, `250 ms`.
+/// A duration in hours, minutes and seconds: `6 h`, `1 h 30 min`, `250 ms`.
 pub(crate) fn length(seconds: f64) -> String {
     if !seconds.is_finite() {
         return NOTHING.to_owned();
@@ -198,7 +242,7 @@ pub(crate) fn length(seconds: f64) -> String {
     shown.join(" ")
 }
 
-/// A measured length of time: in words from a minute on, three significant digits below.
+/// A measured duration: like [`length`] from one minute on, with three significant digits below that.
 pub(crate) fn lasting(seconds: f64) -> String {
     if seconds.is_nan() || seconds < 59.95 { milliseconds(seconds * 1e3) } else { length(seconds.round()) }
 }
@@ -212,7 +256,7 @@ pub(crate) fn trimmed(value: f64, decimals: usize) -> String {
     }
 }
 
-/// All of a round number: `0.002`, `50`, `1,000`.
+/// A round number with all its digits: `0.002`, `50`, `1,000`.
 pub(crate) fn plain(value: f64) -> String {
     trimmed(value, 9)
 }
@@ -222,7 +266,7 @@ pub(crate) fn plural(n: f64, noun: &str) -> String {
     format!("{} {noun}{}", count(n), if n == 1.0 { "" } else { "s" })
 }
 
-/// A figure as one says it: "p99 latency of crowd" for `crowd.latency.p99`. What has no other name keeps its own.
+/// The name of a metric in a sentence: "p99 latency of crowd" for `crowd.latency.p99`. Other names are unchanged.
 pub(crate) fn spoken(figure: &str) -> String {
     let said = SPOKEN.iter().find_map(|(name, words)| {
         let subject = figure.strip_suffix(name)?;
@@ -236,8 +280,7 @@ pub(crate) fn spoken(figure: &str) -> String {
     said.unwrap_or_else(|| figure.to_owned())
 }
 
-/// `name` in lower case, with anything a file system might mind as a hyphen, and cut where that would mind
-/// the length.
+/// `name` as a file name: lower case, about 100 bytes at most, with hyphens in place of other characters.
 pub(crate) fn slug(name: &str) -> String {
     const BYTES: usize = 100;
     let mut slug = String::new();
@@ -254,7 +297,7 @@ pub(crate) fn slug(name: &str) -> String {
     slug.trim_end_matches('-').to_owned()
 }
 
-/// `text` without control characters, which no XML document may hold.
+/// `text` with spaces in place of control characters, which XML does not allow.
 pub(crate) fn printable(text: &str) -> String {
     text.chars()
         .map(|letter| if letter.is_control() || matches!(letter, '\u{fffe}' | '\u{ffff}') { ' ' } else { letter })
@@ -288,7 +331,7 @@ mod tests {
     fn only_a_loss_is_told_beside_what_was_before() {
         let told = [(100.0, 93.1), (98.79, 99.96), (f64::NAN, 99.0), (99.0, f64::NAN)];
         let told = told.map(|(before, during)| served(before, during));
-        assert_eq!(told.join(" | "), "93.10 %, 100 % before | 99.96 % | 99.00 % | –");
+        assert_eq!(told.join(" | "), "93.10% (100% before) | 99.96% | 99.00% | –");
     }
 
     #[test]
@@ -304,7 +347,7 @@ mod tests {
         assert_eq!(shown.join(" | "), "212.3 ± 4.0 ms | 212.34 ± 0.31 ms | 1.23 ± 0.40 s | 500 ± 0 µs | 100 ± 120 ms");
         let uneven = [(121.0, 0.0, 340.0, "ms"), (99.9, 99.74, 100.0, "%"), (1e-7, -75.1, 75.1, "ms")];
         let uneven = uneven.map(|(value, low, high, unit)| with_margin(value, Some((low, high)), unit));
-        assert_eq!(uneven.join(" | "), "121 (0 to 340) ms | 99.90 (99.74 to 100) % | 0 ± 75 ms");
+        assert_eq!(uneven.join(" | "), "121 (0 to 340) ms | 99.90% (99.74 to 100%) | 0 ± 75 ms");
         assert_eq!(with_margin(5.0, None, "requests"), "5 requests");
         assert_eq!(
             [with_margin(12.3, None, "$"), with_margin(1234.5, Some((1230.0, 1239.0)), "$")].join(" "),
@@ -333,9 +376,9 @@ mod tests {
         let said = ["crowd.latency.p99", "run.ok_share", "node_hours", "shop v2.harmed", "crowd: good within 250ms"];
         insta::assert_snapshot!(said.map(spoken).join("\n"), @"
         p99 latency of crowd
-        share of requests answered
+        success rate
         node-hours
-        number of requests harmed of shop v2
+        affected requests of shop v2
         crowd: good within 250ms
         ");
     }

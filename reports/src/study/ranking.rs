@@ -1,0 +1,175 @@
+//! States which configuration of a study is best, or which are tied, and how many miss the constraints.
+
+use sim_core::order::Order;
+use sim_core::study::{Comparison, StudyResults, Verdict, Winner};
+
+use super::{ROUNDING, behind, failure_change, own, place, placeholder_text, runs, value};
+use crate::words;
+
+/// The most configurations that one sentence names.
+const NAMES_MAX: usize = 4;
+
+/// The result of the study in one or two sentences.
+pub(crate) fn headline(results: &StudyResults) -> String {
+    match &results.winners[..] {
+        [] if !results.unmet.is_empty() => {
+            format!("No configuration meets {}. {}", results.unmet.join(" and "), verdicts(results))
+        }
+        [] => verdicts(results),
+        [only] => format!("{}.", sentence(results, only)),
+        several => tally(results, several),
+    }
+}
+
+/// The result of one group of points, without a final full stop.
+pub(crate) fn sentence(results: &StudyResults, winner: &Winner) -> String {
+    let leaders = leaders(results, winner);
+    let result = if leaders.len() > 1 { tie(results, winner, &leaders) } else { lead(results, winner) };
+    let infeasible = infeasible(results, winner).map_or_else(String::new, |count| format!("; {count}"));
+    match place(results, &winner.shared) {
+        place if place.is_empty() => words::capitalised(&result) + &infeasible,
+        place => format!("At {place}, {result}{infeasible}"),
+    }
+}
+
+/// The point with the best mean, followed by the points that are tied with it.
+///
+/// A tie is an equal mean or a difference that is not significant. A single replication has no significance test, so
+/// only an equal value counts there.
+pub(crate) fn leaders(results: &StudyResults, winner: &Winner) -> Vec<usize> {
+    let is_tied = |one: &&Comparison| {
+        is_equal(results, winner, one.other) || (one.p.is_some() && winner.rivals.contains(&one.other))
+    };
+    std::iter::once(winner.best).chain(winner.comparisons.iter().filter(is_tied).map(|one| one.other)).collect()
+}
+
+/// Whether `point` has the same mean as the winner in the deciding metric.
+fn is_equal(results: &StudyResults, winner: &Winner, point: usize) -> bool {
+    let [best, other] = [winner.best, point].map(|point| results.points[point].estimates[winner.metric].mean);
+    (best - other).abs() <= ROUNDING * best.abs()
+}
+
+/// "no significant difference between base and pr (tied at p99 latency 5.22 ± 0.14 ms)"
+fn tie(results: &StudyResults, winner: &Winner, leaders: &[usize]) -> String {
+    let names: Vec<String> = leaders.iter().map(|point| own(results, winner, *point)).collect();
+    let names = words::list(&names, NAMES_MAX);
+    let metric = words::spoken(&results.metrics[winner.metric].label());
+    let best = value(results, winner.best, winner.metric);
+    let is_exact = leaders.iter().all(|point| is_equal(results, winner, *point));
+    let is_whole_group = leaders.len() > winner.comparisons.len() + winner.excluded.len();
+    match (is_whole_group, is_exact) {
+        (true, true) => format!("no significant difference between {names} (tied at {metric} {best})"),
+        (true, false) => format!("no significant difference between {names} (best {metric} {best})"),
+        (false, true) => format!("the best are {names}, tied at {metric} {best}"),
+        (false, false) => format!("the best are {names}, tied within the margin of error (best {metric} {best})"),
+    }
+}
+
+/// "the best is balancer=PeakEwma with p99 latency 90.0 ± 1.8 ms; next is balancer=Random, 60.0 ± 1.0 ms behind"
+fn lead(results: &StudyResults, winner: &Winner) -> String {
+    let name = |point: usize| own(results, winner, point);
+    let metric = &results.metrics[winner.metric];
+    let best = value(results, winner.best, winner.metric);
+    let mut text = format!("the best is {} with {} {best}", name(winner.best), words::spoken(&metric.label()));
+    let Some(next) = nearest(winner) else { return text };
+    let far: Vec<String> = winner.comparisons.iter().filter(|one| is_far(one)).map(|one| name(one.other)).collect();
+    if !far.is_empty() && far.len() < winner.comparisons.len() {
+        text.push_str(&format!(", far ahead of {}", words::list(&far, NAMES_MAX)));
+    }
+    let gap = match (placeholder_text(results, next), failure_change(results, next)) {
+        (Some(text), Some(change)) => format!("{text}, {change}"),
+        (Some(text), None) => text.to_owned(),
+        (None, _) => format!("{} behind", behind(next, &metric.unit)),
+    };
+    let caveat = match next.p {
+        None => " (one replication each, so the difference may be random)",
+        Some(_) if next.verdict == Verdict::NoDifference => " (significant but small)",
+        Some(_) => "",
+    };
+    format!("{text}; next is {}, {gap}{caveat}", name(next.other))
+}
+
+/// "5 of 16 configurations miss a constraint". `None` if every point of the group is feasible.
+pub(crate) fn infeasible(results: &StudyResults, winner: &Winner) -> Option<String> {
+    let missed = winner.excluded.len();
+    let all = 1 + winner.comparisons.len() + missed;
+    let verb = if missed == 1 { "misses" } else { "miss" };
+    (missed > 0).then(|| format!("{missed} of {all} configurations {verb} a constraint"))
+}
+
+/// The comparison with the runner-up.
+pub(crate) fn nearest(winner: &Winner) -> Option<&Comparison> {
+    winner.comparisons.iter().min_by(|a, b| a.difference.abs().total_cmp(&b.difference.abs()))
+}
+
+/// Whether the other point has at least twice the winner's value, or less than half of it.
+fn is_far(one: &Comparison) -> bool {
+    one.relative.is_some_and(|(relative, ..)| !(-0.5..1.0).contains(&relative))
+}
+
+/// Whether the runner-up is behind significantly, and by enough to matter.
+fn is_clear(winner: &Winner) -> bool {
+    winner.rivals.is_empty() && nearest(winner).is_none_or(|nearest| nearest.verdict != Verdict::NoDifference)
+}
+
+/// "Best by p99 latency across 5 settings of rate: balancer=PeakEwma at 3, a tie at 2. The lead is clear at 3 of 5."
+fn tally(results: &StudyResults, winners: &[Winner]) -> String {
+    let best = |winner: &Winner| match leaders(results, winner)[..] {
+        [only] => own(results, winner, only),
+        _ => "a tie".to_owned(),
+    };
+    let shared = results.factors.iter().zip(&winners[0].shared).filter(|(_, shared)| shared.is_some());
+    let shared: Vec<&str> = shared.map(|(factor, _)| factor.name.as_str()).collect();
+    let mut text = format!(
+        "Best by {} across {all} settings of {}: {}. The lead is clear at {} of {all}.",
+        words::spoken(&results.metrics[winners[0].metric].name),
+        shared.join(" and "),
+        counted(winners.iter().map(best).collect()),
+        winners.iter().filter(|winner| is_clear(winner)).count(),
+        all = winners.len()
+    );
+    // A configuration that collapses matters more than a narrow lead.
+    let far = winners.iter().flat_map(|winner| {
+        winner.comparisons.iter().filter(|one| is_far(one)).map(move |one| own(results, winner, one.other))
+    });
+    let far: Vec<String> = far.collect();
+    if !far.is_empty() {
+        text.push_str(&format!(" Far behind: {}.", counted(far)));
+    }
+    text
+}
+
+/// Each distinct name with its number of occurrences, most frequent first: "a at 3 and b at 2".
+fn counted(names: Vec<String>) -> String {
+    let mut counts: Vec<(String, usize)> = Vec::new();
+    for name in names {
+        match counts.iter_mut().find(|(known, _)| *known == name) {
+            Some((_, times)) => *times += 1,
+            None => counts.push((name, 1)),
+        }
+    }
+    counts.order_by_key(|(_, times)| std::cmp::Reverse(*times));
+    let counts: Vec<String> = counts.iter().map(|(name, times)| format!("{name} at {times}")).collect();
+    words::list(&counts, NAMES_MAX)
+}
+
+/// The result of a study without a winner: "6 comparisons: 2 better, 1 worse, 3 inconclusive."
+fn verdicts(results: &StudyResults) -> String {
+    let all = [Verdict::Better, Verdict::Worse, Verdict::Different, Verdict::NoDifference, Verdict::Inconclusive];
+    let count = |verdict: Verdict| results.comparisons.iter().filter(|one| one.verdict == verdict).count();
+    let counts = all.into_iter().map(|verdict| (count(verdict), verdict.words())).filter(|(n, _)| *n > 0);
+    let counts: Vec<String> = counts.map(|(n, words)| format!("{n} {words}")).collect();
+    let configurations = words::plural(results.points.len() as f64, "configuration");
+    match results.comparisons.len() {
+        0 if !results.frontier.is_empty() => {
+            let names: Vec<String> = results.frontier_metrics.iter().map(|at| results.metrics[*at].label()).collect();
+            format!(
+                "The Pareto frontier of {} has {} of {configurations}.",
+                names.join(" and "),
+                results.frontier.len()
+            )
+        }
+        0 => format!("{} of {configurations}.", words::plural(runs(results) as f64, "replication")),
+        n => format!("{}: {}.", words::plural(n as f64, "comparison"), counts.join(", ")),
+    }
+}
