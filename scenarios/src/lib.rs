@@ -11,6 +11,7 @@ pub mod asked;
 pub mod assemble;
 pub mod built_in;
 pub mod count;
+pub mod derived;
 mod figures;
 pub mod measure;
 pub mod monitor;

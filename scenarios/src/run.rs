@@ -181,7 +181,7 @@ fn run_until<O: Observer<World>>(
 pub(crate) type Watched<O> = Sim<World, (Measure, Option<Box<Monitor>>, O)>;
 
 /// The first sample that is not before the end of the warm-up, as for all figures.
-fn measured_from(scenario: &Scenario) -> Time {
+pub(crate) fn measured_from(scenario: &Scenario) -> Time {
     Time::from_nanos(scenario.warm_up.as_nanos().next_multiple_of(scenario.step().as_nanos()))
 }
 

@@ -1,15 +1,15 @@
-//! What the results folder of a run recorded, in any format.
+//! Reads the recorded results of a run, in any format version.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use scenarios::Loaded;
 use scenarios::inputs::Inputs;
 use scenarios::schema::Scenario;
 use scenarios::study::{Cell, CellName, Fingerprint, Piece, Summary};
 use scenarios::text::{Diagnostics, Source};
+use scenarios::{Loaded, derived};
 use sim_core::figure::{Attention, Metric};
 
 use super::Simulator;
@@ -75,16 +75,16 @@ impl RecordedRun {
 
     /// Whether the release that wrote the folder measured `metric`.
     pub(crate) fn has(&self, metric: &Metric) -> bool {
-        !self.is_format1 || reports::format1::has_metric(&metric.kind, &metric.name)
+        !self.is_format1 || derived::is_derived(metric) || reports::format1::has_metric(&metric.kind, &metric.name)
     }
 
     /// The means and intervals of `metrics`, from `summary.csv`.
-    pub(crate) fn summary(&self, metrics: &[Metric]) -> anyhow::Result<Summary> {
+    pub(crate) fn summary(&self, metrics: &[Metric], scenario: &Scenario) -> anyhow::Result<Summary> {
         let path = self.folder.join("summary.csv");
         let rows = summary_rows(&path).with_context(|| format!("cannot read {}", path.display()))?;
-        let estimate = |Metric { kind, subject, name, attention, .. }: &Metric| {
-            let omitted = if *attention == Attention::Rare { (0.0, Some(0.0)) } else { (f64::NAN, None) };
-            rows.get(&[kind, subject, name].map(String::clone)).copied().unwrap_or(omitted)
+        let estimate = |metric: &Metric| {
+            let omitted = if metric.attention == Attention::Rare { (0.0, Some(0.0)) } else { (f64::NAN, None) };
+            derived::estimate(metric, scenario, &rows).unwrap_or(omitted)
         };
         Ok(Summary::new(self.replications, self.digest, metrics.iter().map(estimate).collect()))
     }
@@ -109,6 +109,6 @@ fn summary_rows(path: &Path) -> anyhow::Result<Rows> {
         let half_width = number(4)?.zip(number(5)?).map(|(low, high)| (high - mean).max(mean - low));
         rows.insert([0, 1, 2].map(|column| row[column].to_owned()), (mean, half_width));
     }
-    anyhow::ensure!(rows.keys().any(|[kind, ..]| kind == "run"), "it has no metrics of the run");
+    anyhow::ensure!(rows.keys().any(|[kind, ..]| kind == "run"), "it has no run-level metrics");
     Ok(rows)
 }

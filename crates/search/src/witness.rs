@@ -12,9 +12,9 @@ use models::component::{ComponentId, Effect, SideEffect};
 use models::policy::CallPolicy;
 use models::requests::call::CallId;
 use models::world::{Event, Fact, World};
-use scenarios::Loaded;
 use scenarios::layout::{Caller, each_call};
 use scenarios::schema::{Expect, LIMIT_DEFAULT, Scenario};
+use scenarios::{Loaded, derived};
 use sim_core::metric;
 use sim_core::{Observer, SimDuration, Time};
 
@@ -50,7 +50,9 @@ impl Harm {
         let within = |limit: &dyn Fn(&str) -> SimDuration| {
             scenario.workloads.keys().map(|name| whose.is_none_or(|whose| whose == name).then(|| limit(name))).collect()
         };
-        if expect.slo.is_some() || has(metric::OK_SHARE) || has("failed") {
+        let of_failures =
+            [metric::OK_SHARE, metric::FAILED, derived::AVAILABILITY, derived::ERROR_RATE, derived::THROUGHPUT];
+        if expect.slo.is_some() || of_failures.into_iter().any(has) {
             return Some(Harm::Served(within(&|_| expect.within.unwrap_or(SimDuration::MAX)), true));
         }
         if has(metric::GOOD_SHARE) {

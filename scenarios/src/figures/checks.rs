@@ -23,7 +23,7 @@ use sim_core::results::{Check, Verdict, possible};
 use sim_core::stats::Interval;
 use sim_core::{SimDuration, Time};
 
-use super::{CHANCE, LEVEL, Replication, find, load, stream, troubles};
+use super::{CHANCE, Catalogue, LEVEL, Replication, derived, load, stream, troubles};
 use crate::measure::windows::{Covered, Windows};
 use crate::measure::{Measure, Meter, Readings, ServiceMeter, Tally};
 
@@ -34,7 +34,7 @@ pub(crate) fn checks(layout: &Layout<'_>, replications: &[Replication]) -> Vec<C
     let mut checks = broken_promises(layout, replications);
     for expect in &layout.scenario.expect {
         let known = parts.iter().position(|(during, _)| *during == expect.during).unwrap_or_else(|| {
-            let list = |replication| figures_of_part(layout, replication, expect.during);
+            let list = |replication| nameable(layout, replication, expect.during);
             parts.push((expect.during, replications.iter().map(list).collect()));
             parts.len() - 1
         });
@@ -85,16 +85,21 @@ fn check(
     replications: &[Replication],
 ) -> Option<Check> {
     let scenario = layout.scenario;
+    let mut figure = name(expect);
     let (bounds, mut seen): (Bounds, Vec<(f64, Vec<f64>)>) = match &expect.slo {
         Some(workload) => {
             let seen = replications.iter().map(|one| good(scenario, one, workload, expect)).collect();
             (Bounds::of_objective(expect)?, seen)
         }
         None => {
-            let known: Vec<Metric> = figures.first()?.iter().map(|figure| figure.metric.clone()).collect();
-            let at = find(expect.metric.as_deref()?, &known).ok()?;
+            let (text, known) = (expect.metric.as_deref()?, catalogue_of(scenario, figures.first()?));
+            let at = known.position(text).ok()?;
+            let found = &figures[0][at].metric;
+            if Catalogue::is_cost_fallback(text, found) {
+                figure = format!("{text} ({})", found.name);
+            }
             let seen = figures.iter().map(|list| (observed(list, at), list[at].sections.clone())).collect();
-            (Bounds::of(expect, &known[at].unit)?, seen)
+            (Bounds::of(expect, &found.unit)?, seen)
         }
     };
     for ((value, _), one) in seen.iter_mut().zip(replications) {
@@ -126,7 +131,7 @@ fn check(
         _ => String::new(),
     };
     Some(Check {
-        figure: name(expect),
+        figure,
         demand: bounds.demand,
         during: expect.during.to_string(),
         value,
@@ -204,7 +209,7 @@ fn good(scenario: &Scenario, replication: &Replication, workload: &str, expect: 
     (share(&Tally::total(tallies)).unwrap_or(f64::NAN), tallies.iter().filter_map(share).collect())
 }
 
-fn tallies<'a>(meter: &'a Meter, windows: &Windows, during: During) -> &'a [Tally] {
+pub(super) fn tallies<'a>(meter: &'a Meter, windows: &Windows, during: During) -> &'a [Tally] {
     match windows.find(during) {
         None => &meter.sections,
         Some((at, _)) => meter.windows.get(at).map_or(&[], |stretches| &stretches.tallies),
@@ -242,7 +247,27 @@ fn gauges(name: &str, service: &Service, meter: &ServiceMeter, covered: &Covered
 ///
 /// They are those of a run of no time: the same in the same order, whatever happens.
 pub(crate) fn known(layout: &Layout<'_>, during: During) -> Vec<Metric> {
-    let nothing = Replication {
+    figures_of_part(layout, &empty_replication(layout), during).into_iter().map(|figure| figure.metric).collect()
+}
+
+/// Every metric that a check or a study can name: the [`known`] ones, derived metrics and aliases.
+pub(crate) fn catalogue(layout: &Layout<'_>, during: During) -> Catalogue {
+    catalogue_of(layout.scenario, &nameable(layout, &empty_replication(layout), during))
+}
+
+fn catalogue_of(scenario: &Scenario, values: &[MetricValue]) -> Catalogue {
+    Catalogue::new(values.iter().map(|value| value.metric.clone()).collect(), !scenario.nodes.is_empty())
+}
+
+/// The reported metrics of a window, followed by the derived ones.
+fn nameable(layout: &Layout<'_>, replication: &Replication, during: During) -> Vec<MetricValue> {
+    let mut list = figures_of_part(layout, replication, during);
+    list.extend(derived::figures(layout, replication, during));
+    list
+}
+
+fn empty_replication(layout: &Layout<'_>) -> Replication {
+    Replication {
         measure: Measure::new(layout),
         end: sim_core::Time::ZERO,
         replicas: Vec::new(),
@@ -252,8 +277,7 @@ pub(crate) fn known(layout: &Layout<'_>, during: During) -> Vec<Metric> {
         unplaced: Vec::new(),
         alerts: None,
         left: Default::default(),
-    };
-    figures_of_part(layout, &nothing, during).into_iter().map(|figure| figure.metric).collect()
+    }
 }
 
 fn name(expect: &Expect) -> String {

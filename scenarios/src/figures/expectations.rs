@@ -4,7 +4,7 @@ use language::layout::Layout;
 use language::schema::{During, Expect, Scenario};
 use language::text::{Code, Problem};
 
-use super::{Unclear, find, known};
+use super::{Unclear, catalogue};
 
 /// What is wrong with the figures that a scenario expects something of, which is valid otherwise.
 pub(crate) fn expectations(scenario: &Scenario) -> Vec<Problem> {
@@ -18,12 +18,12 @@ pub(crate) fn expectations(scenario: &Scenario) -> Vec<Problem> {
 }
 
 fn of_figure(layout: &Layout<'_>, expect: &Expect, path: &str, metric: &str) -> Option<Problem> {
-    let known_here = known(layout, expect.during);
-    let unit = match find(metric, &known_here) {
-        Ok(at) => &known_here[at].unit,
+    let known_here = catalogue(layout, expect.during);
+    let unit = match known_here.find(metric) {
+        Ok(found) => &found.unit,
         Err(Unclear { message, help }) => {
             let path = format!("{path}.metric");
-            if expect.during != During::Whole && find(metric, &known(layout, During::Whole)).is_ok() {
+            if expect.during != During::Whole && catalogue(layout, During::Whole).find(metric).is_ok() {
                 let message = format!("{metric} is known of the whole run only");
                 let help =
                     "leave `during` out; parts have requests, failures, latencies and what services were loaded with";

@@ -1,16 +1,24 @@
-//! How people name figures, wherever they do: in `expect`, in studies, on the command line.
+//! Resolves metric names in `expect`, in studies and on the command line.
 //!
-//! A figure is its subject and its name: `web.latency.p99`. The run and the cluster need no mention (`ok_share`,
-//! `cost`), `latency.` may be left out (`p99`), and where a workload and a service share a name, their kind tells them
-//! apart: `services.web.p99`.
+//! A name is a subject and a metric: `web.latency.p99`. The subject can be omitted for the run and the cluster
+//! (`ok_share`, `cost`), and so can `latency.` (`p99`). If a workload and a service share a name, the kind selects one:
+//! `services.web.p99`.
+//!
+//! If no reported metric has the name, [derived metrics](crate::derived) and two aliases are tried. `availability` is
+//! `ok_share`. Without node prices, `cost` is `node_hours` if the scenario declares nodes and `replica_hours` otherwise;
+//! for a service it is always `replica_hours`.
 
+use indexmap::IndexSet;
 use language::text::{closest, did_you_mean};
 use sim_core::figure::{Attention, Metric};
+use sim_core::metric;
 
-/// Figures that a message lists.
-const LISTED_MAX: usize = 24;
+use crate::derived::{AVAILABILITY, is_derived};
 
-/// Why a name means no figure, or more than one.
+/// The most metrics that a message lists.
+const LISTED_MAX: usize = 32;
+
+/// The error for a name that matches no metric, or more than one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Unclear {
     pub(crate) message: String,
@@ -23,21 +31,66 @@ impl From<Unclear> for String {
     }
 }
 
-/// Which of `known` is meant by `text`.
-pub(crate) fn find(text: &str, known: &[Metric]) -> Result<usize, Unclear> {
-    let meant: Vec<usize> = (0..known.len()).filter(|index| is_named(&known[*index], text)).collect();
-    match meant[..] {
-        [one] => Ok(one),
-        [] => Err(unknown(text, known)),
-        _ => {
-            let longer = |index: &usize| {
-                let Metric { kind, subject, name, .. } = &known[*index];
-                format!("{kind}s.{subject}.{name}")
+/// The metrics of a scenario that can be named.
+pub(crate) struct Catalogue {
+    metrics: Vec<Metric>,
+    /// Each alias, as a renamed copy of its metric, with the index of that metric.
+    aliases: Vec<(Metric, usize)>,
+}
+
+impl Catalogue {
+    /// `has_nodes` is whether the scenario declares node pools.
+    pub(crate) fn new(metrics: Vec<Metric>, has_nodes: bool) -> Catalogue {
+        let has_price = metrics.iter().any(|known| known.kind == "cluster" && known.name == metric::COST);
+        let alias = |(index, known): (usize, &Metric)| {
+            let name = match (known.kind.as_str(), known.name.as_str()) {
+                (_, metric::OK_SHARE) => AVAILABILITY,
+                ("cluster", metric::NODE_HOURS) if has_nodes && !has_price => metric::COST,
+                ("run", metric::REPLICA_HOURS) if !has_nodes => metric::COST,
+                ("service", metric::REPLICA_HOURS) => metric::COST,
+                _ => return None,
             };
-            let longer: Vec<String> = meant.iter().map(longer).collect();
-            let message = format!("{text:?} could be one of {}", meant.len());
-            Err(Unclear { message, help: format!("write {}", longer.join(" or ")) })
+            Some((Metric { name: name.to_owned(), ..known.clone() }, index))
+        };
+        let aliases = metrics.iter().enumerate().filter_map(alias).collect();
+        Catalogue { metrics, aliases }
+    }
+
+    /// All metrics, without aliases.
+    pub(crate) fn metrics(&self) -> &[Metric] {
+        &self.metrics
+    }
+
+    /// The metric that `text` names. An alias resolves to the metric that it stands for.
+    pub(crate) fn find(&self, text: &str) -> Result<&Metric, Unclear> {
+        Ok(&self.metrics[self.position(text)?])
+    }
+
+    /// As [`find`](Catalogue::find), but returns the index in [`metrics`](Catalogue::metrics).
+    pub(crate) fn position(&self, text: &str) -> Result<usize, Unclear> {
+        let aliases = self.aliases.iter().map(|(alias, index)| (alias, *index));
+        let names = self.metrics.iter().zip(0..).chain(aliases);
+        let mut meant: Vec<(&Metric, usize)> = names.clone().filter(|(name, _)| is_named(name, text)).collect();
+        let is_reported = |&(name, index): &(&Metric, usize)| *name == self.metrics[index] && !is_derived(name);
+        if meant.iter().any(is_reported) {
+            meant.retain(is_reported);
         }
+        match meant[..] {
+            [(_, index)] => Ok(index),
+            [] => Err(unknown(text, &names.map(|(name, _)| name).collect::<Vec<_>>())),
+            _ => {
+                let full =
+                    |(Metric { kind, subject, name, .. }, _): &(&Metric, usize)| format!("{kind}s.{subject}.{name}");
+                let full: Vec<String> = meant.iter().map(full).collect();
+                let message = format!("{text:?} matches {} metrics", meant.len());
+                Err(Unclear { message, help: format!("write {}", full.join(" or ")) })
+            }
+        }
+    }
+
+    /// Whether `text` asked for a cost and `found` is the node-hours or replica-hours that stand in for it.
+    pub(crate) fn is_cost_fallback(text: &str, found: &Metric) -> bool {
+        text.rsplit('.').next() == Some(metric::COST) && found.name != metric::COST
     }
 }
 
@@ -53,18 +106,19 @@ fn is_named(Metric { kind, subject, name, .. }: &Metric, text: &str) -> bool {
     whose.is_some_and(|rest| rest == name || name.strip_prefix("latency.") == Some(rest))
 }
 
-/// Whose figure it is, in a word.
+/// The subject of a metric as users write it.
 fn subject(metric: &Metric) -> &str {
     if metric.subject.is_empty() { &metric.kind } else { &metric.subject }
 }
 
-fn unknown(text: &str, known: &[Metric]) -> Unclear {
-    let message = format!("unknown figure {text:?}");
-    // A name may hold a dot; the longest subject that fits is meant.
+fn unknown(text: &str, known: &[&Metric]) -> Unclear {
+    let message = format!("unknown metric {text:?}");
+    let known = || known.iter().copied();
+    // A subject may contain a dot, so the longest match wins.
     let fits = |subject: &&str| text.strip_prefix(subject).is_some_and(|rest| rest.starts_with('.'));
-    if let Some(whose) = known.iter().map(subject).filter(fits).max_by_key(|subject| subject.len()) {
+    if let Some(whose) = known().map(subject).filter(fits).max_by_key(|subject| subject.len()) {
         let label = |metric: &Metric| format!("{whose}.{}", metric.name);
-        let own: Vec<&Metric> = known.iter().filter(|metric| subject(metric) == whose).collect();
+        let own: Vec<&Metric> = known().filter(|metric| subject(metric) == whose).collect();
         let all: Vec<String> = own.iter().map(|metric| label(metric)).collect();
         let listed = own.iter().filter(|metric| metric.attention != Attention::Rare).take(LISTED_MAX);
         let listed = format!("known: {}", listed.map(|metric| label(metric)).collect::<Vec<_>>().join(", "));
@@ -74,17 +128,16 @@ fn unknown(text: &str, known: &[Metric]) -> Unclear {
             help: near.map_or(listed.clone(), |near| format!("did you mean `{near}`? ({listed})")),
         };
     }
-    let mut subjects: Vec<&str> = known.iter().map(subject).collect();
-    // Figures come grouped by subject.
-    subjects.dedup();
+    let subjects: IndexSet<&str> = known().map(subject).collect();
     let head = text.split('.').next().unwrap_or_default();
-    let bare = known.iter().filter(|metric| metric.subject.is_empty()).map(|metric| metric.name.as_str());
+    let bare = known().filter(|metric| metric.subject.is_empty()).map(|metric| metric.name.as_str());
     let bare: Vec<&str> = bare.clone().chain(bare.filter_map(|name| name.strip_prefix("latency."))).collect();
     match closest(text, bare.iter().copied()).filter(|_| closest(head, subjects.iter().copied()).is_none()) {
         Some(near) => Unclear { message, help: format!("did you mean `{near}`?") },
-        None => {
-            Unclear { message: format!("{message}: nothing is called {head:?}"), help: did_you_mean(head, subjects) }
-        }
+        None => Unclear {
+            message: format!("{message}: no service, workload or other subject is named {head:?}"),
+            help: did_you_mean(head, subjects),
+        },
     }
 }
 
@@ -110,8 +163,8 @@ mod tests {
 
     #[test]
     fn names_are_as_short_as_they_are_clear() {
-        let known = known();
-        let found = |text: &str| find(text, &known).map(|at| format!("{}:{}", known[at].kind, known[at].label()));
+        let known = Catalogue::new(known(), true);
+        let found = |text: &str| known.find(text).map(|metric| format!("{}:{}", metric.kind, metric.label()));
         for (text, meant) in [
             ("p99", "run:latency.p99"),
             ("latency.p99", "run:latency.p99"),
@@ -126,10 +179,26 @@ mod tests {
         ] {
             assert_eq!(found(text).as_deref(), Ok(meant), "{text}");
         }
-        let said = |text: &str| String::from(find(text, &known).unwrap_err());
+        let said = |text: &str| String::from(known.find(text).unwrap_err());
         assert!(said("web.p99").contains("write services.web.latency.p99 or workloads.web.latency.p99"));
         assert!(said("latency.p9").contains("did you mean `latency.p99`"));
         assert!(said("web.latency.p9").contains("did you mean `web.latency.p99`"));
         assert!(said("wep.p99").contains("did you mean `web`"));
+        assert!(said("availabilty").contains("did you mean `availability`"));
+    }
+
+    #[test]
+    fn reported_metrics_win_over_derived_ones_and_aliases() {
+        let metric = |kind, subject, name| MetricValue::new(kind, subject, name, "", 0.0).metric;
+        let hours = [metric("cluster", "", "node_hours"), metric("run", "", "replica_hours")];
+        let cost = |more: &[Metric], has_nodes| {
+            Catalogue::new([&hours[..], more].concat(), has_nodes).find("cost").map(|found| found.name.clone())
+        };
+        assert_eq!(cost(&[metric("cluster", "", "cost")], true).as_deref(), Ok("cost"));
+        assert_eq!(cost(&[], true).as_deref(), Ok("node_hours"));
+        assert_eq!(cost(&[], false).as_deref(), Ok("replica_hours"));
+        let both = vec![metric("service", "db", "replicas"), metric("component", "db", "replicas")];
+        let both = Catalogue::new(both, false);
+        assert_eq!((both.position("db.replicas"), both.position("services.db.replicas")), (Ok(1), Ok(0)));
     }
 }

@@ -4,7 +4,7 @@ use language::schema::Bound;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Metric;
 
-use crate::figures::find;
+use crate::figures::Catalogue;
 
 /// What is best.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -17,14 +17,14 @@ pub struct Goal {
 
 impl Goal {
     /// Reads `min cost` or `max ok_share`.
-    pub(super) fn parse(text: &str, known: &[Metric]) -> Result<Goal, String> {
+    pub(super) fn parse(text: &str, known: &Catalogue) -> Result<Goal, String> {
         let (way, metric) = text.trim().split_once(' ').unwrap_or(("", ""));
         let least = match way {
             "min" => true,
             "max" => false,
             _ => return Err(format!("`{text}` is no goal: write for example `min latency.p99` or `max ok_share`")),
         };
-        Ok(Goal { metric: known[find(metric.trim(), known)?].clone(), least })
+        Ok(Goal { metric: known.find(metric.trim())?.clone(), least })
     }
 
     /// The figure as the goal sees it: more is better.
@@ -48,10 +48,10 @@ pub struct Limit {
 
 impl Limit {
     /// Reads `p99 < 250ms`.
-    pub(super) fn parse(text: &str, known: &[Metric]) -> Result<Limit, String> {
+    pub(super) fn parse(text: &str, known: &Catalogue) -> Result<Limit, String> {
         let at =
             text.find(['<', '>']).ok_or_else(|| format!("`{text}` is no limit: write for example `p99 < 250ms`"))?;
-        let metric = known[find(text[..at].trim(), known)?].clone();
+        let metric = known.find(text[..at].trim())?.clone();
         let amount = text[at + 1..].trim_start_matches('=').trim();
         let value = Bound(amount.to_owned()).in_unit(&metric.unit)?;
         Ok(Limit { metric, below: text[at..].starts_with('<'), value, text: text.trim().to_owned() })
@@ -70,9 +70,10 @@ mod tests {
 
     use super::*;
 
-    fn known() -> Vec<Metric> {
+    fn known() -> Catalogue {
         let figures = [("run", "latency.p99", "ms"), ("run", "ok_share", "%"), ("cluster", "cost", "$")];
-        figures.map(|(kind, name, unit)| MetricValue::new(kind, "", name, unit, 0.0).lower().metric).into()
+        let metrics = figures.map(|(kind, name, unit)| MetricValue::new(kind, "", name, unit, 0.0).lower().metric);
+        Catalogue::new(metrics.into(), true)
     }
 
     #[test]

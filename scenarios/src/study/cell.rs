@@ -6,14 +6,15 @@
 
 use std::fmt::{self, Write as _};
 
+use language::schema::Scenario;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::{Metric, MetricValue};
 use sim_core::rng::mix;
 
 use super::store::Piece;
-use crate::Loaded;
 use crate::figures::timeline::{self, Step};
 use crate::run::Finished;
+use crate::{Loaded, derived};
 
 /// What one replication at one point gave.
 #[derive(Clone, Debug, PartialEq)]
@@ -108,10 +109,19 @@ impl Cell {
         Cell::parse(&sealed(body.lines().map(without_unit).collect::<Option<String>>()? + end))
     }
 
-    /// The value of a figure; NaN if it makes no sense in this run.
-    pub fn value(&self, Metric { kind, subject, name, .. }: &Metric) -> f64 {
-        let found = self.figures.iter().find(|(figure, _)| figure.each_ref() == [kind, subject, name]);
-        found.map_or(f64::NAN, |(_, value)| *value)
+    /// The value of a stored or [derived](crate::derived) metric. NaN if it is undefined in this replication.
+    pub fn value(&self, metric: &Metric) -> f64 {
+        derived::value(metric, &self.figures)
+    }
+
+    /// Adds the replica metrics that a scenario without a cluster does not report. Returns whether any was missing.
+    pub(super) fn add_fixed_replicas(&mut self, scenario: &Scenario) -> bool {
+        let mut missing = derived::fixed_replicas(scenario);
+        // A replication that exceeded the simulator's limits has no metrics, and must not get any.
+        missing.retain(|(key, _)| !self.figures.is_empty() && self.figures.iter().all(|(known, _)| known != key));
+        let is_changed = !missing.is_empty();
+        self.figures.extend(missing);
+        is_changed
     }
 }
 

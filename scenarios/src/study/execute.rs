@@ -182,7 +182,14 @@ impl Work<'_> {
             |&(point, replication): &(usize, u32)| CellName { point: self.plan.points[point].fingerprint, replication };
         let (shared, reused) = ((self.store, self.stop), || self.progress.advanced(cells.len() as f64, 0));
         if let [cell] = cells {
-            let got = once(shared, name(cell), reused, is_mine.then_some(|| self.cell(*cell)))?;
+            let mut got = once(shared, name(cell), reused, is_mine.then_some(|| self.cell(*cell)))?;
+            // A cell from another study may lack replica counts. `merge` has no scenarios, so they must be stored.
+            if let ClaimResult::Done(found) = &mut got
+                && self.add_fixed_replicas(cell.0, found)
+                && let Some(_claim) = self.store.claim(name(cell))?
+            {
+                self.store.save(name(cell), &*found)?;
+            }
             return Ok(got.map(|cell| vec![self.sample(&cell)]));
         }
         let metrics = self.plan.metrics.iter().flat_map(|metric| [&metric.kind, &metric.subject, &metric.name]);
@@ -201,7 +208,15 @@ impl Work<'_> {
             self.progress.advanced(share - share_before, events - events_before);
         };
         let (figures, run) = run::single(&loaded.scenario, &loaded.inputs, replication, self.stop, &advanced)?;
-        Some(Cell::of(figures, &run, replication))
+        let mut cell = Cell::of(figures, &run, replication);
+        self.add_fixed_replicas(point, &mut cell);
+        Some(cell)
+    }
+
+    /// Adds the replica counts of the scenario of `point`, if the plan needs them. Returns whether `cell` changed.
+    fn add_fixed_replicas(&self, point: usize, cell: &mut Cell) -> bool {
+        let loaded = self.scenarios.get(point).filter(|_| self.plan.counts_replicas());
+        loaded.is_some_and(|loaded| cell.add_fixed_replicas(&loaded.scenario))
     }
 
     fn sample(&self, cell: &Cell) -> Sample {

@@ -11,6 +11,7 @@ use super::aims::{Goal, Limit};
 use super::cell::Fingerprint;
 use super::factor::Level;
 use super::schema::Precision;
+use crate::derived;
 
 /// What a study runs and reports.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -58,6 +59,14 @@ impl Plan {
     pub fn is_same_study(&self, other: &Plan) -> bool {
         let words = |plan: &Plan| Plan { text: String::new(), command: String::new(), ..plan.clone() };
         words(self) == words(other)
+    }
+
+    /// Whether the user asked for a metric that counts replicas.
+    pub(super) fn counts_replicas(&self) -> bool {
+        // `advise`, whose points have settings but no factors, adds `replica_hours` for its own use.
+        let is_advice = self.factors.is_empty() && self.points.iter().any(|point| !point.levels.is_empty());
+        let mut aims = self.goal.iter().map(|goal| &goal.metric).chain(self.limits.iter().map(|limit| &limit.metric));
+        if is_advice { aims.any(derived::counts_replicas) } else { self.metrics.iter().any(derived::counts_replicas) }
     }
 
     /// The number of a metric that the plan looks at.

@@ -21,7 +21,7 @@ use super::factor::{self, Level};
 use super::plan::{Plan, PlannedPoint, Repeat};
 use super::request::{Request, Variant};
 use super::schema::{Design, Replications, WarmUp};
-use crate::figures::{find, known};
+use crate::figures::{Catalogue, catalogue};
 use crate::{Loaded, folder_of, run};
 
 /// A plan, and the scenarios of its points.
@@ -82,7 +82,7 @@ impl Request {
             );
             return Err(self.complain(Code::InvalidValue, "scenario", message));
         }
-        let known = known(&Layout::of(&first.scenario), During::Whole);
+        let known = catalogue(&Layout::of(&first.scenario), During::Whole);
         let mut metrics = self.resolved_metrics(&known)?;
         let goal = self.resolved_goal(&known)?;
         let limits = self.resolved_limits(&known)?;
@@ -192,9 +192,10 @@ impl Request {
         Ok(kept)
     }
 
-    fn resolved_metrics(&self, known: &[Metric]) -> Result<Vec<Metric>, Diagnostics> {
+    fn resolved_metrics(&self, known: &Catalogue) -> Result<Vec<Metric>, Diagnostics> {
         if self.metrics.is_empty() {
             return Ok(known
+                .metrics()
                 .iter()
                 .filter(|metric| matches!(metric.attention, Attention::Loss | Attention::Headline))
                 .cloned()
@@ -202,22 +203,23 @@ impl Request {
         }
         let mut metrics: Vec<Metric> = Vec::new();
         for (index, text) in self.metrics.iter().enumerate() {
-            let found = find(text, known)
+            let found = known
+                .find(text)
                 .map_err(|why| self.complain(Code::UnknownReference, &format!("metrics[{index}]"), why))?;
-            if !metrics.contains(&known[found]) {
-                metrics.push(known[found].clone());
+            if !metrics.contains(found) {
+                metrics.push(found.clone());
             }
         }
         Ok(metrics)
     }
 
-    fn resolved_goal(&self, known: &[Metric]) -> Result<Option<Goal>, Diagnostics> {
+    fn resolved_goal(&self, known: &Catalogue) -> Result<Option<Goal>, Diagnostics> {
         let Some(text) = &self.goal else { return Ok(None) };
         let goal = Goal::parse(text, known);
         Ok(Some(goal.map_err(|message| self.complain(Code::UnknownReference, "goal", message))?))
     }
 
-    fn resolved_limits(&self, known: &[Metric]) -> Result<Vec<Limit>, Diagnostics> {
+    fn resolved_limits(&self, known: &Catalogue) -> Result<Vec<Limit>, Diagnostics> {
         let limit = |(index, text): (usize, &String)| {
             let path = format!("subject_to[{index}]");
             Limit::parse(text, known).map_err(|message| self.complain(Code::UnknownReference, &path, message))
@@ -225,7 +227,7 @@ impl Request {
         self.limits.iter().enumerate().map(limit).collect()
     }
 
-    fn repeat(&self, metrics: &[Metric], known: &[Metric]) -> Result<Repeat, Diagnostics> {
+    fn repeat(&self, metrics: &[Metric], known: &Catalogue) -> Result<Repeat, Diagnostics> {
         let fail = |message: String| self.complain(Code::InvalidValue, "replications", message);
         match &self.replications {
             Replications::Constant(times @ 1..=REPLICATIONS_MAX) => Ok(Repeat::Times(*times)),
@@ -241,10 +243,10 @@ impl Request {
                     return Err(fail("an interval has some width: such as `ci_width: \"2%\"`".to_owned()));
                 }
                 let index = |text: &String| {
-                    let found = find(text, known).map_err(|why| fail(why.into()))?;
+                    let found = known.find(text).map_err(|why| fail(why.into()))?;
                     metrics
                         .iter()
-                        .position(|metric| *metric == known[found])
+                        .position(|metric| metric == found)
                         .ok_or_else(|| fail(format!("`{text}` is not among the study's metrics")))
                 };
                 let watched = precision.metrics.iter().map(index).collect::<Result<Vec<_>, _>>()?;

@@ -133,6 +133,37 @@ fn shards_together_are_one_run() {
 }
 
 #[test]
+fn derived_metrics_work_with_cells_that_another_study_stored() {
+    let common =
+        r#"replications: 3, factors: { "services.web.replicas": [3, 2] }, set: ["services.web.error_rate=20%"],"#;
+    let (store, stop) = (Memory::default(), AtomicBool::new(false));
+    let counts = run_on(&prepared("stored", &format!(r#"{common} metrics: ["ok", "failed"]"#)), &store, 1);
+    assert!(store.cells.lock().unwrap().values().all(|cell| !cell.contains("replica")));
+    let names = r#"metrics: ["error_rate", "crowd.throughput", "replicas", "web.replicas", "availability", "web.cost"],
+        goal: "min cost", subject_to: ["error_rate < 25%"]"#;
+    let prepared = prepared("derived", &format!("{common} {names}"));
+    let results = run_on(&prepared, &store, 1);
+    let labels: Vec<String> = results.metrics.iter().map(|metric| metric.label()).collect();
+    assert_eq!(labels[4..], ["ok_share", "web.replica_hours", "replica_hours"]);
+    assert_eq!(results.points[results.winners[0].best].label, "2");
+    for ((point, counts), replicas) in results.points.iter().zip(&counts.points).zip([3.0, 2.0]) {
+        for replication in 0..3 {
+            let [ok, failed] = [0, 1].map(|metric| counts.estimates[metric].samples[replication]);
+            // 18 s are measured.
+            let hours = replicas * 18.0 / 3_600.0;
+            let expected = [100.0 * failed / (ok + failed), ok / 18.0, replicas, replicas, hours, hours];
+            for (metric, expected) in [0, 1, 2, 3, 5, 6].into_iter().zip(expected) {
+                let found = point.estimates[metric].samples[replication];
+                assert!((found - expected).abs() < 1e-9, "{}: {found} is not {expected}", labels[metric]);
+            }
+        }
+    }
+    let merging = Work { scenarios: &[], ..work(&prepared, &store, &stop, Share::ALL) };
+    let Finished::Whole(samples) = merging.run().unwrap() else { panic!("all cells are stored") };
+    assert_eq!(analyse(&prepared.plan, &samples), results);
+}
+
+#[test]
 fn replications_go_on_until_intervals_are_narrow() {
     let more = r#"set: ["duration=10s"], metrics: ["latency.mean"], warm_up: "1s",
     replications: Auto(ci_width: "10%", cap: 40), factors: { "workloads.crowd.rate": ["50/s", "190/s"] },"#;

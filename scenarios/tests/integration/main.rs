@@ -4,6 +4,7 @@ mod answers;
 mod checks;
 mod components;
 mod databases;
+mod derived;
 mod model_servers;
 mod outages;
 mod probes;

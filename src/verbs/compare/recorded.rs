@@ -113,7 +113,7 @@ impl<'a> Recordings<'a> {
             self.folders.insert(index, recording);
         }
         if wanted == 1 && self.args.study.reps.is_none() {
-            self.console.note("a single run of each: --reps 10 runs more, and gives a confidence interval");
+            self.console.note("only one replication per variant; pass --reps 10 to get confidence intervals");
         }
         Ok(())
     }
@@ -132,7 +132,8 @@ impl<'a> Recordings<'a> {
                     || matches!(plan.repeat, scenarios::study::Repeat::Until(..));
                 if is_required {
                     bail!(
-                        "{} was written by an earlier release, which did not record {}; pass its scenario.ron to simulate it again",
+                        "{} was written by an earlier release, which did not record {}; pass its scenario.ron to \
+                         simulate it again",
                         run.folder.display(),
                         metric.label()
                     );
@@ -162,8 +163,8 @@ impl<'a> Recordings<'a> {
             }
             if run.cells.is_empty() {
                 prepared.plan.points.remove(index - summaries.len());
-                prepared.scenarios.remove(index - summaries.len());
-                summaries.push((index, run.summary(&plan.metrics)?));
+                let loaded = prepared.scenarios.remove(index - summaries.len());
+                summaries.push((index, run.summary(&plan.metrics, &loaded.scenario)?));
             }
         }
         let store = place.map_or(&recorded as &dyn Store, |place| &place.cells);

@@ -32,6 +32,11 @@ fn what_can_be_expected() {
             (metric: "stock.failed.timeout", below: 1, during: AfterFaults),
             (metric: "cluster.healing.restart.crash.mean", below: "30s"),
             (metric: "cluster.node_hours", below: "1000h"),
+            (metric: "crowd.error_rate", below: "1%", during: Faults),
+            (metric: "availability", above: "99%"),
+            (metric: "shop.throughput", above: "9/s"),
+            (metric: "replicas", below: 20, during: AfterFaults),
+            (metric: "shop.cost", below: "5h"),
             (slo: "crowd", good: "99.9%", within: "250ms"),
             (slo: "crowd", good: "90%", during: Faults),
             "#
@@ -46,7 +51,7 @@ fn figures_that_are_not_known() {
     let all = [
         r#"(metric: "crowd.latency.p9", below: "250ms")"#,
         r#"(metric: "crwd.latency.p99", below: "250ms")"#,
-        r#"(metric: "shop.cost", below: 5)"#,
+        r#"(metric: "shop.cots", below: 5)"#,
         r#"(metric: "shop.replica_hours", below: 5, during: Faults)"#,
         r#"(slo: "shop", good: "99%")"#,
     ];
