@@ -1,4 +1,7 @@
-//! What can be said on the command line.
+//! The command-line definition.
+//!
+//! The doc comments here are the source of `--help`, the man pages, docs/reference/cli.md and the MCP tool
+//! descriptions.
 
 mod examples;
 mod study;
@@ -15,9 +18,9 @@ pub(crate) use study::{
     AdviseArgs, CompareArgs, MergeArgs, Repetitions, SearchArgs, Shard, StudyArgs, SweepArgs, TuneArgs,
 };
 
-/// Rehearse bad days: run a system, its traffic and its faults in virtual time.
+/// A deterministic discrete-event simulator for capacity planning and chaos engineering
 #[derive(Debug, Parser)]
-#[command(name = "gameday", version, max_term_width = 100)]
+#[command(name = "gameday", version, max_term_width = 100, after_help = examples::GAMEDAY)]
 pub(crate) struct Cli {
     #[command(flatten)]
     pub(crate) global: Global,
@@ -25,26 +28,26 @@ pub(crate) struct Cli {
     pub(crate) verb: Verb,
 }
 
-/// Headings of options, as several verbs have them.
+// Help headings that several subcommands share.
 const GLOBAL: &str = "Global options";
-const RUNS: &str = "What is run";
-const RESULTS: &str = "Results";
-const CHECKS: &str = "In CI";
-const WORK: &str = "How it is run";
-const COPIES: &str = "Copies";
+const RUNS: &str = "Scenario";
+const RESULTS: &str = "Output";
+const CHECKS: &str = "CI";
+const WORK: &str = "Execution";
+const COPIES: &str = "Replication";
 const BACKUPS: &str = "Backups";
 
-/// Options of every verb.
+/// Options that every subcommand accepts.
 #[derive(Debug, Args)]
 #[command(next_help_heading = GLOBAL)]
 pub(crate) struct Global {
-    /// No progress and no notes, only results and errors
+    /// Print only results, warnings and errors
     #[arg(short, long, global = true)]
     pub(crate) quiet: bool,
-    /// More notes: speed, threads, files written
+    /// Also print details, such as simulation speed and the number of files written
     #[arg(short, long, global = true, conflicts_with = "quiet")]
     pub(crate) verbose: bool,
-    /// Colours; `auto` means on a terminal, unless NO_COLOR is set
+    /// When to use colour; `auto` uses it on a terminal, unless NO_COLOR is set
     #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
     pub(crate) color: When,
 }
@@ -59,48 +62,49 @@ pub(crate) enum When {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
-    /// Run a scenario, print its figures and write its results folder
+    /// Simulate a scenario, print a summary and write a results folder
     #[command(after_help = examples::RUN)]
     Run(RunArgs),
-    /// Open a control room in the browser: watch a scenario live, break things, go back, try otherwise
+    /// Run a scenario interactively in the browser: inject faults, rewind and compare outcomes
     Play(PlayArgs),
-    /// Run a scenario at many settings, each many times: which is best, by how much, how sure
+    /// Run a parameter sweep and rank the configurations, with confidence intervals
     #[command(after_help = examples::SWEEP)]
     Sweep(SweepArgs),
-    /// Put together what the shards of a sweep have run
+    /// Merge the results of a sharded sweep
     Merge(MergeArgs),
-    /// Compare scenarios, or variants of one, on the very same customers
+    /// Compare scenarios, variants or recorded results on identical traffic
     #[command(after_help = examples::COMPARE)]
     Compare(CompareArgs),
-    /// Try what would have helped: each change alone, then the best in pairs, on the same customers
+    /// Rank fixes for an incident by simulating candidate changes, singly and in pairs
     #[command(after_help = examples::ADVISE)]
     Advise(AdviseArgs),
-    /// Look for faults that break a goal, and shrink them to a small scenario that fails
+    /// Search for faults that violate a goal, and shrink them to a minimal failing scenario
     #[command(after_help = examples::SEARCH)]
     Search(SearchArgs),
-    /// Find the settings that serve a goal best; `advise --vary` tries them beside its own
+    /// Find the parameter values that optimise a goal (see also `advise --vary`)
     #[command(hide = true)]
     Tune(TuneArgs),
-    /// Check scenarios without running them
+    /// Validate scenario and study files without running them
     Check(CheckArgs),
-    /// Show a scenario with everything resolved: defaults, units, overrides
+    /// Print a scenario with its defaults, units and overrides resolved
     Explain(ExplainArgs),
-    /// List the scenarios at hand and every strategy they can choose
+    /// List the available scenarios and strategies, or show the fields of one
     List(ListArgs),
-    /// Compare scenarios' figures with golden ones that are kept beside them
+    /// Compare the metrics of scenarios with their stored snapshots
     Snapshot(SnapshotArgs),
-    /// Tell how likely copies and backups are to lose data, by theory
+    /// Calculate the risk of data loss with replication, erasure coding or backups
     #[command(after_help = examples::DURABILITY)]
     Durability(DurabilityArgs),
-    /// Begin a scenario from a commented template that runs
+    /// Create a scenario from a template or a built-in scenario
     New(NewArgs),
-    /// Make a scenario of manifests, Compose files, nginx.conf and rule files; or fit one to access logs, traces and metrics
+    /// Create a scenario from Kubernetes manifests, Compose files, nginx.conf and Prometheus rules, or calibrate one
+    /// with access logs, traces and metrics
     #[command(after_help = examples::IMPORT)]
     Import(ImportArgs),
-    /// Serve assistants: the other verbs as tools of the Model Context Protocol, over standard input and output
+    /// Serve the subcommands as Model Context Protocol (MCP) tools over standard input and output
     #[cfg(feature = "mcp")]
     Mcp(McpArgs),
-    /// Print a completion script for a shell
+    /// Print a shell completion script
     Completions(CompletionsArgs),
     /// Write the man pages to a folder
     Man(ManArgs),
@@ -108,19 +112,19 @@ pub(crate) enum Verb {
     Reference(ReferenceArgs),
 }
 
-/// Threads that each processor may have to share: more make nothing quicker, and each takes memory.
-const THREADS_A_PROCESSOR: usize = 8;
+/// The most threads per CPU. More threads use memory without speeding anything up.
+const THREADS_PER_CPU: usize = 8;
 
 fn threads(text: &str) -> Result<NonZeroUsize, String> {
-    let threads: NonZeroUsize = text.parse().map_err(|_| "a whole number above 0 is needed".to_owned())?;
-    let most = THREADS_A_PROCESSOR * std::thread::available_parallelism().map_or(1, usize::from);
+    let threads: NonZeroUsize = text.parse().map_err(|_| "must be an integer of at least 1".to_owned())?;
+    let most = THREADS_PER_CPU * std::thread::available_parallelism().map_or(1, usize::from);
     if threads.get() > most {
-        return Err(format!("more than {most}, which are {THREADS_A_PROCESSOR} a processor"));
+        return Err(format!("must be at most {most} ({THREADS_PER_CPU} per CPU)"));
     }
     Ok(threads)
 }
 
-/// For people or for programs.
+/// The format of standard output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
     Human,
@@ -130,94 +134,96 @@ pub(crate) enum Format {
 /// How to show progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum ProgressStyle {
-    /// A bar on a terminal, plain lines elsewhere
+    /// A progress bar on a terminal, otherwise plain lines
     Auto,
     /// Plain lines
     Plain,
-    /// Nothing
+    /// No progress output
     None,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct RunArgs {
-    /// The scenario file, or an outage of `gameday list`; - is standard input, whose data files are found from the current folder
+    /// Scenario file or built-in name (see `gameday list`); - reads standard input, with data files relative to the
+    /// current folder
     #[arg(value_name = "FILE")]
     pub(crate) file: String,
-    /// The root of all chance, instead of the file's
+    /// Random seed (overrides the scenario)
     #[arg(help_heading = RUNS, long, value_name = "N")]
     pub(crate) seed: Option<u64>,
-    /// How many independent replications to run, instead of the file's number
+    /// Number of independent replications (overrides the scenario)
     #[arg(help_heading = RUNS, long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) reps: Option<u32>,
-    /// How much virtual time to run, such as 90s or 1h30min, instead of the file's
-    #[arg(help_heading = RUNS, long, value_name = "SPAN")]
+    /// Simulated time, such as 90s or 1h30min (overrides the scenario)
+    #[arg(help_heading = RUNS, long, value_name = "DURATION")]
     pub(crate) duration: Option<SimDuration>,
     #[command(flatten)]
     pub(crate) overrides: Overrides,
-    /// Your own alerts: a file of Prometheus' rules, instead of the scenario's; says which would have rung, and when
+    /// Prometheus rule file to evaluate (overrides the scenario); reports which alerts fire and when; repeatable
     #[arg(help_heading = RUNS, long, value_name = "FILE")]
     pub(crate) rules: Vec<PathBuf>,
-    /// Where to write the results [default: results/ and the file's name]
+    /// Results folder [default: results/NAME, where NAME is the scenario's file name]
     #[arg(help_heading = RESULTS, long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
-    /// Open the report when it is written
+    /// Open the HTML report in a browser
     #[arg(help_heading = RESULTS, long)]
     pub(crate) open: bool,
-    /// How to print the figures
+    /// Output format
     #[arg(help_heading = RESULTS, long, default_value = "human")]
     pub(crate) format: Format,
-    /// How to show progress
+    /// Progress display
     #[arg(help_heading = WORK, long, value_name = "STYLE", default_value = "auto")]
     pub(crate) progress: ProgressStyle,
-    /// How many threads share the replications [default: one a processor]
+    /// Number of threads that run replications [default: one per CPU]
     #[arg(help_heading = WORK, long, value_name = "N", value_parser = threads)]
     pub(crate) threads: Option<NonZeroUsize>,
-    /// Also write these, into the results
-    #[arg(help_heading = RESULTS, long, value_name = "WHAT", value_delimiter = ',', value_parser = EnumValueParser::<Export>::new().try_map(export))]
+    /// Additional formats to write to the results folder, separated by commas
+    #[arg(help_heading = RESULTS, long, value_name = "FORMATS", value_delimiter = ',')]
+    #[arg(value_parser = EnumValueParser::<Export>::new().try_map(export))]
     pub(crate) export: Vec<Export>,
-    /// Of how many requests the trace has one
+    /// Trace one in N requests (with --export trace)
     #[arg(help_heading = RESULTS, long, value_name = "N", default_value = "100", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) trace_every: u64,
     /// Write the checks as JUnit XML to this file
     #[arg(help_heading = CHECKS, long, value_name = "FILE")]
     pub(crate) junit: Option<PathBuf>,
-    /// Append a summary in Markdown to this file, such as "$GITHUB_STEP_SUMMARY"
+    /// Append a Markdown summary to this file, such as "$GITHUB_STEP_SUMMARY"
     #[arg(help_heading = CHECKS, long, value_name = "FILE")]
     pub(crate) github_summary: Option<PathBuf>,
-    /// Judge whether your changes mend an outage within its budget of servers, on three seeds; writes no results
+    /// Check on three seeds whether your changes fix a built-in outage within its replica budget; writes no results
     #[arg(help_heading = CHECKS, long)]
     #[arg(conflicts_with_all = ["seed", "reps", "duration", "rules", "out", "open", "export", "trace_every", "junit", "github_summary"])]
     pub(crate) task: bool,
-    /// Exit with 0 though checks fail
+    /// Exit with code 0 even if checks fail
     #[arg(help_heading = CHECKS, long)]
     pub(crate) no_fail: bool,
 }
 
-/// What a run can be written as besides its results folder.
+/// An additional output format of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Export {
     /// openmetrics.txt: counters, gauges and histograms over time, for promtool and alert rules
     Openmetrics,
     /// trace.json: sampled requests, for Perfetto or chrome://tracing
     Trace,
-    /// access.jsonl: customers' requests, as a proxy logs them
+    /// access.jsonl: client requests as a proxy access log
     AccessLog,
-    /// parquet/: all figures and series, for data frames
+    /// parquet/: all metrics and time series, for data frames
     Parquet,
 }
 
-/// What this build can write.
+/// Rejects a format that this build cannot write.
 fn export(export: Export) -> Result<Export, &'static str> {
     match export {
         Export::Parquet if !cfg!(feature = "parquet") => {
-            Err("this build has no Parquet; build one with: cargo install --path . --features parquet")
+            Err("this build has no Parquet support; rebuild with: cargo install --path . --features parquet")
         }
         export => Ok(export),
     }
 }
 
 impl RunArgs {
-    /// All overrides, those with an option of their own last.
+    /// Every option that changes the scenario, as a `--set` value. Dedicated options come last, so that they win.
     pub(crate) fn all_overrides(&self) -> Vec<String> {
         let own = [
             self.seed.map(|seed| format!("seed={seed}")),
@@ -237,32 +243,32 @@ impl RunArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct Overrides {
-    /// Override a value of the file, such as services.shop.replicas=20; may be given repeatedly
+    /// Override a scenario field, such as services.shop.replicas=20; repeatable
     #[arg(help_heading = RUNS, long, value_name = "PATH=VALUE")]
     pub(crate) set: Vec<String>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct CheckArgs {
-    /// The scenario files
+    /// Scenario files, study files or built-in names
     #[arg(value_name = "FILE", required = true)]
     pub(crate) files: Vec<String>,
     #[command(flatten)]
     pub(crate) overrides: Overrides,
-    /// How to print what is found
+    /// Output format
     #[arg(long, default_value = "human")]
     pub(crate) format: Format,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct PlayArgs {
-    /// The scenario file; sessions are saved beside it, under new names
+    /// Scenario file or built-in name; sessions are saved next to it under new names
     #[arg(value_name = "FILE")]
     pub(crate) file: String,
-    /// The port on 127.0.0.1 [default: a free one]
+    /// Port to listen on at 127.0.0.1 [default: any free port]
     #[arg(long, value_name = "N")]
     pub(crate) port: Option<u16>,
-    /// Print the address and open no browser
+    /// Print the URL without opening a browser
     #[arg(long)]
     pub(crate) no_open: bool,
     #[command(flatten)]
@@ -271,7 +277,7 @@ pub(crate) struct PlayArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct ExplainArgs {
-    /// The scenario file
+    /// Scenario file or built-in name
     #[arg(value_name = "FILE")]
     pub(crate) file: String,
     #[command(flatten)]
@@ -280,63 +286,63 @@ pub(crate) struct ExplainArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct SnapshotArgs {
-    /// The scenario files; that of shop.ron is kept as snapshots/shop.snap beside it
+    /// Scenario files; the snapshot of shop.ron is snapshots/shop.snap in the same folder
     #[arg(value_name = "FILE", required = true)]
     pub(crate) files: Vec<String>,
-    /// Keep the figures of this version as golden ones
+    /// Write the current metrics to the snapshots
     #[arg(long)]
     pub(crate) update: bool,
-    /// By how much a figure may differ, such as 5%
-    #[arg(long, value_name = "SHARE", default_value = "0%")]
+    /// Allowed relative difference per metric, such as 5%
+    #[arg(long, value_name = "PERCENT", default_value = "0%")]
     pub(crate) tolerance: Ratio,
-    /// How many threads share the replications [default: one a processor]
+    /// Number of threads that run replications [default: one per CPU]
     #[arg(long, value_name = "N", value_parser = threads)]
     pub(crate) threads: Option<NonZeroUsize>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct ListArgs {
-    /// Show the settings, defaults and an example of this: a strategy or step such as Hpa, all of a family such as
-    /// balancer, a part of the file such as Service
+    /// Show the fields, defaults and an example of a strategy or step (Hpa), a family of strategies (balancer) or a
+    /// section of the scenario (Service)
     #[arg(value_parser = NonEmptyStringValueParser::new())]
     pub(crate) name: Option<String>,
-    /// How to print the list
+    /// Output format
     #[arg(long, default_value = "human")]
     pub(crate) format: Format,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct DurabilityArgs {
-    /// How many copies there are, or pieces of an erasure code
+    /// Number of replicas, or of fragments in an erasure code
     #[arg(help_heading = COPIES, long, value_name = "N", default_value = "3", value_parser = clap::value_parser!(u32).range(1..=100))]
     pub(crate) copies: u32,
-    /// How many of them must be left to have all data: 6 of the 9 pieces of a 6+3 code
+    /// Number of replicas or fragments needed to recover the data, such as 6 for a 6+3 erasure code
     #[arg(help_heading = COPIES, long, value_name = "N", default_value = "1", value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) needed: u32,
-    /// How often each one fails, such as 2%/year or 3/year
+    /// Failure rate of each replica, such as 2%/year or 3/year
     #[arg(help_heading = COPIES, long, value_name = "RATE", value_parser = a_year, requires = "repair", required_unless_present = "backup_every")]
     pub(crate) failures: Option<f64>,
-    /// How long it takes on average until one that has failed is replaced
-    #[arg(help_heading = COPIES, long, value_name = "SPAN", value_parser = some_time, requires = "failures")]
+    /// Mean time to repair (MTTR) a failed replica
+    #[arg(help_heading = COPIES, long, value_name = "DURATION", value_parser = some_time, requires = "failures")]
     pub(crate) repair: Option<SimDuration>,
-    /// Replace one after the other, not all at once
+    /// Repair failed replicas one at a time instead of in parallel
     #[arg(help_heading = COPIES, long)]
     pub(crate) one_at_a_time: bool,
-    /// How often a backup begins
-    #[arg(help_heading = BACKUPS, long, value_name = "SPAN", requires = "backup_takes")]
+    /// Interval between the starts of backups
+    #[arg(help_heading = BACKUPS, long, value_name = "DURATION", requires = "backup_takes")]
     pub(crate) backup_every: Option<SimDuration>,
-    /// How long a backup takes; before that it is worth nothing
-    #[arg(help_heading = BACKUPS, long, value_name = "SPAN", requires = "backup_every")]
+    /// Duration of a backup; it cannot be restored until it is complete
+    #[arg(help_heading = BACKUPS, long, value_name = "DURATION", requires = "backup_every")]
     pub(crate) backup_takes: Option<SimDuration>,
-    /// How often the log of changes is saved between backups, if it is
-    #[arg(help_heading = BACKUPS, long, value_name = "SPAN", requires = "backup_every")]
+    /// Interval at which the change log is archived between backups [default: no log]
+    #[arg(help_heading = BACKUPS, long, value_name = "DURATION", requires = "backup_every")]
     pub(crate) log_every: Option<SimDuration>,
-    /// How to print it
+    /// Output format
     #[arg(long, default_value = "human")]
     pub(crate) format: Format,
 }
 
-/// How often something happens in a year: "2%/year", "3/year".
+/// Parses an annual rate, such as "2%/year" or "3/year".
 fn a_year(text: &str) -> Result<f64, String> {
     let number = text.strip_suffix("/year").map(str::trim).and_then(|number| match number.strip_suffix('%') {
         Some(percent) => percent.parse::<f64>().ok().map(|percent| percent / 100.0),
@@ -344,11 +350,12 @@ fn a_year(text: &str) -> Result<f64, String> {
     });
     number
         .filter(|number| (1e-9..=1e9).contains(number))
-        .ok_or_else(|| "a rate such as 2%/year or 3/year is needed".to_owned())
+        .ok_or_else(|| "must be a rate such as 2%/year or 3/year".to_owned())
 }
 
 fn some_time(text: &str) -> Result<SimDuration, String> {
-    text.parse().and_then(|span| if span > SimDuration::ZERO { Ok(span) } else { Err("it takes some time".to_owned()) })
+    text.parse()
+        .and_then(|span| if span > SimDuration::ZERO { Ok(span) } else { Err("must be greater than 0s".to_owned()) })
 }
 
 #[derive(Debug, Args)]
@@ -362,17 +369,17 @@ pub(crate) struct NewArgs {
     /// List the templates
     #[arg(long)]
     pub(crate) list: bool,
-    /// A GitHub Actions workflow that checks scenarios, instead of a scenario
+    /// Create a GitHub Actions workflow that runs your scenarios, instead of a scenario
     #[arg(long, conflicts_with_all = ["template", "list"])]
     pub(crate) ci: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct ImportArgs {
-    /// The files; of a folder all that can be read; - is standard input
+    /// Files to import; folders are searched for YAML, .env and nginx files; - reads standard input
     #[arg(value_name = "FILE", required = true)]
     pub(crate) files: Vec<PathBuf>,
-    /// The scenario whose guesses access logs, traces and metrics replace; it stays as it is
+    /// Scenario to calibrate: measurements replace its `// guess` values in the output, and the file is not modified
     #[arg(long, value_name = "FILE")]
     pub(crate) into: Option<String>,
     /// Write to this file, which must not exist, instead of standard output
@@ -383,14 +390,14 @@ pub(crate) struct ImportArgs {
 #[cfg(feature = "mcp")]
 #[derive(Debug, Args)]
 pub(crate) struct McpArgs {
-    /// The folder that assistants may use: what they name is there, and nothing is written elsewhere
+    /// Working folder; paths in tool calls must be inside it, and nothing is written outside it
     #[arg(value_name = "DIR", default_value = ".")]
     pub(crate) folder: PathBuf,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct CompletionsArgs {
-    /// The shell
+    /// Shell to generate the script for
     #[arg(value_name = "SHELL")]
     pub(crate) shell: Shell,
 }
@@ -423,7 +430,7 @@ mod tests {
     #[test]
     fn examples_can_be_typed_in() {
         for example in super::examples::ALL.iter().flat_map(|text| text.lines().skip(1)) {
-            // As a shell would: quotes hold together what blanks divide.
+            // Split on spaces outside single quotes, as a shell does.
             let mut pieces = example.trim().split('\'').enumerate();
             let words = pieces.by_ref().flat_map(|(index, piece)| match index % 2 {
                 0 => piece.split_whitespace().collect::<Vec<_>>(),

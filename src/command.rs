@@ -1,9 +1,11 @@
-//! The command line as a report gives it: what decides the results, without where they go and who does the
-//! work, so that shards, resumed studies and runs from another folder write the same bytes.
+//! Builds shell commands: the one that reproduces a report, and suggested next steps.
+//!
+//! A report's command leaves out the options that do not affect results, such as the output folder and the thread
+//! count. Shards, resumed studies and runs from another folder therefore write identical files.
 
 use std::path::{Path, PathBuf};
 
-/// Options with a value that no figure depends on.
+/// Options that take a value and do not affect results.
 const WITH_VALUE: [&str; 10] = [
     "--out",
     "--threads",
@@ -16,7 +18,7 @@ const WITH_VALUE: [&str; 10] = [
     "--junit",
     "--github-summary",
 ];
-/// The same, without a value.
+/// Flags that do not affect results.
 const ALONE: [&str; 6] = ["--quiet", "--verbose", "-q", "-v", "--dry-run", "--no-fail"];
 
 /// The command of this process, which was given `files`, ready for a shell.
@@ -56,7 +58,19 @@ fn repeated(arguments: impl Iterator<Item = String>, files: &[String], names: &[
     words.join(" ")
 }
 
-/// One word for a shell, whatever is in it.
+/// The command that runs `subcommand` on the scenario `file`, with each of `overrides` as a `--set` option.
+pub(crate) fn suggested(subcommand: &str, file: impl AsRef<Path>, overrides: &[String]) -> String {
+    let sets: String = overrides.iter().map(|set| format!(" --set {}", quoted(set))).collect();
+    format!("gameday {subcommand} {}{sets}", quoted_path(file.as_ref()))
+}
+
+/// Quotes `path` for a POSIX shell, in a form that is not mistaken for an option.
+pub(crate) fn quoted_path(path: &Path) -> String {
+    let text = path.to_string_lossy();
+    if text.starts_with('-') { quoted(&format!("./{text}")) } else { quoted(&text) }
+}
+
+/// Quotes `word` for a POSIX shell, unless it is safe without quotes.
 pub(crate) fn quoted(word: &str) -> String {
     let plain = |letter: char| letter.is_ascii_alphanumeric() || "-_./:=,%+".contains(letter);
     match !word.is_empty() && word.chars().all(plain) {

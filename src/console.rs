@@ -1,17 +1,19 @@
-//! Standard output for results, standard error for everything else.
+//! Terminal output: results go to standard output, and everything else to standard error.
 //!
-//! A reader that has gone away (`gameday list | head -1`) is no failure: the rest is not written.
+//! A closed pipe (`gameday list | head -1`) is not an error. The remaining output is dropped.
 
 use std::env;
 use std::io::{self, ErrorKind, IsTerminal, Write};
+use std::path::Path;
 
 use ::console::Term;
 use anyhow::Context;
 use scenarios::text::Diagnostics;
 
 use crate::args::{Global, When};
+use crate::importable;
 
-/// Where a verb writes.
+/// The output streams of a subcommand.
 #[derive(Debug)]
 pub(crate) struct Console {
     quiet: bool,
@@ -20,7 +22,7 @@ pub(crate) struct Console {
     color: Option<bool>,
 }
 
-/// Columns where neither COLUMNS nor a terminal tells.
+/// The width in columns if COLUMNS is unset and there is no terminal.
 const WIDTH_DEFAULT: usize = 100;
 
 impl Console {
@@ -58,7 +60,17 @@ impl Console {
         }
     }
 
-    /// Tells something in passing, unless quiet.
+    /// Prints the path of an HTML report, aligned with the last line of the run summary, unless quiet.
+    pub(crate) fn report(&self, page: &Path) {
+        self.note(&format!("Report  {}", page.display()));
+    }
+
+    /// Prints a suggested next command, aligned with [`Console::report`], unless quiet.
+    pub(crate) fn next(&self, command: &str) {
+        self.note(&format!("Next    {command}"));
+    }
+
+    /// Prints a note to standard error, unless quiet.
     pub(crate) fn note(&self, text: &str) {
         if !self.quiet {
             complain(text);
@@ -70,7 +82,7 @@ impl Console {
         complain(&format!("warning: {text}"));
     }
 
-    /// Tells a detail, if verbose.
+    /// Prints a detail to standard error, if verbose.
     pub(crate) fn detail(&self, text: &str) {
         if self.verbose {
             complain(text);
@@ -81,19 +93,19 @@ impl Console {
         self.color.unwrap_or_else(|| io::stderr().is_terminal())
     }
 
-    /// Shows what is wrong with a scenario.
+    /// Prints the errors and warnings of a scenario.
     pub(crate) fn diagnostics(&self, diagnostics: &Diagnostics) {
-        complain(&diagnostics.render(self.colors_errors()));
+        complain(&importable::with_hints(diagnostics.clone()).render(self.colors_errors()));
     }
 
-    /// Shows why the program failed.
+    /// Prints an error with its causes.
     pub(crate) fn error(&self, error: &anyhow::Error) {
         let (red, plain) = if self.colors_errors() { ("\u{1b}[1;91m", "\u{1b}[0m") } else { ("", "") };
         complain(&format!("{red}error{plain}: {error:#}"));
     }
 }
 
-/// A line to standard error; if even that is closed, there is nobody to tell.
+/// Writes a line to standard error. A failure is ignored, because it could not be reported.
 fn complain(text: &str) {
     let _ = writeln!(io::stderr().lock(), "{text}");
 }

@@ -1,21 +1,21 @@
-//! How the process ends, for scripts. Usage errors exit with 2 from within clap.
+//! The exit codes of the process. Usage errors exit with 2 from within clap.
 
 use std::process::ExitCode;
 
-/// The end of a verb.
+/// The outcome of a subcommand.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Exit {
-    /// All went well.
+    /// The command succeeded.
     Pass = 0,
-    /// Something around the simulation failed: a file could not be written, say.
+    /// The command could not be completed, for example because a file could not be written.
     Failure = 1,
-    /// A scenario has mistakes.
+    /// A scenario or study is invalid.
     Invalid = 3,
-    /// A figure is worse than the baseline's, by more than is allowed.
+    /// A metric regressed against the baseline, or differs from its snapshot, by more than the allowed amount.
     Regression = 4,
-    /// What the scenario expects did not come true.
+    /// A check failed, a search found a violated goal, or a task is not solved.
     CheckFailed = 99,
-    /// Ctrl-C; what was finished has been kept.
+    /// The command was interrupted with Ctrl-C. Completed work is kept.
     Interrupted = 130,
 }
 

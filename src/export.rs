@@ -1,4 +1,4 @@
-//! What a run can be written as besides its results folder's own files.
+//! Writes the formats of `run --export`: OpenMetrics, traces, access logs and Parquet. See docs/reference/output.md.
 
 use std::sync::atomic::AtomicBool;
 

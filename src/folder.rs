@@ -1,8 +1,8 @@
-//! The results folder of a run or a study: written aside, and put in its place in one step once it is whole.
+//! Writes the results folder of a run, study or search. See docs/reference/output.md.
 //!
-//! So a folder that looks whole is whole, whatever happens on the way. A folder is ours only if its manifest says
-//! so, and of what is in it only the files that the manifest lists; they make way for new results, and what
-//! somebody has put beside them stays. Anything else is refused before the simulation begins.
+//! Results are written to a temporary folder and moved into place in one step, so a crash never leaves a partial set.
+//! A folder is replaced only if it has a gameday manifest, and then only the files that the manifest lists. Files that
+//! the user added are kept. Any other existing folder is rejected before the simulation starts.
 
 mod partial;
 
@@ -132,7 +132,7 @@ impl Folder {
         let (new, mut kept) = (self.partial.results(), BTreeSet::new());
         self.keep_others(&self.place, &new, &mut kept)?;
         let earlier = self.place.metadata();
-        self.partial.put().with_context(|| format!("cannot put the new results into {}", self.place.display()))?;
+        self.partial.put().with_context(|| format!("cannot move the new results to {}", self.place.display()))?;
         // Who may look at the folder is somebody's decision, too.
         if let Ok(earlier) = earlier {
             let _ = fs::set_permissions(&self.place, earlier.permissions());
@@ -152,7 +152,7 @@ impl Folder {
             let folder = if is_folder { Some(file.as_path()) } else { file.parent() };
             let made = folder.map_or(Ok(()), |folder| make_alike(from, to, folder));
             if is_folder {
-                made.with_context(|| format!("cannot keep {} of {}", file.display(), self.place.display()))?;
+                made.with_context(|| format!("cannot preserve {} in {}", file.display(), self.place.display()))?;
                 continue;
             }
             // The new results have a file of that name, which the old ones had not.
@@ -165,7 +165,7 @@ impl Folder {
             });
             // Whoever put it there may have taken it away again.
             if source.symlink_metadata().is_ok() {
-                linked.with_context(|| format!("cannot keep {} of {}", file.display(), self.place.display()))?;
+                linked.with_context(|| format!("cannot preserve {} in {}", file.display(), self.place.display()))?;
             }
         }
         Ok(())
@@ -179,24 +179,26 @@ pub(crate) fn check(place: &Path, kind: Kind) -> anyhow::Result<()> {
     let shown = place.display();
     let Ok(real) = place.canonicalize() else {
         if place.is_symlink() {
-            bail!("{shown} is a link that leads nowhere; --out wants a folder");
+            bail!("{shown} is a broken symbolic link; --out must be a folder");
         }
         if place.file_name().is_none() {
-            bail!("{shown} names no folder; --out wants a new one, or one with earlier results");
+            bail!("{shown} is not a folder name; --out must be a new folder or a results folder");
         }
         return Ok(());
     };
     // What cannot be kept or replaced in the end is refused now.
     ends_below(place)?;
     if !is_writable(&real) {
-        bail!("{shown} cannot be written to: change its permissions, or name another folder");
+        bail!("{shown} is not writable; change its permissions or choose another folder");
     }
     // Its place is taken by another folder when the results are whole.
     if std::env::current_dir().is_ok_and(|current| current.starts_with(&real)) {
-        bail!("{shown} is the folder that you are in; --out wants one that can be replaced, such as {shown}/results");
+        bail!(
+            "{shown} is or contains the current folder and cannot be replaced; use a subfolder such as {shown}/results"
+        );
     }
     if is_mounted(&real) {
-        bail!("{shown} is a disk of its own, which cannot be replaced; name a folder on it, such as {shown}/results");
+        bail!("{shown} is a mount point and cannot be replaced; use a subfolder such as {shown}/results");
     }
     Ok(())
 }
@@ -236,15 +238,19 @@ pub(crate) fn kind(place: &Path) -> Option<Kind> {
 fn made_by_us(place: &Path, wanted: Kind) -> anyhow::Result<BTreeSet<PathBuf>> {
     let shown = place.display();
     if place.metadata().is_ok_and(|metadata| !metadata.is_dir()) {
-        bail!("{shown} is a file; --out wants a folder");
+        bail!("{shown} is a file; --out must be a folder");
     }
     if is_free(place).with_context(|| format!("cannot read {shown}"))? {
         return Ok(BTreeSet::new());
     }
     match (kind(place), wanted) {
-        (None, _) => bail!("{shown} holds other files; --out wants a new folder, or one with earlier results"),
+        (None, _) => bail!("{shown} contains other files; --out must be a new or empty folder, or a results folder"),
         (Some(found), _) if found != wanted => {
-            bail!("{shown} holds a {}, which no {} replaces; --out names another", found.noun(), wanted.noun())
+            bail!(
+                "{shown} contains a {}, which a {} cannot replace; choose another folder with --out",
+                found.noun(),
+                wanted.noun()
+            )
         }
         _ => {}
     }
@@ -259,7 +265,7 @@ fn made_by_us(place: &Path, wanted: Kind) -> anyhow::Result<BTreeSet<PathBuf>> {
     let mut found: BTreeSet<PathBuf> = ends_below(place)?.into_iter().collect();
     found.retain(|file| !file.starts_with("cells") && !is_folder(&place.join(file)));
     if let Some(other) = found.iter().find(|file| !is_of_first_version(file)) {
-        bail!("{shown} holds earlier results, and {}: move it, or name another folder", other.display());
+        bail!("{shown} contains {} as well as earlier results; move it or choose another folder", other.display());
     }
     Ok(found)
 }
@@ -331,7 +337,7 @@ fn ends_below(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
             let entry = entry.with_context(|| format!("cannot read {}", path.display()))?;
             let kind = entry.file_type().with_context(|| format!("cannot read {}", entry.path().display()))?;
             if kind.is_dir() && is_mounted(&entry.path()) {
-                bail!("{} is a disk of its own among results, which cannot be moved", entry.path().display());
+                bail!("{} is a mount point inside the results folder and cannot be moved", entry.path().display());
             }
             let list = if kind.is_dir() { &mut folders } else { &mut ends };
             list.push(next.join(entry.file_name()));

@@ -1,4 +1,6 @@
-//! Ctrl-C: the first asks the run to stop and keep what is finished; the second ends the process.
+//! Handles Ctrl-C and wall-clock budgets.
+//!
+//! The first Ctrl-C stops the simulation and keeps completed work. The second exits immediately.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -25,12 +27,12 @@ pub(crate) fn listen() -> anyhow::Result<&'static AtomicBool> {
             std::process::exit(Exit::Interrupted as i32);
         }
     })
-    .context("cannot listen for Ctrl-C")?;
+    .context("cannot install the Ctrl-C handler")?;
     Ok(&STOP)
 }
 
 /// Does `work`, and sets `over` meanwhile at Ctrl-C or when `budget` is spent.
-#[expect(clippy::disallowed_types, reason = "people say how long they wait in wall-clock time")]
+#[expect(clippy::disallowed_types, reason = "the budget is wall-clock time")]
 pub(crate) fn within<T>(budget: Option<SimDuration>, over: &AtomicBool, work: impl FnOnce() -> T) -> T {
     let begun = std::time::Instant::now();
     std::thread::scope(|scope| {

@@ -1,8 +1,7 @@
-//! The command line of gameday: arguments in, verbs out; the work is done by the libraries.
+//! The `gameday` command line. It parses arguments, calls the libraries and prints their results.
 //!
-//! Results go to standard output, progress and messages to standard error. Exit codes:
-//! 0 pass; 1 the run or a file failed; 2 usage; 3 the scenario is invalid; 4 figures differ from golden
-//! ones, or are worse than the baseline; 99 a check failed; 130 interrupted.
+//! Each subcommand is a module of `verbs`. Results go to standard output, and progress and messages to standard error.
+//! The exit codes are in `exit`. docs/reference/cli.md lists every option.
 
 mod args;
 mod command;
@@ -10,6 +9,7 @@ mod console;
 mod exit;
 mod export;
 mod folder;
+mod importable;
 mod interrupt;
 mod opener;
 mod progress;

@@ -1,4 +1,4 @@
-//! Opens a page with the program that the system has for it.
+//! Opens a file or URL in the default browser, with the operating system's launcher.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -28,10 +28,10 @@ const PAUSE: Duration = Duration::from_millis(50);
 pub(crate) fn open(page: &Path) -> anyhow::Result<()> {
     let mut opener = Command::new(OPENER[0]);
     opener.args(&OPENER[1..]).arg(page).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    let mut opener = opener.spawn().with_context(|| format!("there is no {} here", OPENER[0]))?;
+    let mut opener = opener.spawn().with_context(|| format!("cannot start {}", OPENER[0]))?;
     for _ in 0..LOOKS {
         if let Some(status) = opener.try_wait()? {
-            ensure!(status.success(), "{} knows nothing that shows pages", OPENER[0]);
+            ensure!(status.success(), "{} could not start a browser", OPENER[0]);
             break;
         }
         thread::sleep(PAUSE);

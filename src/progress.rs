@@ -1,5 +1,5 @@
-//! How far a run is: a bar where there is a terminal, a line now and then where there is none.
-#![allow(clippy::disallowed_types, reason = "people wait in wall-clock time; no figure of a run depends on it")]
+//! Progress on standard error: a bar on a terminal, occasional lines elsewhere, and JSON lines for `gameday mcp`.
+#![allow(clippy::disallowed_types, reason = "progress uses wall-clock time; no metric depends on it")]
 
 use std::io::{self, IsTerminal, Write};
 use std::sync::Mutex;
@@ -10,7 +10,7 @@ use scenarios::run::Progress;
 
 use crate::args::ProgressStyle;
 
-/// Tells a person how far a run is.
+/// Shows the progress of a run.
 pub(crate) struct Reporter {
     state: Mutex<State>,
 }
@@ -66,8 +66,7 @@ impl Progress for Reporter {
             }
             Display::Plain(pace) => {
                 if pace.is_due(elapsed, share) {
-                    // A closed standard error is no reason to stop.
-                    let _ = writeln!(io::stderr().lock(), "{:3.0} %  {} events", share * 100.0, millions(events));
+                    print_line(share, &format!("{} events", millions(events)));
                 }
             }
             Display::Nothing => {}
@@ -75,13 +74,32 @@ impl Progress for Reporter {
     }
 }
 
-/// How many per cent are done, if the line is one of those that tell it where there is no terminal.
-#[cfg(feature = "mcp")]
-pub(crate) fn percent(line: &str) -> Option<f64> {
-    line.split_once(" %  ").and_then(|(done, _)| done.trim().parse().ok())
+/// The environment variable with which `gameday mcp` makes its child processes report progress as JSON.
+pub(crate) const JSON_VARIABLE: &str = "GAMEDAY_MCP_PROGRESS";
+
+/// Prints one line of progress. `share` is the completed fraction, from 0 to 1.
+fn print_line(share: f64, message: &str) {
+    let percent = (share * 100.0).round();
+    let line = match std::env::var_os(JSON_VARIABLE) {
+        Some(_) => json_line(percent, message),
+        None => format!("{percent:3}%  {message}"),
+    };
+    // A closed standard error is no reason to stop.
+    let _ = writeln!(io::stderr().lock(), "{line}");
 }
 
-/// Tells a person how far a study is, and how long the rest will take.
+fn json_line(percent: f64, message: &str) -> String {
+    serde_json::json!({ "percent": percent, "message": message }).to_string()
+}
+
+/// The completed percentage and the message of a JSON progress line. `None` for any other line.
+#[cfg(any(test, feature = "mcp"))]
+pub(crate) fn parse_json_line(line: &str) -> Option<(f64, String)> {
+    let object: serde_json::Value = serde_json::from_str(line).ok()?;
+    Some((object["percent"].as_f64()?, object["message"].as_str()?.to_owned()))
+}
+
+/// Shows the progress of a study and its estimated remaining time.
 pub(crate) struct StudyReporter {
     state: Mutex<StudyState>,
 }
@@ -174,7 +192,7 @@ impl scenarios::study::Progress for StudyReporter {
             }
             _ => (share, left, format!(" of {planned}")),
         };
-        let left = if state.ran > 0.0 { format!("{} to go", clock(left)) } else { String::new() };
+        let left = if state.ran > 0.0 { format!("ETA {}", clock(left)) } else { String::new() };
         let message = format!("{done:.0}{of} runs  {} events  {left}", millions(state.events));
         match &mut state.display {
             Display::Bar(bar) => {
@@ -183,8 +201,7 @@ impl scenarios::study::Progress for StudyReporter {
             }
             Display::Plain(pace) => {
                 if pace.is_due(elapsed, share) {
-                    // A closed standard error is no reason to stop.
-                    let _ = writeln!(io::stderr().lock(), "{:3.0} %  {message}", share * 100.0);
+                    print_line(share, &message);
                 }
             }
             Display::Nothing => {}
@@ -193,7 +210,7 @@ impl scenarios::study::Progress for StudyReporter {
 }
 
 fn study_bar() -> ProgressBar {
-    let style = BarStyle::with_template("{bar:40} {percent:>3} %  {msg}");
+    let style = BarStyle::with_template("{bar:40} {percent:>3}%  {msg}");
     ProgressBar::new(BAR_STEPS).with_style(style.unwrap_or_else(|_| BarStyle::default_bar()))
 }
 
@@ -205,7 +222,7 @@ fn clock(seconds: f64) -> String {
 const BAR_STEPS: u64 = 1_000;
 
 fn bar() -> ProgressBar {
-    let style = BarStyle::with_template("{bar:40} {percent:>3} %  {msg}  {elapsed} gone, {eta} to go");
+    let style = BarStyle::with_template("{bar:40} {percent:>3}%  {msg}  {elapsed} elapsed, ETA {eta}");
     ProgressBar::new(BAR_STEPS).with_style(style.unwrap_or_else(|_| BarStyle::default_bar()))
 }
 
@@ -236,6 +253,14 @@ impl Pace {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn json_progress_is_distinguished_from_messages() {
+        assert_eq!(parse_json_line(&json_line(40.0, "2 of 5 runs")), Some((40.0, "2 of 5 runs".to_owned())));
+        for line in [" 40%  2 of 5 runs", "40", "warning: 40 %  of it", ""] {
+            assert_eq!(parse_json_line(line), None);
+        }
+    }
 
     #[test]
     fn plain_lines_are_neither_many_nor_rare() {

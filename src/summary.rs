@@ -1,11 +1,12 @@
-//! The figures of a run as one JSON object, for programs.
+//! The metrics of a run as one JSON object, for `--format json` and `summary.json`. See docs/reference/output.md.
 //!
-//! Counts are sums over the replications, so that they are whole numbers that add up; all else is
-//! the replications' mean. Durations end in `_ms`; shares are fractions from 0 to 1.
+//! Counts are summed over the replications, so they are integers that add up. Other values are means over the
+//! replications. Latency keys end in `_ms`, and percentages are written as fractions from 0 to 1.
 
 use scenarios::run::Run;
 use serde_json::{Map, Value, json};
 use sim_core::figure::MetricValue;
+use sim_core::metric;
 use sim_core::results::{DegradedPeriod, Results};
 
 /// The run as one JSON object; figures that were not measured are null.
@@ -83,8 +84,8 @@ fn subject_object(results: &Results, kind: &str, subject: &str) -> Value {
     for figure in results.of_kind(kind).filter(|figure| figure.metric.subject == subject) {
         let value = value(figure, results.replications);
         match figure.metric.name.split_once('.') {
-            Some(("failed", reason)) => drop(failed.insert(reason.to_owned(), value)),
-            _ if figure.metric.name == "failed" => drop(failed.insert("total".to_owned(), value)),
+            Some((metric::FAILED, reason)) => drop(failed.insert(reason.to_owned(), value)),
+            _ if figure.metric.name == metric::FAILED => drop(failed.insert("total".to_owned(), value)),
             // "latency.p99" is "p99_ms", "wait.mean" is "wait_mean_ms".
             _ => {
                 let unit = if figure.metric.unit == "ms" { "_ms" } else { "" };

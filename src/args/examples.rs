@@ -1,31 +1,37 @@
-//! What stands below the options of a verb: commands to begin with.
+//! The examples at the end of `--help`. They use built-in scenarios where possible, so that they work in any folder.
+
+pub(super) const GAMEDAY: &str = "\
+Examples:
+  gameday run black-friday --open
+  gameday new --out shop.ron
+  gameday import k8s/ --out shop.ron";
 
 pub(super) const RUN: &str = "\
 Examples:
-  gameday run scenarios/black-friday.ron --open
-  gameday run slack-2021 --task
-  gameday run shop.ron --reps 20 --set services.shop.replicas=40";
+  gameday run black-friday --open
+  gameday run balancers --reps 20 --set services.web.balancer=LeastConnections
+  gameday run slack-2021 --task";
 
 pub(super) const SWEEP: &str = "\
 Examples:
-  gameday sweep shop.ron --param services.shop.replicas=10,20,40 --reps auto
-  gameday sweep scenarios/studies/balancers.ron --dry-run";
+  gameday sweep balancers --param services.web.workers=4,6,8 --goal 'min latency.p99'
+  gameday sweep balancers --param workloads.customers.rate=500/s..2000/s:4 --dry-run";
 
 pub(super) const COMPARE: &str = "\
 Examples:
-  gameday compare shop.ron --set services.shop.balancer=LeastConnections --reps 20
-  gameday compare before.ron after.ron --fail-on-regression 5%";
+  gameday compare balancers --set services.web.balancer=LeastConnections --reps 20
+  gameday compare retry-storm-survives retry-storm --fail-on-regression 5%";
 
 pub(super) const ADVISE: &str = "\
 Examples:
-  gameday advise shop.ron --budget 2min
-  gameday advise shop.ron --vary services.shop.replicas=5,20 --goal 'min latency.p99'";
+  gameday advise retry-storm --budget 2min
+  gameday advise balancers --vary services.web.workers=6,8 --goal 'min latency.p99'";
 
 pub(super) const SEARCH: &str = "\
 Examples:
-  gameday search shop.ron --expect 'run.ok_share > 99.9%' --budget 5min
-  gameday search shop.ron --expect 'good again within 1min' --set search.at_most=1
-  gameday search shop.ron --expect 'nobody charged twice' --runs 500";
+  gameday search resilience-stack --expect 'ok_share > 99%' --budget 2min
+  gameday search resilience-stack --expect 'good again within 1min' --set search.at_most=1
+  gameday search primary-failover --expect 'no acknowledged write lost' --runs 100";
 
 pub(super) const DURABILITY: &str = "\
 Examples:
@@ -40,4 +46,4 @@ Examples:
   gameday import access.log jaeger.json prometheus.json --into shop.ron --out measured.ron";
 
 #[cfg(test)]
-pub(super) const ALL: [&str; 7] = [RUN, SWEEP, COMPARE, ADVISE, SEARCH, DURABILITY, IMPORT];
+pub(super) const ALL: [&str; 8] = [GAMEDAY, RUN, SWEEP, COMPARE, ADVISE, SEARCH, DURABILITY, IMPORT];

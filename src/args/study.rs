@@ -1,4 +1,4 @@
-//! Arguments of the verbs that run studies.
+//! Arguments of the subcommands that run many simulations: `sweep`, `merge`, `compare`, `advise`, `search` and `tune`.
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -10,71 +10,75 @@ use sim_core::{Ratio, SimDuration};
 
 use super::{CHECKS, Format, Overrides, ProgressStyle, RESULTS, RUNS, WORK, threads};
 
-const GOALS: &str = "What counts";
-const SURE: &str = "How often, how sure";
+const GOALS: &str = "Metrics and goals";
+const SURE: &str = "Statistics";
 
-/// Options of all studies.
+/// Options that `sweep`, `compare` and `tune` share.
 #[derive(Debug, Args)]
 pub(crate) struct StudyArgs {
-    /// Replications of each point; `auto` runs until the intervals are narrow enough
+    /// Replications per configuration; `auto` adds replications until the confidence intervals meet --ci-width
     #[arg(help_heading = SURE, long, value_name = "N|auto")]
     pub(crate) reps: Option<Repetitions>,
-    /// With auto: how wide half of an interval may be, as a share of the figure [default: 2%]
+    /// With --reps auto: target half-width of the confidence interval, relative to the mean [default: 2%]
     #[arg(help_heading = SURE, long, value_name = "PERCENT")]
     pub(crate) ci_width: Option<Ratio>,
-    /// With auto: the most replications of a point [default: 200]
+    /// With --reps auto: maximum replications per configuration [default: 200]
     #[arg(help_heading = SURE, long, value_name = "N", value_parser = clap::value_parser!(u32).range(2..))]
     pub(crate) cap: Option<u32>,
-    /// A figure to report, such as latency.p99 or web.utilisation; may be given repeatedly
+    /// Metric to report, such as error_rate, availability, throughput, cost, replicas, latency.p99 or web.utilisation;
+    /// repeatable
     #[arg(help_heading = GOALS, long, value_name = "NAME")]
     pub(crate) metric: Vec<String>,
-    /// What is best, such as "min latency.p99"
+    /// Metric to optimise, such as "min latency.p99"; error_rate, availability, throughput, cost and replicas also
+    /// work
     #[arg(help_heading = GOALS, long, value_name = "GOAL")]
     pub(crate) goal: Option<String>,
-    /// What must hold of the best, such as "ok_share > 99%"; may be given repeatedly
+    /// Constraint that the best configuration must meet, such as "error_rate < 1%"; availability, throughput, cost,
+    /// replicas and other metrics also work; repeatable
     #[arg(help_heading = GOALS, long, value_name = "LIMIT")]
     pub(crate) subject_to: Vec<String>,
-    /// How much of each run's start no figure includes; `auto` finds it
-    #[arg(help_heading = SURE, long, value_name = "SPAN|auto", value_parser = warm_up)]
+    /// Time at the start of each run to exclude from metrics; `auto` detects it
+    #[arg(help_heading = SURE, long, value_name = "DURATION|auto", value_parser = warm_up)]
     pub(crate) warm_up: Option<WarmUp>,
-    /// The folder for finished runs and results, from which a stopped study goes on [default of a sweep:
-    /// results/ and the file's name with -sweep]
+    /// Folder for completed runs and results; an interrupted study resumes from it [default for sweep:
+    /// results/NAME-sweep]
     #[arg(help_heading = RESULTS, long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
-    /// How to print the figures
+    /// Output format
     #[arg(help_heading = RESULTS, long, default_value = "human")]
     pub(crate) format: Format,
-    /// How to show progress
+    /// Progress display
     #[arg(help_heading = WORK, long, value_name = "STYLE", default_value = "auto")]
     pub(crate) progress: ProgressStyle,
-    /// How many threads share the runs [default: one a processor]
+    /// Number of threads that run simulations [default: one per CPU]
     #[arg(help_heading = WORK, long, value_name = "N", value_parser = threads)]
     pub(crate) threads: Option<NonZeroUsize>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct SweepArgs {
-    /// The study file, or a scenario file to vary with --param
+    /// Study file, or a scenario (file or built-in name) to vary with --param
     #[arg(value_name = "FILE")]
     pub(crate) file: String,
-    /// What to vary: path=a,b,c or a range path=1..5:3, `log` behind it for even ratios
+    /// Parameter to vary: a list (path=a,b,c) or a range with a number of values (path=1..5:3); append `log` for
+    /// logarithmic spacing; repeatable
     #[arg(help_heading = RUNS, long, value_name = "PATH=VALUES")]
     pub(crate) param: Vec<String>,
-    /// Which combinations: full, one-at-a-time, random:N, lhs:N, sobol:N
+    /// Experimental design: full, one-at-a-time, random:N, lhs:N (Latin hypercube) or sobol:N
     #[arg(help_heading = RUNS, long, value_name = "DESIGN", value_parser = design)]
     pub(crate) design: Option<Design>,
-    /// What must hold between the factors of a point, such as "replicas <= 3 * workers"
+    /// Run only configurations whose parameters meet this condition, such as "replicas <= 3 * workers"
     #[arg(help_heading = RUNS, long, value_name = "CONSTRAINT")]
     pub(crate) constraint: Vec<String>,
-    /// The factor whose settings are compared with each other
+    /// Parameter whose values are compared with each other
     #[arg(help_heading = GOALS, long, value_name = "FACTOR")]
     pub(crate) compare: Option<String>,
     #[command(flatten)]
     pub(crate) overrides: Overrides,
-    /// Do a part of the work: the Ith of N, or whatever others leave of a shared --out
+    /// Run shard I of N; `auto` claims runs from an --out folder that is shared with other processes
     #[arg(help_heading = WORK, long, value_name = "I/N|auto")]
     pub(crate) shard: Option<Shard>,
-    /// Print the plan and how long it will take, and run nothing
+    /// Print the plan and its estimated duration without running the sweep
     #[arg(help_heading = WORK, long)]
     pub(crate) dry_run: bool,
     #[command(flatten)]
@@ -83,29 +87,30 @@ pub(crate) struct SweepArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct MergeArgs {
-    /// The folders that shards of one sweep have written to
+    /// Results folders of the shards of one sweep
     #[arg(value_name = "DIR", required = true)]
     pub(crate) folders: Vec<PathBuf>,
-    /// Where to put everything [default: the first folder]
+    /// Folder for the merged results [default: the first folder]
     #[arg(long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
-    /// How to print the figures
+    /// Output format
     #[arg(long, default_value = "human")]
     pub(crate) format: Format,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct CompareArgs {
-    /// Scenario files or results folders; the first is what the others are compared with
+    /// Scenario files, built-in names or results folders; the first is the baseline
     #[arg(value_name = "FILE", required = true)]
     pub(crate) files: Vec<String>,
-    /// A variant of the first file, such as services.web.balancer=Random; several overrides with `;`
+    /// Add a variant of the baseline, such as services.web.balancer=Random; separate several overrides with `;`
     #[arg(help_heading = RUNS, long, value_name = "PATH=VALUE")]
     pub(crate) set: Vec<String>,
-    /// An override of all that is compared, such as duration=1min
+    /// Override a field in every scenario and variant, such as duration=1min
     #[arg(help_heading = RUNS, long, value_name = "PATH=VALUE")]
     pub(crate) common: Vec<String>,
-    /// Exit with 4 if a figure is worse by this much, and surely worse; less than this does not matter
+    /// Exit with code 4 if a metric is significantly worse than the baseline by at least this percentage; smaller
+    /// differences are ignored
     #[arg(help_heading = CHECKS, long, value_name = "PERCENT")]
     pub(crate) fail_on_regression: Option<Ratio>,
     #[command(flatten)]
@@ -114,110 +119,112 @@ pub(crate) struct CompareArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct AdviseArgs {
-    /// The scenario file
+    /// Scenario file or built-in name
     #[arg(value_name = "FILE")]
     pub(crate) file: String,
-    /// How long it may take; with less than it needs it tells what it knows by then
-    #[arg(long, value_name = "SPAN", default_value = "10min", value_parser = budget)]
+    /// Wall-clock time limit; when it expires, the results so far are reported
+    #[arg(long, value_name = "DURATION", default_value = "10min", value_parser = budget)]
     pub(crate) budget: SimDuration,
-    /// How many runs it may take [default: as many as take some minutes]
+    /// Maximum number of runs [default: as many as fit in a few minutes]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) runs: Option<u64>,
-    /// Changes of your own to try as well: path=a,b,c or a range path=1..5
+    /// Additional candidate changes: a list (path=a,b,c) or a range (path=1..5); repeatable
     #[arg(long, value_name = "PATH=VALUES")]
     pub(crate) vary: Vec<String>,
-    /// What is best, such as "min latency.p99" [default: the most customers served well]
+    /// Metric to optimise, such as "min latency.p99"; error_rate, availability, throughput, cost and replicas also
+    /// work [default: "max good_share", the percentage of requests that succeed within the latency threshold]
     #[arg(long, value_name = "GOAL")]
     pub(crate) goal: Option<String>,
-    /// What must hold of a change, such as "cluster.cost < $5"; may be given repeatedly
+    /// Constraint that a change must meet, such as "cost < $5"; error_rate, availability, throughput, replicas and
+    /// other metrics also work; repeatable
     #[arg(long, value_name = "LIMIT")]
     pub(crate) subject_to: Vec<String>,
     #[command(flatten)]
     pub(crate) overrides: Overrides,
-    /// The folder for finished runs and results, from which a stopped search goes on [default: none]
+    /// Folder for completed runs and results; an interrupted command resumes from it [default: none]
     #[arg(long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
-    /// How to print the answer
+    /// Output format
     #[arg(long, default_value = "human")]
     pub(crate) format: Format,
-    /// How to show progress
+    /// Progress display
     #[arg(long, value_name = "STYLE", default_value = "auto")]
     pub(crate) progress: ProgressStyle,
-    /// Do whatever others leave of a shared --out, who were started with the same command
+    /// Share the work with other processes that run the same command with the same --out folder
     #[arg(long, value_name = "auto", value_parser = ["auto"], hide_possible_values = true)]
     #[arg(requires_all = ["out", "runs"], conflicts_with = "budget")]
     pub(crate) shard: Option<String>,
-    /// How many threads share the runs [default: one a processor]
+    /// Number of threads that run simulations [default: one per CPU]
     #[arg(long, value_name = "N", value_parser = threads)]
     pub(crate) threads: Option<NonZeroUsize>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct SearchArgs {
-    /// The scenario file; its `search` gives the bounds of faults
+    /// Scenario file or built-in name; its `search` section limits the faults to try
     #[arg(value_name = "FILE")]
     pub(crate) file: String,
-    /// What shall hold: "p99 < 250ms", "good again within 5min", "nobody charged twice", "no acknowledged write lost",
-    /// "own writes read"; may be given repeatedly [default: what the file expects]
+    /// Goal to test: "p99 < 250ms", "good again within 5min", "nobody charged twice", "no acknowledged write lost" or
+    /// "own writes read"; repeatable [default: the scenario's `expect`]
     #[arg(help_heading = GOALS, long, value_name = "GOAL")]
     pub(crate) expect: Vec<String>,
-    /// How long it may search and shrink [default: 10min, unless --runs is given]
-    #[arg(help_heading = RUNS, long, value_name = "SPAN", value_parser = budget)]
+    /// Wall-clock time limit for searching and shrinking [default: 10min, unless --runs is given]
+    #[arg(help_heading = RUNS, long, value_name = "DURATION", value_parser = budget)]
     pub(crate) budget: Option<SimDuration>,
-    /// How many runs that may take [default: 300, unless --budget is given]
+    /// Maximum number of runs [default: 300, unless --budget is given]
     #[arg(help_heading = RUNS, long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) runs: Option<u64>,
-    /// The root of all chance, instead of the file's
+    /// Random seed (overrides the scenario)
     #[arg(help_heading = RUNS, long, value_name = "N")]
     pub(crate) seed: Option<u64>,
     #[command(flatten)]
     pub(crate) overrides: Overrides,
-    /// The folder for findings, which the next search tries first [default: results/NAME-search]
+    /// Folder for findings; the next search tries them first [default: results/NAME-search]
     #[arg(help_heading = RESULTS, long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
-    /// How to print the answer
+    /// Output format
     #[arg(help_heading = RESULTS, long, default_value = "human")]
     pub(crate) format: Format,
-    /// How to show progress
+    /// Progress display
     #[arg(help_heading = WORK, long, value_name = "STYLE", default_value = "auto")]
     pub(crate) progress: ProgressStyle,
-    /// Do whatever others leave of a shared --out, who were started with the same command
+    /// Share the work with other processes that run the same command with the same --out folder
     #[arg(help_heading = WORK, long, value_name = "auto", value_parser = ["auto"], hide_possible_values = true)]
     #[arg(requires_all = ["out", "runs"], conflicts_with = "budget")]
     pub(crate) shard: Option<String>,
-    /// How many threads share the runs [default: one a processor]
+    /// Number of threads that run simulations [default: one per CPU]
     #[arg(help_heading = WORK, long, value_name = "N", value_parser = threads)]
     pub(crate) threads: Option<NonZeroUsize>,
 }
 
 fn budget(text: &str) -> Result<SimDuration, String> {
     match text.parse()? {
-        SimDuration::ZERO => Err("more than no time".to_owned()),
+        SimDuration::ZERO => Err("must be greater than 0s".to_owned()),
         span => Ok(span),
     }
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct TuneArgs {
-    /// The scenario file
+    /// Scenario file or built-in name
     #[arg(value_name = "FILE")]
     pub(crate) file: String,
-    /// What to vary: path=a,b,c or a range path=1..5
+    /// Parameter to vary: a list (path=a,b,c) or a range (path=1..5); repeatable
     #[arg(help_heading = RUNS, long, value_name = "PATH=VALUES", required = true)]
     pub(crate) vary: Vec<String>,
-    /// What must hold between the factors of a candidate
+    /// Try only candidates whose parameters meet this condition
     #[arg(help_heading = RUNS, long, value_name = "CONSTRAINT")]
     pub(crate) constraint: Vec<String>,
-    /// How many candidates, spread as a Latin hypercube
+    /// Number of candidates, sampled as a Latin hypercube
     #[arg(help_heading = RUNS, long, value_name = "N", default_value = "64", value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) candidates: u32,
-    /// Take every combination instead; ranges need steps
+    /// Try every combination instead of a sample; each range needs a number of values (path=1..5:3)
     #[arg(help_heading = RUNS, long, conflicts_with = "candidates")]
     pub(crate) all: bool,
-    /// The probability with which the best finalist is selected
+    /// Required probability of selecting the best finalist
     #[arg(help_heading = SURE, long, value_name = "PERCENT", default_value = "95%", value_parser = probability)]
     pub(crate) probability: Ratio,
-    /// A relative difference of the goal that does not matter
+    /// Indifference zone: a relative difference in the goal metric that is too small to matter
     #[arg(help_heading = SURE, long, value_name = "PERCENT", default_value = "1%", value_parser = positive)]
     pub(crate) indifference: Ratio,
     #[command(flatten)]
@@ -227,13 +234,13 @@ pub(crate) struct TuneArgs {
 }
 
 impl TuneArgs {
-    /// The candidates asked for.
+    /// The design that generates the candidates.
     pub(crate) fn design(&self) -> Design {
         if self.all { Design::Full } else { Design::LatinHypercube { points: self.candidates } }
     }
 }
 
-/// How often to run a point.
+/// The number of replications per configuration.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Repetitions {
     Times(u32),
@@ -246,7 +253,7 @@ impl FromStr for Repetitions {
         match text.parse::<u32>() {
             _ if text == "auto" => Ok(Repetitions::Auto),
             Ok(times) if times > 0 => Ok(Repetitions::Times(times)),
-            _ => Err("a number from 1 on, or auto".to_owned()),
+            _ => Err("must be an integer of at least 1, or auto".to_owned()),
         }
     }
 }
@@ -268,7 +275,7 @@ impl FromStr for Shard {
             text.split_once('/').and_then(|(i, n)| Some((i.parse::<usize>().ok()?, n.parse::<usize>().ok()?)));
         match numbers {
             Some((index, count)) if (1..=count).contains(&index) => Ok(Shard::Part(Share { index: index - 1, count })),
-            _ => Err("write the Ith of N as I/N, such as 1/3, or auto".to_owned()),
+            _ => Err("must be I/N with I from 1 to N, such as 1/3, or auto".to_owned()),
         }
     }
 }
@@ -289,16 +296,16 @@ fn design(text: &str) -> Result<Design, String> {
         ("random", Some(Ok(points))) => Ok(Design::Random { points }),
         ("lhs", Some(Ok(points))) => Ok(Design::LatinHypercube { points }),
         ("sobol", Some(Ok(points))) => Ok(Design::Sobol { points }),
-        _ => Err("full, one-at-a-time, random:N, lhs:N or sobol:N".to_owned()),
+        _ => Err("must be full, one-at-a-time, random:N, lhs:N or sobol:N".to_owned()),
     }
 }
 
 fn positive(text: &str) -> Result<Ratio, String> {
     let ratio = text.parse::<Ratio>().map_err(|error| error.to_string())?;
-    if ratio.fraction() > 0.0 { Ok(ratio) } else { Err("more than 0%".to_owned()) }
+    if ratio.fraction() > 0.0 { Ok(ratio) } else { Err("must be greater than 0%".to_owned()) }
 }
 
 fn probability(text: &str) -> Result<Ratio, String> {
     let ratio = positive(text)?;
-    if ratio.fraction() < 1.0 { Ok(ratio) } else { Err("less than 100%".to_owned()) }
+    if ratio.fraction() < 1.0 { Ok(ratio) } else { Err("must be less than 100%".to_owned()) }
 }

@@ -1,9 +1,9 @@
-//! The partial folder: where a process writes results until they are whole, `NAME.partial-1` beside their place.
+//! The temporary folder, `NAME.partial-N`, in which a process writes results until they are complete.
 //!
-//! Each process has one of its own, and holds a lock in it that the operating system drops with the process. So
-//! the next one can tell what a killed process has left from what another is still at.
+//! Each process has its own folder and holds a file lock in it. The operating system releases the lock when the process
+//! exits, so a later process can distinguish an abandoned folder from one that is in use.
 //!
-//! Left out: results that are written but not yet on the disk when the power fails.
+//! Files are not synced to disk, so a power failure can lose results that were just written.
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Write};
@@ -14,7 +14,7 @@ const NEW: &str = "new";
 const OLD: &str = "old";
 const LOCK: &str = "lock";
 
-/// What the lock's file says: to whoever wonders, and to the next run, which deletes no folder without it.
+/// The content of the lock file. It marks the folder as safe to delete, also for other releases, so it must not change.
 const ABOUT: &str = "gameday is writing results here, or was killed while it did; its next run clears this away.\n";
 
 /// A partial folder; what is still in it goes with this value.

@@ -1,4 +1,4 @@
-//! Copies of a scenario's data files, so that a stored or extracted scenario runs where it is.
+//! Copies a scenario's data files, so that a stored or extracted scenario is self-contained.
 
 use std::fs;
 use std::io::{ErrorKind, Read};

@@ -1,4 +1,4 @@
-//! Which simulator produced a stored run. A sweep never mixes the runs of two simulators.
+//! Identifies the simulator that produced a stored run. A sweep never mixes the runs of two simulators.
 
 use scenarios::study::{Cell, Piece};
 use sim_core::format::{self, FormatError};

@@ -1,4 +1,4 @@
-//! The plan and the results in a sweep folder, in any format.
+//! Reads the plan and the results in a sweep folder, in any format version.
 
 use std::path::Path;
 
@@ -22,7 +22,7 @@ impl StoredPlan {
     pub(crate) fn find(folder: &Path) -> anyhow::Result<Option<StoredPlan>> {
         let (plan, simulator) = if folder.join(PLAN).exists() {
             let mut file = read_json(&folder.join(PLAN))?;
-            ensure!(file.get("search").is_none(), "{} holds a search, not a sweep", folder.display());
+            ensure!(file.get("search").is_none(), "{} contains a search, not a sweep", folder.display());
             (file["plan"].take(), Simulator::from_id(file["sources"].as_str().unwrap_or_default()))
         } else {
             let Some(plan) = format1::plan(folder) else { return Ok(None) };
@@ -38,11 +38,11 @@ impl StoredPlan {
         let folder = folder.display();
         ensure!(
             self.simulator == *simulator,
-            "the runs in {folder} are another version's, whose models differ; run all shards with one version of gameday"
+            "the runs in {folder} are from another version with different models; run all shards with one version"
         );
         ensure!(
             self.plan.is_same_study(plan),
-            "{folder} holds another study; shards that share a folder run the same one"
+            "{folder} contains a different study; shards that share a folder must run the same study"
         );
         Ok(())
     }

@@ -1,8 +1,8 @@
-//! Cells as files: one a finished run or batch, there whole or not at all, whoever is killed when.
+//! Stores cells as files. A cell is one completed run or batch.
 //!
-//! A cell is written in the process's partial folder and moved. It says which sources simulated it, and another
-//! program runs it again. A claim is a lock that the operating system holds for a process and drops with it, so
-//! nobody waits for the dead.
+//! A cell is written in the process's temporary folder and then renamed, so a killed process never leaves half of one.
+//! It records which simulator produced it, and a different simulator runs it again. A process claims a cell with a file
+//! lock, which the operating system releases when the process exits.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, TryLockError};
@@ -38,7 +38,7 @@ impl Cells {
             // Both are the same if they are whole; one that was cut short on its way here is shorter.
             let is_longer = |body: &String| self.load(name).is_none_or(|here| here.len() < body.len());
             if let Some(body) = self.read(&path).filter(is_longer) {
-                self.write(name, &body).with_context(|| format!("cannot take over {}", path.display()))?;
+                self.write(name, &body).with_context(|| format!("cannot copy {}", path.display()))?;
             }
         }
         Ok(())

@@ -1,5 +1,5 @@
-//! A plan in words, with how long it will take: from a small piece of some of its runs.
-#![allow(clippy::disallowed_types, reason = "an estimate of wall-clock time; no figure of a study depends on it")]
+//! The output of `sweep --dry-run`: the plan, and a duration estimated by simulating the start of a few runs.
+#![allow(clippy::disallowed_types, reason = "an estimate of wall-clock time; no metric depends on it")]
 
 use std::fmt::Write as _;
 use std::sync::atomic::AtomicBool;
@@ -26,23 +26,29 @@ pub(crate) fn describe(prepared: &Prepared, threads: usize, stop: &AtomicBool) -
         Repeat::Times(times) => {
             writeln!(
                 text,
-                "{}: {points} points, {times} replications each, {} runs",
+                "{}: {points} configurations, {times} replications each, {} runs",
                 plan.name,
                 points as u64 * u64::from(*times)
             )
         }
         Repeat::Until(precision, _) => {
             let (least, width) = (precision.least, precision.ci_width);
-            writeln!(text, "{}: {points} points, {least} to {most} replications each, until ± {width}", plan.name)
+            writeln!(
+                text,
+                "{}: {points} configurations, {least} to {most} replications each, target interval ±{width}",
+                plan.name
+            )
         }
     };
     let _ =
         writeln!(text, "metrics: {}", plan.metrics.iter().map(|metric| metric.label()).collect::<Vec<_>>().join(", "));
-    let found = if plan.warm_up_found { " (found)" } else { "" };
+    let found = if plan.warm_up_found { " (detected)" } else { "" };
     let _ = writeln!(text, "warm-up: {}{found}", plan.warm_up);
-    let _ = writeln!(text, "points:");
+    let _ = writeln!(text, "configurations:");
     for (index, point) in plan.points.iter().take(LISTED).enumerate() {
-        let _ = writeln!(text, "  {index:3}  {}", point.label);
+        let settings: Vec<&str> = point.levels.iter().flat_map(|level| &level.settings).map(String::as_str).collect();
+        let label = if settings.is_empty() { point.label.clone() } else { settings.join("  ") };
+        let _ = writeln!(text, "  {index:3}  {label}");
     }
     if points > LISTED {
         let _ = writeln!(text, "  … and {} more", points - LISTED);
@@ -50,10 +56,10 @@ pub(crate) fn describe(prepared: &Prepared, threads: usize, stop: &AtomicBool) -
     let seconds = seconds_a_run(prepared, stop) / threads as f64;
     let all = |replications: u32| seconds * points as f64 * f64::from(replications);
     let _ = match &plan.repeat {
-        Repeat::Times(times) => writeln!(text, "about {} on {threads} threads", words(all(*times))),
+        Repeat::Times(times) => writeln!(text, "estimated duration: {} on {threads} threads", words(all(*times))),
         Repeat::Until(precision, _) => {
             let (from, to) = (words(all(precision.least)), words(all(most)));
-            writeln!(text, "about {from} to {to} on {threads} threads")
+            writeln!(text, "estimated duration: {from} to {to} on {threads} threads")
         }
     };
     text
@@ -78,7 +84,7 @@ fn seconds_a_run(prepared: &Prepared, stop: &AtomicBool) -> f64 {
 /// Seconds, as precisely as an estimate is.
 pub(crate) fn words(seconds: f64) -> String {
     match seconds {
-        s if s < 1.0 => "a second".to_owned(),
+        s if s < 1.0 => "1 s".to_owned(),
         s if s < 90.0 => format!("{s:.0} s"),
         s if s < 5_400.0 => format!("{:.0} min", s / 60.0),
         s => format!("{:.1} h", s / 3_600.0),

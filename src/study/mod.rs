@@ -1,4 +1,4 @@
-//! What the verbs that run studies share: from options to a plan at work, and what is printed.
+//! Code shared by the subcommands that run studies: applies the options, runs the plan and prints the results.
 
 mod cells;
 mod estimate;
@@ -92,7 +92,7 @@ impl<'a> Session<'a> {
         };
         let finished = self.threads.install(|| work.run());
         reporter.finish();
-        Ok(match finished.context("the study cannot go on")? {
+        Ok(match finished.context("cannot continue the study")? {
             Finished::Whole(samples) => {
                 let results = analyse(samples);
                 self.note_empty(&results);
@@ -108,7 +108,7 @@ impl<'a> Session<'a> {
         let is_empty = |point: &&Point| point.estimates.iter().all(|estimate| estimate.mean.is_nan());
         for point in results.points.iter().filter(is_empty) {
             self.console.note(&format!(
-                "`{}` has no figures: nobody was answered, or more was under way at once than a run may hold",
+                "`{}` has no metrics: no request succeeded, or the run exceeded the limit on work in flight",
                 point.label
             ));
         }
@@ -119,7 +119,7 @@ impl<'a> Session<'a> {
         let unsettled = &prepared.plan.unsettled;
         if let Some(first) = unsettled.first() {
             self.console.note(&format!(
-                "{} of {} points do not settle within the run (such as `{}`): their warm-up is that of the others",
+                "{} of {} configurations, such as `{}`, reach no steady state; they use the warm-up of the others",
                 unsettled.len(),
                 prepared.plan.points.len(),
                 prepared.plan.points[*first].label
@@ -144,10 +144,8 @@ pub(crate) fn stopped(place: Option<&Place>, console: &Console) -> Exit {
     match place {
         Some(place) => {
             let path = place.path().display();
-            let earlier = if place.has_results() { ", beside earlier results" } else { "" };
-            console.note(&format!(
-                "interrupted: finished runs are in {path}{earlier}; the same command goes on from there"
-            ));
+            let earlier = if place.has_results() { ", next to earlier results" } else { "" };
+            console.note(&format!("interrupted: completed runs are in {path}{earlier}; repeat the command to resume"));
         }
         None => console.note("interrupted"),
     }
@@ -165,7 +163,7 @@ pub(crate) fn hand_over(
     let kept = place.map(|place| place.finish(results, plan)).transpose();
     print()?;
     if let Some(path) = kept? {
-        console.note(&format!("results in {}", path.display()));
+        console.report(&path.join("report.html"));
     }
     Ok(())
 }

@@ -1,7 +1,7 @@
-//! The folder of a study: its plan first, then its finished runs, at the end what they say.
+//! The results folder of a study. The plan is written first, then each completed run, and finally the analysis.
 //!
-//! Plan and runs are in `cells`, where several processes may be at work at once. What an earlier study has found
-//! stays beside them until the new results are whole.
+//! The plan and the runs are in `cells/`, which several processes can share. The results of an earlier study remain
+//! until the new ones are complete. See docs/guides/distributed-runs.md.
 
 use std::path::{Path, PathBuf};
 
@@ -38,7 +38,7 @@ impl Place {
                 stored.check_same(plan, &simulator, path)?;
             } else if stored.simulator != simulator {
                 console.warning(&format!(
-                    "the finished runs in {} are another version's, whose models differ, so they are simulated again",
+                    "the runs in {} are from another version with different models, so they are simulated again",
                     path.display()
                 ));
             }

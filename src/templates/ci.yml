@@ -1,8 +1,8 @@
-# Rehearses every scenario under scenarios/ on each change: checks must hold (expect: in the file),
-# and figures must be those of the golden summaries in scenarios/snapshots/, give or take 1 %.
+# Runs every scenario in scenarios/ on each pull request and each push to main. The job fails if a check
+# (`expect` in the scenario) fails, or if a metric differs by more than 1% from scenarios/snapshots/.
 #
-# After a change that is meant to move figures:
-#   gameday snapshot scenarios/*.ron --update      and commit what it wrote
+# After an intended change, update the snapshots and commit them:
+#   gameday snapshot scenarios/*.ron --update
 name: gameday
 on:
   pull_request:
@@ -16,13 +16,13 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - name: Install gameday
-        # Where its sources are: a tag keeps figures from moving under you.
+        # Set the variable GAMEDAY_REPOSITORY to gameday's Git URL. Add --tag to pin a release and its results.
         run: cargo install --locked --git "$GAMEDAY_REPOSITORY" gameday
         env:
           GAMEDAY_REPOSITORY: ${{ vars.GAMEDAY_REPOSITORY }}
-      - name: Files without mistakes
+      - name: Validate scenarios
         run: gameday check scenarios/*.ron
-      - name: Checks
+      - name: Run checks
         run: |
           status=0
           mkdir -p junit
@@ -32,11 +32,11 @@ jobs:
               --junit "junit/$name.xml" --github-summary "$GITHUB_STEP_SUMMARY" || status=$?
           done
           exit "$status"
-      - name: Figures
-        # Also where a check has failed: the difference tells why.
+      - name: Compare with snapshots
+        # Also runs after a failed check, because the differences help to explain it.
         if: success() || failure()
         run: gameday snapshot scenarios/*.ron --tolerance 1%
-      - name: Keep the reports
+      - name: Upload reports
         if: always()
         uses: actions/upload-artifact@v4
         with:

@@ -1,8 +1,7 @@
-//! `gameday advise`: what would have helped, tried on the same customers.
-#![allow(
-    clippy::disallowed_types,
-    reason = "people say how long they wait in wall-clock time; with --runs no figure depends on it"
-)]
+//! `gameday advise`: ranks candidate changes by simulating them on identical traffic.
+//!
+//! The selection itself is in `scenarios::study`. This module sets its budget and prints the ranking.
+#![allow(clippy::disallowed_types, reason = "the budget is wall-clock time; with --runs no metric depends on it")]
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
@@ -24,10 +23,12 @@ use crate::interrupt;
 use crate::progress::StudyReporter;
 use crate::study::{Place, hand_over, stopped, threads};
 
-/// With fewer runs than this hardly a change has been tried twice.
+/// With fewer runs than this, almost no change has been run twice.
 const RUNS_LEAST: u64 = 8;
-/// The share of the time that is planned for, since some changes make a run longer.
+/// The fraction of the budget that is planned for, because some changes make a run slower.
 const PLANNED: f64 = 0.7;
+/// The placeholder that the `latency_all` metrics use for a failed request: one hour, in milliseconds.
+const FAILURE_MS: f64 = 3_600_000.0;
 
 pub(crate) fn advise(args: &AdviseArgs, console: &Console) -> anyhow::Result<Exit> {
     args.out.iter().try_for_each(|path| folder::check(path, Kind::Study))?;
@@ -67,14 +68,17 @@ pub(crate) fn advise(args: &AdviseArgs, console: &Console) -> anyhow::Result<Exi
     if interrupted.load(Ordering::Relaxed) {
         return Ok(stopped(place.as_ref(), console));
     }
-    let Some(advice) = advice.context("cannot keep a finished run")? else {
-        console.note(&format!("{} is too short for a single run", args.budget));
+    let Some(advice) = advice.context("cannot save a completed run")? else {
+        console.note(&format!("a budget of {} is too short for one run; increase --budget", args.budget));
         return Ok(Exit::Failure);
     };
     hand_over(&advice.results, &plan, place, console, || match args.format {
         Format::Json => console.result(&format!("{:#}\n", data(&advice))),
         Format::Human => console.result(&console.fit(|width, _| told(&advice, width))),
     })?;
+    if let Some(best) = advice.cures.first() {
+        console.next(&command::suggested("run", &args.file, &[&args.overrides.set[..], &best.set].concat()));
+    }
     Ok(Exit::Pass)
 }
 
@@ -91,7 +95,7 @@ fn request(args: &AdviseArgs) -> Result<(Request, Vec<Factor>), Diagnostics> {
     Ok((request, own))
 }
 
-/// The advice for programs.
+/// The advice as JSON.
 fn data(advice: &Advice) -> serde_json::Value {
     let metric = &advice.results.metrics[advice.metric];
     let value = |point: usize| &advice.results.points[point].estimates[advice.metric];
@@ -120,31 +124,42 @@ fn data(advice: &Advice) -> serde_json::Value {
     })
 }
 
-/// The advice for people: a line a cure, or two where `columns` are too few.
+/// The advice as a table: one line per change, or two if it is wider than `columns`.
 fn told(advice: &Advice, columns: usize) -> String {
     let metric = &advice.results.metrics[advice.metric];
     let label = metric.label();
-    // Of a share of customers who were served, people want to know how many were not.
+    // A percentage close to 100 is easier to read as its complement.
     let (name, sign) = match label.as_str() {
-        metric::GOOD_SHARE => ("served badly", -1.0),
-        metric::OK_SHARE => ("failed", -1.0),
-        metric::LATENCY_ALL_P99 => ("99 % wait less than", 1.0),
+        metric::GOOD_SHARE => ("bad requests", -1.0),
+        metric::OK_SHARE => ("error rate", -1.0),
+        metric::LATENCY_ALL_P99 => ("p99 latency", 1.0),
         other => (other, 1.0),
     };
     let value = |estimate: &Estimate| if sign < 0.0 { 100.0 - estimate.mean } else { estimate.mean };
     let unit = &metric.unit;
-    let of = |point: usize| {
-        let value = value(&advice.results.points[point].estimates[advice.metric]);
-        format!("{} {unit}", digits(value, value))
+    let is_placeholder = |point: usize| {
+        let samples = &advice.results.points[point].estimates[advice.metric].samples;
+        [metric::LATENCY_ALL_P50, metric::LATENCY_ALL_P99].contains(&metric.name.as_str())
+            && samples.iter().any(|value| *value >= FAILURE_MS)
     };
-    let mut rows = vec![["", name, "change", "cost", ""].map(str::to_owned)];
-    rows.push(["without change".to_owned(), of(0), String::new(), String::new(), String::new()]);
+    let of = |point: usize| {
+        if is_placeholder(point) {
+            return "n/a (failed requests)".to_owned();
+        }
+        let value = value(&advice.results.points[point].estimates[advice.metric]);
+        format!("{}{}{unit}", digits(value, value), if unit == "%" { "" } else { " " })
+    };
+    let mut rows = vec![["candidate change", name, "difference", "cost", ""].map(str::to_owned)];
+    rows.push(["baseline".to_owned(), of(0), String::new(), String::new(), String::new()]);
     rows.extend(advice.cures.iter().map(|cure| {
         let half = cure
             .effect
             .interval
             .map(|(low, high)| format!(" ± {}", digits((high - low) / 2.0, cure.effect.difference)));
-        let change = format!("{}{}", signed(sign * cure.effect.difference), half.unwrap_or_default());
+        let change = match is_placeholder(0) || is_placeholder(cure.point) {
+            true => "n/a".to_owned(),
+            false => format!("{}{}", signed(sign * cure.effect.difference), half.unwrap_or_default()),
+        };
         let set: Vec<String> = cure.set.iter().map(|set| format!("--set {}", quoted(set))).collect();
         [
             advice.results.points[cure.point].label.clone(),
@@ -165,56 +180,55 @@ fn told(advice: &Advice, columns: usize) -> String {
     }
     text.push('\n');
     if advice.standing == Standing::Well {
-        text.push_str("All is well: nothing to cure.\n");
+        text.push_str("The baseline has no bad requests, so there is nothing to fix.\n");
         return text;
     }
     if let Some(root) = advice.trouble.as_ref().and_then(|trouble| trouble.why.chain.last()) {
-        let likely = if root.is_certain { "" } else { " likely" };
-        text += &format!("Tried first: what bears on the{likely} cause, that {}.\n", root.claim);
+        let label = if root.is_certain { "Root cause" } else { "Likely root cause" };
+        text += &format!("{label}: {}. Changes that address it were tried first.\n", root.claim);
     }
     text += &judged(advice, metric);
     let (tried, all) = advice.tried;
     if advice.cures.is_empty() {
         text.push_str(if advice.runs < RUNS_LEAST {
-            "So few runs do not tell what helps.\n"
+            "There were too few runs to evaluate the changes.\n"
         } else {
-            "Nothing that was tried helps.\n"
+            "None of the tested changes helps.\n"
         });
     }
     let rest = if tried < all { format!(" of {all}") } else { String::new() };
     let sure = match advice.probability {
         Some(sure) => {
-            format!("the first is the best of them, or as good, with a probability of {:.0} %", 100.0 * sure)
+            format!("The first is the best of them, or equivalent to it, with {:.0}% probability", 100.0 * sure)
         }
-        None => "more (--runs, --budget) may change the order".to_owned(),
+        None => "More runs (--runs, --budget) may change the ranking".to_owned(),
     };
     let pairs = match advice.pairs {
         0 => String::new(),
-        1 => " and a pair of the best".to_owned(),
-        pairs => format!(" and {pairs} pairs of the best"),
+        1 => " and 1 combination".to_owned(),
+        pairs => format!(" and {pairs} combinations"),
     };
-    text += &format!("{tried}{rest} changes{pairs} tried in {} runs; {sure}.\n", advice.runs);
+    text += &format!("Tested {tried}{rest} changes{pairs} in {} runs.\n{sure}.\n", advice.runs);
     text
 }
 
-/// By what changes are judged, and in which order they stand.
+/// Explains the metric that ranks the changes, and how ties are broken.
 fn judged(advice: &Advice, metric: &Metric) -> String {
-    let within = advice.within.map_or("in time".to_owned(), |within| format!("within {within}"));
+    let within = advice.within.map_or("its latency threshold".to_owned(), |within| within.to_string());
     let by = match (advice.standing, metric.label().as_str()) {
         _ if metric.attention == Attention::Loss => {
-            "Data was lost, so it goes by that; `--goal \"max good_share\"` goes by customers served in time.\n"
-                .to_owned()
+            "Changes are ranked by data loss. Use --goal to rank them by another metric.\n".to_owned()
         }
         (Standing::NearlyWell, _) => {
-            format!("Hardly anybody was served badly (no good answer {within}), so it goes by how long people wait.\n")
+            format!("Almost no request failed or took longer than {within}, so changes are ranked by latency.\n")
         }
-        (_, metric::GOOD_SHARE) => format!("Served badly: no good answer {within}.\n"),
-        (_, metric::OK_SHARE) => "Failed: no good answer, however late.\n".to_owned(),
+        (_, metric::GOOD_SHARE) => format!("A bad request fails or takes longer than {within}.\n"),
+        (_, metric::OK_SHARE) => "The error rate counts failed requests only, not slow ones.\n".to_owned(),
         _ => String::new(),
     };
     let alike = 100.0 * INDIFFERENCE;
     let order =
-        format!("Where effects differ by less than {alike} % of the largest, the cheaper change stands first.\n");
+        format!("If two effects differ by less than {alike}% of the largest effect, the cheaper change ranks first.\n");
     by + if advice.cures.len() > 1 { &order } else { "" }
 }
 
@@ -235,5 +249,5 @@ fn signed(value: f64) -> String {
 }
 
 fn cost(hours: f64) -> String {
-    if hours.abs() < 0.0005 { "free".to_owned() } else { format!("{} server-hours", signed(hours)) }
+    if hours.abs() < 0.0005 { "none".to_owned() } else { format!("{} replica-hours", signed(hours)) }
 }

@@ -1,4 +1,4 @@
-//! `gameday check`: find every mistake without running anything.
+//! `gameday check`: validates scenario and study files without running them.
 
 use std::sync::atomic::AtomicBool;
 
@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use crate::args::{CheckArgs, Format};
 use crate::console::Console;
 use crate::exit::Exit;
+use crate::importable;
 
 pub(crate) fn check(args: &CheckArgs, console: &Console) -> anyhow::Result<Exit> {
     let mut exit = Exit::Pass;
@@ -22,14 +23,14 @@ pub(crate) fn check(args: &CheckArgs, console: &Console) -> anyhow::Result<Exit>
             exit = Exit::Invalid;
         }
         if args.format == Format::Json {
-            objects.push(json!({ "file": file, "ok": ok, "diagnostics": found }));
+            objects.push(json!({ "file": file, "ok": ok, "diagnostics": importable::with_hints(found) }));
             continue;
         }
         let count = |what: &str| format!("{} {what}{}", found.0.len(), if found.0.len() == 1 { "" } else { "s" });
         let verdict = match (ok, found.0.is_empty()) {
             (true, true) => "ok".to_owned(),
             (true, false) => format!("ok, {}", count("warning")),
-            (false, _) => count("mistake"),
+            (false, _) => count("error"),
         };
         lines.push_str(&format!("{file}: {verdict}\n"));
         if !found.0.is_empty() {

@@ -1,4 +1,6 @@
-//! `gameday compare`: scenarios and variants of them, or what studies have found, pair by pair.
+//! `gameday compare`: compares scenarios, variants or recorded results with a baseline, in paired runs.
+//!
+//! With `--fail-on-regression` it is a CI gate. See docs/guides/ci.md.
 
 mod recorded;
 
@@ -7,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::bail;
 use scenarios::study::{MARGIN, Replications, Request, Variant, across, split_outside};
+use scenarios::text::Diagnostics;
 use sim_core::figure::Metric;
 use sim_core::study::{StudyResults, Verdict};
 
@@ -15,6 +18,7 @@ use crate::command;
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::folder::{self, Kind};
+use crate::importable;
 use crate::stored::sweep;
 use crate::study::{Ended, Place, Session, hand_over, show};
 use recorded::Recordings;
@@ -23,14 +27,20 @@ pub(crate) fn compare(args: &CompareArgs, console: &Console) -> anyhow::Result<E
     let places: Vec<PathBuf> = args.files.iter().map(PathBuf::from).collect();
     places.iter().try_for_each(|path| folder::check_format(path))?;
     if let Some(search) = places.iter().find(|path| folder::kind(path) == Some(Kind::Search)) {
-        bail!("{} holds a search; compare its finding-N.ron files instead", search.display());
+        bail!("{} contains a search; compare its finding-N.ron files instead", search.display());
+    }
+    let folders = args.files.iter().filter(|file| Path::new(file).is_dir() && folder::kind(Path::new(file)).is_none());
+    let manifests = Diagnostics(folders.filter_map(|folder| importable::hint(folder)).collect());
+    if !manifests.0.is_empty() {
+        console.diagnostics(&manifests);
+        return Ok(Exit::Invalid);
     }
     let kept = places.iter().filter(|path| folder::kind(path) == Some(Kind::Study)).count();
     if kept == 0 {
         return compare_runs(args, console);
     }
     if kept < places.len() || !args.set.is_empty() || !args.common.is_empty() {
-        bail!("the results of a study are compared with those of another, not with what is still to be run");
+        bail!("a study's results can be compared only with another study's, without --set or --common");
     }
     let studies = places.iter().map(|path| Ok((path.display().to_string(), sweep::results(path)?)));
     let studies: Vec<(String, StudyResults)> = studies.collect::<anyhow::Result<_>>()?;
@@ -109,7 +119,7 @@ fn variants(args: &CompareArgs) -> anyhow::Result<Vec<Variant>> {
         Variant { label: label(&set), file: file.clone(), set }
     }));
     if variants.len() < 2 {
-        bail!("one scenario alone compares with nothing: name another, or a variant with --set");
+        bail!("nothing to compare: pass a second scenario, or add a variant with --set");
     }
     Ok(variants)
 }
@@ -123,7 +133,7 @@ fn label(set: &[String]) -> String {
     set.iter().map(short).collect::<Vec<_>>().join(", ")
 }
 
-/// Whether a figure is worse by as much as the threshold, and surely worse.
+/// Reports each metric that is significantly worse by at least the `--fail-on-regression` threshold.
 fn verdict(args: &CompareArgs, results: &StudyResults, console: &Console) -> Exit {
     let Some(threshold) = args.fail_on_regression else { return Exit::Pass };
     let regressed = results.comparisons.iter().filter(|one| {
@@ -132,9 +142,7 @@ fn verdict(args: &CompareArgs, results: &StudyResults, console: &Console) -> Exi
     });
     let mut exit = Exit::Pass;
     for one in regressed {
-        let by = one.relative.map_or("from zero".to_owned(), |(share, ..)| format!("by {:.1} %", 100.0 * share.abs()));
-        let (metric, point) = (&results.metrics[one.metric].label(), &results.points[one.other].label);
-        console.note(&format!("regression: {metric} of {point} is worse {by}"));
+        console.note(&format!("regression: {}", reports::describe_regression(results, one)));
         exit = Exit::Regression;
     }
     exit

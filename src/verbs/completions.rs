@@ -1,4 +1,4 @@
-//! `gameday completions`: a script that teaches a shell the command line.
+//! `gameday completions`: prints a shell completion script.
 
 use clap::CommandFactory;
 

@@ -1,8 +1,7 @@
-//! `gameday durability`: how likely copies and backups are to lose data, by theory and without a run.
+//! `gameday durability`: calculates the risk of data loss for replicas and backups analytically, without a simulation.
 //!
-//! Theory promises any number of nines, as it knows only copies that fail independently. Beyond some of them, what
-//! loses data is what strikes all copies at once: a mistake, a bug, a fire. So nothing is told that is better than one
-//! in a billion.
+//! The model assumes independent failures, so it can yield any number of nines. In practice, correlated failures such
+//! as operator errors, bugs and fires dominate at that point. Results are therefore capped at one in a billion.
 
 use clap::CommandFactory;
 use clap::error::ErrorKind;
@@ -14,16 +13,16 @@ use crate::args::{Cli, DurabilityArgs, Format};
 use crate::console::Console;
 use crate::exit::Exit;
 
-/// No chance is told that is smaller,
+/// The smallest loss probability that is reported.
 const CHANCE_MIN: f64 = 1e-9;
-/// and no mean time to a loss that is longer.
+/// The longest mean time to data loss that is reported, in years.
 const YEARS_MAX: f64 = 1e9;
-/// No time out of reach is told that is shorter, in seconds a year.
+/// The shortest unavailability that is reported, in seconds per year.
 const DOWN_MIN: f64 = 1.0;
 
 const CAVEAT: &str = "\
-This is so if copies fail independently. A mistake, a bug or a fire that strikes all of them is likelier than
-one in a billion: against that, keep a backup elsewhere.
+This assumes that replicas fail independently. An operator error, bug or fire that destroys all of them
+is more likely than one in a billion, so keep an off-site backup.
 ";
 
 pub(crate) fn durability(args: &DurabilityArgs, console: &Console) -> anyhow::Result<Exit> {
@@ -32,7 +31,7 @@ pub(crate) fn durability(args: &DurabilityArgs, console: &Console) -> anyhow::Re
     if let Some((failures_a_year, repair)) = args.failures.zip(args.repair) {
         let DurabilityArgs { copies: pieces, needed, one_at_a_time, .. } = *args;
         if needed > pieces {
-            wrong(&format!("--needed {needed}: there are only {pieces} copies"));
+            wrong(&format!("--needed ({needed}) must be at most --copies ({pieces})"));
         }
         let data = Redundancy { pieces, may_miss: pieces - needed, failures_a_year, repair, one_at_a_time };
         let loss = data.loss_within_a_year().max(CHANCE_MIN);
@@ -42,10 +41,10 @@ pub(crate) fn durability(args: &DurabilityArgs, console: &Console) -> anyhow::Re
         let nines = tenfold.take_while(|chance| *chance < 0.1 + CHANCE_MIN).count();
         let only_if = |is_capped: bool, words: &'static str| if is_capped { words } else { "" };
         text.push_str(&format!(
-            "{needed} of {pieces} copies must be left; each fails {failures_a_year} times a year and is back after {repair}\n  \
-             lost within a year      {}1 in {}: {nines} nines\n  \
-             lost after, on average  {}{} years\n  \
-             out of reach            {}{} a year, where copies that fail come back with their data\n\
+            "{pieces} replicas, {needed} needed; failure rate {failures_a_year}/year each, MTTR {repair}\n  \
+             annual loss probability  {}1 in {} ({nines} nines)\n  \
+             mean time to data loss   {}{} years\n  \
+             unavailability           {}{} per year, if failed replicas return with their data\n\
              {CAVEAT}",
             only_if(loss == CHANCE_MIN, "less than "),
             rounded(1.0 / loss),
@@ -69,13 +68,13 @@ pub(crate) fn durability(args: &DurabilityArgs, console: &Console) -> anyhow::Re
     }
     if let Some((every, takes)) = args.backup_every.zip(args.backup_takes) {
         if args.log_every.is_some_and(|log| log >= every) {
-            wrong("--log-every: backups are as often, and need no log");
+            wrong("--log-every must be shorter than --backup-every");
         }
         let (worst, mean) = Backups { every, takes, log_every: args.log_every }.loss();
         text.push_str(&format!(
-            "a backup every {every} that takes {takes}{}\n  \
-             changes lost            the last {mean} on average, {worst} at worst\n",
-            args.log_every.map_or_else(String::new, |log| format!(", and the log every {log}"))
+            "backup every {every}, taking {takes}{}\n  \
+             data loss window (RPO)   {mean} on average, {worst} at worst\n",
+            args.log_every.map_or_else(String::new, |log| format!("; log archived every {log}"))
         ));
         object.insert("lost_seconds_mean".to_owned(), json!(mean.as_secs_f64()));
         object.insert("lost_seconds_worst".to_owned(), json!(worst.as_secs_f64()));

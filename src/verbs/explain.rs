@@ -1,4 +1,4 @@
-//! `gameday explain`: the scenario as the simulator sees it, defaults and overrides filled in.
+//! `gameday explain`: prints a scenario with its defaults and overrides resolved.
 
 use crate::args::ExplainArgs;
 use crate::console::Console;

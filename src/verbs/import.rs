@@ -1,5 +1,6 @@
-//! `gameday import`: from the files that a system is run by to a scenario to begin with, and from what the running system has
-//! recorded to its figures.
+//! `gameday import`: creates a scenario from configuration files, and calibrates one with recorded telemetry.
+//!
+//! See docs/guides/import.md and docs/guides/calibration.md.
 
 use std::fs;
 use std::io::{self, Read};
@@ -7,7 +8,7 @@ use std::path::{Component, Path, PathBuf};
 
 use anyhow::Context;
 use import::File;
-use measured::{Recordings, Row};
+use measured::{Figures, Recordings, Row};
 use scenarios::text::{Diagnostics, Source};
 
 use crate::args::ImportArgs;
@@ -16,8 +17,8 @@ use crate::console::Console;
 use crate::exit::Exit;
 use crate::verbs::new::write;
 
-/// So many bytes of a file tell what it is.
-const BEGINNING: u64 = 1 << 16;
+/// The number of bytes at the start of a file from which its type is detected.
+pub(crate) const SNIFFED_BYTES: u64 = 1 << 16;
 /// What is read of a folder, besides the configuration of nginx.
 const ENDINGS: [&str; 3] = ["yaml", "yml", "env"];
 
@@ -42,10 +43,13 @@ pub(crate) fn import(args: &ImportArgs, console: &Console) -> anyhow::Result<Exi
     }
     anyhow::ensure!(
         args.into.is_none() || files.is_empty(),
-        "{}: --into takes access logs, traces and metrics; import manifests without it",
+        "{}: --into accepts only access logs, traces and metrics; import configuration files without it",
         files.first().map_or("", |file| &file.name)
     );
-    anyhow::ensure!(args.into.is_none() || !recordings.files.is_empty(), "nothing to put into it");
+    anyhow::ensure!(
+        args.into.is_none() || !recordings.files.is_empty(),
+        "--into requires at least one access log, trace or metrics file"
+    );
     let source = match &args.into {
         Some(path) => match scenarios::built_in::read(path) {
             Ok(source) => source,
@@ -54,12 +58,13 @@ pub(crate) fn import(args: &ImportArgs, console: &Console) -> anyhow::Result<Exi
         None => Source::new("the imported scenario", scenario(args, &files)?),
     };
     if recordings.files.is_empty() {
-        return finish(source.text(), args, console);
+        finish(source.text(), args, console)?;
+        return Ok(suggest_run(args, console));
     }
     for told in &recordings.files {
         let broken = match told.broken {
             0 => String::new(),
-            count => format!("; {count} broken lines are left out, the first is line {}", told.first_broken),
+            count => format!("; skipped {count} malformed lines, starting at line {}", told.first_broken),
         };
         console.note(&format!("{}: {} {}{broken}", told.file, told.count, told.what));
     }
@@ -71,13 +76,20 @@ pub(crate) fn import(args: &ImportArgs, console: &Console) -> anyhow::Result<Exi
     };
     fitted.notes.iter().for_each(|note| console.note(&format!("note: {note}")));
     let compared = compared(&fitted.rows);
-    let exit = finish(fitted.source.text(), args, console)?;
+    finish(fitted.source.text(), args, console)?;
     // Where the scenario goes to standard output, nothing else may.
     match args.out {
         Some(_) => console.result(&compared)?,
         None => console.note(&compared),
     }
-    Ok(exit)
+    Ok(suggest_run(args, console))
+}
+
+fn suggest_run(args: &ImportArgs, console: &Console) -> Exit {
+    if let Some(path) = &args.out {
+        console.next(&command::suggested("run", path, &[]));
+    }
+    Exit::Pass
 }
 
 fn invalid(mistakes: Diagnostics, console: &Console) -> anyhow::Result<Exit> {
@@ -112,77 +124,104 @@ fn seen_from(folder: &Path, file: &str) -> String {
     way.to_string_lossy().replace('\\', "/")
 }
 
-fn finish(text: &str, args: &ImportArgs, console: &Console) -> anyhow::Result<Exit> {
-    let next = args.out.as_ref().map_or_else(String::new, |path| {
-        let count = Source::new("", text).guesses().len();
-        let path = command::quoted(&path.to_string_lossy());
-        match count {
-            0 => format!("try: gameday run {path}"),
-            _ => format!("{count} of its lines end in `guess`: put in your own figures. Try: gameday run {path}"),
+/// Writes the scenario, and reports how many placeholders it has.
+fn finish(text: &str, args: &ImportArgs, console: &Console) -> anyhow::Result<()> {
+    write(text, args.out.as_deref(), console)?;
+    if let Some(path) = &args.out {
+        match Source::new("", text).guesses().len() {
+            0 => {}
+            1 => console.note("1 line has a placeholder, marked `// guess`; replace it with a measured value"),
+            count => console.note(&format!(
+                "{count} lines have placeholders, marked `// guess`; replace them with measured values"
+            )),
         }
-    });
-    write(text, args.out.as_deref(), &next, console)
+    }
+    Ok(())
 }
 
-/// A figure may be off by that much and still be as good as one can hope for; the share that went well by a tenth of it.
+/// The largest relative error that counts as a match. For the success rate the limit is a tenth of it.
 const GOOD: f64 = 0.1;
-/// Who is off by more does not show this system.
+/// The largest relative error that counts as an approximate match.
 const BAD: f64 = 0.3;
 
-/// What was measured beside what the scenario shows, and in a sentence how far to believe it.
+/// What a calibrated value measures, which determines its unit.
+#[derive(Clone, Copy)]
+enum Quantity {
+    Rate,
+    Success,
+    Latency,
+}
+
+/// The values of an endpoint, each with its label.
+fn labelled(values: &Figures) -> [(&'static str, Quantity, Option<f64>); 5] {
+    let [p50, p95, p99] = values.latency;
+    [
+        ("request rate", Quantity::Rate, values.rate),
+        ("success rate", Quantity::Success, values.ok),
+        ("p50 latency", Quantity::Latency, p50),
+        ("p95 latency", Quantity::Latency, p95),
+        ("p99 latency", Quantity::Latency, p99),
+    ]
+}
+
+/// A table of measured and simulated values, followed by a verdict on the calibration.
 fn compared(rows: &[Row]) -> String {
     let width = rows.iter().map(|row| row.place.len()).max().unwrap_or(0).max(8);
-    let mut text = format!("{:width$}         measured   simulated     error\n", "");
+    let mut text =
+        format!("{:width$}  {:12}{:>12}{:>12}{:>11}\n", "endpoint", "metric", "measured", "simulated", "error");
     let (mut worst, mut missing) = (None::<(f64, String)>, Vec::new());
     for row in rows {
         let mut place = row.place.as_str();
-        for ((name, measured), (_, simulated)) in row.measured.all().into_iter().zip(row.simulated.all()) {
+        for ((name, quantity, measured), (.., simulated)) in
+            labelled(&row.measured).into_iter().zip(labelled(&row.simulated))
+        {
             let Some(measured) = measured else { continue };
-            let written = |value: f64| match name {
-                "rate" => format!("{value:.1}/s"),
-                "ok" => format!("{:.2} %", value * 100.0),
-                _ if value < 0.01 => format!("{:.3} ms", value * 1e3),
-                _ => format!("{:.1} ms", value * 1e3),
+            let written = |value: f64| match quantity {
+                Quantity::Rate => format!("{value:.1}/s"),
+                Quantity::Success => format!("{:.2}%", value * 100.0),
+                Quantity::Latency if value < 0.01 => format!("{:.3} ms", value * 1e3),
+                Quantity::Latency => format!("{:.1} ms", value * 1e3),
             };
             let Some(simulated) = simulated else {
-                text.push_str(&format!("{place:width$}  {name:5}{:>10}           -\n", written(measured)));
+                text.push_str(&format!("{place:width$}  {name:12}{:>12}{:>12}\n", written(measured), "-"));
                 missing.push(row.place.clone());
                 place = "";
                 continue;
             };
-            // A share is off by points: one failure in a thousand is no twice of none. But each of them is many customers.
-            let (error, unit, weight) = match name {
-                "ok" => (simulated - measured, "pt", 10.0),
-                _ => (simulated / measured - 1.0, "%", 1.0),
+            // The success rate is compared in percentage points, and weighted because each point is many requests.
+            let (error, unit, weight) = match quantity {
+                Quantity::Success => (simulated - measured, " pt", 10.0),
+                Quantity::Rate | Quantity::Latency => (simulated / measured - 1.0, "%", 1.0),
             };
+            let error_text = format!("{:+.1}{unit}", error * 100.0);
             text.push_str(&format!(
-                "{place:width$}  {name:5}{:>10}{:>12}{:>+8.1} {unit:2}\n",
+                "{place:width$}  {name:12}{:>12}{:>12}{:>11}\n",
                 written(measured),
                 written(simulated),
-                error * 100.0
+                error_text
             ));
             place = "";
             let off = error.abs() * weight;
             if worst.as_ref().is_none_or(|(most, _)| off > *most) {
-                worst = Some((off, format!("{name} of {} is off by {:.0} {unit}", row.place, error.abs() * 100.0)));
+                worst = Some((off, format!("the {name} of {} is off by {:.0}{unit}", row.place, error.abs() * 100.0)));
             }
         }
     }
     missing.dedup();
     let verdict = match worst {
-        _ if !missing.is_empty() => format!("It does not agree: the scenario never calls {}.", missing.join(", ")),
-        None => "There is nothing to compare: the recordings tell nothing of this scenario's endpoints.".to_owned(),
-        Some((error, _)) if error <= GOOD => format!("It agrees within {:.0} %.", (error * 100.0).max(1.0)),
-        Some((error, what)) if error <= BAD => format!("It agrees roughly: {what}."),
-        Some((_, what)) => {
-            format!("It does not agree: {what}. Do not trust its figures before you know why.")
+        _ if !missing.is_empty() => format!("Mismatch: the scenario never calls {}.", missing.join(", ")),
+        None => "Nothing to compare: the recordings have no data for this scenario's endpoints.".to_owned(),
+        Some((error, _)) if error <= GOOD => {
+            format!("The simulation matches the measurements within {:.0}%.", (error * 100.0).max(1.0))
         }
+        Some((error, what)) if error <= BAD => format!("The simulation matches approximately: {what}."),
+        Some((_, what)) => format!("Mismatch: {what}. Find the cause before you rely on this scenario."),
     };
     text + &verdict + "\n"
 }
 
 /// The file at `path`, or those of the folder there and of the folders in it, by name; hidden ones are left out.
-fn collect(path: &Path, paths: &mut Vec<PathBuf>) -> anyhow::Result<()> {
+pub(crate) fn collect(path: &Path, paths: &mut Vec<PathBuf>) -> anyhow::Result<()> {
     if !path.is_dir() {
         paths.push(path.to_owned());
         return Ok(());
@@ -210,7 +249,7 @@ fn read(path: &Path, recordings: &mut Recordings) -> anyhow::Result<Option<File>
     let mut input: Box<dyn Read> =
         if is_input { Box::new(io::stdin().lock()) } else { Box::new(fs::File::open(path).with_context(unreadable)?) };
     let mut begins = Vec::new();
-    input.by_ref().take(BEGINNING).read_to_end(&mut begins).with_context(unreadable)?;
+    input.by_ref().take(SNIFFED_BYTES).read_to_end(&mut begins).with_context(unreadable)?;
     let whole = begins.as_slice().chain(input);
     if Recordings::is_one(&name, &begins) {
         recordings.read(&name, whole).map_err(anyhow::Error::msg)?;
@@ -222,8 +261,6 @@ fn read(path: &Path, recordings: &mut Recordings) -> anyhow::Result<Option<File>
 
 #[cfg(test)]
 mod tests {
-    use measured::Figures;
-
     use super::*;
 
     #[test]
@@ -233,8 +270,8 @@ mod tests {
             let row = Row { place: "shop/buy".into(), measured: figures(measured), simulated: figures(simulated) };
             compared(&[row]).lines().last().unwrap_or_default().to_owned()
         };
-        assert!(verdict(0.909, 1.0).starts_with("It does not agree: ok of shop/buy is off by 9 pt."));
-        assert!(verdict(0.98, 1.0).starts_with("It agrees roughly"));
-        assert!(verdict(0.999, 1.0).starts_with("It agrees within"));
+        assert!(verdict(0.909, 1.0).starts_with("Mismatch: the success rate of shop/buy is off by 9 pt."));
+        assert!(verdict(0.98, 1.0).starts_with("The simulation matches approximately"));
+        assert!(verdict(0.999, 1.0).starts_with("The simulation matches the measurements within"));
     }
 }

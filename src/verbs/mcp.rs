@@ -1,10 +1,11 @@
-//! `gameday mcp`: the other verbs as tools for assistants, by the Model Context Protocol over standard input and output.
+//! `gameday mcp`: a Model Context Protocol server on standard input and output, with one tool per subcommand.
 //!
-//! A tool is a verb with the arguments that the command line has, so verbs that come later are tools by themselves. A call runs this
-//! program anew: what it prints is the answer, its progress is told on the way, and who cancels the call ends it.
+//! Tools are derived from the command-line definition, so a new subcommand becomes a tool automatically. Each call runs
+//! the binary as a child process. Its output is the tool result, its progress is forwarded as notifications, and
+//! cancelling the call kills it.
 //!
-//! Whatever a call names lies in the folder that the user has named. On Linux the kernel (Landlock) sees to it that nothing is written
-//! elsewhere; where it can't, links that lead out of the folder are followed only if the call does not name them.
+//! Every path in a call must be inside the working folder. On Linux, Landlock also blocks all writes outside it.
+//! Without Landlock, a symbolic link that leaves the folder is rejected only if the call names it.
 
 mod tools;
 
@@ -30,19 +31,21 @@ use crate::console::Console;
 use crate::exit::Exit;
 use crate::progress;
 
-/// How to go about it.
-const INSTRUCTIONS: &str = "gameday simulates distributed systems: it answers what users would see on a bad day, and what would help. \
-To begin, `import` manifests or ask `new` for a template; `list` names every part that a scenario can have, and shows the settings of one. \
-`write` keeps a scenario and checks it. End each line that holds a figure which nobody has given with `// guess`: results count them. \
-Then `run` it, `compare` variants with `set`, or ask `advise` what would have helped. Answer with the figures and their intervals, and name \
-the report.";
+/// The instructions that the client receives when it connects.
+const INSTRUCTIONS: &str = "gameday is a deterministic discrete-event simulator for capacity planning and chaos \
+engineering. It reports latency, error rate and SLO compliance, finds the root cause of incidents and ranks fixes. \
+Start with `import` to convert manifests, or `new` to get a template. `list` names everything that a scenario can \
+contain, and shows the fields of any item. `write` saves a scenario and validates it. End each line that contains an \
+assumed value with `// guess`, so that the results report it as a placeholder. Then `run` the scenario, `compare` \
+variants with `set`, or call `advise` to rank fixes. Report metrics with their confidence intervals, and give the \
+path of the HTML report.";
 
 pub(crate) fn mcp(args: &McpArgs, console: &Console) -> anyhow::Result<Exit> {
-    let cannot = || format!("cannot work in {}", args.folder.display());
+    let cannot = || format!("cannot use {} as the working folder", args.folder.display());
     let folder = args.folder.canonicalize().with_context(cannot)?;
     env::set_current_dir(&folder).with_context(cannot)?;
     confine(&folder)?;
-    console.detail(&format!("tools work in {}", folder.display()));
+    console.detail(&format!("working folder: {}", folder.display()));
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
         let program = env::current_exe()?;
@@ -122,24 +125,26 @@ impl Assistant {
             .args(["--color", "never"])
             .args(words)
             .env("COLUMNS", "120")
+            .env(progress::JSON_VARIABLE, "1")
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .kill_on_drop(true)
             .spawn()?;
-        let (mut output, errors) = child.stdout.take().zip(child.stderr.take()).context("no pipes")?;
+        let (mut output, errors) =
+            child.stdout.take().zip(child.stderr.take()).context("cannot capture the output of the subcommand")?;
         let mut text = String::new();
         let mut notes = Vec::new();
         let listen = async {
             let mut lines = BufReader::new(errors).lines();
             while let Some(line) = lines.next_line().await? {
-                match (progress::percent(&line), context.meta.get_progress_token()) {
+                match (progress::parse_json_line(&line), context.meta.get_progress_token()) {
                     (None, _) => notes.push(line),
                     (Some(_), None) => {}
-                    (Some(done), Some(token)) => {
+                    (Some((done, message)), Some(token)) => {
                         let told =
-                            ProgressNotificationParam::new(token, done).with_total(100.0).with_message(line.trim());
-                        // Who does not want to hear of it hears the end.
+                            ProgressNotificationParam::new(token, done).with_total(100.0).with_message(message.trim());
+                        // A failed notification does not affect the result.
                         let _ = context.peer.notify_progress(told).await;
                     }
                 }

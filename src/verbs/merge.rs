@@ -1,4 +1,6 @@
-//! `gameday merge`: what several shards have run, put together; the same bytes as from one run.
+//! `gameday merge`: combines the shards of a sweep. The result is identical to that of an unsharded sweep.
+//!
+//! See docs/guides/distributed-runs.md.
 
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
@@ -21,12 +23,12 @@ pub(crate) fn merge(args: &MergeArgs, console: &Console) -> anyhow::Result<Exit>
     for folder in &args.folders[1..] {
         let other = read_plan(folder)?;
         if other.simulator == stored.simulator && !other.plan.is_same_study(plan) {
-            bail!("{} and {} hold different studies", first.display(), folder.display());
+            bail!("{} and {} contain different studies", first.display(), folder.display());
         }
         other.check_same(plan, &stored.simulator, folder)?;
     }
     if stored.simulator != Simulator::current() {
-        console.note("these runs are another version's; merging them as they were recorded");
+        console.note("these runs are from another version; merging them as recorded");
     }
     let to = Place::for_merge(args.out.as_ref().unwrap_or(first), &stored)?;
     args.folders.iter().filter(|folder| *folder != to.path()).try_for_each(|folder| to.cells.take_from(folder))?;
@@ -40,11 +42,11 @@ pub(crate) fn merge(args: &MergeArgs, console: &Console) -> anyhow::Result<Exit>
             sweep::results(first)?
         }
         Finished::Missing(missing) => bail!(
-            "{missing} runs are missing: other shards have not finished. Merge their folders too, or finish with: {} --out {}",
+            "{missing} runs are missing; merge the folders of the other shards too, or run the rest with: {} --out {}",
             plan.command,
-            crate::command::quoted(&to.path().to_string_lossy())
+            crate::command::quoted_path(to.path())
         ),
-        Finished::Stopped => bail!("nothing was to be run, and yet it was stopped"),
+        Finished::Stopped => bail!("the merge stopped unexpectedly"),
     };
     hand_over(&results, plan, Some(to), console, || show(&results, args.format, console))?;
     Ok(Exit::Pass)
@@ -52,5 +54,5 @@ pub(crate) fn merge(args: &MergeArgs, console: &Console) -> anyhow::Result<Exit>
 
 fn read_plan(path: &Path) -> anyhow::Result<StoredPlan> {
     folder::check_format(path)?;
-    StoredPlan::find(path)?.with_context(|| format!("{} holds no study: there is no {PLAN}", path.display()))
+    StoredPlan::find(path)?.with_context(|| format!("{} does not contain a study: {PLAN} is missing", path.display()))
 }

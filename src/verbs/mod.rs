@@ -1,4 +1,4 @@
-//! One file a verb.
+//! The subcommands, one module each.
 
 pub(crate) mod advise;
 pub(crate) mod check;

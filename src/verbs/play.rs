@@ -1,7 +1,8 @@
-//! `gameday play`: a control room in the browser.
+//! `gameday play`: runs a scenario interactively in the browser. See docs/guides/play.md.
 //!
-//! The page keeps the time: it asks the session to go on, several times a second, and draws the answer. So a page that is
-//! paused or closed costs nothing. The session stays on this thread; the server hands it one request after the other.
+//! The page drives the clock: several times per second it requests the next slice of simulation and draws the response.
+//! A paused or closed page therefore uses no CPU. The session stays on the main thread, and the HTTP server passes it
+//! one request at a time.
 
 mod server;
 
@@ -23,7 +24,7 @@ use crate::exit::Exit;
 use crate::opener;
 use crate::stored::data;
 
-/// How long is simulated before the page gets an answer.
+/// The wall-clock time spent simulating before the page gets a response.
 const SLICE: Duration = Duration::from_millis(100);
 
 pub(crate) fn play(args: &PlayArgs, console: &Console) -> anyhow::Result<Exit> {
@@ -36,21 +37,21 @@ pub(crate) fn play(args: &PlayArgs, console: &Console) -> anyhow::Result<Exit> {
     };
     let (address, requests) = server::start(args.port.unwrap_or(0))?;
     console.result(&format!("{address}\n"))?;
-    console.note("The control room is at this address, for this machine only. Ctrl-C ends it: save before.");
+    console.note("listening on this machine only; save your session before you stop it with Ctrl-C");
     if !args.no_open
         && let Err(error) = opener::open(Path::new(&address))
     {
-        console.note(&format!("Open it yourself: {error}."));
+        console.note(&format!("{error}; open the URL manually"));
     }
     for (request, reply) in requests {
         let answer = answer(&mut session, &request, Path::new(&args.file));
         // A page that was closed meanwhile needs none.
         let _ = reply.send(answer.unwrap_or_else(|error| json!({ "error": format!("{error:#}") })));
     }
-    anyhow::bail!("the control room's server has stopped")
+    anyhow::bail!("the HTTP server stopped unexpectedly")
 }
 
-#[expect(clippy::disallowed_types, reason = "the wall clock says when to answer, not what happens")]
+#[expect(clippy::disallowed_types, reason = "the wall clock only decides when to respond")]
 fn answer(session: &mut Session, request: &[u8], file: &Path) -> anyhow::Result<Value> {
     let request: Value = serde_json::from_slice(request)?;
     let refusal = |found: Diagnostics| json!({ "error": found.render(false), "diagnostics": found });
@@ -76,22 +77,22 @@ fn load(session: &Session, file: &Path) -> Result<Loaded, Diagnostics> {
     scenarios::parse(&Source::new(file.to_string_lossy(), session.text()), file.parent().unwrap_or(Path::new("")))
 }
 
-/// Whether the future on show mends its outage, as `run --task` judges it.
+/// Evaluates the session's current scenario as `run --task` does.
 fn judge(session: &Session, file: &Path) -> Result<String, Diagnostics> {
     let attempt = Attempt::new(load(session, file)?, &file.to_string_lossy())?;
     let (mut is_mended, mut good, mut servers) = (true, 1.0_f64, 0.0_f64);
     for Loaded { scenario, inputs, .. } in SEEDS.map(|seed| attempt.on(seed)) {
         let run = scenarios::run::run(&scenario, &inputs, &(), &Default::default());
         if let Some(overload) = run.overload {
-            return Ok(format!("There is no verdict: {overload}."));
+            return Ok(format!("The task was not evaluated: {overload}."));
         }
         let score = attempt.score(&run.results);
         is_mended &= score.is_mended();
         (good, servers) = (good.min(score.good_share), servers.max(score.servers));
     }
-    let (verdict, task) = (if is_mended { "Mended" } else { "Not mended" }, &attempt.task);
+    let (verdict, task) = (if is_mended { "Fixed" } else { "Not fixed" }, &attempt.task);
     Ok(format!(
-        "{verdict}: at worst {:.2} % served well (asked: {}) with {servers:.1} servers (at most {}).",
+        "{verdict}: worst case {:.2}% good requests (target {}) and {servers:.1} replicas (limit {}).",
         100.0 * good,
         task.good,
         task.servers
@@ -113,7 +114,8 @@ fn save(text: &str, original: &Path) -> anyhow::Result<PathBuf> {
             Ok(()) => return Ok(path),
             Err(error) if error.kind() == ErrorKind::AlreadyExists => number += 1,
             Err(error) => {
-                return Err(error).context(format!("cannot write {} (its text is under Scenario)", path.display()));
+                return Err(error)
+                    .context(format!("cannot write {} (copy the text from the Scenario tab)", path.display()));
             }
         }
     }

@@ -1,5 +1,5 @@
-//! `gameday run`: simulate a scenario, write its results folder, print its figures.
-#![allow(clippy::disallowed_types, reason = "timing.json tells how long the run took; no other file does")]
+//! `gameday run`: simulates a scenario, writes its results folder and prints the summary.
+#![allow(clippy::disallowed_types, reason = "only timing.json records wall-clock time")]
 
 mod task;
 
@@ -59,8 +59,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     let begun = Instant::now();
     let mut run = simulate(&loaded, args.threads, args.progress, console, stop)?;
     let seconds = begun.elapsed().as_secs_f64();
-    console
-        .detail(&format!("{seconds:.2} s, {:.1} million events a second", run.results.events as f64 / seconds / 1e6));
+    console.detail(&format!("{seconds:.2} s, {:.1} million events/s", run.results.events as f64 / seconds / 1e6));
     if loaded.scenario.scorecard && !run.interrupted {
         run.results.scorecard = score(&loaded, &run, args, console, stop)?;
     }
@@ -75,23 +74,29 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
         Format::Human => console.result(&console.fit(|width, color| terminal::summary(&run.results, width, color)))?,
     }
     let (written, files) = written?;
-    console.detail(&format!("{files} files in {}", written.display()));
+    let page = written.join("report.html");
+    console.report(&page);
+    if !run.results.troubles.is_empty() && args.file != STANDARD_INPUT {
+        console.next(&command::suggested("advise", &args.file, &args.all_overrides()));
+    }
+    console.detail(&format!("wrote {files} files to {}", written.display()));
     if written != place {
-        console.note(&format!("the results of a whole run stay in {}", place.display()));
+        console.note(&format!("the results of the last complete run remain in {}", place.display()));
     }
     if loaded.scenario.task.is_some() {
-        console.note("the checks ask for the outage as it was published; --task judges whether a change mends it");
+        console.note("the checks verify that the published outage is reproduced; use --task to test a fix");
     }
-    if !run.results.troubles.is_empty() && args.file != STANDARD_INPUT {
-        console.note(&format!("what would have helped: gameday advise {}", command::quoted(&args.file)));
+    if args.open
+        && let Err(error) = opener::open(&page)
+    {
+        console.error(&error.context(format!("cannot open {}", page.display())));
     }
-    show(&written.join("report.html"), args.open, console);
     written_for_ci?;
     if let Some(overload) = &run.overload {
-        anyhow::bail!("{overload}; the figures are those of what was finished");
+        anyhow::bail!("{overload}; the metrics cover only the completed part of the run");
     }
     if run.interrupted {
-        console.note("interrupted: the figures are those of what was finished");
+        console.note("interrupted: the metrics cover only the completed part of the run");
         return Ok(Exit::Interrupted);
     }
     let failed = run.results.checked(Verdict::Fail);
@@ -106,15 +111,6 @@ fn note_local_files(name: &str, loaded: &Loaded, console: &Console) {
         local.for_each(|(file, _)| console.note(&format!("using the local {file} instead of the built-in file")));
     } else if built_in::text(name).is_some() {
         console.note(&format!("using the local file instead of the built-in scenario {name}"));
-    }
-}
-
-/// Says where the page is, and opens it if asked to.
-fn show(page: &Path, open: bool, console: &Console) {
-    match if open { opener::open(page) } else { Ok(()) } {
-        Ok(()) if open => console.note(&format!("opened {}", page.display())),
-        Ok(()) => console.note(&format!("open {}", page.display())),
-        Err(why) => console.error(&why.context(format!("cannot open {}", page.display()))),
     }
 }
 
@@ -150,7 +146,7 @@ fn check_replaceable(path: &Path) -> anyhow::Result<()> {
         File::open(path)?.take(5).read_to_end(&mut begins)?;
     }
     let is_ours = begins.is_empty() || begins == b"<?xml";
-    anyhow::ensure!(is_ours, "{} holds something else than a report; name another file", path.display());
+    anyhow::ensure!(is_ours, "{} exists and is not a JUnit report; choose another file", path.display());
     Ok(())
 }
 
@@ -202,7 +198,7 @@ fn score(
     let scores = threads.install(|| scenarios::scorecard::score(loaded, &run.results, &reporter, stop));
     reporter.finish();
     if scores.is_none() {
-        console.note("no scorecard: it was interrupted, or the system holds too much at once");
+        console.note("no scorecard: its runs were interrupted or exceeded the limit on work in flight");
     }
     Ok(scores.unwrap_or_default())
 }

@@ -1,6 +1,7 @@
-//! `gameday search`: what else would break it.
+//! `gameday search`: searches for fault schedules that violate a goal. See docs/guides/fault-search.md.
 //!
-//! Its folder remembers the schedules that broke it, for the next search. Findings are the user's: none is ever replaced.
+//! The results folder stores the failing schedules, and the next search tries them first. A `finding-N.ron` file is
+//! never overwritten, because the user may have edited it.
 
 mod told;
 
@@ -52,13 +53,14 @@ pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exi
     };
     let reporter = StudyReporter::new(args.progress, console.is_quiet()).within(budget);
     reporter.planned(runs.unwrap_or(0) as usize);
-    let (over, found) =
-        (AtomicBool::new(false), |goal: &Goal| reporter.note(&format!("broken: {}; shrinking", goal.words())));
+    let (over, found) = (AtomicBool::new(false), |goal: &Goal| {
+        reporter.note(&format!("goal violated: {}; shrinking the fault schedule", goal.words()))
+    });
     let store: &dyn Store = if args.shard.is_some() { &cells } else { &() };
     let limits = Limits { store, runs: runs.unwrap_or(u64::MAX), stop: &over, progress: &reporter, found: &found };
     let outcome = interrupt::within(budget, &over, || threads.install(|| search::hunt(&mut subject, &known, &limits)));
     reporter.finish();
-    let outcome = outcome.context("cannot keep a finished run")?;
+    let outcome = outcome.context("cannot save a completed run")?;
     let account =
         outcome.finding.as_ref().and_then(|finding| threads.install(|| Account::of(&subject, finding, interrupted)));
     let mut told =
@@ -70,11 +72,17 @@ pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exi
     }
     kept?;
     if interrupted.load(Ordering::Relaxed) {
-        console.note("interrupted: this is what was known by then");
+        console.note("interrupted: the results are incomplete");
     }
     if let Some(file) = &told.file {
-        let file = command::quoted(&place.join(file).to_string_lossy());
-        console.note(&format!("to see it again: gameday run {file}\nwhat would help: gameday advise {file}"));
+        // The finding's file already contains the overrides. Repeating them would undo its shrinking.
+        for subcommand in ["run", "advise"] {
+            console.next(&command::suggested(subcommand, place.join(file), &[]));
+        }
+    } else if outcome.tried.is_empty() && subject.goals.is_empty() {
+        console.next(&command::suggested("advise", &args.file, &overrides));
+    } else if outcome.tried.is_empty() && outcome.unjudged > 0 {
+        console.next(&command::suggested("run", &args.file, &overrides));
     }
     Ok(match &outcome.finding {
         _ if interrupted.load(Ordering::Relaxed) => Exit::Interrupted,
@@ -85,7 +93,7 @@ pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exi
     })
 }
 
-/// The schedules that broke it before. Shards go by what was known when the first of them began, however late they come.
+/// The failing schedules of earlier searches. All shards use those that were known when the first shard started.
 fn known(folder: &Folder, subject: &Subject, args: &SearchArgs) -> anyhow::Result<Vec<Vec<ScheduledFault>>> {
     let of = args.shard.as_ref().map(|_| json!([Fingerprint::of(&subject.given), args.expect, args.runs]));
     let plan = folder::plan(folder.place()).filter(|plan| Some(&plan["of"]) == of.as_ref()).unwrap_or_else(|| {
@@ -101,8 +109,9 @@ fn known(folder: &Folder, subject: &Subject, args: &SearchArgs) -> anyhow::Resul
 /// The schedules that a manifest or a plan in `place` remembers.
 fn remembered(kept: &Value, place: &Path) -> anyhow::Result<Vec<Vec<ScheduledFault>>> {
     let schedules = serde_json::from_value(kept["search"].clone()).map(Option::unwrap_or_default);
-    schedules
-        .with_context(|| format!("the fault schedules in {} are damaged; --out names another folder", place.display()))
+    schedules.with_context(|| {
+        format!("the fault schedules in {} are damaged; choose another folder with --out", place.display())
+    })
 }
 
 /// Writes the folder, and the finding into it.

@@ -1,4 +1,4 @@
-//! `gameday snapshot`: the figures of scenarios against golden ones kept beside them.
+//! `gameday snapshot`: compares the metrics of scenarios with stored snapshots (golden files). See docs/guides/ci.md.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -53,15 +53,15 @@ fn one(file: &str, args: &SnapshotArgs, console: &Console, stop: &AtomicBool) ->
         anyhow::bail!("{file}: {overload}");
     }
     if run.interrupted {
-        console.note(&format!("{file}: interrupted, nothing is compared or kept"));
+        console.note(&format!("{file}: interrupted; the snapshot was not compared or updated"));
         return Ok(Exit::Interrupted);
     }
     let possible = scenarios::metrics(&loaded.scenario);
     let now = snapshot::file_text(&run.results, &possible);
     let (holds, told) = match &golden {
-        None => (false, format!("{file}: no golden figures at {}", place.display())),
+        None => (false, format!("{file}: no snapshot at {}", place.display())),
         Some(golden) => match told(file, golden, &now, &possible, args) {
-            Err(_) if args.update => (false, format!("{file}: the golden figures could not be read")),
+            Err(_) if args.update => (false, format!("{file}: the snapshot could not be read")),
             told => told.with_context(|| format!("{} is damaged", place.display()))?,
         },
     };
@@ -70,12 +70,12 @@ fn one(file: &str, args: &SnapshotArgs, console: &Console, stop: &AtomicBool) ->
         console.result(&format!("{told}\nwrote {}\n", place.display()))?;
         return Ok(Exit::Pass);
     }
-    let help = if golden.is_none() { "; --update keeps these" } else { "" };
+    let help = if golden.is_none() { "; create it with --update" } else { "" };
     console.result(&format!("{told}{help}\n"))?;
     Ok(if holds { Exit::Pass } else { Exit::Regression })
 }
 
-/// Whether the figures are the golden ones, and what to say.
+/// Whether the metrics match the snapshot, and the text to print.
 fn told(
     file: &str,
     golden: &str,
@@ -88,12 +88,12 @@ fn told(
     let beyond = comparison.differences.iter().filter(|difference| !difference.tolerated).count();
     let figures = comparison.figures;
     let verdict = match (comparison.holds(), comparison.differences.len()) {
-        (true, 0) => format!("{file}: {figures} figures as before"),
+        (true, 0) => format!("{file}: all {figures} metrics match the snapshot"),
         (true, changed) => {
-            format!("{file}: {changed} of {figures} figures changed, none by more than {}", args.tolerance)
+            format!("{file}: {changed} of {figures} metrics changed, none by more than {}", args.tolerance)
         }
-        (false, _) if !comparison.settings.is_empty() => format!("{file}: another run than the golden one"),
-        (false, _) => format!("{file}: {beyond} figures are not the golden ones, which have {figures}"),
+        (false, _) if !comparison.settings.is_empty() => format!("{file}: the run settings differ from the snapshot"),
+        (false, _) => format!("{file}: {beyond} metrics differ from the snapshot, which has {figures}"),
     };
     let mut text = format!("{verdict}\n{}", comparison.text());
     if !added.is_empty() {

@@ -1,9 +1,10 @@
-//! `gameday sweep`: a scenario at many settings, each run many times.
+//! `gameday sweep`: runs replications of a scenario for each combination of parameters. See docs/guides/sweeps.md.
 
 use scenarios::study::{Request, Share};
 use serde_json::json;
 
 use crate::args::{Format, Shard, SweepArgs};
+use crate::command;
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::folder::{self, Kind};
@@ -46,8 +47,10 @@ pub(crate) fn sweep(args: &SweepArgs, console: &Console) -> anyhow::Result<Exit>
         }
         Ended::Missing(missing) => {
             console.note(&format!(
-                "this share is done; {missing} runs of others are missing in {0}; then: gameday merge {0} ...",
-                path.display()
+                "this shard is complete; {missing} runs of other shards are missing from {}\n\
+                 when they finish, merge all their folders: gameday merge {} ...",
+                path.display(),
+                command::quoted_path(&path)
             ));
             Ok(Exit::Pass)
         }

@@ -1,4 +1,4 @@
-//! `gameday tune`: the settings that serve a goal best within limits, found with few runs.
+//! `gameday tune`: finds the parameter values that optimise a goal under constraints, by ranking and selection.
 
 use std::fmt::Write as _;
 
@@ -7,6 +7,7 @@ use scenarios::study::{Request, Search, Share, Store, Tuned, Work, tune as searc
 use serde_json::json;
 
 use crate::args::{Format, TuneArgs};
+use crate::command::quoted;
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::folder::{self, Kind};
@@ -26,7 +27,7 @@ pub(crate) fn tune(args: &TuneArgs, console: &Console) -> anyhow::Result<Exit> {
         }
     };
     if prepared.plan.goal.is_none() {
-        bail!("nothing to aim for: say what is best with --goal, such as --goal \"min cost\"");
+        bail!("a goal is required, such as --goal \"min cost\"");
     }
     session.note_unsettled(&prepared);
     let place = args.study.out.as_ref().map(|path| Place::begin(path, &prepared.plan, false, console)).transpose()?;
@@ -48,7 +49,7 @@ pub(crate) fn tune(args: &TuneArgs, console: &Console) -> anyhow::Result<Exit> {
     };
     let tuned = session.threads.install(|| search_best(&work, &search));
     reporter.finish();
-    let Some(tuned) = tuned.context("cannot keep a finished run")? else { return Ok(session.stopped(place.as_ref())) };
+    let Some(tuned) = tuned.context("cannot save a completed run")? else { return Ok(session.stopped(place.as_ref())) };
     hand_over(&tuned.results, &prepared.plan, place, console, || match args.study.format {
         Format::Json => {
             let object = json!({ "best": tuned.best, "rivals": tuned.rivals, "rounds": tuned.rounds, "runs": tuned.runs, "results": tuned.results });
@@ -77,26 +78,26 @@ fn answer(tuned: &Tuned, plan: &scenarios::study::Plan, search: &Search) -> Stri
     let mut text = String::from("\n");
     let rounds: Vec<String> = tuned.rounds.iter().map(|(points, runs)| format!("{points} × {runs}")).collect();
     // Writing to a String cannot fail.
-    let _ = writeln!(text, "rounds of candidates × replications: {}; {} runs in all", rounds.join(", "), tuned.runs);
+    let _ = writeln!(text, "rounds (candidates × replications): {}; {} runs in total", rounds.join(", "), tuned.runs);
     let Some(best) = tuned.best else {
         let limits: Vec<&str> = plan.limits.iter().map(|limit| limit.text.as_str()).collect();
-        let _ = writeln!(text, "no candidate keeps the limits: {}", limits.join(", "));
+        let _ = writeln!(text, "no candidate meets the constraints: {}", limits.join(", "));
         return text;
     };
     let sure = match &tuned.rivals[..] {
-        [] => format!("the best of the finalists with a probability of {}", sim_core::Ratio::new(search.probability)),
-        rivals => format!("not told from {} others after {} replications", rivals.len(), search.cap),
+        [] => format!("the best finalist with {} probability", sim_core::Ratio::new(search.probability)),
+        rivals => format!("tied with {} other candidates after {} replications", rivals.len(), search.cap),
     };
     let _ = writeln!(text, "best: {} ({sure})", plan.points[best].label);
     for setting in plan.points[best].levels.iter().flat_map(|level| &level.settings) {
-        let _ = writeln!(text, "  --set '{setting}'");
+        let _ = writeln!(text, "  --set {}", quoted(setting));
     }
     for limit in &plan.limits {
         let Some(at) = plan.metrics.iter().position(|metric| *metric == limit.metric) else { continue };
         let estimate = &tuned.results.points[best].estimates[at];
         let half = estimate.half_width.unwrap_or(f64::INFINITY);
         let room = if limit.below { limit.value - estimate.mean } else { estimate.mean - limit.value };
-        let verdict = if room >= half { "kept" } else { "kept on average, not surely" };
+        let verdict = if room >= half { "met" } else { "met on average, but the interval includes the limit" };
         let _ =
             writeln!(text, "  {}: {verdict} ({:.4} ± {:.2} {})", limit.text, estimate.mean, half, limit.metric.unit);
     }

@@ -1,4 +1,4 @@
-//! Advice as a user meets it: what helps is found, and the same runs give the same bytes.
+//! `gameday advise` finds effective changes, and its output is deterministic.
 
 use serde_json::Value;
 
@@ -26,14 +26,14 @@ fn what_helps_is_found_on_any_number_of_threads() {
     };
     let told = ask(&["--threads", "1"]);
     assert_eq!(told, ask(&["--threads", "2"]));
-    assert!(told.contains("without change") && told.contains("free"), "{told}");
+    assert!(told.contains("\nbaseline ") && told.contains("  none"), "{told}");
     assert!(told.contains("--set services.stock.queue=20"), "{told}");
     assert!(told.contains("--set services.stock.discipline=Lifo"), "{told}");
     assert!(
-        told.contains("Served badly: no good answer within 1s.\n") && told.contains("the cheaper change"),
+        told.contains("A bad request fails or takes longer than 1s.\n") && told.contains("the cheaper change"),
         "{told}"
     );
-    assert!(told.contains(" changes and a pair of the best tried in "), "{told}");
+    assert!(told.contains(" changes and 1 combination in "), "{told}");
     let data: Value = serde_json::from_str(&ask(&["--format", "json"])).unwrap();
     let cures = data["cures"].as_array().unwrap();
     assert!(data["runs"].as_u64().unwrap() <= 60 && (2..=5).contains(&cures.len()), "{data:#}");
@@ -50,7 +50,7 @@ fn a_retry_storm_ends_without_retries() {
     let scratch = Scratch::new("advise-storm", "storm.ron", include_str!("../../scenarios/retry-storm.ron"));
     let (code, text) = scratch.say(&["advise", "storm.ron", "--runs", "200", "-q"]);
     assert!(code == 0 && text.contains("--set 'workloads.clients.policies[0].attempts=1'"), "{text}");
-    assert!(text.contains("Failed: no good answer, however late.") && !text.contains("another server"), "{text}");
+    assert!(text.contains("The error rate counts failed requests only") && !text.contains("another replica"), "{text}");
 }
 
 #[test]
@@ -59,8 +59,8 @@ fn where_hardly_anybody_is_served_badly_it_goes_by_the_wait() {
     let limit = r#"expect=[(slo: "crowd", good: "99%", within: "250ms")]"#;
     let busy = ["--set", "workloads.crowd.rate=1400/s", "--set", limit];
     let (code, text) = scratch.say(&[&["advise", "shop.ron", "--runs", "60", "-q"], &busy[..]].concat());
-    assert!(code == 0 && text.contains("Hardly anybody was served badly (no good answer within 250ms)"), "{text}");
-    assert!(text.contains("99 % wait less than") && text.contains(" ms "), "{text}");
+    assert!(code == 0 && text.contains("Almost no request failed or took longer than 250ms"), "{text}");
+    assert!(text.contains("p99 latency") && text.contains(" ms "), "{text}");
 }
 
 #[test]
@@ -68,14 +68,14 @@ fn own_changes_limits_and_healthy_systems() {
     let scratch = Scratch::new("advise-own", "shop.ron", SHOP);
     let own = ["--vary", "services.stock.queue=30", "--subject-to", "latency.p99 < 1ms"];
     let (code, text) = scratch.say(&[&["advise", "shop.ron", "--runs", "40", "-q"], &own[..]].concat());
-    assert!(code == 0 && text.contains("Nothing that was tried helps"), "{text}");
+    assert!(code == 0 && text.contains("None of the tested changes helps"), "{text}");
     let calm = ["advise", "shop.ron", "--set", "workloads.crowd.rate=100/s", "--set", "duration=10s", "-q"];
     let (code, text) = scratch.say(&calm);
-    assert!(code == 0 && text.contains("All is well: nothing to cure"), "{text}");
+    assert!(code == 0 && text.contains("there is nothing to fix"), "{text}");
     for (arguments, code, expected) in [
         (&["advise", "shop.ron", "--goal", "good_share"][..], 3, "no goal"),
         (&["advise", "shop.ron", "--vary", "services.stock.queue"], 3, "no factor"),
-        (&["advise", "shop.ron", "--budget", "0s"], 2, "more than no time"),
+        (&["advise", "shop.ron", "--budget", "0s"], 2, "must be greater than 0s"),
     ] {
         let (got, text) = scratch.say(arguments);
         assert!(got == code && text.contains(expected), "{arguments:?}: {got}\n{text}");
@@ -90,8 +90,12 @@ fn the_levers_of_the_cause_come_first() {
     let scratch =
         Scratch::new("advise-cause", "shop.ron", &SHOP.replace("services: {", &format!("services: {{ {idle}")));
     let (code, told) = scratch.say(&["advise", "shop.ron", "--runs", "20", "-q"]);
-    assert!(
-        code == 0 && told.contains("the cause, that stock is full.") && told.contains("--set services.s"),
-        "{told}"
-    );
+    assert!(code == 0 && told.contains("cause: stock is saturated.") && told.contains("--set services.s"), "{told}");
+}
+
+#[test]
+fn the_latency_placeholder_is_not_printed() {
+    let scratch = Scratch::new("advise-placeholder", "shop.ron", SHOP);
+    let (code, text) = scratch.say(&["advise", "shop.ron", "--runs", "10", "-q", "--goal", "min latency_all.p99"]);
+    assert!(code == 0 && text.contains("n/a (failed requests)") && !text.contains("3600000"), "{text}");
 }

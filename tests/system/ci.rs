@@ -1,4 +1,4 @@
-//! Checks, golden summaries and exports as CI systems and monitoring meet them.
+//! Checks, snapshots and exports, as CI and monitoring systems use them.
 
 use std::fs;
 use std::io::Write;
@@ -127,13 +127,13 @@ fn golden_figures_are_kept_and_compared() {
     let scratch = Scratch::new("snapshot", "");
     let missing = scratch.run(&["snapshot", "shop.ron"]);
     assert_eq!(missing.status.code(), Some(4));
-    assert!(text(&missing.stdout).contains("--update keeps these"), "{}", text(&missing.stdout));
+    assert!(text(&missing.stdout).contains("create it with --update"), "{}", text(&missing.stdout));
     assert_eq!(scratch.code(&["snapshot", "shop.ron", "--update"]), 0);
     let golden = scratch.read("snapshots/shop.snap");
     assert!(golden.contains("\n[workload crowd]\nrequests "), "{golden}");
     let same = scratch.run(&["snapshot", "shop.ron"]);
     assert_eq!(same.status.code(), Some(0));
-    assert!(text(&same.stdout).contains("figures as before"), "{}", text(&same.stdout));
+    assert!(text(&same.stdout).contains("metrics match the snapshot"), "{}", text(&same.stdout));
 
     // A service that is a little slower: other figures, told one by one.
     let slower = scratch.read("shop.ron").replace("mean: \"10ms\"", "mean: \"10.1ms\"");

@@ -1,8 +1,8 @@
-//! The command line as a user meets it: exit codes, what goes where, files written.
+//! The command line: exit codes, output streams, suggested commands and written files.
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::process::{Command, Output, Stdio};
 
 use crate::support::scratch::Scratch;
 
@@ -30,7 +30,7 @@ fn exit_codes_tell_what_happened() {
     assert_eq!(scratch.code(&["check", "hello.ron", "missing.ron"]), 3);
     assert_eq!(scratch.code(&["new", "helo"]), 1);
     let (code, told) = scratch.say(&["new", "--out", "hello.ron"]);
-    assert!(code == 1 && told.contains("hello.ron exists and is left as it is"), "{told}");
+    assert!(code == 1 && told.contains("hello.ron already exists"), "{told}");
 }
 
 #[test]
@@ -45,7 +45,7 @@ fn results_and_messages_go_separate_ways() {
         assert!(object["services"]["shop"][figure].is_number(), "{figure} in {object:#}");
     }
     assert!(object["services"]["shop"]["failed"].is_object());
-    assert!(text(&output.stderr).ends_with("open results/hello/report.html\n"));
+    assert!(text(&output.stderr).ends_with("Report  results/hello/report.html\n"));
     assert!(scratch.run(&["run", "hello.ron", "--quiet", "--duration", "2min"]).stderr.is_empty());
 
     let broken = scratch.run(&["run", "hello.ron", "--set", "durations=5s", "--color", "always"]);
@@ -90,7 +90,7 @@ fn a_folder_of_others_is_left_alone() {
     fs::write(scratch.0.join("thesis/chapter.txt"), "years of work").unwrap();
     let output = scratch.run(&["run", "hello.ron", "--out", "thesis"]);
     assert_eq!(output.status.code(), Some(1));
-    assert!(text(&output.stderr).contains("thesis holds other files"), "{}", text(&output.stderr));
+    assert!(text(&output.stderr).contains("thesis contains other files"), "{}", text(&output.stderr));
     assert_eq!(scratch.code(&["run", "hello.ron", "--out", "hello.ron"]), 1);
     assert_eq!(fs::read(scratch.0.join("thesis/chapter.txt")).unwrap(), b"years of work");
 }
@@ -200,7 +200,7 @@ fn the_page_can_be_opened() {
     let output = scratch.command(&run).env("PATH", "").output().unwrap();
     assert_eq!(output.status.code(), Some(0));
     let told = text(&output.stderr);
-    assert!(told.contains("cannot open results/hello/report.html: there is no"), "{told}");
+    assert!(told.contains("cannot open results/hello/report.html: cannot start"), "{told}");
 }
 
 #[test]
@@ -244,8 +244,8 @@ fn copies_and_backups_promise_what_theory_says() {
         text(&output.stdout).to_owned()
     };
     let two = human("--copies 2 --failures 5%/year --repair 12h");
-    assert!(two.contains("lost within a year      1 in 150 thousand: 5 nines"), "{two}");
-    assert!(two.contains("out of reach            less than 1s a year"), "{two}");
+    assert!(two.contains("annual loss probability  1 in 150 thousand (5 nines)"), "{two}");
+    assert!(two.contains("unavailability           less than 1s per year"), "{two}");
     let many = human("--failures 2%/year --repair 1h");
     assert!(many.contains("less than 1 in 1 billion") && many.contains("fail independently"), "{many}");
     let backups = human("--backup-every 6h --backup-takes 30min --format json");
@@ -264,7 +264,7 @@ fn manifests_become_a_scenario_that_runs() {
     let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/imports");
     let sample = |name: &str| samples.join(name).to_str().unwrap().to_owned();
     let (code, told) = scratch.say(&["import", &sample("k8s"), "--out", "shop.ron"]);
-    assert!(code == 0 && told.contains("5 of its lines end in `guess`"), "{told}");
+    assert!(code == 0 && told.contains("5 lines have placeholders"), "{told}");
     let text = fs::read_to_string(scratch.0.join("shop.ron")).unwrap();
     assert!(text.contains("// Is not scaled: the autoscaler shop scales stock."), "{text}");
     assert_eq!(scratch.code(&["import", &sample("k8s"), "--out", "shop.ron"]), 1, "it is there already");
@@ -285,7 +285,10 @@ fn manifests_become_a_scenario_that_runs() {
     assert_eq!(scratch.code(&exported), 0);
     let files = ["import", "seen/access.jsonl", "seen/trace.json", "--into", "shop.ron", "--out", "measured.ron"];
     let (code, told) = scratch.say(&files);
-    assert!(code == 0 && told.contains("It agrees") && told.contains("Try: gameday run measured.ron"), "{told}");
+    assert!(
+        code == 0 && told.contains("The simulation matches") && told.contains("Next    gameday run measured.ron"),
+        "{told}"
+    );
     assert_eq!(scratch.code(&["check", "measured.ron"]), 0);
 
     let (code, told) = scratch.say(&["import", "broken.yaml"]);
@@ -320,4 +323,113 @@ fn a_task_is_mended_by_overrides_or_in_a_copy() {
     scratch.write("mended.ron", &copy.replace("threads: 42", "threads: 50"));
     scratch.write("easier.ron", &copy.replace("to: 44", "to: 43"));
     assert_eq!((judged(&["mended.ron"]), judged(&["easier.ron"])), (0, 3));
+}
+
+/// The commands that `output` suggests on standard error.
+fn suggestions(output: &Output) -> Vec<&str> {
+    text(&output.stderr).lines().filter_map(|line| line.strip_prefix("Next    ")).collect()
+}
+
+/// Runs a command line that starts with `gameday` in a shell, as if it had been pasted.
+fn paste(scratch: &Scratch, line: &str) -> Output {
+    let script = format!("gameday() {{ \"$GAMEDAY\" \"$@\"; }}; {line}");
+    let mut shell = Command::new("sh");
+    shell.args(["-c", &script]).env("GAMEDAY", env!("CARGO_BIN_EXE_gameday"));
+    shell.current_dir(&scratch.0).stdin(Stdio::null()).output().unwrap()
+}
+
+/// A healthy service with a capacity of 100 req/s.
+const HEALTHY: &str = r#"Scenario(
+    name: "healthy", duration: "10min",
+    services: { "web": (workers: 1, queue: 10, endpoints: { "page": [Work(Exponential(mean: "10ms"))] }) },
+    workloads: { "users": (to: "web/page", rate: "10/s") },
+)"#;
+
+#[test]
+fn suggested_commands_repeat_the_overrides() {
+    let scratch = Scratch::new("cli-next", "it's here.ron", HEALTHY);
+    scratch.write("my rules.yaml", "groups:\n- name: web\n  rules:\n  - alert: Down\n    expr: up == 0\n");
+    let spike = r#"workloads.users.rate=Steps([("0s", "10/s"), ("20s", "300/s"), ("40s", "10/s")])"#;
+    let overrides = ["--set", spike, "--seed", "7", "--reps", "2", "--duration", "1min", "--rules", "my rules.yaml"];
+    let run = scratch.run(&[&["run", "it's here.ron", "--out", "first"], &overrides[..]].concat());
+    assert!(text(&run.stderr).contains("Report  first/report.html\nNext    gameday advise "), "{}", text(&run.stderr));
+    assert!(text(&run.stdout).lines().last().unwrap().starts_with("Digest  "), "{}", text(&run.stdout));
+    let [advise] = suggestions(&run)[..] else { panic!("{}", text(&run.stderr)) };
+
+    // The suggested options describe exactly the scenario that was run.
+    let again = paste(&scratch, &format!("{} --out second", advise.replacen("advise", "run", 1)));
+    assert!(again.status.success(), "{advise}: {}", text(&again.stderr));
+    for file in ["scenario.ron", "summary.json"] {
+        assert_eq!(scratch.read(&format!("first/{file}")), scratch.read(&format!("second/{file}")), "{advise}");
+    }
+
+    // Without the overrides, `advise` would analyse a healthy system.
+    let advice = paste(&scratch, &format!("{advise} --runs 40 --format json"));
+    let data: serde_json::Value = serde_json::from_slice(&advice.stdout).expect(text(&advice.stderr));
+    assert_eq!(data["is_well"], false, "{data:#}");
+
+    // Its own suggestion adds the best change to the same overrides.
+    let [fixed] = suggestions(&advice)[..] else { panic!("{}", text(&advice.stderr)) };
+    let best = data["cures"][0]["set"][0].as_str().unwrap();
+    assert!(fixed.starts_with(&advise.replacen("advise", "run", 1)) && fixed.contains(best), "{fixed}");
+    assert!(paste(&scratch, fixed).status.success(), "{fixed}");
+}
+
+#[test]
+fn a_search_suggests_commands_that_keep_its_overrides() {
+    let scratch = Scratch::new("cli-next-search", "web.ron", HEALTHY);
+    let search = ["search", "web.ron", "--set", "duration=1min", "--seed", "7", "--runs", "40"];
+    let found = scratch.run(&[&search[..], &["--expect", "latency.p99 < 200ms", "--out", "my findings"]].concat());
+    let [run, advise] = suggestions(&found)[..] else { panic!("{}{}", text(&found.stdout), text(&found.stderr)) };
+    assert_eq!(advise, "gameday advise 'my findings/finding-1.ron'");
+    let repeated = paste(&scratch, &format!("{run} --format json"));
+    let summary: serde_json::Value = serde_json::from_slice(&repeated.stdout).expect(text(&repeated.stderr));
+    assert_eq!((repeated.status.code(), &summary["seed"]), (Some(99), &7.into()));
+
+    // A goal that fails without faults leaves nothing to search for.
+    let broken = ["--set", "services.web.error_rate=90%", "--expect", "ok_share > 99%"];
+    let hopeless = scratch.run(&[&search[..], &broken].concat());
+    let expected = "gameday advise web.ron --set duration=1min --set services.web.error_rate=90% --set seed=7";
+    assert_eq!(suggestions(&hopeless), [expected], "{}", text(&hopeless.stdout));
+}
+
+#[test]
+fn suggested_file_names_are_quoted_and_are_not_options() {
+    let scratch = Scratch::new("cli-next-new", "notes.txt", "");
+    let new = scratch.run(&["new", "--out=-my shop.ron"]);
+    assert_eq!(suggestions(&new), ["gameday run './-my shop.ron'"]);
+    assert!(paste(&scratch, &format!("{} --duration 2min", suggestions(&new)[0])).status.success());
+}
+
+#[test]
+fn importable_files_point_to_import() {
+    let manifest = "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: web\n";
+    let scratch = Scratch::new("cli-importable", "base.yaml", manifest);
+    scratch.write("k8s/web.yaml", manifest);
+    scratch.write("compose.yml", include_str!("../../scenarios/imports/compose.yaml"));
+    scratch.write("nginx.conf", include_str!("../../scenarios/imports/nginx.conf"));
+    scratch.write("access.log", "127.0.0.1 - - [01/Jan/2024:00:00:00 +0000] \"GET / HTTP/1.1\" 200 5\n");
+    for (command, kind, import) in [
+        ("compare base.yaml base.yaml", "a Kubernetes manifest", "base.yaml --out base.ron"),
+        ("compare k8s k8s", "a folder of configuration files", "k8s --out k8s.ron"),
+        ("run k8s", "a folder of configuration files", "k8s --out k8s.ron"),
+        ("run compose.yml --seed 2", "a Compose file", "compose.yml --out compose.ron"),
+        ("advise nginx.conf", "an nginx configuration", "nginx.conf --out nginx.ron"),
+        ("sweep access.log", "an access log", "access.log --out access.ron"),
+        ("search base.yaml", "a Kubernetes manifest", "base.yaml --out base.ron"),
+        ("explain base.yaml", "a Kubernetes manifest", "base.yaml --out base.ron"),
+        ("snapshot base.yaml", "a Kubernetes manifest", "base.yaml --out base.ron"),
+        ("check base.yaml --format json", "a Kubernetes manifest", "base.yaml --out base.ron"),
+    ] {
+        let said = scratch.expect(3, command);
+        assert!(said.contains(kind) && said.contains(&format!("gameday import {import}")), "{command}: {said}");
+    }
+    scratch.expect(0, "import compose.yml --out compose.ron");
+
+    // A scenario keeps its own errors, whatever its name.
+    scratch.write("scenario.yaml", HEALTHY);
+    scratch.expect(0, "check scenario.yaml");
+    scratch.replace("scenario.yaml", "workers", "worker");
+    let said = scratch.expect(3, "check scenario.yaml");
+    assert!(said.contains("`workers`") && !said.contains("gameday import"), "{said}");
 }

@@ -1,4 +1,4 @@
-//! An assistant's way through `gameday mcp`: shake hands, see the tools, write a scenario, run it.
+//! An MCP client's session with `gameday mcp`: initialise, list the tools, write a scenario and run it.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
@@ -76,18 +76,21 @@ fn an_assistant_writes_a_scenario_and_runs_it() {
     for name in ["run", "compare", "check", "explain", "list", "advise", "search", "import", "write"] {
         assert!(names.contains(&name), "{name} in {names:?}");
     }
-    assert!(!names.contains(&"mcp") && !names.contains(&"play"));
+    assert!(!names.contains(&"mcp") && !names.contains(&"play") && !names.contains(&"reference"));
 
     let (told, failed) = assistant.call("write", json!({ "file": "shop.ron", "text": SHOP }));
     assert!(!failed && told.starts_with("shop.ron: ok, 1 warning\n") && told.contains("nobody has given"), "{told}");
     let (told, failed) =
         assistant.call("run", json!({ "file": "shop.ron", "set": ["services.shop.workers=2"], "reps": 2 }));
-    assert!(!failed && told.contains("1 figure") && told.contains("open results/shop/report.html"), "{told}");
+    assert!(!failed && told.contains("1 figure") && told.contains("Report  results/shop/report.html"), "{told}");
     assert!(scratch.0.join("shop/results/shop/report.html").exists());
     let (told, failed) = assistant.call("run", json!({ "file": "shop.ron", "set": ["services.shop.worker=2"] }));
     assert!(failed && told.contains("did you mean `workers`?"), "{told}");
     let (told, failed) = assistant.call("run", json!({ "file": "shop.ron", "repetitions": 2 }));
-    assert!(failed && told.contains("run has no repetitions; it has file, seed, reps"), "{told}");
+    assert!(
+        failed && told.contains("unknown argument `repetitions` for run; expected one of: file, seed, reps"),
+        "{told}"
+    );
 }
 
 #[test]
@@ -98,10 +101,10 @@ fn nothing_outside_of_the_folder_is_touched() {
     let outside = scratch.0.join("mine.ron");
     for file in ["../mine.ron", "new/../../mine.ron", outside.to_str().unwrap()] {
         let (told, failed) = assistant.call("write", json!({ "file": file, "text": SHOP }));
-        assert!(failed && told.contains("is outside of"), "{file}: {told}");
+        assert!(failed && told.contains("is outside the working folder"), "{file}: {told}");
     }
     let (told, failed) = assistant.call("run", json!({ "file": "shop.ron", "out": "../results" }));
-    assert!(failed && told.contains("is outside of"), "{told}");
+    assert!(failed && told.contains("is outside the working folder"), "{told}");
     // An option that comes as a name is a name.
     let (told, failed) = assistant.call("run", json!({ "file": "--out=../results" }));
     assert!(failed && told.contains("--out=../results"), "{told}");

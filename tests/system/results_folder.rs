@@ -1,5 +1,4 @@
-//! Nobody loses a file, and nothing that was simulated is thrown away: whatever stands where results shall go,
-//! whoever is killed when, and with a full disk.
+//! Results folders never lose user files or completed runs, even if the process is killed or the disk is full.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -109,9 +108,9 @@ fn a_run_and_a_sweep_have_folders_of_their_own() {
     );
     let before = (scratch.files(run), scratch.files(study));
     let (code, text) = scratch.say(&["run", "tiny.ron", "--out", study]);
-    assert!(code == 1 && text.contains("holds a study"), "{text}");
+    assert!(code == 1 && text.contains("contains a study"), "{text}");
     let (code, text) = scratch.say(&[&SWEEP[..], &["--out", run]].concat());
-    assert!(code == 1 && text.contains("holds a run"), "{text}");
+    assert!(code == 1 && text.contains("contains a run"), "{text}");
     assert_eq!((scratch.files(run), scratch.files(study)), before);
 }
 
@@ -199,7 +198,7 @@ fn an_interrupted_run_leaves_whole_results_alone() {
         let output = child.wait_with_output().unwrap();
         let told = String::from_utf8(output.stderr).unwrap();
         assert_eq!(output.status.code(), Some(130), "{told}");
-        assert!(!output.stdout.is_empty() && told.contains("open x-interrupted/report.html"), "{told}");
+        assert!(!output.stdout.is_empty() && told.contains("Report  x-interrupted/report.html"), "{told}");
         assert_eq!(manifest(&scratch, "x-interrupted")["interrupted"], true);
     }
     assert_eq!(scratch.files("x"), whole);
@@ -216,16 +215,16 @@ fn odd_places_work_or_are_refused() {
     };
     refused("tiny.ron", "is a file");
     refused("/proc/x", "cannot write to /proc/x");
-    refused("/proc", "holds other files");
+    refused("/proc", "contains other files");
     let mut command = scratch.command(&["run", "../../tiny.ron", "--out", "."]);
     let output = command.current_dir(scratch.0.join("disk/results")).output().unwrap();
     assert!(output.status.code() == Some(1) && output.stdout.is_empty());
-    assert!(String::from_utf8(output.stderr).unwrap().contains("the folder that you are in"));
+    assert!(String::from_utf8(output.stderr).unwrap().contains("the current folder"));
     #[cfg(unix)]
     {
         std::os::unix::fs::symlink("disk/results", scratch.0.join("link")).unwrap();
         std::os::unix::fs::symlink("nowhere", scratch.0.join("dangling")).unwrap();
-        refused("dangling", "leads nowhere");
+        refused("dangling", "broken symbolic link");
         for _ in 0..2 {
             assert_eq!(scratch.code(&["run", "tiny.ron", "--out", "link"]), 0);
             manifest(&scratch, "disk/results");
@@ -370,7 +369,7 @@ fn a_disk_among_the_results_is_left_alone() {
     let (code, told) = scratch.say(&run);
     let kept = fs::read_to_string(disk.join("file"));
     assert!(Command::new("umount").arg(&disk).status().unwrap().success());
-    assert!(code == 1 && told.contains("a disk of its own"), "{code} {told}");
+    assert!(code == 1 && told.contains("is a mount point"), "{code} {told}");
     assert_eq!(kept.unwrap(), "the only copy");
 }
 
@@ -382,5 +381,5 @@ fn a_study_goes_on_without_a_setting_that_is_too_much() {
     let common = format!("workloads.w.policies=[{retry}, {retry}, {retry}]");
     let compare = ["compare", "tiny.ron", "--reps", "2", "--common", &common, "--set", "services.a.down=true"];
     let (code, told) = scratch.say(&compare);
-    assert!(code == 0 && told.contains("has no figures"), "{code} {told}");
+    assert!(code == 0 && told.contains("has no metrics"), "{code} {told}");
 }

@@ -1,4 +1,4 @@
-//! A search as a user meets it: a weakness that was built in is found, shrunk and repeated; a cure holds.
+//! `gameday search` finds, shrinks and reproduces a planted weakness, and confirms its fix.
 
 use std::fs;
 
@@ -62,7 +62,7 @@ fn a_search_that_had_no_run_left_is_continued() {
     let scratch = Scratch::new("search-continued", "shop.ron", SHOP);
     let only = r#"search=(faults: ["Slow"], targets: ["bank"])"#;
     let (code, said) = scratch.say(&[&["search", "shop.ron", "--runs", "4", "--set", only][..], &TWICE].concat());
-    assert!(code == 1 && said.contains("Nothing confirmed"), "{said}");
+    assert!(code == 1 && said.contains("No confirmed violation"), "{said}");
     assert_eq!(search(&scratch, &[TWICE, ["--set", only]].concat()).1["finding"]["is_known"], true);
 }
 
@@ -156,5 +156,5 @@ fn what_cannot_be_searched_is_refused() {
         assert!(code == 3 && said.contains(why), "{value}: {said}");
     }
     let (code, said) = scratch.say(&["search", "shop.ron", "--runs", "2"]);
-    assert!(code == 1 && !said.contains("Held"), "{said}");
+    assert!(code == 1 && !said.contains("Goals met"), "{said}");
 }

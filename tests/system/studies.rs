@@ -1,4 +1,4 @@
-//! Sweeps, shards, comparisons and searches as a user meets them: what survives a kill, what exits how.
+//! Sweeps, shards, comparisons and tuning: their output, their exit codes, and resuming after a kill.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -96,9 +96,9 @@ fn finished_runs_outlive_the_build() {
     let text = fs::read_to_string(&plan).unwrap().replacen("\"sources\": \"", "\"sources\": \"0", 1);
     fs::write(&plan, text).unwrap();
     let (code, text) = scratch.say(&["merge", "x"]);
-    assert!(code == 1 && text.contains("another version's"), "{text}");
+    assert!(code == 1 && text.contains("from another version"), "{text}");
     let (code, text) = scratch.say(&sweep);
-    assert!(code == 0 && text.contains("another version's"), "{text}");
+    assert!(code == 0 && text.contains("from another version"), "{text}");
 }
 
 #[test]
@@ -108,7 +108,7 @@ fn shards_give_the_bytes_of_one_run() {
     // Each in a folder of its own.
     for (shard, out) in [("1/2", "one"), ("2/2", "two")] {
         let (code, text) = scratch.say(&with(&["--shard", shard, "--out", out]));
-        assert!(code == 0 && text.contains("24 runs of others are missing"), "{code} {text}");
+        assert!(code == 0 && text.contains("24 runs of other shards are missing"), "{code} {text}");
     }
     let (code, text) = scratch.say(&["merge", "one"]);
     assert!(code == 1 && text.contains("24 runs are missing"), "{text}");
@@ -122,7 +122,7 @@ fn shards_give_the_bytes_of_one_run() {
     assert_eq!(scratch.files("shared"), scratch.files("whole"));
     // Another study does not mix with it.
     let (code, text) = scratch.say(&["sweep", "queue.ron", "--shard", "auto", "--out", "shared"]);
-    assert!(code == 1 && text.contains("holds another study"), "{text}");
+    assert!(code == 1 && text.contains("contains a different study"), "{text}");
 }
 
 #[test]
@@ -155,6 +155,17 @@ fn a_comparison_has_verdicts_and_an_exit_code() {
 }
 
 #[test]
+fn a_regression_with_failures_reports_the_error_rate() {
+    let scratch = with_queue("placeholder");
+    let output =
+        scratch.run(&["compare", "queue.ron", "--set", "services.web.error_rate=5%", "--fail-on-regression", "5%"]);
+    let said = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(4), "{said}");
+    let line = said.lines().find(|line| line.starts_with("regression: latency_all.p99")).expect(&said);
+    assert!(line.contains("error rate from 0% to ") && !line.contains("worse by"), "{line}");
+}
+
+#[test]
 fn a_search_says_what_to_set() {
     let scratch = with_queue("tune");
     let arguments = [
@@ -175,10 +186,10 @@ fn a_search_says_what_to_set() {
     ];
     let (code, text) = scratch.say(&arguments);
     assert_eq!(code, 0, "{text}");
-    assert!(text.contains("--set 'services.web.replicas=3'") && text.contains("p99 < 100ms: kept"), "{text}");
+    assert!(text.contains("--set services.web.replicas=3\n") && text.contains("p99 < 100ms: met"), "{text}");
     let impossible = text_of(&arguments, "p99 < 1ms");
     let (code, text) = scratch.say(&impossible);
-    assert!(code == 1 && text.contains("no candidate keeps the limits"), "{text}");
+    assert!(code == 1 && text.contains("no candidate meets the constraints"), "{text}");
 }
 
 /// The same arguments with another limit.
@@ -194,20 +205,20 @@ fn mistakes_are_told_apart() {
         (&["sweep", "queue.ron", "--param", "services.web.replicas"], 3, "no factor"),
         (&["sweep", "queue.ron", "--metric", "p98"], 3, "did you mean `p9"),
         (&["sweep", "queue.ron", "--shard", "3/2"], 2, "I/N"),
-        (&["sweep", "queue.ron", "--reps", "0"], 2, "from 1 on"),
+        (&["sweep", "queue.ron", "--reps", "0"], 2, "at least 1"),
         (&["sweep", "queue.ron", "--design", "sobol"], 2, "sobol:N"),
         (&["sweep", "qeue.ron"], 3, "did you mean queue.ron"),
-        (&["compare", "queue.ron"], 1, "compares with nothing"),
-        (&["merge", "nowhere"], 1, "holds no study"),
-        (&["tune", "queue.ron", "--vary", "services.web.replicas=1..4"], 1, "nothing to aim for"),
+        (&["compare", "queue.ron"], 1, "nothing to compare"),
+        (&["merge", "nowhere"], 1, "does not contain a study"),
+        (&["tune", "queue.ron", "--vary", "services.web.replicas=1..4"], 1, "a goal is required"),
         (&["tune", "queue.ron"], 2, "--vary"),
-        (&["sweep", "queue.ron", "--out", "."], 1, "holds other files"),
+        (&["sweep", "queue.ron", "--out", "."], 1, "contains other files"),
     ] {
         let (got, text) = scratch.say(arguments);
         assert!(got == code && text.contains(expected), "{arguments:?}: {got}\n{text}");
     }
     let (code, text) = scratch.say(&with(&["--dry-run", "--out", "dry"]));
-    assert!(code == 0 && text.contains("6 points, 8 replications each, 48 runs"), "{text}");
+    assert!(code == 0 && text.contains("6 configurations, 8 replications each, 48 runs"), "{text}");
     assert!(!Path::new(&scratch.0.join("dry")).exists(), "nothing was run");
 }
 

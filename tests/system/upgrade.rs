@@ -73,7 +73,7 @@ fn shards_merge_to_the_results_that_their_release_computed() {
     }
     let scratch = stored("mixed", 1);
     scratch.expect(0, "sweep study.ron --shard 2/2 --out new-shard");
-    assert!(scratch.expect(1, "merge shard-1 new-shard").contains("another version's"));
+    assert!(scratch.expect(1, "merge shard-1 new-shard").contains("from another version"));
 }
 
 #[test]

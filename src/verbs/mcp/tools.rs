@@ -1,4 +1,4 @@
-//! What an assistant can ask for: each verb as the command line describes it, and a way to write a scenario.
+//! The MCP tools: one per subcommand, with a schema derived from its arguments, and `write`, which saves a scenario.
 
 use std::ffi::OsString;
 use std::path::{Component, Path, PathBuf};
@@ -10,9 +10,9 @@ use serde_json::{Value, json};
 
 use crate::args::Cli;
 
-/// Verbs for a shell, or a browser.
-const NO_TOOLS: [&str; 4] = ["mcp", "completions", "man", "play"];
-/// Arguments for whoever sits before a screen.
+/// Subcommands that are not offered as tools.
+const NO_TOOLS: [&str; 5] = ["mcp", "completions", "man", "reference", "play"];
+/// Arguments that are useful only in an interactive terminal.
 const NO_ARGUMENTS: [&str; 4] = ["open", "progress", "help", "version"];
 /// Values that are names of files or folders.
 const PATHS: [&str; 2] = ["FILE", "DIR"];
@@ -48,12 +48,12 @@ pub(super) fn all() -> Vec<Tool> {
     let write = json!({
         "type": "object",
         "properties": {
-            "file": { "type": "string", "description": "Where to keep it, such as shop.ron; what is there is replaced" },
-            "text": { "type": "string", "description": "The whole scenario, in RON" },
+            "file": { "type": "string", "description": "Path to write, such as shop.ron; replaces an existing file" },
+            "text": { "type": "string", "description": "The complete scenario, in RON" },
         },
         "required": ["file", "text"],
     });
-    let write = Tool::new(WRITE, "Write a scenario to a file, and check it", object(write));
+    let write = Tool::new(WRITE, "Write a scenario to a file and validate it", object(write));
     let tool = |verb: &Command| {
         let about = verb.get_about().map(ToString::to_string).unwrap_or_default();
         Tool::new(verb.get_name().to_owned(), about, object(schema(verb)))
@@ -93,20 +93,20 @@ impl Call {
     pub(super) fn new(name: &str, given: &JsonObject, folder: &Path) -> anyhow::Result<Call> {
         if name == WRITE {
             let text =
-                |key: &str| given.get(key).and_then(Value::as_str).with_context(|| format!("{key}: a text is needed"));
+                |key: &str| given.get(key).and_then(Value::as_str).with_context(|| format!("{key}: must be a string"));
             let file = PathBuf::from(text("file")?);
             within(&file, folder)?;
             let is_scenario = file.extension().is_some_and(|extension| extension == "ron");
-            ensure!(is_scenario, "file: the name of a scenario ends in .ron");
+            ensure!(is_scenario, "file: must end in .ron");
             return Ok(Call::Write { file, text: text("text")?.to_owned() });
         }
         let cli = Cli::command();
         let verb =
-            verbs(&cli).find(|verb| verb.get_name() == name).with_context(|| format!("there is no tool {name}"))?;
+            verbs(&cli).find(|verb| verb.get_name() == name).with_context(|| format!("unknown tool `{name}`"))?;
         let (mut options, mut operands) = (vec![OsString::from(name)], Vec::new());
         if let Some(unknown) = given.keys().find(|key| !arguments(verb).any(|arg| arg.get_id() == key.as_str())) {
             let known = arguments(verb).map(|arg| arg.get_id().as_str()).collect::<Vec<_>>().join(", ");
-            bail!("{name} has no {unknown}; it has {known}");
+            bail!("unknown argument `{unknown}` for {name}; expected one of: {known}");
         }
         for arg in arguments(verb) {
             let id = arg.get_id().as_str();
@@ -134,7 +134,7 @@ fn values(given: &Value) -> anyhow::Result<Vec<String>> {
         Value::Null => Vec::new(),
         Value::String(text) => vec![text.clone()],
         Value::Array(all) => all.iter().map(values).collect::<anyhow::Result<Vec<_>>>()?.concat(),
-        Value::Object(_) => bail!("a text is needed, or a list of texts"),
+        Value::Object(_) => bail!("must be a string or an array of strings"),
         plain => vec![plain.to_string()],
     })
 }
@@ -146,6 +146,6 @@ fn within(path: &Path, folder: &Path) -> anyhow::Result<()> {
     let there = whole.ancestors().find_map(|part| part.canonicalize().ok());
     let climbs = !whole.exists() && whole.components().any(|part| part == Component::ParentDir);
     let stays = !climbs && there.is_some_and(|there| there.starts_with(folder));
-    ensure!(stays, "{} is outside of {}, where everything has to be", path.display(), folder.display());
+    ensure!(stays, "{} is outside the working folder {}", path.display(), folder.display());
     Ok(())
 }

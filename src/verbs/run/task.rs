@@ -1,4 +1,6 @@
-//! `gameday run --task`: has an outage been mended? A verdict, and no results folder.
+//! `gameday run --task`: checks whether a modified outage scenario meets its SLO within its replica budget.
+//!
+//! It prints a verdict and writes no results folder. See docs/guides/outages.md.
 
 use scenarios::Loaded;
 use scenarios::schema::Task;
@@ -6,6 +8,7 @@ use scenarios::task::{Attempt, SEEDS, Score};
 use serde_json::json;
 
 use crate::args::{Format, RunArgs};
+use crate::command;
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::interrupt;
@@ -23,10 +26,10 @@ pub(super) fn judge(loaded: Loaded, args: &RunArgs, console: &Console) -> anyhow
     for seed in SEEDS {
         let run = super::simulate(&attempt.on(seed), args.threads, args.progress, console, stop)?;
         if let Some(overload) = &run.overload {
-            anyhow::bail!("{overload}; there is no verdict");
+            anyhow::bail!("{overload}; the task was not evaluated");
         }
         if run.interrupted {
-            console.note("interrupted: there is no verdict");
+            console.note("interrupted: the task was not evaluated");
             return Ok(Exit::Interrupted);
         }
         scores.push(attempt.score(&run.results));
@@ -37,28 +40,31 @@ pub(super) fn judge(loaded: Loaded, args: &RunArgs, console: &Console) -> anyhow
             let task = json!({ "of": task.of, "good_share": task.good.fraction(), "servers": task.servers });
             format!("{}\n", json!({ "task": task, "seeds": scores, "mended": mended }))
         }
-        Format::Human => format!("{}\n{}\n", table(task, &scores), if mended { "Mended." } else { "Not mended." }),
+        Format::Human => format!("{}\n{}\n", table(task, &scores), if mended { "Fixed." } else { "Not fixed." }),
     })?;
     if !mended {
-        console.note(&format!("change it with --set, or in a copy: gameday new {} --out mine.ron", task.of));
-        console.note("without --task the run says what went wrong, and why");
+        let copy = format!("gameday new {} --out mine.ron", command::quoted(&task.of));
+        console.note(&format!("try a fix with --set, or edit a copy (`{copy}`)"));
+        if args.file != super::STANDARD_INPUT {
+            console.note("run it without --task to see the incident and its root cause");
+            console.next(&command::suggested("run", &args.file, &args.all_overrides()));
+        }
     }
     Ok(if mended || args.no_fail { Exit::Pass } else { Exit::CheckFailed })
 }
 
 fn table(Task { of, good, servers }: &Task, scores: &[Score]) -> String {
-    let mut text =
-        format!("Mend {of}: serve {good} of all requests well, with at most {servers} servers on average.\n\n");
-    text.push_str("seed  served well  servers\n");
+    let mut text = format!("Task {of}: at least {good} good requests, with at most {servers} replicas on average.\n\n");
+    text.push_str("seed  good requests  replicas  result\n");
     for score in scores {
         let verdict = match (score.served, score.within_budget) {
-            (true, true) => "ok",
-            (true, false) => "too many servers",
-            (false, true) => "too few served",
-            (false, false) => "too few served, too many servers",
+            (true, true) => "pass",
+            (true, false) => "too many replicas",
+            (false, true) => "too few good requests",
+            (false, false) => "too few good requests, too many replicas",
         };
         text.push_str(&format!(
-            "{:4}  {:9.2} %  {:7.1}  {verdict}\n",
+            "{:4}  {:12.2}%  {:8.1}  {verdict}\n",
             score.seed,
             100.0 * score.good_share,
             score.servers

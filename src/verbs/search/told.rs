@@ -1,4 +1,4 @@
-//! What a search has come to, for people and for programs.
+//! Formats the outcome of a fault search, as text and as JSON.
 
 use std::sync::atomic::AtomicBool;
 
@@ -8,7 +8,7 @@ use search::{CounterexampleTrace, Finding, Goal, Measured, Missed, Outcome, Sche
 use serde_json::{Value, json};
 use sim_core::Time;
 
-/// People are shown so many steps of a request, half from each end.
+/// The most steps of a request that the text shows, half from each end.
 const STEPS_MAX: usize = 50;
 
 /// How a finding comes about, in its own scenario.
@@ -56,9 +56,9 @@ impl Account {
             lines.splice(STEPS_MAX / 2..STEPS_MAX / 2 + more, [format!("  ({more} more in search.json)\n")]);
         }
         let sections: [(String, String); 3] = [
-            ("Why".to_owned(), self.why.iter().map(|sentence| paragraph(sentence, "  ", width)).collect()),
+            ("Analysis".to_owned(), self.why.iter().map(|sentence| paragraph(sentence, "  ", width)).collect()),
             ("Timeline".to_owned(), self.timeline.iter().map(|(at, what)| format!("  {at}  {what}\n")).collect()),
-            (format!("The first request that broke it, {:.3} s into the run", begun.as_secs_f64()), lines.concat()),
+            (format!("First violating request (at {:.3} s)", begun.as_secs_f64()), lines.concat()),
         ];
         sections.iter().filter(|(_, body)| !body.is_empty()).map(|(title, body)| format!("{title}\n{body}\n")).collect()
     }
@@ -80,9 +80,9 @@ impl SearchReport<'_> {
         for Missed { goal, calm, eased } in &self.outcome.missed {
             let then = eased
                 .as_ref()
-                .map(|eased| format!(" So the search is for what makes it twice as bad: {}.", eased.words()));
+                .map(|eased| format!(" Searching instead for faults that make it twice as bad: {}.", eased.words()));
             text += &say(format!(
-                "Missed without any fault: {}, with {}.{}",
+                "Goal violated without faults: {} (measured {}).{}",
                 goal.words(),
                 figure(calm),
                 then.unwrap_or_default()
@@ -99,36 +99,35 @@ impl SearchReport<'_> {
 
     fn untried(&self) -> &'static str {
         match (self.subject.goals.is_empty(), self.outcome.unjudged) {
-            (true, _) => "Nothing is left for faults to break. `gameday advise` tries what would help.",
-            (_, 0) => "No fault was tried: the first two runs are without any. Give it more (--runs, --budget).",
-            _ => "No fault was tried: even without any, too much is under way at once. `gameday run` says where.",
+            (true, _) => "No faults were tested, because every goal is already violated without them.",
+            (_, 0) => "No faults were tested, because the first two runs are baselines. Increase --runs or --budget.",
+            _ => "No faults were tested, because the baseline already exceeds the limit on work in flight.",
         }
     }
 
     fn held(&self, say: &dyn Fn(String) -> String) -> String {
         let Outcome { known, doubtful, unjudged, closest, .. } = self.outcome;
         let goals: Vec<String> = self.subject.goals.iter().map(Goal::words).collect();
-        let verdict = if doubtful + unjudged == 0 { "Held" } else { "Nothing confirmed against" };
+        let verdict = if doubtful + unjudged == 0 { "Goals met" } else { "No confirmed violation" };
         let mut text = say(format!("{verdict}: {}.", goals.join("; ")));
         let counts = [
-            (known, "that broke it before came first."),
+            (known, "from earlier searches ran first."),
             (
                 doubtful,
-                "missed a goal, but narrowly, on one seed only, without faults too, or with no run left to confirm it.",
+                "had an unconfirmed violation: it was marginal, occurred on only one seed or also without faults, or \
+                 no runs were left to confirm it.",
             ),
-            (
-                unjudged,
-                "could not be judged: more was under way at once than a run may hold, or nothing was observed of a goal.",
-            ),
+            (unjudged, "could not be evaluated: the run exceeded the limit on work in flight, or a goal had no data."),
         ];
         for (count, what) in counts.into_iter().filter(|(count, _)| **count > 0) {
             text += &say(format!("{} {what}", counted(*count, "schedule")));
         }
         text + &match closest {
             Some((schedule, goal, measured)) => {
-                say(format!("Closest, with {} for {}:", figure(measured), goal.words())) + &listed(schedule)
+                say(format!("Closest to violating {} (measured {}):", goal.words(), figure(measured)))
+                    + &listed(schedule)
             }
-            None => say("None came close: nothing counted against a goal in any run.".to_owned()),
+            None => say("No run used any of a goal's error budget.".to_owned()),
         }
     }
 
@@ -137,30 +136,31 @@ impl SearchReport<'_> {
         let (subject, Outcome { tried, runs, states, .. }) = (self.subject, self.outcome);
         let scenario = &subject.given.scenario;
         let sizes: Vec<String> =
-            tried.iter().map(|(faults, count)| format!("{count} of {}", counted(*faults as u64, "fault"))).collect();
+            tried.iter().map(|(faults, count)| format!("{count} with {}", counted(*faults as u64, "fault"))).collect();
         let all = counted(tried.values().sum(), "schedule");
         let point =
-            |name: &String| format!("{name} ({})", counted(scenario.services[name].replica_count().into(), "pod"));
+            |name: &String| format!("{name} ({})", counted(scenario.services[name].replica_count().into(), "replica"));
         let points: Vec<String> = subject.single_points().iter().map(point).collect();
         let remarks = [
-            Some(format!("Tried {all}: {}. {runs} runs in all, {states} abstract states.", sizes.join(", "))),
+            Some(format!("Tested {all} ({}) in {runs} runs, covering {states} abstract states.", sizes.join(", "))),
             (self.outcome.finding.is_some() && subject.goals.len() > 1)
-                .then(|| "It ends with its first finding: the other goals are undecided.".to_owned()),
+                .then(|| "The search stops at its first finding, so the other goals are undecided.".to_owned()),
             (!points.is_empty()).then(|| {
                 format!(
-                    "Single points of failure: {}. Nothing stands in for these, so none was taken away as a whole.",
+                    "Single points of failure: {}. They have no fallback, so no schedule took one down completely.",
                     points.join(", ")
                 )
             }),
             (!scenario.faults.is_empty()).then(|| match subject.keeps_faults {
                 true => {
-                    "The file's own faults struck in every run, those \"without\" too: other parts of it wait for them."
+                    "The scenario's own faults were injected in every run, including baselines, because other parts \
+                     of the scenario depend on them."
                         .to_owned()
                 }
-                false => "The file's own faults were left out.".to_owned(),
+                false => "The scenario's own faults were not injected.".to_owned(),
             }),
             (subject.duration > scenario.duration)
-                .then(|| format!("Runs lasted {}, to leave time to recover.", subject.duration)),
+                .then(|| format!("Runs were extended to {} to allow time for recovery.", subject.duration)),
         ];
         remarks.into_iter().flatten().collect()
     }
@@ -207,23 +207,26 @@ impl SearchReport<'_> {
 }
 
 fn broken(finding: &Finding, say: &dyn Fn(String) -> String) -> String {
-    let [with, without] = [&finding.with, &finding.without].map(|[one, other]| {
-        let first = figure(one);
-        let unit = Some(format!(" {}", one.unit)).filter(|unit| figure(other).ends_with(unit)).unwrap_or_default();
-        format!("{} and {}", first.strip_suffix(&unit).unwrap_or(&first), figure(other))
-    });
-    let mut text =
-        say(format!("Broken{}: {}, by", if finding.is_known { " as before" } else { "" }, finding.goal.words()));
+    let [with, without] =
+        [&finding.with, &finding.without].map(|[one, other]| format!("{} and {}", figure(one), figure(other)));
+    let mut text = say(format!(
+        "Goal violated{}: {}. Faults:",
+        if finding.is_known { " again" } else { "" },
+        finding.goal.words()
+    ));
     text += &listed(&finding.schedule);
-    text += &say(format!("On two seeds {with}; the same customers without faults {without}."));
+    text += &say(format!("Measured on two seeds: {with} with these faults, {without} without them."));
     if finding.unshrunk != finding.schedule {
-        text += &format!("Shrunk from\n{}", listed(&finding.unshrunk));
+        text += &format!("Shrunk from:\n{}", listed(&finding.unshrunk));
     }
     if !finding.is_minimal {
-        text += &say("Shrinking was cut short; the next search goes on from here.".to_owned());
+        text += &say("Shrinking did not finish. The next search resumes it.".to_owned());
     }
     if !finding.reduced.is_empty() {
-        text += &say(format!("Its file is smaller ({}); the figures below are of that.", finding.reduced.join(", ")));
+        text += &say(format!(
+            "The results below are for the saved scenario, which was reduced ({}).",
+            finding.reduced.join(", ")
+        ));
     }
     text
 }

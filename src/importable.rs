@@ -1,0 +1,74 @@
+//! Recognises the inputs of `gameday import` when they are passed to a subcommand that expects a scenario.
+//!
+//! A file is examined only after it has failed to load, so a valid scenario can have any name.
+
+use std::fs::File;
+use std::io::Read;
+use std::path::Path;
+
+use measured::Recordings;
+use scenarios::text::{Code, Diagnostic, Diagnostics};
+
+use crate::command::quoted_path;
+use crate::verbs::import::{SNIFFED_BYTES, collect};
+
+/// Rewrites the errors about importable files so that they suggest `gameday import`. Codes and locations are kept.
+pub(crate) fn with_hints(mut diagnostics: Diagnostics) -> Diagnostics {
+    // A data file that a scenario refers to is not expected to be a scenario.
+    for diagnostic in diagnostics.0.iter_mut().filter(|one| one.code != Code::TraceFile && !one.code.is_warning()) {
+        if let Some(hint) = hint(&diagnostic.file) {
+            (diagnostic.message, diagnostic.help) = (hint.message, hint.help);
+        }
+    }
+    diagnostics
+}
+
+/// An error that suggests `gameday import`, if `file` is a file or folder that it reads.
+pub(crate) fn hint(file: &str) -> Option<Diagnostic> {
+    let path = Path::new(file);
+    let kind = if path.is_dir() { folder_kind(path) } else { file_kind(path) }?;
+    let mut out = path.file_stem().unwrap_or("imported".as_ref()).to_owned();
+    out.push(".ron");
+    let import = format!("gameday import {} --out {}", quoted_path(path), quoted_path(Path::new(&out)));
+    let error = Diagnostic::new(Code::Io, file, format!("{file} looks like {kind}, not a scenario"));
+    Some(error.help(format!("convert it to a scenario first: {import}")))
+}
+
+fn folder_kind(path: &Path) -> Option<&'static str> {
+    let has_scenario = |entry: std::fs::DirEntry| is_ron(&entry.path());
+    if path.read_dir().ok()?.flatten().any(has_scenario) {
+        return None;
+    }
+    let mut files = Vec::new();
+    collect(path, &mut files).ok()?;
+    (!files.is_empty()).then_some("a folder of configuration files")
+}
+
+fn is_ron(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == "ron")
+}
+
+fn file_kind(path: &Path) -> Option<&'static str> {
+    // Opening a pipe a second time could block.
+    if !path.is_file() || is_ron(path) {
+        return None;
+    }
+    let mut start = Vec::new();
+    File::open(path).ok()?.take(SNIFFED_BYTES).read_to_end(&mut start).ok()?;
+    let text = String::from_utf8_lossy(&start);
+    let has_line = |starts: &[&str]| text.lines().any(|line| starts.iter().any(|start| line.starts_with(start)));
+    let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
+    if has_line(&["Scenario(", "Study(", "("]) {
+        None
+    } else if has_line(&["apiVersion:"]) || text.contains("\"apiVersion\"") {
+        Some("a Kubernetes manifest")
+    } else if has_line(&["services:"]) {
+        Some("a Compose file")
+    } else if extension == "yaml" || extension == "yml" {
+        Some("a YAML file")
+    } else if extension == "conf" || has_line(&["http {", "server {", "upstream "]) {
+        Some("an nginx configuration")
+    } else {
+        Recordings::is_one(&path.to_string_lossy(), &start).then_some("an access log, trace or metrics file")
+    }
+}
