@@ -1,4 +1,4 @@
-# The same shop on one machine, behind nginx; see nginx.conf beside it.
+# The sample shop on a single host, behind nginx (see nginx.conf in this folder).
 services:
   edge:
     image: nginx:1.29

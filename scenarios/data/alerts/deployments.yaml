@@ -1,4 +1,4 @@
-# What goes wrong when something new is delivered: a release that goes back, and releases that take too long.
+# Deployment alerts: a release was rolled back, or releases are taking too long.
 groups:
   - name: deployments
     rules:

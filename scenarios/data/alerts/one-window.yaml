@@ -1,4 +1,4 @@
-# An hour in which more failed than the objective allows: slow to begin, and slow to end.
+# A single-window SLO alert: the error ratio over one hour exceeds the objective. Slow to fire and slow to resolve.
 groups:
   - name: one window
     rules:

@@ -1,4 +1,4 @@
-# What most teams begin with: how much fails, how long it takes, who is down.
+# Common starter alerts: error ratio, latency and instances that are down.
 groups:
   - name: ratios
     rules:

@@ -1,5 +1,5 @@
-# Alertmanager's file for people who want to sleep: pages wake them, tickets wait for the morning, and while customers
-# suffer nobody hears of single servers.
+# An Alertmanager configuration that pages on symptoms only. Pages go to on-call and the rest become tickets. While a
+# page is firing, tickets for the same job (such as single instances that are down) are inhibited.
 route:
   receiver: tickets
   group_by: [alertname, job]

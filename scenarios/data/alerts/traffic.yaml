@@ -1,4 +1,4 @@
-# What ratios do not see: that nobody comes.
+# An alert on missing traffic, which error ratios cannot detect.
 groups:
   - name: traffic
     rules:

@@ -1,4 +1,4 @@
-# A small shop, as somebody might run it: the page, the stock behind it, and the stock's database.
+# A small sample shop: a frontend, its stock service and the stock database (see stock.yaml).
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -48,7 +48,7 @@ spec:
             pathType: Prefix
             backend: { service: { name: shop, port: { number: 80 } } }
 ---
-# Copied from the stock's and not finished: it scales the stock, not the shop.
+# A deliberate copy-and-paste mistake: this autoscaler targets the stock Deployment, not the shop.
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
 metadata:
