@@ -1,10 +1,12 @@
-//! One self-contained page: what happened in words, the figures, the charts, the scenario, and how
-//! to get the same again.
+//! Renders the results of a run or a study as one self-contained HTML page: summary, metrics, charts, scenario, and the
+//! command that reproduces them.
 //!
-//! The page loads nothing and runs nothing but its own script, which its content security policy knows by a hash, so
-//! it can be mailed around and opened anywhere. Charts are inline SVG, which lets the page recolour them for dark
-//! screens and swap in smaller ones on phones. It is whole without the script, which puts charts that one can explore
-//! in the place of those over time: `chart.js` draws them, `explore.js` joins them to the page.
+//! The page loads no external resources, and its content security policy allows only its own script, by hash. It can
+//! therefore be shared as a single file and opened anywhere. Charts are inline SVG, so that the page can recolour them
+//! in dark mode and show smaller versions on phones.
+//!
+//! The page is complete without JavaScript. The script replaces the time series charts with interactive ones:
+//! `chart.js` draws them, and `explore.js` gives them a shared cursor, zoom and filters.
 
 mod causes;
 mod checks;
@@ -24,13 +26,13 @@ use sim_core::results::Results;
 use crate::figures::{self, LOADS, PERCENTILES, Row};
 use crate::plot::plots_for_page;
 use crate::story::{margins, story};
-use crate::words;
+use crate::{placeholder, words};
 
 pub use study::study;
 
-/// For other pages with charts over time: the script that draws them, and their style.
+/// The script and style sheet that draw interactive time series charts, for use in other pages.
 pub const CHARTS: (&str, &str) = (include_str!("html/chart.js"), include_str!("html/explore.css"));
-/// The typeface of all pages, regular and semi-bold, as TrueType.
+/// The regular and semi-bold TrueType fonts of all pages.
 pub const FONTS: [&[u8]; 2] = [crate::plot::style::REGULAR, crate::plot::style::SEMI_BOLD];
 use table::{Column, table};
 
@@ -40,13 +42,15 @@ const SCENARIO_MAX: usize = 60_000;
 const FIGURES_MAX: usize = 400;
 /// Sentences between the headline and the first chart, which belongs on the first screen.
 const SENTENCES_ABOVE: usize = 1;
-/// Subjects of a kind that the table of key figures shows, the busiest.
+/// The maximum number of rows in a table of key metrics.
 const SUBJECTS_MAX: usize = 40;
+/// An upper limit on the number of batches from which the confidence interval of a single run is computed.
+const BATCHES_MAX: f64 = 32.0;
 
-/// The report as an HTML document, below 2 MB.
+/// Renders the report of a run as an HTML document of less than 2 MB.
 ///
-/// `written` is the scenario as its author wrote it, `resolved` the same with all defaults, `command` the shell command
-/// that repeats the run. Everything is escaped.
+/// `written` is the scenario's source text, `resolved` is the scenario with all defaults filled in, and `command` is
+/// the shell command that reproduces the run. All text is escaped.
 pub fn report(results: &Results, written: &str, resolved: &str, command: &str) -> String {
     let mut page = String::new();
     frame::begin(&mut page, &results.scenario);
@@ -66,12 +70,12 @@ pub fn report(results: &Results, written: &str, resolved: &str, command: &str) -
     let charts = page.len();
     health::section(&mut page, results);
     cluster::section(&mut page, results);
-    frame::again(&mut page, command, &facts(results));
-    let rest = "\n… cut here; scenario.ron has all of it";
-    frame::file(&mut page, "The scenario", written, SCENARIO_MAX, "\n… cut here");
+    frame::again(&mut page, "Reproduce this run", command, &facts(results));
+    let rest = "\n… truncated; see scenario.ron for the full text";
+    frame::file(&mut page, "Scenario", written, SCENARIO_MAX, "\n… truncated");
     if !resolved.is_empty() {
-        page.push_str("<details>\n<summary>With all defaults</summary>\n");
-        frame::text(&mut page, "the scenario with all defaults", resolved, SCENARIO_MAX, rest);
+        page.push_str("<details>\n<summary>Scenario with defaults filled in</summary>\n");
+        frame::text(&mut page, "Scenario with defaults filled in", resolved, SCENARIO_MAX, rest);
         page.push_str("</details>\n");
     }
     all_figures(&mut page, results);
@@ -84,7 +88,7 @@ pub fn report(results: &Results, written: &str, resolved: &str, command: &str) -
 /// `text` with numbers and their units kept on one line.
 fn unbroken(text: &str) -> String {
     let mut text = text.replace(" ± ", "\u{a0}±\u{a0}");
-    for unit in ["%", "ns", "µs", "ms", "s", "min", "h"] {
+    for unit in ["req/s", "ns", "µs", "ms", "s", "min", "h"] {
         for end in [" ", ",", ":", "."] {
             text = text.replace(&format!(" {unit}{end}"), &format!("\u{a0}{unit}{end}"));
         }
@@ -92,12 +96,12 @@ fn unbroken(text: &str) -> String {
     text
 }
 
-/// A table a kind of subject, the run itself first.
+/// Writes one table per kind of subject, starting with the whole run.
 fn key_figures(page: &mut String, results: &Results) {
-    page.push_str("<section aria-labelledby=\"figures\">\n<h2 id=\"figures\">Key figures</h2>\n");
+    page.push_str("<section aria-labelledby=\"figures\">\n<h2 id=\"figures\">Key metrics</h2>\n");
     let run = figures::rows(results, "run");
     if !run.is_empty() {
-        subjects(page, "The whole run", "", &run);
+        subjects(page, "All requests", "", &run);
     }
     for kind in figures::kinds(results) {
         let mut rows = figures::rows(results, kind);
@@ -109,11 +113,16 @@ fn key_figures(page: &mut String, results: &Results) {
         if all > SUBJECTS_MAX {
             let traffic = |row: &Row<'_>| figures::traffic(results, kind, row.subject);
             rows.order_by(|a, b| traffic(b).total_cmp(&traffic(a)));
-            rows.truncate(SUBJECTS_MAX);
         }
-        let caption = match all > SUBJECTS_MAX {
-            true => format!("By {kind}: the {SUBJECTS_MAX} busiest of {all}"),
-            false => format!("By {kind}"),
+        // The sort is stable, so rows without errors keep their order.
+        rows.order_by(|a, b| error_rate(b).total_cmp(&error_rate(a)));
+        rows.truncate(SUBJECTS_MAX);
+        let has_errors = rows.first().is_some_and(|row| error_rate(row) > 0.0);
+        let caption = match (all > SUBJECTS_MAX, has_errors && all > 1) {
+            (true, true) => format!("By {kind}: {SUBJECTS_MAX} of {all}, highest error rate first, then busiest"),
+            (true, false) => format!("By {kind}: the {SUBJECTS_MAX} busiest of {all}"),
+            (false, true) => format!("By {kind}, highest error rate first"),
+            (false, false) => format!("By {kind}"),
         };
         subjects(page, &caption, kind, &rows);
     }
@@ -121,7 +130,7 @@ fn key_figures(page: &mut String, results: &Results) {
         let (names, told): (Vec<_>, Vec<_>) = figures::told(results, kind).into_iter().take(SUBJECTS_MAX).unzip();
         if !names.is_empty() {
             let names = Column::names(kind, names.into_iter().map(str::to_owned).collect());
-            let told = Column::words("figures", told.iter().map(|figures| figures.join(", ")).collect());
+            let told = Column::words("metrics", told.iter().map(|figures| figures.join(", ")).collect());
             table(page, &format!("By {kind}"), &[names, told]);
         }
     }
@@ -131,24 +140,29 @@ fn key_figures(page: &mut String, results: &Results) {
     page.push_str("</section>\n");
 }
 
-/// A row a subject, with the columns that any of them can fill.
+/// The percentage of a subject's completed requests that failed; 0 if none completed.
+fn error_rate(row: &Row<'_>) -> f64 {
+    row.ok.filter(|ok| ok.is_finite()).map_or(0.0, |ok| 100.0 - ok)
+}
+
+/// Writes a table with one row per subject. Columns that are empty in every row are omitted.
 fn subjects(page: &mut String, caption: &str, kind: &str, rows: &[Row<'_>]) {
     let figure = |figure: Option<&MetricValue>| figure.map_or(words::NOTHING.to_owned(), shown);
     let column =
         |heading: &str, cell: &dyn Fn(&Row<'_>) -> String| Column::numbers(heading, rows.iter().map(cell).collect());
-    let ok = |row: &Row<'_>| row.ok.map_or(words::NOTHING.to_owned(), |ok| format!("{} %", words::percentage(ok)));
-    let mut columns = vec![column("requests", &|row| figure_count(row.requests)), column("ok", &ok)];
+    let ok = |row: &Row<'_>| row.ok.map_or(words::NOTHING.to_owned(), words::percent);
+    let mut columns = vec![column("requests", &|row| figure_count(row.requests)), column("success rate", &ok)];
     columns.push(column("degraded", &|row| figure(row.degraded)));
-    columns.push(column("right", &|row| figure(row.accuracy)));
+    columns.push(column("accuracy", &|row| figure(row.accuracy)));
     columns.push(column("invalid", &|row| figure_count(row.invalid)));
-    // All of them would make the table wider than the page; they are below, in "All figures".
+    // All of them would make the table wider than the page; they are below, in "All metrics".
     for (at, (_, heading)) in PERCENTILES.iter().enumerate().step_by(2) {
         columns.push(column(heading, &|row| figure(row.percentiles[at])));
     }
     for (at, (_, heading)) in LOADS.iter().enumerate() {
         columns.push(column(heading, &|row| figure(row.loads[at])));
     }
-    columns.push(Column::words("failed", rows.iter().map(failures).collect()));
+    columns.push(Column::words("errors", rows.iter().map(failures).collect()));
     columns.retain(Column::tells);
     if columns.is_empty() {
         return;
@@ -183,39 +197,56 @@ fn facts(results: &Results) -> [(&'static str, String); 6] {
         ("replications", words::count(f64::from(results.replications))),
         ("digest", format!("{:016x}", results.digest)),
         ("events", words::count(results.events as f64)),
-        ("simulated", words::length(results.simulated_seconds)),
+        ("simulated time", words::length(results.simulated_seconds)),
         ("warm-up", if results.warm_up_seconds > 0.0 { warm_up } else { "none".to_owned() }),
     ]
 }
 
 /// Every metric with both ends of its interval, folded away.
 fn all_figures(page: &mut String, results: &Results) {
-    page.push_str("<section aria-labelledby=\"all\">\n<h2 id=\"all\">All figures</h2>\n<details>\n<summary>");
-    let _ = write!(page, "{} figures with their 95 % confidence intervals", results.figures.len());
+    page.push_str("<section aria-labelledby=\"all\">\n<h2 id=\"all\">All metrics</h2>\n<details>\n<summary>");
+    let _ = write!(page, "{} metrics with 95% confidence intervals", results.figures.len());
     page.push_str(
         "</summary>\n<div class=\"scroll\" role=\"region\" aria-labelledby=\"all\" tabindex=\"0\">\n<table>\n<thead><tr>\
-         <th scope=\"col\" class=\"name\">subject</th><th scope=\"col\" class=\"name\">figure</th>\
-         <th scope=\"col\">value</th><th scope=\"col\">from</th><th scope=\"col\">to</th></tr></thead>\n<tbody>\n",
+         <th scope=\"col\" class=\"name\">subject</th><th scope=\"col\" class=\"name\">metric</th>\
+         <th scope=\"col\">value</th><th scope=\"col\">lower bound</th>\
+         <th scope=\"col\">upper bound</th></tr></thead>\n<tbody>\n",
     );
     for figure in results.figures.iter().take(FIGURES_MAX) {
-        let end =
-            |end: Option<f64>| end.map_or(words::NOTHING.to_owned(), |end| words::quantity(end, &figure.metric.unit));
+        let [value, low, high] = value_and_bounds(figure, results.replications);
         let subject = if figure.metric.subject.is_empty() { &figure.metric.kind } else { &figure.metric.subject };
         let _ = writeln!(
             page,
             "<tr><th scope=\"row\" class=\"name\">{}</th><td class=\"name\">{}</td><td>{}</td><td>{}</td><td>{}</td></tr>",
             escape(subject),
             escape(&figure.metric.name),
-            escape(&words::quantity(figure.value, &figure.metric.unit)),
-            escape(&end(figure.low)),
-            escape(&end(figure.high)),
+            escape(&value),
+            escape(&low),
+            escape(&high),
         );
     }
     page.push_str("</tbody>\n</table>\n</div>\n");
     if results.figures.len() > FIGURES_MAX {
-        page.push_str("<p>Cut here; summary.csv has all of them.</p>\n");
+        page.push_str("<p>This table is truncated. See summary.csv for all metrics.</p>\n");
     }
     page.push_str("</details>\n</section>\n");
+}
+
+/// A metric's value and the bounds of its confidence interval. None of them shows a [placeholder].
+fn value_and_bounds(figure: &MetricValue, replications: u32) -> [String; 3] {
+    let (name, unit) = (&figure.metric.name, &figure.metric.unit);
+    let includes_placeholder = placeholder::is_in_mean(name, figure.value, figure.high, replications);
+    let replacement = placeholder::text(name).filter(|_| includes_placeholder);
+    // A single run's interval comes from batches, and one batch can hold the placeholder when the whole run does not.
+    // One placeholder among n batches makes the half-width at least 1/n of the placeholder.
+    let is_inflated =
+        figure.high.is_some_and(|high| placeholder::is_placeholder(name, (high - figure.value) * BATCHES_MAX));
+    let bound = |bound: Option<f64>| match bound.filter(|_| !includes_placeholder && !is_inflated) {
+        Some(bound) => words::quantity(bound, unit),
+        None => words::NOTHING.to_owned(),
+    };
+    let value = replacement.map_or_else(|| words::quantity(figure.value, unit), str::to_owned);
+    [value, bound(figure.low), bound(figure.high)]
 }
 
 /// `text` as HTML, in content and in quoted attributes.
@@ -238,6 +269,8 @@ fn escape(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use sim_core::metric;
+
     use super::*;
     use crate::sample;
 
@@ -322,6 +355,36 @@ mod tests {
         time | what | cause | action | success | took
         These are the first 50; healing.csv has all of them.
         ");
+    }
+
+    #[test]
+    fn failing_services_come_first_even_if_they_are_the_least_busy() {
+        for (services, caption) in
+            [(4, "By service, highest error rate first"), (60, "By service: 40 of 60, highest error rate first")]
+        {
+            let service = |at: u32| {
+                let ok = [90.0, 99.0].get((services - 1 - at) as usize).copied().unwrap_or(100.0);
+                let value = |name, unit, value| MetricValue::new("service", &format!("s{at}"), name, unit, value);
+                [value(metric::REQUESTS, "requests", f64::from(1_000 - at)), value(metric::OK_SHARE, "%", ok)]
+            };
+            let results = Results { figures: (0..services).flat_map(service).collect(), ..sample::quiet() };
+            let mut page = String::new();
+            key_figures(&mut page, &results);
+            let place = |at: u32| page.find(&format!(">s{at}<")).unwrap_or_else(|| panic!("s{at} in {page}"));
+            assert!([services - 1, services - 2, 0, 1].map(place).is_sorted(), "{page}");
+            assert!(page.contains(caption), "{page}");
+        }
+    }
+
+    #[test]
+    fn a_placeholder_is_shown_neither_as_a_value_nor_as_a_bound() {
+        let shown = |value, high| {
+            let figure = MetricValue::new("run", "", metric::LATENCY_ALL_P99, "ms", value);
+            value_and_bounds(&MetricValue { low: Some(100.0), high: Some(high), ..figure }, 1).join(" | ")
+        };
+        assert_eq!(shown(3_600_000.0, 3_600_000.0), "n/a (over 1% failed) | – | –");
+        assert_eq!(shown(120.0, 380_000.0), "120 ms | – | –");
+        assert_eq!(shown(120.0, 140.0), "120 ms | 100 ms | 140 ms");
     }
 
     #[test]

@@ -1,9 +1,11 @@
-//! Reports in a real browser: Debian's chromium, headless.
+//! Tests the HTML reports in Debian's headless Chromium.
 //!
-//! Pages are opened as they are, on a phone and on a desk, in both colour schemes, with and without their script:
-//! nothing may be said on the console (a violation of their policy would be), fetched, scrolled sideways, too pale to
-//! read, without a name, or out of reach of the keyboard. Then they are explored by mouse, keys and finger, and what
-//! they show is held against the CSV files. Where chromedriver is missing the tests say so.
+//! Each page is opened at phone and desktop sizes, in both colour schemes, with and without its script. It must log
+//! nothing to the console (which catches content security policy violations), fetch nothing and not scroll
+//! horizontally. Text must have enough contrast, images must have names, and controls must be reachable by keyboard.
+//! The charts are then operated by mouse, keyboard and touch, and their values are compared with the CSV files.
+//!
+//! If chromedriver is not installed, the tests say so.
 
 mod play;
 
@@ -195,7 +197,7 @@ fn by_mouse(browser: &Browser, scratch: &Scratch) {
     browser.drag(Mouse, &[at(browser, 14.0), at(browser, 8.0)]);
     assert_eq!(range(browser), (8.0, 14.0));
     assert_ne!(levels(), with_the_fault, "axes fit what is in view");
-    browser.click(Mouse, "[title=Later]");
+    browser.click(Mouse, "[title='Pan right']");
     assert_eq!(range(browser), (11.0, 17.0));
     browser.drag(Mouse, &[at(browser, 12.0)]);
     browser.hover((0, 0));
@@ -219,7 +221,7 @@ fn by_switches(browser: &Browser, _: &Scratch) {
     browser.click(Mouse, "[aria-label=replications] .all");
     browser.click(Mouse, "[aria-label=replications] [value='3']");
     assert_eq!(curves("replications"), 1);
-    assert_eq!(browser.texts(".opener"), ["Show: 5 off"]);
+    assert_eq!(browser.texts(".opener"), ["Series: 5 hidden"]);
     assert_eq!(list(&probed(browser), "pale"), [Value::Null; 0]);
     browser.hover((0, 0));
 }

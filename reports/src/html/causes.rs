@@ -1,4 +1,4 @@
-//! What the requests met first that failed or came late.
+//! The Causes section: failed and slow requests, grouped by the first cause that affected them.
 
 use sim_core::results::Results;
 
@@ -19,18 +19,18 @@ pub(super) fn section(page: &mut String, results: &Results) {
         text(at).into_iter().map(|cell| cell.parse().map_or(cell, shown)).collect()
     };
     let columns = [
-        Column::names("met first", text(0)),
-        Column::text("at", text(1)),
-        Column::text("called by", text(2)),
-        Column::text("for", text(3)),
+        Column::names("first cause", text(0).iter().map(|cause| words::cause(cause).to_owned()).collect()),
+        Column::text("location", text(1)),
+        Column::text("caller", text(2)),
+        Column::text("workload", text(3)),
         Column::numbers("failed", number(4, words::count)),
-        Column::numbers("late", number(5, words::count)),
-        Column::numbers("from", number(6, words::clock)),
-        Column::numbers("to", number(7, words::clock)),
+        Column::numbers("slow", number(5, words::count)),
+        Column::numbers("start", number(6, words::clock)),
+        Column::numbers("end", number(7, words::clock)),
     ];
     let whose = if results.replications > 1 { " in the first replication" } else { "" };
-    let more = if all.len() > CAUSES_MAX { "; causes.csv has the rarer causes too" } else { "" };
+    let more = if all.len() > CAUSES_MAX { "; see causes.csv for less frequent causes" } else { "" };
     page.push_str("<section aria-labelledby=\"causes\">\n<h2 id=\"causes\">Causes</h2>\n");
-    table(page, &format!("Requests that failed or came late{whose}{more}"), &columns);
+    table(page, &format!("Failed or slow requests{whose}, by first cause{more}"), &columns);
     page.push_str("</section>\n");
 }

@@ -41,9 +41,10 @@ const COMPACT = new Intl.NumberFormat('en-US', { notation: 'compact', maximumSig
 function quantity(value, unit) {
   if (value === null) return NOTHING;
   if (unit === 'ms' && value >= 999.5) return quantity(value / 1000, 's');
-  if (unit === '%' && value > 99.9 && value < 100) return `${value} %`;
+  if (unit === '%' && value > 99.9 && value < 100) return `${value}%`;
   const number = Number.isInteger(value) || Math.abs(value) >= 99.95 ? PLAIN.format(Math.round(value)) : THREE_DIGITS.format(value);
   if (unit === '1/s') return `${number}/s`;
+  if (unit === '%') return `${number}%`;
   // What is counted ("replicas") stands above the panel.
   return unit && unit.length <= 3 ? `${number} ${unit}` : number;
 }
@@ -200,7 +201,7 @@ class Lines extends Panel {
     // Cut off at the sides, with room above and below for ticks and broad lines.
     const clipped = (parts) => svg('svg', { y: -8, width: view.width, height: height + 16 }, svg('g', { transform: 'translate(0 8)' }, ...parts));
     const curves = shown.flatMap((one) => strokes(one, samplesIn(one, view)).flatMap((stroke) => this.curve(one, stroke)));
-    const silences = this.silences(shown).map((x) => svg('text', { x, y: height / 2, 'text-anchor': 'middle' }, 'no answers'));
+    const silences = this.silences(shown).map((x) => svg('text', { x, y: height / 2, 'text-anchor': 'middle' }, 'no successes'));
     return [clipped(view.marks.map(mark)), ...ticks.flatMap(level), clipped(curves), ...silences, ...shown.map((one) => one.dot)];
   }
 
@@ -223,7 +224,7 @@ class Lines extends Panel {
     const { times } = shown[0];
     const values = times.map((time) => shown.every((one) => one.values[sampleAt(one, time)] === null) || null);
     const ends = strokes({ values }, samplesIn(shown[0], this.view)).map((gap) => [gap[0], gap.at(-1)].map((at) => this.view.x(times[at])));
-    return ends.filter(([left, right]) => right - left > 11 * LETTER).map(([left, right]) => (left + right) / 2);
+    return ends.filter(([left, right]) => right - left > 13 * LETTER).map(([left, right]) => (left + right) / 2);
   }
 
   point(time) {
@@ -297,9 +298,9 @@ class Chart {
     this.names = svg('svg', { class: 'names', 'aria-hidden': true });
     this.ticks = svg('svg', { 'aria-hidden': true });
     this.flag = html('span', { class: 'flag' });
-    this.axis = html('div', { class: 'axis', role: 'slider', tabindex: 0, 'aria-label': `Time in: ${data.title}` }, this.ticks, this.flag);
-    this.off = html('p', { class: 'subtitle', hidden: '' }, 'All that this chart shows is switched off.');
-    const thinned = this.series.some((one) => one.thinned) ? ' · thinned to peaks and dips: ~ is a value from nearby' : '';
+    this.axis = html('div', { class: 'axis', role: 'slider', tabindex: 0, 'aria-label': `Time cursor: ${data.title}` }, this.ticks, this.flag);
+    this.off = html('p', { class: 'subtitle', hidden: '' }, 'All series in this chart are hidden.');
+    const thinned = this.series.some((one) => one.thinned) ? ' · downsampled, keeping minima and maxima; ~ marks a value from a nearby sample' : '';
     this.element = html('div', { class: 'chart', 'data-shape': data.panels[0]?.shape, role: 'group', 'data-panels': this.panels.length },
       html('p', { class: 'title' }, data.title), html('p', { class: 'subtitle' }, data.subtitle + thinned), this.off,
       ...this.panels.map((panel) => panel.element), this.axis, ...data.panels.flatMap(colorKey));

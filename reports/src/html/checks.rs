@@ -1,4 +1,4 @@
-//! What was expected and what became of it, right below the headline.
+//! The Checks section: each `expect` entry with its result and observed value.
 
 use sim_core::results::{Check, Results};
 
@@ -13,14 +13,14 @@ pub(super) fn section(page: &mut String, results: &Results) {
     page.push_str("<section aria-labelledby=\"checks\">\n<h2 id=\"checks\">Checks</h2>\n");
     let cells = |of: &dyn Fn(&Check) -> String| results.checks.iter().map(of).collect::<Vec<_>>();
     let mut columns = vec![
-        Column::names("expectation", cells(&|check| check.figure.clone())),
+        Column::names("check", cells(&checks::name)),
         // Second, so that it is on the screen of a phone.
-        Column::verdicts("verdict", cells(&|check| check.verdict.label().to_owned())),
-        Column::text("expected", cells(&|check| check.demand.clone())),
-        Column::text("during", cells(&|check| check.during.clone())),
-        Column::numbers("found", cells(&|check| checks::found(check, true))),
+        Column::verdicts("result", cells(&|check| check.verdict.label().to_owned())),
+        Column::text("expected", cells(&|check| checks::target(check).to_owned())),
+        Column::text("time window", cells(&|check| check.during.clone())),
+        Column::numbers("observed", cells(&|check| checks::observed(results, check, true))),
         Column::words(
-            "because",
+            "reason",
             cells(&|check| match check.reason.is_empty() {
                 true => words::NOTHING.to_owned(),
                 false => check.reason.clone(),
@@ -28,6 +28,6 @@ pub(super) fn section(page: &mut String, results: &Results) {
         ),
     ];
     columns.retain(Column::tells);
-    table(page, "What was expected, and what was found", &columns);
+    table(page, "Expected and observed values", &columns);
     page.push_str("</section>\n");
 }

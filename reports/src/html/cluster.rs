@@ -1,4 +1,4 @@
-//! The section about the cluster: what it was, how services were scaled, what was healed, the logs.
+//! The Cluster section: node and pod totals, releases, scaling, self-healing, and the event logs.
 
 use std::fmt::Write as _;
 
@@ -8,6 +8,7 @@ use sim_core::results::Results;
 use super::table::{Column, table, titled};
 use super::{escape, unbroken};
 use crate::cluster::{self, FLEET, Fleet, Healed};
+use crate::plot::display;
 use crate::release::{self, Release};
 use crate::words;
 
@@ -23,7 +24,7 @@ pub(super) fn section(page: &mut String, results: &Results) {
     if facts.is_empty() && fleets.is_empty() && logs.is_empty() {
         return;
     }
-    page.push_str("<section aria-labelledby=\"cluster\">\n<h2 id=\"cluster\">The cluster</h2>\n");
+    page.push_str("<section aria-labelledby=\"cluster\">\n<h2 id=\"cluster\">Cluster</h2>\n");
     if !facts.is_empty() {
         page.push_str("<dl class=\"facts\">\n");
         for (name, fact) in facts {
@@ -56,7 +57,7 @@ fn released(page: &mut String, releases: &[Release<'_>]) {
         columns.push(Column::numbers(heading, column(&|one| one.figure(at))));
     }
     columns.retain(Column::tells);
-    table(page, "Releases: how they ended, and whom they harmed", &columns);
+    table(page, "Release outcomes and impact", &columns);
 }
 
 fn replicas(page: &mut String, fleets: &[Fleet<'_>]) {
@@ -66,7 +67,7 @@ fn replicas(page: &mut String, fleets: &[Fleet<'_>]) {
         columns.push(Column::numbers(heading, fleets.iter().map(|fleet| figure(fleet.figures[at])).collect()));
     }
     columns.retain(Column::tells);
-    table(page, "Replicas of services that were scaled or changed", &columns);
+    table(page, "Replica counts of services that were scaled or changed", &columns);
 }
 
 fn healings(page: &mut String, healed: &[Healed]) {
@@ -76,10 +77,10 @@ fn healings(page: &mut String, healed: &[Healed]) {
         Column::text("action", column(&|one| cluster::spaced(&one.action))),
         Column::numbers("succeeded", column(&|one| words::count(one.succeeded))),
         Column::numbers("failed", column(&|one| words::count(one.failed))),
-        Column::numbers("under way at the end", column(&|one| words::count(one.unfinished))),
-        Column::numbers("mean time to heal", column(&|one| words::lasting(one.took_s))),
+        Column::numbers("in progress at end", column(&|one| words::count(one.unfinished))),
+        Column::numbers("mean time to recover", column(&|one| words::lasting(one.took_s))),
     ];
-    table(page, "Healing, by cause and action", &columns);
+    table(page, "Self-healing, by cause and action", &columns);
 }
 
 /// A log of the results as a table.
@@ -102,6 +103,10 @@ enum Cell {
     Number,
     /// The share of requests that were served well, in percent, beside that in another column: before.
     Served(&'static str),
+    /// The kind of a journal entry.
+    Event,
+    /// The details of a journal entry, whose kind is in the named column.
+    Details(&'static str),
     Label,
     Name,
 }
@@ -109,86 +114,87 @@ enum Cell {
 const LOGS: [Log; 8] = [
     Log {
         name: "unplaced",
-        title: "Pods that no node takes, at the end",
+        title: "Unschedulable pods at the end of the run",
         note: "",
         columns: &[
             ("deployment", "deployment", Cell::Name),
             ("pods", "pods", Cell::Number),
-            ("why", "why", Cell::Label),
+            ("why", "reason", Cell::Label),
         ],
     },
     Log {
         name: "releases",
-        title: "Releases",
+        title: "Release events",
         note: "",
         columns: &[
             ("t_s", "time", Cell::Instant),
             ("service", "service", Cell::Name),
             ("release", "version", Cell::Name),
             ("phase", "phase", Cell::Label),
-            ("share_pct", "share (%)", Cell::Number),
-            ("old_errors_pct", "errors, old (%)", Cell::Name),
-            ("new_errors_pct", "errors, new (%)", Cell::Name),
+            ("share_pct", "traffic (%)", Cell::Number),
+            ("old_errors_pct", "old error rate (%)", Cell::Name),
+            ("new_errors_pct", "new error rate (%)", Cell::Name),
             ("reason", "reason", Cell::Label),
         ],
     },
     Log {
         name: "pushes",
-        title: "What became of each push",
-        note: "The change is what its run would bring to production: everything that was pushed before is in it.",
+        title: "Pipeline runs",
+        note: "Each run deploys its own change together with all changes that were pushed before it.",
         columns: &[
             ("t_s", "time", Cell::Instant),
             ("team", "team", Cell::Name),
             ("change", "change", Cell::Name),
-            ("run", "run", Cell::Label),
+            ("run", "result", Cell::Label),
             ("stopped_by", "stopped by", Cell::Name),
-            ("deploying_s", "deployed from", Cell::Instant),
-            ("deployed_s", "to", Cell::Instant),
-            ("failed_s", "found to be bad", Cell::Instant),
-            ("restored_s", "well again", Cell::Instant),
-            ("delivered_s", "customers have it", Cell::Instant),
+            ("deploying_s", "deployment start", Cell::Instant),
+            ("deployed_s", "deployment end", Cell::Instant),
+            ("failed_s", "failure detected", Cell::Instant),
+            ("restored_s", "restored", Cell::Instant),
+            ("delivered_s", "in production", Cell::Instant),
         ],
     },
     Log {
         name: "faults",
         title: "Faults",
-        note: "Detected: when the first check of the steady state broke; recovered: when all held again. Without such checks: \
-               when a probe failed, a node was missed or a pod was replaced, and when all were well again.",
+        note: "A fault is detected when a steady-state check first fails, and recovery is when all checks pass again. \
+               Without steady-state checks, it is detected when a probe fails, a node stops reporting or a pod is \
+               replaced, and recovery is when all targets are healthy again.",
         columns: &[
             ("fault", "fault", Cell::Name),
-            ("begun_s", "from", Cell::Instant),
-            ("ended_s", "to", Cell::Instant),
-            ("victims", "victims", Cell::Number),
-            ("hit", "hit", Cell::Name),
-            ("detect_s", "detected after", Cell::Length),
-            ("recover_s", "recovered after", Cell::Length),
-            ("good_during_pct", "served well meanwhile", Cell::Served("good_before_pct")),
+            ("begun_s", "start", Cell::Instant),
+            ("ended_s", "end", Cell::Instant),
+            ("victims", "target count", Cell::Number),
+            ("hit", "targets", Cell::Name),
+            ("detect_s", "time to detect", Cell::Length),
+            ("recover_s", "time to recover", Cell::Length),
+            ("good_during_pct", "good requests during fault", Cell::Served("good_before_pct")),
         ],
     },
     Log {
         name: "actions",
-        title: "What people did",
+        title: "Operator actions",
         note: "",
         columns: &[
             ("action", "action", Cell::Name),
-            ("done_s", "from", Cell::Instant),
-            ("ended_s", "to", Cell::Instant),
+            ("done_s", "start", Cell::Instant),
+            ("ended_s", "end", Cell::Instant),
         ],
     },
     Log {
         name: "journal",
-        title: "Journal of chaos",
+        title: "Fault log",
         note: "",
         columns: &[
             ("t_s", "time", Cell::Instant),
-            ("what", "what", Cell::Label),
-            ("of", "of", Cell::Name),
-            ("how", "how", Cell::Name),
+            ("what", "event", Cell::Event),
+            ("of", "subject", Cell::Name),
+            ("how", "details", Cell::Details("what")),
         ],
     },
     Log {
         name: "scaling",
-        title: "Scale events",
+        title: "Scaling events",
         note: "",
         columns: &[
             ("t_s", "time", Cell::Instant),
@@ -200,15 +206,15 @@ const LOGS: [Log; 8] = [
     },
     Log {
         name: "healing",
-        title: "Healing log",
+        title: "Self-healing events",
         note: "",
         columns: &[
             ("t_s", "time", Cell::Instant),
-            ("what", "what", Cell::Name),
+            ("what", "subject", Cell::Name),
             ("why", "cause", Cell::Label),
             ("action", "action", Cell::Label),
-            ("success", "success", Cell::Label),
-            ("took_s", "took", Cell::Length),
+            ("success", "succeeded", Cell::Label),
+            ("took_s", "duration", Cell::Length),
         ],
     },
 ];
@@ -224,17 +230,21 @@ impl Log {
                     let share = |at: usize| row.get(at).and_then(|text| text.parse().ok()).unwrap_or(f64::NAN);
                     words::served(column(before).map_or(f64::NAN, share), share(at))
                 }
+                Cell::Details(event) => {
+                    let field = |at: Option<usize>| at.and_then(|at| row.get(at)).map_or("", String::as_str);
+                    cell.shown(&display::event_details(field(column(event)), field(Some(at))))
+                }
                 _ => cell.shown(row.get(at).map_or("", String::as_str)),
             };
             let cells = log.rows.iter().take(LOG_MAX).map(text).collect();
             Some(match cell {
-                Cell::Instant | Cell::Name | Cell::Label | Cell::Served(_) => Column::text(heading, cells),
                 Cell::Number | Cell::Length => Column::numbers(heading, cells),
+                _ => Column::text(heading, cells),
             })
         });
         let columns: Vec<Column> = columns.collect();
         let all = log.rows.len();
-        let of_first = if results.replications > 1 { " of the first replication" } else { "" };
+        let of_first = if results.replications > 1 { " (first replication)" } else { "" };
         let title = format!("{}{of_first}: {}", self.title, words::count(all as f64));
         let open = if all > LOG_OPEN { "" } else { " open=\"\"" };
         let _ = writeln!(page, "<details class=\"log\"{open}>\n<summary>{}</summary>", escape(&title));
@@ -243,7 +253,8 @@ impl Log {
         }
         titled(page, &title, &columns);
         if all > LOG_MAX {
-            let _ = writeln!(page, "<p>These are the first {LOG_MAX}; {}.csv has all of them.</p>", self.name);
+            let _ =
+                writeln!(page, "<p>Showing the first {LOG_MAX} entries. See {}.csv for all of them.</p>", self.name);
         }
         page.push_str("</details>\n");
     }
@@ -257,6 +268,7 @@ impl Cell {
             (Cell::Instant, Some(seconds)) => words::clock(seconds),
             (Cell::Length, Some(seconds)) => words::lasting(seconds),
             (Cell::Number, Some(number)) => words::count(number),
+            (Cell::Event, _) => display::event(text).to_owned(),
             (Cell::Label, _) => cluster::spaced(text),
             _ => text.to_owned(),
         }

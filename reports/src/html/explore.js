@@ -182,8 +182,8 @@ class Toolbar {
     this.time = html('b', {});
     this.note = html('span', {});
     const named = (name) => ({ 'aria-label': name, title: name });
-    this.earlier = button('‹', named('Earlier'), () => explorer.pan(-1));
-    this.later = button('›', named('Later'), () => explorer.pan(1));
+    this.earlier = button('‹', named('Pan left'), () => explorer.pan(-1));
+    this.later = button('›', named('Pan right'), () => explorer.pan(1));
     this.out = button('−', named('Zoom out'), () => explorer.zoom(1 / 2));
     this.reset = button('Reset', { class: 'reset' }, () => explorer.reset());
     const zoom = html('div', { class: 'zoom' }, this.earlier, this.out, button('+', named('Zoom in'), () => explorer.zoom(2)), this.later, this.reset);
@@ -194,7 +194,7 @@ class Toolbar {
     });
     this.opener.hidden = !this.switches.size;
     const status = html('p', { class: 'status' }, this.time, this.note);
-    this.element = html('div', { class: 'toolbar', role: 'group', 'aria-label': 'All charts over time' }, status, zoom, this.opener, drawer);
+    this.element = html('div', { class: 'toolbar', role: 'group', 'aria-label': 'Time series controls' }, status, zoom, this.opener, drawer);
   }
 
   /// A row of switches, if the charts have several subjects of a kind.
@@ -205,7 +205,7 @@ class Toolbar {
     if (names.size < 2) return [];
     const keys = [...names.keys()];
     for (const [key, name] of names) this.switches.set(key, button(name, { value: name }, () => explorer.toggle(key)));
-    const all = button('all or none', { class: 'all' }, () => {
+    const all = button('toggle all', { class: 'all' }, () => {
       const isAnyOff = keys.some((key) => explorer.off.has(key));
       keys.forEach((key) => (isAnyOff ? explorer.off.delete(key) : explorer.off.add(key)));
       explorer.draw();
@@ -228,7 +228,7 @@ class Toolbar {
     this.reset.ariaDisabled = atStart && atEnd && pinned === null;
     this.switches.forEach((element, key) => element.setAttribute('aria-pressed', !off.has(key)));
     const hidden = [...this.switches.keys()].filter((key) => off.has(key)).length;
-    this.opener.textContent = hidden ? `Show: ${hidden} off` : 'Show: all';
+    this.opener.textContent = hidden ? `Series: ${hidden} hidden` : 'Series: all';
   }
 }
 
@@ -244,7 +244,7 @@ function linkMoments(explorer) {
     axis.focus({ preventScroll: true });
   };
   const link = (text) => {
-    const element = html('a', { class: 'moment', href: `#t=${text}`, title: 'Show this moment in the charts' }, text);
+    const element = html('a', { class: 'moment', href: `#t=${text}`, title: 'Show this time in the charts' }, text);
     element.addEventListener('click', () => element.hash === location.hash && jump());
     return element;
   };

@@ -1,26 +1,32 @@
-//! The page of a study: who wins where and how sure that is, the charts, the figures, the study file.
+//! Renders the report of a sweep or comparison: the best configurations, charts, differences, the metrics of every
+//! configuration and the study file.
 
 use sim_core::digest::Digest;
 use sim_core::results::{Series, Verdict};
-use sim_core::study::{Comparison, StudyResults};
+use sim_core::study::{Comparison, StudyResults, Winner};
 
 use super::frame;
 use super::table::{Column, table};
-use crate::plot::study_plots_for_page;
-use crate::study::{behind, closing, estimate, headline, nearest, own, p_value, percent, place, runs, sentence};
+use crate::plot::{misses_constraint, study_plots_for_page};
+use crate::study::{
+    behind, closing, difference, headline, infeasible, leaders, own, p_value, percent, place, placeholder_text,
+    point_label, relative, runs, sentence, value,
+};
 use crate::words;
 
 /// Rows of a table; the CSV files have all.
 const ROWS_MAX: usize = 300;
+/// The most tied configurations that one table cell names.
+const TIES_MAX: usize = 12;
 /// Sentences on the first screen.
 const SENTENCES_MAX: usize = 12;
 /// A study file longer than this many characters is cut.
 const FILE_MAX: usize = 60_000;
 
-/// A study as an HTML document, below 2 MB.
+/// Renders the report of a study as an HTML document of less than 2 MB.
 ///
-/// `file` is the study file's text, empty if there is none; `command` the shell command that repeats the
-/// study; `variants` its points over time. Everything is escaped.
+/// `variants` holds the time series of its points, `file` is the text of the study file (empty if there is none), and
+/// `command` is the shell command that reproduces the study. All text is escaped.
 pub fn study(results: &StudyResults, variants: Option<&Series>, file: &str, command: &str) -> String {
     let mut page = String::new();
     frame::begin(&mut page, &results.study);
@@ -33,13 +39,13 @@ pub fn study(results: &StudyResults, variants: Option<&Series>, file: &str, comm
     details.push(format!("{}.", closing(results)));
     frame::opening(&mut page, &results.study, &results.description, (&headline(results), Verdict::Pass), &details);
     page.push_str("<main>\n");
-    section(&mut page, "winners", "Who wins", &[&winners(results)]);
+    section(&mut page, "winners", "Best configurations", &[&winners(results)]);
     let charts = page.len();
-    section(&mut page, "differences", "Paired differences", &[&differences(results)]);
-    section(&mut page, "frontier", "The frontier", &[&frontier(results)]);
-    section(&mut page, "figures", "Figures at every point", &[&points(results)]);
-    frame::again(&mut page, command, &facts(results));
-    frame::file(&mut page, "The study", file, FILE_MAX, "\n… cut here");
+    section(&mut page, "differences", "Differences", &[&differences(results)]);
+    section(&mut page, "frontier", "Pareto frontier", &[&frontier(results)]);
+    section(&mut page, "figures", "All configurations", &[&points(results)]);
+    frame::again(&mut page, "Reproduce this study", command, &facts(results));
+    frame::file(&mut page, "Study file", file, FILE_MAX, "\n… truncated");
     frame::end(&mut page);
     frame::charts(&mut page, charts, &study_plots_for_page(results, variants));
     page
@@ -59,50 +65,41 @@ fn section(page: &mut String, id: &str, title: &str, tables: &[&Shown]) {
     page.push_str("</section>\n");
 }
 
-/// A row a group of points: the best, who comes next, and by how much.
+/// One row per group of points: the best configuration or those that are tied, and the lead over the next one.
 fn winners(results: &StudyResults) -> Shown {
     let all = &results.winners[..results.winners.len().min(ROWS_MAX)];
-    let first = all.first()?;
-    let column = |of: &dyn Fn(&sim_core::study::Winner) -> String| all.iter().map(of).collect::<Vec<_>>();
-    let metric = &results.metrics[first.metric];
-    let missing = || words::NOTHING.to_owned();
-    let next =
-        |winner: &sim_core::study::Winner| nearest(winner).map_or_else(missing, |one| own(results, winner, one.other));
+    let metric = &results.metrics[all.first()?.metric];
+    let column = |of: &dyn Fn(&Winner) -> Option<String>| {
+        all.iter().map(|winner| of(winner).unwrap_or_else(|| words::NOTHING.to_owned())).collect::<Vec<_>>()
+    };
+    let best = |winner: &Winner| {
+        let names: Vec<String> = leaders(results, winner).into_iter().map(|at| own(results, winner, at)).collect();
+        Some(format!("{}{}", if names.len() > 1 { "tie: " } else { "" }, words::list(&names, TIES_MAX)))
+    };
+    let gap =
+        |one: &Comparison| placeholder_text(results, one).map_or_else(|| behind(one, &metric.unit), str::to_owned);
     let mut columns = vec![
-        Column::names(
-            "where",
-            column(&|winner| match place(results, &winner.shared) {
-                place if place.is_empty() => "everywhere".to_owned(),
-                place => place,
-            }),
-        ),
-        Column::text("best", column(&|winner| own(results, winner, winner.best))),
-        Column::numbers(
-            &metric.label(),
-            column(&|winner| estimate(&results.points[winner.best].estimates[winner.metric], &metric.unit)),
-        ),
-        Column::text("next", column(&next)),
-        Column::numbers(
-            "behind by",
-            column(&|winner| nearest(winner).map_or_else(missing, |one| behind(one, &metric.unit))),
-        ),
-        Column::numbers(
-            "p (Holm)",
-            column(&|winner| nearest(winner).and_then(|one| one.p).map_or_else(missing, p_value)),
-        ),
-        Column::words(
-            "cannot be told from",
-            column(&|winner| match winner.rivals.is_empty() {
-                true => missing(),
-                false => winner.rivals.iter().map(|rival| own(results, winner, *rival)).collect::<Vec<_>>().join(", "),
-            }),
-        ),
+        Column::names("group", column(&|winner| Some(place(results, &winner.shared)).filter(|at| !at.is_empty()))),
+        Column::words("best", column(&best)),
+        Column::numbers(&metric.label(), column(&|winner| Some(value(results, winner.best, winner.metric)))),
+        Column::text("next best", column(&|winner| Some(own(results, winner, runner_up(results, winner)?.other)))),
+        Column::numbers("behind by", column(&|winner| runner_up(results, winner).map(gap))),
+        Column::numbers("p-value (Holm)", column(&|winner| runner_up(results, winner)?.p.map(p_value))),
+        Column::words("constraints", column(&|winner| infeasible(results, winner))),
     ];
     columns.retain(Column::tells);
-    Some((format!("The best by {}, and how sure that is", metric.label()), columns))
+    let ties = "A tie means that the difference is zero or not statistically significant";
+    Some((format!("Ranked by {}. {ties}.", words::spoken(&metric.label())), columns))
 }
 
-/// A row a comparison.
+/// The comparison with the closest point that is not tied with the best.
+fn runner_up<'a>(results: &StudyResults, winner: &'a Winner) -> Option<&'a Comparison> {
+    let leaders = leaders(results, winner);
+    let others = winner.comparisons.iter().filter(|one| !leaders.contains(&one.other));
+    others.min_by(|a, b| a.difference.abs().total_cmp(&b.difference.abs()))
+}
+
+/// One row per comparison.
 fn differences(results: &StudyResults) -> Shown {
     let of_winners = || results.winners.iter().flat_map(|winner| &winner.comparisons).collect::<Vec<_>>();
     let all: Vec<&Comparison> = results.comparisons.iter().collect();
@@ -113,77 +110,95 @@ fn differences(results: &StudyResults) -> Shown {
     }
     let column = |of: &dyn Fn(&Comparison) -> String| shown.iter().map(|one| of(one)).collect::<Vec<_>>();
     let missing = || words::NOTHING.to_owned();
-    let unit = |one: &Comparison| results.metrics[one.metric].unit.as_str();
+    let share =
+        |of: fn((f64, f64, f64)) -> f64| column(&|one| relative(results, one).map(of).map_or_else(missing, percent));
     let columns = vec![
-        Column::names("point", column(&|one| results.points[one.other].label.clone())),
-        Column::text("compared with", column(&|one| results.points[one.baseline].label.clone())),
-        Column::text("figure", column(&|one| results.metrics[one.metric].label())),
-        Column::numbers("difference", column(&|one| words::with_margin(one.difference, one.interval, unit(one)))),
-        Column::numbers("relative", column(&|one| one.relative.map_or_else(missing, |(share, ..)| percent(share)))),
-        Column::numbers("from", column(&|one| one.relative.map_or_else(missing, |(_, low, _)| percent(low)))),
-        Column::numbers("to", column(&|one| one.relative.map_or_else(missing, |(.., high)| percent(high)))),
-        Column::numbers("p (Holm)", column(&|one| one.p.map_or_else(missing, p_value))),
-        Column::text("verdict", column(&|one| one.verdict.words().to_owned())),
+        Column::names("configuration", column(&|one| point_label(results, one.other))),
+        Column::text("baseline", column(&|one| point_label(results, one.baseline))),
+        Column::text("metric", column(&|one| results.metrics[one.metric].label())),
+        Column::numbers("difference", column(&|one| difference(results, one))),
+        Column::numbers("change", share(|(change, ..)| change)),
+        Column::numbers("lower bound", share(|(_, low, _)| low)),
+        Column::numbers("upper bound", share(|(.., high)| high)),
+        Column::numbers("p-value (Holm)", column(&|one| one.p.map_or_else(missing, p_value))),
+        Column::text("result", column(&|one| one.verdict.words().to_owned())),
     ];
     let caption = match all.iter().any(|one| one.pairs == 0) {
-        true => "Runs that recorded only their means are compared unpaired (Welch's t-test); 95 % intervals",
-        false => "Each pair met the same customers; 95 % intervals",
+        true => "Runs that stored only means are compared unpaired (Welch's t-test), with 95% confidence intervals",
+        false => "Paired runs on identical traffic, with 95% confidence intervals",
     };
     Some((cut(caption, all.len(), "differences.csv"), columns))
 }
 
-/// A row a point that nobody beats in everything.
+/// One row per point on the Pareto frontier.
 fn frontier(results: &StudyResults) -> Shown {
     if results.frontier.is_empty() || results.points.len() < 3 {
         return None;
     }
     let shown = &results.frontier[..results.frontier.len().min(ROWS_MAX)];
     let names: Vec<String> = results.frontier_metrics.iter().map(|at| results.metrics[*at].label()).collect();
-    let caption = format!("Points that no other is as good as in {} at once, and better in one", names.join(", "));
+    let caption = format!(
+        "Pareto-optimal configurations: no other improves one of {} without worsening another",
+        words::list(&names, names.len())
+    );
     Some((caption, figures(results, shown, &results.frontier_metrics)))
 }
 
-/// A row a point.
+/// One row per point.
 fn points(results: &StudyResults) -> Shown {
     let shown: Vec<usize> = (0..results.points.len().min(ROWS_MAX)).collect();
     let metrics: Vec<usize> = (0..results.metrics.len()).collect();
     let mut columns = figures(results, &shown, &metrics);
     let runs = shown.iter().map(|at| words::count(f64::from(results.points[*at].replications)));
-    columns.push(Column::numbers("runs", runs.collect()));
-    Some((cut("± is half of the 95 % confidence interval", results.points.len(), "sweep.csv"), columns))
+    columns.push(Column::numbers("replications", runs.collect()));
+    Some((
+        cut(
+            "Means across replications; ± is the half-width of the 95% confidence interval",
+            results.points.len(),
+            "sweep.csv",
+        ),
+        columns,
+    ))
 }
 
 fn figures(results: &StudyResults, points: &[usize], metrics: &[usize]) -> Vec<Column> {
     let cells = |of: &dyn Fn(usize) -> String| points.iter().map(|at| of(*at)).collect::<Vec<_>>();
-    let mut columns = vec![Column::names("point", cells(&|at| results.points[at].label.clone()))];
-    columns.extend(metrics.iter().map(|&metric| {
-        let of = &results.metrics[metric];
-        Column::numbers(&of.label(), cells(&|at| estimate(&results.points[at].estimates[metric], &of.unit)))
-    }));
+    let mut columns = vec![Column::names("configuration", cells(&|at| point_label(results, at)))];
+    if points.iter().any(|at| misses_constraint(results, *at)) {
+        let result = |at: usize| if misses_constraint(results, at) { "fail" } else { "pass" }.to_owned();
+        columns.push(Column::verdicts("constraints", cells(&result)));
+    }
+    columns.extend(
+        metrics
+            .iter()
+            .map(|&metric| Column::numbers(&results.metrics[metric].label(), cells(&|at| value(results, at, metric)))),
+    );
     columns
 }
 
 /// A caption that says where the rest is, if there is one.
 fn cut(caption: &str, rows: usize, file: &str) -> String {
     match rows > ROWS_MAX {
-        true => format!("{caption}: the first {ROWS_MAX} of {}; {file} has all", words::count(rows as f64)),
+        true => {
+            format!("{caption}. Showing the first {ROWS_MAX} of {} rows; see {file} for all", words::count(rows as f64))
+        }
         false => caption.to_owned(),
     }
 }
 
 fn facts(results: &StudyResults) -> Vec<(&'static str, String)> {
     let digest = Digest::combine(results.points.iter().map(|point| point.digest));
-    let found = if results.warm_up_found { " (found)" } else { "" };
+    let found = if results.warm_up_found { " (detected)" } else { "" };
     let warm_up = format!("{}{found}", words::length(results.warm_up_seconds));
     let mut facts = vec![
         ("scenario", results.scenario.clone()),
         ("seed", results.seed.to_string()),
-        ("points", words::count(results.points.len() as f64)),
-        ("runs", words::count(runs(results) as f64)),
+        ("configurations", words::count(results.points.len() as f64)),
+        ("total replications", words::count(runs(results) as f64)),
         ("digest", format!("{digest:016x}")),
         ("warm-up", if results.warm_up_seconds > 0.0 { warm_up } else { "none".to_owned() }),
     ];
-    facts.extend(results.factors.iter().map(|factor| ("varied", factor.path.clone())));
+    facts.extend(results.factors.iter().map(|factor| ("parameter", factor.path.clone())));
     facts
 }
 
@@ -198,7 +213,7 @@ mod tests {
         let page = study(&results, None, "Study(name: \"a < b\")", "gameday sweep x.ron");
         let order = [
             "class=\"headline",
-            "LeastConnections wins",
+            "balancer=LeastConnections",
             "id=\"winners\"",
             "id=\"charts\"",
             "id=\"figures\"",
@@ -208,6 +223,48 @@ mod tests {
         let places: Vec<usize> = order.iter().map(|part| page.find(part).unwrap_or_else(|| panic!("{part}"))).collect();
         assert!(places.is_sorted(), "{places:?}");
         super::super::tests::well_formed(&page);
+    }
+
+    /// A table as text: the headings, then one line per row.
+    fn rows(shown: Shown) -> Vec<String> {
+        let (caption, columns) = shown.expect("a table");
+        let mut html = String::new();
+        table(&mut html, &caption, &columns);
+        let tree = roxmltree::Document::parse(&html).expect("well-formed");
+        let rows = tree.descendants().filter(|node| node.has_tag_name("tr"));
+        rows.map(|row| row.children().filter_map(|cell| cell.text()).collect::<Vec<_>>().join(" | ")).collect()
+    }
+
+    #[test]
+    fn a_tie_has_no_winner_and_no_runner_up() {
+        let rows = rows(winners(&balancers()));
+        assert!(rows[1].starts_with("rate=100/s | tie: balancer=LeastConnections and balancer=Random | "), "{rows:?}");
+        assert!(rows[1].ends_with("| – | – | –"), "{rows:?}");
+        assert!(
+            rows[2].starts_with("rate=180/s | balancer=LeastConnections | 90.0 ± 1.8 ms | balancer=Random | "),
+            "{rows:?}"
+        );
+    }
+
+    #[test]
+    fn configurations_have_parameter_names_and_show_whether_they_meet_the_constraints() {
+        let mut results = balancers();
+        (results.winners[1].excluded, results.winners[1].comparisons) = (vec![2], vec![]);
+        let rows = rows(points(&results));
+        assert!(rows[3].starts_with("rate=180/s balancer=Random | fail | "), "{rows:?}");
+        assert!(rows[4].starts_with("rate=180/s balancer=LeastConnections | pass | "), "{rows:?}");
+    }
+
+    #[test]
+    fn a_placeholder_is_not_shown_as_a_measurement() {
+        let mut results = balancers();
+        results.metrics[0].name = sim_core::metric::LATENCY_ALL_P99.to_owned();
+        let failing = &mut results.points[2].estimates[0];
+        (failing.mean, failing.samples) = (3_600_000.0, vec![3_600_000.0; 2]);
+        let not_available = "| n/a (over 1% failed) |";
+        assert!(rows(winners(&results))[2].contains(not_available));
+        assert!(rows(points(&results))[3].contains(not_available));
+        assert!(rows(differences(&results))[2].contains(&format!("{not_available} – | – | – |")));
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Tables of a page: columns with headings, the first of them perhaps the rows' names.
+//! Renders HTML tables from typed columns, each table in a keyboard-accessible scroll region.
 
 use std::fmt::Write as _;
 

@@ -1,8 +1,7 @@
-//! Axes: where a value lies, and which values deserve a label.
+//! Axis scales and tick selection.
 //!
-//! Ticks fall on numbers that people count in: 1, 2, 5 times a power of ten; on a clock, round
-//! seconds, minutes and hours; on a percentile axis, 90, 99, 99.9 %. plotters maps values to pixels
-//! through its [`Ranged`] trait, which [`Axis`] implements.
+//! Ticks fall on round values: 1, 2 or 5 times a power of ten; whole seconds, minutes or hours on a time axis; and 90%,
+//! 99%, 99.9% and so on for percentiles. [`Axis`] implements plotters' [`Ranged`] trait, which maps values to pixels.
 
 use std::ops::Range;
 
@@ -95,11 +94,11 @@ impl Axis {
     /// Percentiles up to that which one of `n` observations exceeds, by the magnitude of the share
     /// that is slower, at most 99.9999 %. Positions are 1 / (1 − percentile).
     pub(crate) fn percentiles(n: u64) -> Axis {
-        const NAMED: [&str; 7] = ["0 %", "90 %", "99 %", "99.9 %", "99.99 %", "99.999 %", "99.9999 %"];
+        const NAMED: [&str; 7] = ["0%", "90%", "99%", "99.9%", "99.99%", "99.999%", "99.9999%"];
         let to = (n.max(20) as f64).min(1e6);
         let tick = |(power, label): (usize, &str)| Tick { at: power_of_ten(power as i32), label: label.to_owned() };
         let mut ticks: Vec<Tick> = NAMED.into_iter().enumerate().map(tick).collect();
-        ticks.insert(1, Tick { at: 2.0, label: "50 %".to_owned() });
+        ticks.insert(1, Tick { at: 2.0, label: "50%".to_owned() });
         ticks.retain(|tick| tick.at <= to);
         Axis { from: 1.0, to, logarithmic: true, ticks }
     }
@@ -176,10 +175,10 @@ fn clock_label(at: f64, step: f64) -> String {
 /// What the labels of a time axis mean.
 pub(crate) fn clock_unit(axis: &Axis) -> &'static str {
     match axis.ticks.last().map(|tick| tick.label.as_str()) {
-        Some(label) if label.ends_with('s') => "time since the start",
-        Some(label) if label.ends_with('d') => "days since the start",
-        Some(label) if label.matches(':').count() == 2 => "time since the start (h:mm:ss)",
-        _ => "time since the start (h:mm)",
+        Some(label) if label.ends_with('s') => "elapsed time",
+        Some(label) if label.ends_with('d') => "elapsed time (days)",
+        Some(label) if label.matches(':').count() == 2 => "elapsed time (h:mm:ss)",
+        _ => "elapsed time (h:mm)",
     }
 }
 
@@ -211,7 +210,7 @@ mod tests {
         insta::assert_snapshot!(labels(&Axis::time(0.0, 1800.0, 10)), @"0:00 0:05 0:10 0:15 0:20 0:25 0:30");
         insta::assert_snapshot!(labels(&Axis::time(0.0, 90.0, 8)), @"0:00:00 0:00:15 0:00:30 0:00:45 0:01:00 0:01:15 0:01:30");
         insta::assert_snapshot!(labels(&Axis::time(0.0, 2.0, 5)), @"0 s 0.5 s 1 s 1.5 s 2 s");
-        insta::assert_snapshot!(labels(&Axis::percentiles(20_000)), @"0 % 50 % 90 % 99 % 99.9 % 99.99 %");
+        insta::assert_snapshot!(labels(&Axis::percentiles(20_000)), @"0% 50% 90% 99% 99.9% 99.99%");
     }
 
     proptest! {

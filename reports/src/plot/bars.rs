@@ -1,4 +1,4 @@
-//! Bars side by side: one subject a row, longest first, with its confidence interval.
+//! Draws horizontal bar charts: one bar per subject, longest first, with confidence intervals.
 
 use super::axis::Axis;
 use super::chart::{Bar, BarChart};
@@ -47,8 +47,9 @@ fn paint_axis(sheet: &Sheet<'_>, axis: &Axis, area: Area, canvas: &Canvas, unit:
     for tick in &axis.ticks {
         let x = area.x(axis, tick.at);
         sheet.line(&[(x, area.top), (x, area.bottom)], GRID, 1.0);
-        // The last label says of what.
-        let label = if tick.at == axis.to { format!("{} {unit}", tick.label) } else { tick.label.clone() };
+        // Only the last tick shows the unit.
+        let space = if unit == "%" { "" } else { " " };
+        let label = if tick.at == axis.to { format!("{}{space}{unit}", tick.label) } else { tick.label.clone() };
         sheet.text(&label, face, Anchor::Middle, x, area.bottom + 6.0 + 1.05 * face.size);
     }
 }

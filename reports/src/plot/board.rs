@@ -1,6 +1,6 @@
-//! Boards: when each part of a system was up, degraded or down, a row each.
+//! Draws the health timeline: one row per subject, showing when it was up, degraded or down.
 //!
-//! The worse, the higher the bar: states stay apart in grey print and for colour-blind readers.
+//! Worse states have taller bars, so that they can be distinguished in greyscale and by colour-blind readers.
 
 use super::axis::{Axis, clock_unit};
 use super::chart::{BoardChart, Health};

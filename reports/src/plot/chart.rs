@@ -1,24 +1,34 @@
-//! Charts as data: what is shown, before anything is drawn.
+//! The data model of a chart, independent of its size and layout.
 //!
-//! [`choose`](super::choose) makes charts from results, [`draw`](super::draw) paints them at any
-//! size, and the alternative text is read off the same data, so picture and words cannot disagree.
+//! [`choose`](super::choose) builds charts from results, and [`draw`](super::draw) renders them at any size. The
+//! alternative text is derived from the same data, so it always agrees with the picture.
 
 use plotters::style::RGBColor;
 
 use super::axis::Axis;
-use super::style::{GREEN, ORANGE, VERMILION};
+use super::style::{AXIS, GREEN, ORANGE, VERMILION};
 use super::windows::{Window, kinds};
 use crate::words;
 
 /// Faults and releases that the words for a chart name.
 const LANES_TOLD: usize = 10;
 
-/// What every chart has: a name for its file, and words.
+/// The file name and headings of a chart.
 #[derive(Clone, Debug)]
 pub(crate) struct Caption {
     pub(crate) name: String,
+    /// Hashed into the file name when several charts have the same `name`. It is never displayed. File names are part
+    /// of the output format, so a key must not be reworded.
+    pub(crate) key: String,
     pub(crate) title: String,
     pub(crate) subtitle: String,
+}
+
+impl Caption {
+    /// A caption whose key is its name. A chart that is named after a subject or metric also needs [`Chart::keyed`].
+    pub(crate) fn new(name: String, title: String, subtitle: String) -> Caption {
+        Caption { key: name.clone(), name, title, subtitle }
+    }
 }
 
 /// A chart of one of the shapes.
@@ -126,7 +136,7 @@ pub(crate) struct DotChart {
     pub(crate) axis: Axis,
     /// What stands below the axis.
     pub(crate) label: String,
-    /// The value at which there is a line through all rows, such as no difference.
+    /// The position of the vertical reference line, such as zero difference; NaN for no line.
     pub(crate) reference: f64,
     pub(crate) groups: Vec<DotGroup>,
 }
@@ -149,6 +159,13 @@ pub(crate) struct Dot {
     pub(crate) note: String,
 }
 
+impl Dot {
+    /// A row without a value, which shows only its label and `note`.
+    pub(crate) fn missing(label: String, note: String) -> Dot {
+        Dot { label, value: f64::NAN, interval: None, color: AXIS, note }
+    }
+}
+
 /// A field of cells, the darker the larger their values.
 #[derive(Clone, Debug)]
 pub(crate) struct HeatChart {
@@ -158,11 +175,18 @@ pub(crate) struct HeatChart {
     pub(crate) columns: HeatColumns,
     /// By row, then by column; what is not a number is left blank.
     pub(crate) values: Vec<Vec<f64>>,
-    /// Cells with a frame, as row and column.
-    pub(crate) framed: Vec<(usize, usize)>,
+    /// The cells that are outlined as the best.
+    pub(crate) framed: Vec<Cell>,
+    /// The cells that miss a constraint. Their values are shown in parentheses.
+    pub(crate) infeasible: Vec<Cell>,
+    /// The cells that show "n/a" because their value would include a placeholder.
+    pub(crate) unavailable: Vec<Cell>,
     /// Whether colours go by magnitude.
     pub(crate) logarithmic: bool,
 }
+
+/// The row and column of a heat map cell.
+pub(crate) type Cell = (usize, usize);
 
 /// What the columns of a heat chart are.
 #[derive(Clone, Debug)]
@@ -316,7 +340,20 @@ impl Chart {
         }
     }
 
-    /// The chart in words, for those who cannot see it.
+    /// Sets [`Caption::key`].
+    pub(crate) fn keyed(mut self, key: String) -> Chart {
+        let (Chart::Lines(LineChart { caption, .. })
+        | Chart::Bars(BarChart { caption, .. })
+        | Chart::Dots(DotChart { caption, .. })
+        | Chart::Heat(HeatChart { caption, .. })
+        | Chart::Board(BoardChart { caption, .. })
+        | Chart::Scatter(ScatterChart { caption, .. })
+        | Chart::Graph(GraphChart { caption, .. })) = &mut self;
+        caption.key = key;
+        self
+    }
+
+    /// The chart's alternative text.
     pub(crate) fn alt(&self) -> String {
         let caption = self.caption();
         let what = match self {
@@ -359,8 +396,8 @@ impl LineChart {
                 // Lines of one name are told apart by their panels.
                 let panels = self.panels.len() > 1;
                 let told = match &self.across {
-                    Across::Time(..) => format!("{}: at most {value}, at {}.", line.label, words::clock(peak.0)),
-                    Across::Percentiles(_) => format!("{}: at most {value}.", line.label),
+                    Across::Time(..) => format!("{}: peak {value} at {}.", line.label, words::clock(peak.0)),
+                    Across::Percentiles(_) => format!("{}: maximum {value}.", line.label),
                     Across::Measured(..) | Across::Settings(..) => {
                         format!("{}: {}.", line.label, self.ends_of(line, &panel.unit))
                     }
@@ -400,7 +437,7 @@ impl HeatChart {
     /// Where it is least and most; of few cells, all.
     fn described(&self) -> String {
         let column = |at: usize| match &self.columns {
-            HeatColumns::Settings(labels, _) => labels[at].clone(),
+            HeatColumns::Settings(labels, name) => format!("{name}={}", labels[at]),
             HeatColumns::Time(ends, _) => words::clock(ends[at]),
         };
         let cells = self.values.iter().enumerate().flat_map(|(row, values)| {
@@ -412,7 +449,7 @@ impl HeatChart {
         let least = cells.clone().min_by(|a, b| a.2.total_cmp(&b.2));
         let most = cells.max_by(|a, b| a.2.total_cmp(&b.2));
         match least.zip(most) {
-            Some((least, most)) => format!("Least: {}. Most: {}.", told(least), told(most)),
+            Some((least, most)) => format!("Minimum: {}. Maximum: {}.", told(least), told(most)),
             None => String::new(),
         }
     }
@@ -440,7 +477,11 @@ impl ScatterChart {
         };
         let others = self.marks.iter().filter(|mark| !mark.stands_out).count();
         let first = self.marks.iter().filter(|mark| mark.stands_out).map(told).collect::<Vec<_>>().join(" ");
-        if others == 0 { first } else { format!("{first} Beaten by these: {}.", words::plural(others as f64, "point")) }
+        if others == 0 {
+            first
+        } else {
+            format!("{first} Also plotted: {}.", words::plural(others as f64, "other configuration"))
+        }
     }
 }
 

@@ -1,8 +1,7 @@
-//! Which charts the results can support, and what each shows.
+//! Selects the charts for a run and builds their data.
 //!
-//! Known series have a recipe that gives them a title in plain words; a series that nobody foresaw
-//! still gets a chart a column. Where there are more subjects than a reader can follow, the busiest
-//! are shown and the subtitle says so. A chart in which nothing happens is left out.
+//! Each known series has a recipe with a title. Any other series gets one chart per column. If there are too many
+//! subjects for one chart, the busiest are shown and the subtitle says so. Charts with no non-zero data are omitted.
 
 mod board;
 mod cluster;
@@ -22,6 +21,7 @@ use sim_core::results::{Distribution, Group, Results, Series};
 
 use super::axis::Axis;
 use super::chart::{Across, Bar, BarChart, Caption, Chart, Line, LineChart, Look, Panel};
+use super::display;
 use super::lanes::split;
 use super::style::{AXIS, BLUE, GREEN, LINES, SKY, VERMILION};
 use super::windows::{Window, kinds, windows};
@@ -42,7 +42,10 @@ const BARS: usize = 20;
 /// How many points show a distribution.
 const PERCENTILE_POINTS: u32 = 160;
 
-/// A column of a series with a line a subject.
+/// The note on a chart that shows only the first of several replications.
+const FIRST_REPLICATION: &str = "first replication";
+
+/// A chart of one column of a series, with one line per subject.
 struct Recipe {
     series: &'static str,
     kind: &'static str,
@@ -62,22 +65,22 @@ const fn recipe(
     Recipe { series, kind, column, title, subjects_min }
 }
 
-const CAUSES: Recipe = recipe("causes", "cause", "requests", "What failed or came late, by what it met first", 1);
+const CAUSES: Recipe = recipe("causes", "cause", "requests", "Failed or slow requests by first cause", 1);
 
 const RECIPES: [Recipe; 13] = [
-    recipe("traffic", "workload", "offered", "Requests offered, by workload", 2),
-    recipe("traffic", "workload", "failed", "Failed requests, by workload", 2),
-    recipe("latency", "workload", "p99", "99th percentile of latency, by workload", 2),
-    recipe("calls", "service", "calls", "Calls to each service", 1),
-    recipe("calls", "service", "failed", "Failed calls, by service", 1),
-    recipe("service_latency", "service", "p99", "99th percentile of latency, by service", 1),
-    recipe("utilisation", "service", "busy", "Workers busy, by service", 1),
-    recipe("utilisation", "service", "cpu", "CPU in use, by service", 1),
-    recipe("queue", "service", "waiting", "Requests waiting in queues, by service", 1),
-    recipe("error_budget", "objective", "left", "What is left of error budgets, by objective", 1),
-    recipe("regions", "region", "offered", "Requests offered, by the customers' region", 2),
-    recipe("regions", "region", "failed", "Failed requests, by the customers' region", 1),
-    recipe("regions", "region", "p99", "99th percentile of latency, by the customers' region", 1),
+    recipe("traffic", "workload", "offered", "Offered load by workload", 2),
+    recipe("traffic", "workload", "failed", "Failed requests by workload", 2),
+    recipe("latency", "workload", "p99", "p99 latency by workload", 2),
+    recipe("calls", "service", "calls", "Call rate by service", 1),
+    recipe("calls", "service", "failed", "Failed calls by service", 1),
+    recipe("service_latency", "service", "p99", "p99 latency by service", 1),
+    recipe("utilisation", "service", "busy", "Worker utilisation by service", 1),
+    recipe("utilisation", "service", "cpu", "CPU utilisation by service", 1),
+    recipe("queue", "service", "waiting", "Queue length by service", 1),
+    recipe("error_budget", "objective", "left", "Remaining error budget by SLO", 1),
+    recipe("regions", "region", "offered", "Offered load by client region", 2),
+    recipe("regions", "region", "failed", "Failed requests by client region", 1),
+    recipe("regions", "region", "p99", "p99 latency by client region", 1),
 ];
 
 /// The charts for the HTML report, the most important first.
@@ -136,7 +139,7 @@ struct Chooser<'a> {
 }
 
 impl<'a> Chooser<'a> {
-    /// The run at a glance, on one time axis: what was asked for and what failed, how long it took, how many served.
+    /// Run overview, on one time axis: what was asked for and what failed, how long it took, how many served.
     fn overview(&self) -> Option<Chart> {
         let mut panels = vec![self.traffic_panel()?];
         let slowest = self.series("latency", "workload").and_then(|series| {
@@ -148,12 +151,12 @@ impl<'a> Chooser<'a> {
                 .zip(LINES)
                 .filter_map(|(group, color)| line(series, group, "p99", &name(group), color, Look::Plain));
             let mut panel = self.panel(series, "p99", lines.collect(), Scale::Fitting)?;
-            panel.label = format!("latency of answers ({})", panel.label);
+            panel.label = format!("latency of successful requests, {}", panel.label);
             Some(panel)
         });
         panels.extend(slowest);
         panels.extend(self.sizes());
-        self.over_time("overview", "The run at a glance", panels, "")
+        self.over_time("overview", "Run overview", panels, "")
     }
 
     /// Offered, successful and failed requests of the whole run.
@@ -186,7 +189,7 @@ impl<'a> Chooser<'a> {
         };
         let panels = groups.iter().take(PANELS).filter_map(panel).collect();
         let whose = if groups.len() == 1 { format!(" of {}", groups[0].subject) } else { String::new() };
-        let title = format!("Latency{whose}: median, 95th and 99th percentile");
+        let title = format!("Latency{whose}: p50, p95 and p99");
         self.over_time("latency", &title, panels, &busiest_of(groups.len(), PANELS, "workload"))
     }
 
@@ -202,7 +205,11 @@ impl<'a> Chooser<'a> {
     fn by_subject(&self, series: &Series, column: &str, title: &str) -> Option<Chart> {
         let groups = self.busiest(series);
         let shown = groups.iter().take(LINES.len()).zip(LINES);
-        let look = |group: &Group| if group.subject.is_empty() { column.to_owned() } else { group.subject.clone() };
+        let look = |group: &Group| match group.subject.as_str() {
+            "" => column.to_owned(),
+            subject if series.name == CAUSES.series => display::located_cause(subject),
+            subject => subject.to_owned(),
+        };
         let lines = shown.filter_map(|(group, color)| line(series, group, column, &look(group), color, Look::Plain));
         let durations = series.columns.iter().any(|known| known.name == column && known.unit == "ms");
         let scale = if durations { Scale::Fitting } else { Scale::Linear };
@@ -225,8 +232,9 @@ impl<'a> Chooser<'a> {
         let mut charts = Vec::new();
         for series in self.results.series.iter().filter(|series| !foreseen(&series.name)) {
             for column in &series.columns {
-                let of_whom = if series.kind == "run" { String::new() } else { format!(", by {}", series.kind) };
-                let what = capitalised(&series.name.replace('_', " "));
+                let of_whom = if series.kind == "run" { String::new() } else { format!(" by {}", series.kind) };
+                let what = display::series_title(&series.name)
+                    .map_or_else(|| words::capitalised(&series.name.replace('_', " ")), str::to_owned);
                 let title = match column.name == series.name {
                     true => format!("{what}{of_whom}"),
                     false => format!("{what}: {}{of_whom}", column.name),
@@ -252,11 +260,11 @@ impl<'a> Chooser<'a> {
         let panel = Panel { label: axis_label("ms", "", &axis), unit: "ms".to_owned(), axis, lines };
         let notes = busiest_of(all.len(), LINES.len(), kind);
         Some(Chart::Lines(LineChart {
-            caption: Caption {
-                name: format!("percentiles-by-{kind}"),
-                title: format!("Latency from the typical request to the unluckiest, by {kind}"),
-                subtitle: self.subtitle(&[notes]),
-            },
+            caption: Caption::new(
+                format!("percentiles-by-{kind}"),
+                format!("Latency percentiles by {kind}"),
+                self.subtitle(&[notes]),
+            ),
             across: Across::Percentiles(n),
             panels: vec![panel],
             windows: Vec::new(),
@@ -267,9 +275,9 @@ impl<'a> Chooser<'a> {
     /// Bars that compare the subjects of each kind.
     fn comparisons(&self) -> Vec<Chart> {
         let compared = [
-            (metric::LATENCY_P99, "99th percentile of latency"),
-            ("cpu", "CPU in use"),
-            ("utilisation", "Workers busy"),
+            (metric::LATENCY_P99, "p99 latency"),
+            (metric::CPU, "CPU utilisation"),
+            (metric::UTILISATION, "Worker utilisation"),
         ];
         let kinds = figures::kinds(self.results);
         let pairs = kinds.iter().flat_map(|kind| compared.map(|(figure, title)| (*kind, figure, title)));
@@ -295,13 +303,14 @@ impl<'a> Chooser<'a> {
         };
         let bars: Vec<Bar> = found.iter().map(bar).collect();
         let known = bars.iter().any(|bar| bar.interval.is_some());
-        let whiskers = if known { "whiskers: 95 % confidence interval" } else { "no intervals: too few replications" };
+        let whiskers =
+            if known { "error bars: 95% confidence interval" } else { "too few replications for confidence intervals" };
         Some(Chart::Bars(BarChart {
-            caption: Caption {
-                name: format!("{}-bars-by-{kind}", words::slug(name)),
-                title: format!("{title}, by {kind}, over the whole run"),
-                subtitle: self.subtitle(&[whiskers.to_owned(), notes]),
-            },
+            caption: Caption::new(
+                format!("{}-bars-by-{kind}", words::slug(name)),
+                format!("{title} by {kind} (whole run)"),
+                self.subtitle(&[whiskers.to_owned(), notes]),
+            ),
             unit,
             bars,
         }))
@@ -323,7 +332,12 @@ impl<'a> Chooser<'a> {
     fn panel(&self, series: &Series, column: &str, lines: Vec<Line>, scale: Scale) -> Option<Panel> {
         let unit = series.columns.iter().find(|known| known.name == column).map_or("", |known| &known.unit);
         let axis = scale.axis(&lines, TICKS)?;
-        let noun = if series.name == "calls" { "calls" } else { "requests" };
+        let noun = match series.name.as_str() {
+            "calls" => "calls",
+            "traffic" | "regions" | "causes" => "requests",
+            // Components and policies also count messages, records and tokens.
+            _ => "count",
+        };
         Some(Panel { label: axis_label(unit, noun, &axis), unit: unit.to_owned(), axis, lines })
     }
 
@@ -334,7 +348,7 @@ impl<'a> Chooser<'a> {
 
     /// The same, of so many requests only.
     fn over_time_of(&self, n: String, name: &str, title: &str, panels: Vec<Panel>, notes: &str) -> Option<Chart> {
-        let first = if self.results.replications > 1 { "the first replication is shown" } else { "" };
+        let first = if self.results.replications > 1 { FIRST_REPLICATION } else { "" };
         self.timed(n, name, title, panels, [first, notes])
     }
 
@@ -362,7 +376,7 @@ impl<'a> Chooser<'a> {
         let from = (from - step.unwrap_or(from)).max(0.0);
         let intervals = step.map_or(String::new(), |step| format!("{} intervals", words::length(step)));
         let (ticks, lanes) = split(&self.windows);
-        let lanes = if lanes.is_empty() { String::new() } else { format!("tinted: {}", kinds(lanes)) };
+        let lanes = if lanes.is_empty() { String::new() } else { format!("shaded: {}", kinds(lanes)) };
         let ticks = match ticks[..] {
             [] => String::new(),
             [first, ..] if ticks.iter().all(|tick| tick.name == first.name) => {
@@ -372,7 +386,7 @@ impl<'a> Chooser<'a> {
         };
         let notes = [first.to_owned(), intervals, lanes, ticks, notes.to_owned()];
         Some(Chart::Lines(LineChart {
-            caption: Caption { name: name.to_owned(), title: title.to_owned(), subtitle: self.subtitled(n, &notes) },
+            caption: Caption::new(name.to_owned(), title.to_owned(), self.subtitled(n, &notes)),
             across: Across::Time(if from < 0.02 * to { 0.0 } else { from }, to),
             panels,
             windows: self.windows.clone(),
@@ -459,17 +473,11 @@ fn axis_label(unit: &str, noun: &str, axis: &Axis) -> String {
     let label = match unit {
         "1/s" => format!("{noun} per second"),
         "" => "count".to_owned(),
-        unit => unit.to_owned(),
+        unit => display::unit(unit).to_owned(),
     };
-    if axis.logarithmic { format!("{label} (logarithmic)") } else { label }
+    if axis.logarithmic { format!("{label} (log scale)") } else { label }
 }
 
 fn busiest_of(all: usize, shown: usize, kind: &str) -> String {
-    if all > shown { format!("the {shown} busiest of {all} {kind}s") } else { String::new() }
-}
-
-fn capitalised(name: &str) -> String {
-    let name = name.replace('_', " ");
-    let mut letters = name.chars();
-    letters.next().map_or(String::new(), |first| first.to_uppercase().chain(letters).collect())
+    if all > shown { format!("{shown} busiest of {all} {kind}s") } else { String::new() }
 }

@@ -1,7 +1,7 @@
-//! Charts over time as JSON, from which the script of a page draws them anew at any zoom.
+//! Serialises time series charts as JSON, so that the page's script can redraw them at any zoom level.
 //!
-//! `html/chart.js` describes the format. It is read off the same [`Chart`] as the picture, so the two cannot disagree.
-//! Values keep five digits; lines too long for a page keep their extremes and their gaps, and say so.
+//! `html/chart.js` documents the format. The data comes from the same [`Chart`] as the SVG. Values are rounded to five
+//! significant digits. Long series are downsampled, keeping their extremes and gaps, and are marked as `thinned`.
 
 use serde_json::{Value, json};
 

@@ -1,8 +1,7 @@
-//! Dots with their intervals, one a row: what differs, and whether it surely does.
+//! Draws forest plots: one dot per row, with its confidence interval.
 //!
-//! A forest plot, as reviews of clinical trials draw it: a line through all rows says where there is no
-//! difference, and an interval that does not reach it is a difference. On narrow pages a row's words stand
-//! above its dot, so that the intervals have the whole width.
+//! A vertical line marks the reference value, such as zero difference. An interval that does not cross it indicates a
+//! significant difference. On narrow pages, the labels go above the dots so that the intervals can use the full width.
 
 use super::axis::Axis;
 use super::chart::{Dot, DotChart, DotGroup};
@@ -86,8 +85,10 @@ impl<'a> Layout<'a> {
             let x = self.area.x(&chart.axis, tick.at);
             sheet.line(&[(x, top), (x, bottom)], GRID, 1.0);
         }
-        let reference = self.area.x(&chart.axis, chart.reference);
-        sheet.line(&[(reference, top), (reference, bottom)], AXIS, 1.5);
+        if chart.reference.is_finite() {
+            let reference = self.area.x(&chart.axis, chart.reference);
+            sheet.line(&[(reference, top), (reference, bottom)], AXIS, 1.5);
+        }
     }
 
     fn paint_labels(&self, sheet: &Sheet<'_>, chart: &DotChart) {
@@ -100,6 +101,9 @@ impl<'a> Layout<'a> {
                 sheet.text(&tick.label, face, Anchor::Middle, x, area.bottom + 6.0 + 1.05 * face.size);
                 free_from = x + half + 8.0;
             }
+        }
+        if chart.axis.ticks.is_empty() {
+            return;
         }
         let label = face.fitted(&chart.label, self.canvas.width - 2.0 * self.canvas.margin);
         // In the middle below the axis, unless it would leave the sheet.
@@ -117,7 +121,7 @@ impl<'a> Layout<'a> {
         // Where words share a line with each other, the note comes first.
         let note = face.fitted(&dot.note, if stacked { self.notes * 1.3 } else { self.notes });
         let room = if stacked { self.names + self.notes - face.width(&note) } else { self.names };
-        let label = face.fitted(&dot.label, room);
+        let label = face.fitted_label(&dot.label, room);
         match stacked {
             true => {
                 sheet.text(&label, face, Anchor::Start, canvas.margin, baseline);
@@ -131,6 +135,8 @@ impl<'a> Layout<'a> {
         if let Some((low, high)) = dot.interval {
             sheet.whisker((self.area.x(axis, low), self.area.x(axis, high)), middle, dot.color, 2.0);
         }
-        sheet.disc(self.area.x(axis, dot.value), middle, DOT, dot.color);
+        if dot.value.is_finite() {
+            sheet.disc(self.area.x(axis, dot.value), middle, DOT, dot.color);
+        }
     }
 }

@@ -1,8 +1,8 @@
-//! Fewer points, same picture.
+//! Downsamples lines to the resolution of a chart.
 //!
-//! A day in seconds is 86,400 points, a chart 1,000 pixels wide. Per column of pixels only the
-//! first, the least, the greatest and the last point can be seen (the M4 aggregation of Jugel et
-//! al., VLDB 2014); keeping just those loses no peak, unlike averages.
+//! A day at one-second intervals has 86,400 points, but a chart is about 1,000 pixels wide. Only the first, minimum,
+//! maximum and last point of each pixel column are visible (the M4 aggregation of Jugel et al., VLDB 2014). Keeping
+//! those four preserves every peak, which averaging would not.
 
 /// No line is thinned to fewer columns of pixels than this.
 const COLUMNS_MIN: usize = 32;

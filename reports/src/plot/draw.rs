@@ -1,7 +1,7 @@
-//! The layout of charts with lines: panels, axes, lanes, lines and their names.
+//! Lays out and draws line charts: panels, axes, shaded periods, lines and labels.
 //!
-//! Everything is measured before anything is drawn, so that nothing is cut off or written over:
-//! margins follow from the labels, the height from the lines of the header and the rows of lanes.
+//! All text is measured before drawing, so that nothing is clipped or overlaps. The margins depend on the labels, and
+//! the height on the header and the number of rows of period names.
 
 use sim_core::order::Order;
 
@@ -30,7 +30,7 @@ const SPACE: f64 = 5.0;
 /// The height of a tick, for one of many faults.
 const TICK: f64 = 6.0;
 /// Said where there is nothing to time; blank, it would look like missing data.
-const SILENCE: &str = "no answers";
+const SILENCE: &str = "no successes";
 /// How far from the end of the plot a line may end to be joined to its name.
 const REACH: f64 = 6.0;
 
@@ -59,7 +59,10 @@ fn lines(chart: &LineChart, canvas: &Canvas) -> String {
         }
         for (panel, area) in chart.panels.iter().zip(&layout.panels) {
             layout.paint_axis(sheet, panel, *area);
-            layout.paint_silence(sheet, panel, *area);
+            // A gap in a chart of a study is a placeholder or a point that was not run.
+            if matches!(chart.across, Across::Time(..)) {
+                layout.paint_silence(sheet, panel, *area);
+            }
             layout.paint_lines(sheet, panel, *area);
             layout.paint_names(sheet, panel, *area);
         }
@@ -162,7 +165,7 @@ impl<'a> Layout<'a> {
         sheet.text(&label, face, Anchor::Start, self.canvas.margin, baseline);
     }
 
-    /// Says where nobody was answered.
+    /// Labels the periods in which no request succeeded.
     fn paint_silence(&self, sheet: &Sheet<'_>, panel: &Panel, area: Area) {
         let face = small(self.canvas);
         for (from, to) in silences(panel) {
@@ -220,7 +223,7 @@ impl<'a> Layout<'a> {
                 sheet.line(&[(x, y), (area.right, y), (swatch, place)], line.color, HAIRLINE);
             }
             sheet.line(&[(swatch, place), (swatch + SWATCH, place)], line.color, 2.0 * LINE);
-            let label = face.fitted(&line.label, self.canvas.label_width);
+            let label = face.fitted_label(&line.label, self.canvas.label_width);
             sheet.text(&label, face, Anchor::Start, swatch + SWATCH + SPACE, place + 0.36 * face.size);
         }
     }
@@ -275,7 +278,7 @@ fn across(across: &Across, canvas: &Canvas) -> (Axis, String) {
             let label = clock_unit(&axis);
             (axis, label.to_owned())
         }
-        Across::Percentiles(n) => (Axis::percentiles(*n), "percentile (share that was at least as fast)".to_owned()),
+        Across::Percentiles(n) => (Axis::percentiles(*n), "percentile".to_owned()),
         Across::Measured(axis, label) => (axis.clone(), label.clone()),
         Across::Settings(names, label) => (Axis::named(names), label.clone()),
     }

@@ -1,4 +1,4 @@
-//! What surrounds charts: title and subtitle, and the labels of axes.
+//! Draws the parts that all charts share: the title, the subtitle and the axis labels.
 
 use plotters::style::RGBColor;
 

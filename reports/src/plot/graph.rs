@@ -1,8 +1,8 @@
-//! Boxes in layers with lines between them: who calls whom.
+//! Lays out and draws the call graph as layers of boxes.
 //!
-//! Each box is one layer below the lowest of its callers, customers on top. Within a layer boxes stand where
-//! their neighbours are (the barycentre rule of Sugiyama, Tagawa and Toda 1981), which leaves few crossings. The
-//! same graph gives the same picture; lines of several layers pass between the boxes on their way.
+//! Workloads are in the top layer, and each service is one layer below its lowest caller. Within a layer, boxes are
+//! ordered by the positions of their neighbours to reduce crossings (the barycentre heuristic of Sugiyama, Tagawa and
+//! Toda, 1981). Edges that span several layers pass between the boxes. The layout is deterministic.
 
 use sim_core::order::Order;
 
@@ -214,11 +214,11 @@ fn paint_labels(sheet: &Sheet<'_>, edges: &[GraphEdge], ways: &[Vec<(f64, f64)>]
 }
 
 impl GraphEdge {
-    /// "1,200/s, 2.30 % fail"; nothing where no figure is known.
+    /// "1,200/s, 2.30% errors"; `None` if the call rate is unknown.
     pub(crate) fn words(&self) -> Option<String> {
         let rate = format!("{}/s", words::figure(self.rate?));
         Some(match self.failed {
-            Some(failed) if failed > 0.0 => format!("{rate}, {} % fail", words::percentage(failed)),
+            Some(failed) if failed > 0.0 => format!("{rate}, {}% errors", words::percentage(failed)),
             _ => rate,
         })
     }

@@ -1,7 +1,7 @@
-//! Heat maps: a field of cells, the darker the larger.
+//! Draws heat maps, in which larger values are darker.
 //!
-//! One hue from pale to dark, in nine steps: its order survives colour blindness, grey print and both colour
-//! schemes of a page. Numbers stand in the cells where there is room, dark on pale and pale on dark.
+//! The scale is one hue in nine steps, so its order is preserved for colour-blind readers, in greyscale and in dark
+//! mode. Cells show their values where there is room, in a colour that contrasts with the cell.
 
 use super::axis::{Axis, Tick, clock_unit};
 use super::chart::{HeatChart, HeatColumns};
@@ -40,7 +40,7 @@ pub(crate) fn svg(chart: &HeatChart, canvas: &Canvas) -> String {
     header.over(canvas, legend + 3.0 * face.size, |sheet| {
         for (at, name) in chart.rows.iter().enumerate() {
             let baseline = top + row * (at as f64 + 0.5) + 0.36 * face.size;
-            sheet.text(&face.fitted(name, names), face, Anchor::End, area.left - 10.0, baseline);
+            sheet.text(&face.fitted_label(name, names), face, Anchor::End, area.left - 10.0, baseline);
         }
         match &chart.columns {
             HeatColumns::Settings(labels, label) => {
@@ -57,7 +57,9 @@ pub(crate) fn svg(chart: &HeatChart, canvas: &Canvas) -> String {
                 sheet.text(unit, face, Anchor::End, area.right, area.bottom + 6.0 + 2.5 * face.size);
             }
         }
-        paint_legend(sheet, &scale, chart, (area.left.min(canvas.width * 0.5), legend), canvas);
+        if scale.from <= scale.to {
+            paint_legend(sheet, &scale, chart, (area.left.min(canvas.width * 0.5), legend), canvas);
+        }
     })
 }
 
@@ -81,21 +83,30 @@ fn paint_cells(sheet: &Sheet<'_>, chart: &HeatChart, scale: &Axis, area: Area, f
         let (left, top) = (area.left + width * column as f64, area.top + height * row as f64);
         Area { left, top, right: left + width, bottom: top + height }
     };
-    let texts: Vec<String> = chart.values.iter().flatten().map(|value| words::quantity(*value, &chart.unit)).collect();
+    let text = |row: usize, column: usize| {
+        let value = words::quantity(chart.values[row][column], &chart.unit);
+        if chart.infeasible.contains(&(row, column)) { format!("({value})") } else { value }
+    };
+    let cells = chart.values.iter().enumerate().flat_map(|(row, values)| (0..values.len()).map(move |at| (row, at)));
+    let texts: Vec<String> = cells.map(|(row, column)| text(row, column)).collect();
     let face = shrunk(face, texts.iter().map(String::as_str), width - 5.0);
+    let write = |text: &str, face: Type, place: Area| {
+        // A truncated number would read as a different number.
+        if face.width(text) <= width - 4.0 {
+            let baseline = place.top + height / 2.0 + 0.36 * face.size - 1.0;
+            sheet.text(text, face, Anchor::Middle, place.left + width / 2.0 - 1.0, baseline);
+        }
+    };
+    for &(row, column) in &chart.unavailable {
+        write("n/a", face, cell(row, column));
+    }
     for (row, values) in chart.values.iter().enumerate() {
         for (column, value) in values.iter().enumerate().filter(|(_, value)| value.is_finite()) {
             let step = step(scale, *value);
             let place = cell(row, column);
             sheet.rectangle(Area { right: place.right - 2.0, bottom: place.bottom - 2.0, ..place }, HEAT[step]);
             let face = Type { color: if step >= DARK_FROM { ON_DARK } else { ON_PALE }, ..face };
-            let text = words::quantity(*value, &chart.unit);
-            // Half a number would be another number.
-            if face.width(&text) <= width - 4.0 {
-                let (middle, baseline) =
-                    (place.left + width / 2.0 - 1.0, place.top + height / 2.0 + 0.36 * face.size - 1.0);
-                sheet.text(&text, face, Anchor::Middle, middle, baseline);
-            }
+            write(&text(row, column), face, place);
         }
     }
     for &(row, column) in &chart.framed {

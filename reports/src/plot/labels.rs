@@ -1,9 +1,8 @@
-//! Moving labels apart.
+//! Spreads line labels apart so that they do not overlap.
 //!
-//! Each line of a chart wants its name at its own end; where ends crowd, names must share the room.
-//! Labels keep the order of their wishes and move as little as possible in the least-squares sense:
-//! pooling adjacent violators (Ayer et al., 1955), here on the wishes less the room that the labels
-//! before them need.
+//! Each label belongs at the end of its line. Where the ends are close together, the labels keep their order and move
+//! as little as possible in the least-squares sense. This is the pool-adjacent-violators algorithm (Ayer et al., 1955),
+//! applied to each preferred position minus the space that the preceding labels need.
 
 /// Positions for labels that wish to be at `wishes` (ascending), each `height` tall, none
 /// overlapping, all centred between `top` and `bottom`. If they cannot fit they are spaced evenly.

@@ -1,7 +1,7 @@
-//! Lanes behind a time axis: the warm-up, faults, releases, and where their names stand.
+//! Lays out the shaded periods (lanes) on a time axis, and their names: the warm-up, faults and releases.
 //!
-//! A few have a lane each. What strikes again and again would hide the data: it is a row of ticks above each panel, and
-//! strikes that stand close are one tick, as a reader would see them anyway.
+//! A few periods get a lane each. A fault that is injected many times would hide the data, so it is drawn as a row of
+//! ticks above each panel instead. Injections that are too close to distinguish share one tick.
 
 use std::collections::BTreeMap;
 

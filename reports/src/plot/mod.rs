@@ -1,13 +1,14 @@
-//! Charts that one would show to a manager: SVG through plotters, PNG through resvg.
+//! Draws charts as SVG with plotters, and converts them to PNG with resvg.
 //!
-//! [`plots`] looks at what the results hold and makes the charts that they can support. Nothing
-//! depends on installed fonts or libraries, and the same results give the same bytes. What leads
-//! from results to picture: `choose` (which charts), `chart` (a chart as data), `draw` (its
-//! layout), `lanes` (what is behind the lines), `paint` (plotters), `png`; `windows` knows when faults were active.
+//! [`plots`] draws the charts that the results have data for. The output does not depend on installed fonts or
+//! libraries, and the same results give identical bytes.
 //!
-//! The style: a title that says what is shown, a subtitle that says of how many requests and from
-//! which runs; horizontal grid lines only; names at the ends of the lines, not in a box; faults as
-//! tinted lanes.
+//! `choose` (for runs) and `study` select the charts and describe them with the types in `chart`. `draw` and its
+//! siblings lay them out, `paint` renders them, and `png` rasterises them. `windows` finds when faults were active, and
+//! `lanes` draws those periods behind the lines.
+//!
+//! Every chart has a title, and a subtitle with the sample size and seed. Line charts have only horizontal grid lines,
+//! labels at the ends of the lines instead of a legend, and shaded bands for faults.
 
 mod axis;
 mod bars;
@@ -15,6 +16,7 @@ mod board;
 mod chart;
 mod choose;
 mod data;
+pub(crate) mod display;
 mod dots;
 mod downsample;
 mod draw;
@@ -39,18 +41,19 @@ use sim_core::rng::hash_name;
 use sim_core::study::StudyResults;
 
 pub use png::png;
+pub(crate) use study::misses_constraint;
 use style::{Canvas, PHONE, WIDE};
 
 /// A chart, ready to be written to a file.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Plot {
-    /// A name for its file, without extension: lower case, digits, hyphens.
+    /// The file name without its extension: lower-case letters, digits and hyphens.
     pub name: String,
-    /// What it shows.
+    /// The chart's title.
     pub title: String,
-    /// What it shows to those who cannot see it: peaks and values in words. Plain text, not escaped.
+    /// Alternative text that gives the peaks and values. Plain text, not escaped.
     pub alt: String,
-    /// The picture.
+    /// The SVG document.
     pub svg: String,
 }
 
@@ -63,14 +66,15 @@ pub(crate) struct PagePlot {
     pub(crate) data: Option<serde_json::Value>,
 }
 
-/// The charts that `results` can support, the most important first.
+/// Draws the charts that `results` have data for, most important first.
 pub fn plots(results: &Results) -> Vec<Plot> {
     drawn(&choose::files::charts(results), &WIDE)
 }
 
-/// A bad day and the same with a `change`, in one small picture; `None` if nobody asked for anything.
-pub fn remedy(bad: &Results, mended: &Results, change: &str) -> Option<Plot> {
-    drawn(&[choose::remedy::chart(bad, mended, change)?], &Canvas { width: 880.0, panel_height: 220.0, ..WIDE }).pop()
+/// Draws an outage with and without the mitigation `change` in one small chart; `None` if there is no traffic to plot.
+pub fn remedy(bad: &Results, mitigated: &Results, change: &str) -> Option<Plot> {
+    drawn(&[choose::remedy::chart(bad, mitigated, change)?], &Canvas { width: 880.0, panel_height: 220.0, ..WIDE })
+        .pop()
 }
 
 /// The charts of a run, for its page.
@@ -78,7 +82,7 @@ pub(crate) fn plots_for_page(results: &Results) -> Vec<PagePlot> {
     for_page(&choose::charts(results))
 }
 
-/// The charts that a study can support, the most important first; `variants` are its points over time.
+/// Draws the charts of a study, most important first. `variants` holds the time series of its points.
 pub fn study_plots(results: &StudyResults, variants: Option<&Series>) -> Vec<Plot> {
     drawn(&study::charts(results, variants), &WIDE)
 }
@@ -103,10 +107,10 @@ fn drawn(charts: &[Chart], canvas: &Canvas) -> Vec<Plot> {
     charts.iter().map(plot).collect()
 }
 
-/// The name of a chart's file. Subjects called "shop 1" and "shop-1" would share one: what their titles say
-/// tells them apart, whichever comes first.
+/// The name of a chart's file. Subjects named "shop 1" and "shop-1" would share one, so each gets a suffix that does
+/// not depend on the order of the charts.
 fn file_name(charts: &[Chart], caption: &Caption) -> String {
     let shared = charts.iter().filter(|other| other.caption().name == caption.name).count() > 1;
-    let mark = if shared { format!("-{:08x}", hash_name(&caption.title) >> 32) } else { String::new() };
+    let mark = if shared { format!("-{:08x}", hash_name(&caption.key) >> 32) } else { String::new() };
     format!("{}{mark}", caption.name)
 }

@@ -1,7 +1,7 @@
-//! A sheet to paint on, in pixels as shown, over plotters' SVG backend.
+//! Drawing primitives in display pixels, on top of plotters' SVG backend.
 //!
-//! plotters draws [`SCALE`] times as large, in whole numbers; the finished SVG keeps that as its
-//! `viewBox` and takes the true size as width and height, which makes lines smooth.
+//! plotters uses integer coordinates, so everything is drawn [`SCALE`] times larger. The SVG keeps that size as its
+//! `viewBox` and has the display size as its width and height, which keeps lines smooth.
 
 use plotters::coord::Shift;
 use plotters::prelude::{

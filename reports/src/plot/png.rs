@@ -1,4 +1,4 @@
-//! SVG to PNG, at twice the size, with the embedded font and no other.
+//! Converts a chart from SVG to PNG at twice its size, using only the embedded font.
 
 use png::{ColorType, Compression, Encoder, Filter};
 use resvg::tiny_skia::{Pixmap, Transform};

@@ -1,4 +1,4 @@
-//! Points by two quantities: those that nothing beats, and behind them the others.
+//! Draws scatter plots. Highlighted points, such as those on a Pareto frontier, get labels and error bars.
 
 use sim_core::order::Order;
 
@@ -96,7 +96,7 @@ fn paint_labels(
     let mut taken: Vec<Area> = first.iter().chain(others).map(|mark| dot(spot(mark))).collect();
     for mark in first {
         let (x, y) = spot(mark);
-        let label = face.fitted(&mark.label, canvas.width * 0.45);
+        let label = face.fitted_label(&mark.label, canvas.width * 0.45);
         let width = face.width(&label);
         let (gap, half) = (DOT + 4.0, 0.62 * face.size);
         let corners = [

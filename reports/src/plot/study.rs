@@ -1,24 +1,27 @@
-//! Which charts a study can support, and what each shows.
+//! Selects the charts for a study and builds their data.
 //!
-//! The figure that decides comes first: how it answers to a quantity that was varied, which setting is best
-//! where, what differs and by how much, what each factor does on average. Then the frontier, then the other
-//! figures. A chart that would say nothing, of one setting or of nothing but gaps, is left out.
+//! The metric that ranks the points comes first: its response to each swept parameter, a heat map, the differences
+//! between points, the Pareto frontier and the main effects. The other metrics follow. A chart is omitted if its metric
+//! is constant or has no values.
+//!
+//! A value that includes a [placeholder] is never plotted and never affects an axis. It is shown as "n/a" or as a gap.
 
 mod differences;
 mod effects;
 mod frontier;
 mod grid;
+#[cfg(test)]
+mod tests;
 
 use sim_core::figure::Metric;
 use sim_core::order::Order;
 use sim_core::results::Series;
-use sim_core::study::{Factor, StudyResults};
+use sim_core::study::{Factor, StudyResults, Winner};
 
 use super::axis::Axis;
 use super::chart::{Across, Caption, Chart, LineChart};
 use super::choose::overlay;
-use crate::study;
-use crate::words;
+use crate::{placeholder, study, words};
 
 /// How many charts a reader can be asked to look at, and a page may weigh.
 const CHARTS: usize = 20;
@@ -53,6 +56,20 @@ pub(crate) fn charts(results: &StudyResults, variants: Option<&Series>) -> Vec<C
     charts
 }
 
+/// Whether the point with this index misses a constraint of the study.
+pub(crate) fn misses_constraint(results: &StudyResults, point: usize) -> bool {
+    let levels = &results.points[point].levels;
+    let is_in_group = |winner: &&Winner| {
+        winner.shared.iter().zip(levels).all(|(shared, level)| shared.is_none_or(|shared| shared == *level))
+    };
+    match results.winners.iter().find(is_in_group) {
+        Some(winner) => winner.excluded.contains(&point),
+        None if results.winners.is_empty() => !results.unmet.is_empty(),
+        // A group has no winner if none of its points is feasible, or if none has a value.
+        None => results.points[point].estimates[results.winners[0].metric].mean.is_finite(),
+    }
+}
+
 struct Chooser<'a> {
     results: &'a StudyResults,
 }
@@ -72,26 +89,53 @@ impl Chooser<'_> {
         metrics
     }
 
-    /// What customers met over time, a line a variant.
+    /// Throughput, failures and latency over time, with one line per point.
     fn overlay(&self, series: &Series) -> Option<Chart> {
+        let mut series = series.clone();
+        for group in &mut series.groups {
+            if let Some(point) = self.results.points.iter().position(|point| point.label == group.subject) {
+                group.subject = study::point_label(self.results, point);
+            }
+        }
         let panels =
-            Some(overlay::panels(series, |group| group.subject.clone())).filter(|panels| !panels.is_empty())?;
+            Some(overlay::panels(&series, |group| group.subject.clone())).filter(|panels| !panels.is_empty())?;
         let to = series.groups.iter().filter_map(|group| group.t_s.last().copied()).reduce(f64::max)?;
         let (shown, all) = (series.groups.len(), self.results.points.len());
-        let whose = if shown < all { format!("{shown} of them") } else { "each".to_owned() };
-        let note = format!("the first replication of {whose} is shown");
-        let caption = self.caption("variants", "Variants, laid over each other".to_owned(), &[&note]);
+        let whose =
+            if shown < all { format!("{shown} of {all} configurations") } else { "each configuration".to_owned() };
+        let note = format!("first replication of {whose}");
+        let caption =
+            self.caption("variants", "Throughput, failures and latency by configuration".to_owned(), &[&note]);
         let (across, warm_up_s) = (Across::Time(0.0, to), self.results.warm_up_seconds);
         Some(Chart::Lines(LineChart { caption, across, panels, windows: Vec::new(), warm_up_s }))
     }
 
     fn caption(&self, name: &str, title: String, notes: &[&str]) -> Caption {
         let results = self.results;
-        let runs = words::plural(study::runs(results) as f64, "run");
-        let mut parts = vec![format!("n = {runs} at {}", words::plural(results.points.len() as f64, "point"))];
+        let runs = words::plural(study::runs(results) as f64, "replication");
+        let mut parts = vec![format!("n = {runs} of {}", words::plural(results.points.len() as f64, "configuration"))];
         parts.push(format!("seed {}", results.seed));
         parts.extend(notes.iter().filter(|note| !note.is_empty()).map(|note| (*note).to_owned()));
-        Caption { name: words::slug(name), title, subtitle: parts.join(" · ") }
+        Caption::new(words::slug(name), title, parts.join(" · "))
+    }
+
+    /// The text that replaces a metric's mean over `points`, if the mean would include a [placeholder].
+    fn placeholder(&self, metric: usize, points: &[usize]) -> Option<&'static str> {
+        let is_included = || points.iter().any(|point| placeholder::is_in_estimate(self.results, *point, metric));
+        placeholder::text(&self.results.metrics[metric].name).filter(|_| is_included())
+    }
+
+    /// Like [`study::together`], but `None` if the mean would include a placeholder.
+    fn measured(&self, metric: usize, points: &[usize]) -> Option<(f64, Option<f64>)> {
+        study::together(self.results, metric, points).filter(|_| self.placeholder(metric, points).is_none())
+    }
+
+    /// A subtitle note on the points that a chart of `metrics` omits because of a placeholder. Empty if there are none.
+    fn omitted(&self, metrics: &[usize]) -> String {
+        let text = |point: usize| metrics.iter().find_map(|metric| self.placeholder(*metric, &[point]));
+        let texts: Vec<&str> = (0..self.results.points.len()).filter_map(text).collect();
+        let count = words::plural(texts.len() as f64, "configuration");
+        texts.first().map_or_else(String::new, |text| format!("{text} for {count}"))
     }
 
     /// Whether most combinations of settings were run, so that averages over the others are fair.
@@ -148,7 +192,24 @@ fn along(from: f64, to: f64) -> Axis {
     }
 }
 
-/// A figure with its unit, for an axis.
+/// An axis without ticks, for a chart in which every value is a placeholder.
+fn blank() -> Axis {
+    Axis { from: 0.0, to: 1.0, logarithmic: false, ticks: Vec::new() }
+}
+
+/// A value of a parameter with the parameter's name: "web.replicas=4".
+fn setting(factor: &Factor, level: usize) -> String {
+    format!("{}={}", factor.name, factor.levels[level].label)
+}
+
+/// A metric's name at the start of a title. A name that has no prose form keeps its case, as the user typed it.
+fn titled(of: &Metric) -> String {
+    let spoken = words::spoken(&of.label());
+    let is_percentile = spoken.strip_prefix('p').is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()));
+    if is_percentile || spoken == of.label() { spoken } else { words::capitalised(&spoken) }
+}
+
+/// A metric with its unit, for an axis title.
 fn with_unit(of: &Metric) -> String {
     if of.unit.is_empty() { of.label() } else { format!("{} ({})", of.label(), of.unit) }
 }

@@ -1,9 +1,9 @@
-//! The house style: colours, sizes and the embedded font.
+//! The colours, sizes and embedded font of all charts.
 //!
-//! Okabe and Ito's colours stay apart for colour-blind readers and in grey print; their yellow is
-//! left out, too light on white. Text is always ink, never coloured: a swatch beside a label says
-//! which line it names, and the contrast stays high. The font travels with the program, so that
-//! texts are measured, drawn and rasterised alike on every machine.
+//! The palette is Okabe and Ito's, whose colours remain distinct for colour-blind readers and in greyscale. Its yellow
+//! is omitted because it is too light on white. To keep contrast high, labels are not coloured; a swatch beside each
+//! label identifies its line. The font is embedded in the binary, so text is measured and rendered identically on every
+//! machine.
 
 use std::sync::Once;
 
@@ -177,6 +177,23 @@ impl Type {
             }
         }
         String::new()
+    }
+
+    /// Like [`Type::fitted`], for a label that may contain `name=value` pairs. The values distinguish such labels, so
+    /// the names are shortened first, and then dropped.
+    pub(crate) fn fitted_label(self, label: &str, width: f64) -> String {
+        let shortened = |most: usize| {
+            let pair = |word: &str| match word.split_once('=') {
+                Some((_, value)) if most == 0 => value.to_owned(),
+                Some((name, value)) if name.chars().count() > most => {
+                    format!("{}…={value}", name.chars().take(most - 1).collect::<String>())
+                }
+                _ => word.to_owned(),
+            };
+            label.split(' ').map(pair).collect::<Vec<_>>().join(" ")
+        };
+        let fitting = [usize::MAX, 12, 8, 4].into_iter().map(shortened).find(|text| self.width(text) <= width);
+        fitting.unwrap_or_else(|| self.fitted(&shortened(0), width))
     }
 
     /// `text` in lines no wider than `width`, broken at spaces; a longer word is cut.

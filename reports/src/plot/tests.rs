@@ -1,4 +1,4 @@
-//! What every chart must keep: the same bytes twice, well-formed, no text cut off or written over.
+//! Tests that charts are deterministic and well-formed, and that no text is clipped or overlaps.
 
 use plotters::style::RGBColor;
 use resvg::usvg::{Group, Node};
@@ -74,7 +74,13 @@ fn no_two_charts_share_a_file() {
     };
     let files = named(["shop 1", "shop-1"]);
     assert!(files.windows(2).all(|pair| pair[0] != pair[1]), "{files:?}");
-    assert_eq!(files, named(["shop-1", "shop 1"]), "whoever is the busier");
+    assert_eq!(files, named(["shop-1", "shop 1"]), "the names do not depend on which workload is busier");
+    let suffixed: Vec<&String> = files.iter().filter(|file| file.starts_with("latency-shop-1")).collect();
+    assert_eq!(
+        suffixed,
+        ["latency-shop-1-31931b83", "latency-shop-1-57a18b11"],
+        "file names must not change when titles do"
+    );
 }
 
 #[test]
@@ -163,7 +169,7 @@ fn what_replications_and_calls_tell_is_drawn() {
     insta::assert_snapshot!(described("spread"), @"How replications differ: median, middle half, and 95 % of them. 99th percentile of latency (ms): median: at most 2.00 s, at 0:15:00. failed requests per second: median: at most 300/s, at 0:15:00. n = 10,267,055 requests in 5 replications · seed 42 · 10 s intervals.");
     insta::assert_snapshot!(described("call-graph"), @"Who calls whom: calls a second, and how many of them fail. crowd: p99 217 ms. shop: p99 207 ms · CPU 30.6 %. partners & friends: p99 117 ms. stock: p99 27.0 ms · CPU 39.5 %. payments: p99 63.6 ms · CPU 11.0 %. crowd calls shop: 927/s, 2.97 % fail. partners & friends calls shop: 100/s, 0.230 % fail. shop calls stock. shop calls payments: 205/s. shop calls recommendations-and-more: 1,027/s. shop calls search: 800/s. payments calls ledger: 205/s. payments calls fraud: 205/s, 12.5 % fail. search calls stock. recommendations-and-more calls profiles: 1,027/s. fraud calls profiles. n = 10,267,055 requests in 5 replications · seed 42 · edges: of the first replication.");
     insta::assert_snapshot!(described("latency-tail-by-workload"), @"How many requests were answered within a time, and how many took longer. answered within (%): crowd: 0.500 % at 12.2, 100 % at 4,882. answered within (%): partners & friends: 0.500 % at 6.11, 100 % at 2,441. slower than that (%, logarithmic): crowd: 93.33 % at 14.8, 0.000100 % at 4,882. slower than that (%, logarithmic): partners & friends: 93.33 % at 7.39, 0.000100 % at 2,441. n = 10,267,055 requests in 5 replications · seed 42.");
-    assert!(described("service-cpu-over-time").contains("CPU in use, by service, over time. Least: "));
+    assert!(described("service-cpu-over-time").contains("CPU utilisation by service over time. Minimum: "));
 }
 
 #[test]
@@ -195,7 +201,7 @@ fn charts_of_studies_are_chosen_by_their_design() {
 }
 
 /// All of its texts are inside, and none is over another.
-fn legible(plot: &Plot) {
+pub(super) fn legible(plot: &Plot) {
     roxmltree::Document::parse(&plot.svg).expect("well-formed");
     let tree = png::tree(&plot.svg);
     let mut found = Vec::new();

@@ -1,7 +1,7 @@
-//! Faults, what people do, releases and alerts as stretches of time, read off their logs.
+//! Reads the active periods of faults, operator actions, releases and alerts from the result tables.
 //!
-//! A fault that was healed lasts until then, one that never was until the run ends. What is over as soon as
-//! it has struck ends when it begins: a killed process stays killed, there is nothing to heal.
+//! A fault lasts until it is cleared, or until the run ends. An instantaneous fault, such as killing a process, has
+//! nothing to clear, so its period has zero length.
 
 use sim_core::order::Order;
 use sim_core::results::Results;

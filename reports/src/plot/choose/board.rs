@@ -1,7 +1,8 @@
-//! The health board: which parts were up, degraded or down, and when.
+//! Builds the health timeline, which shows when each subject was up, degraded or down.
 
-use super::Chooser;
+use super::{Chooser, FIRST_REPLICATION};
 use crate::plot::chart::{BoardChart, BoardRow, Caption, Chart, Health, Stretch};
+use crate::plot::display;
 
 /// Rows that a reader can be asked to look at.
 const ROWS_MAX: usize = 24;
@@ -19,7 +20,7 @@ impl Chooser<'_> {
             match rows.last_mut().filter(|row| row.key == key) {
                 Some(row) => row.stretches.push(stretch),
                 None => {
-                    let name = if subject.is_empty() { "customers" } else { subject }.to_owned();
+                    let name = if subject.is_empty() { display::ALL_REQUESTS } else { subject }.to_owned();
                     rows.push(BoardRow { key, name, stretches: vec![stretch] });
                 }
             }
@@ -37,16 +38,13 @@ impl Chooser<'_> {
         let from_s = stretches().map(|stretch| stretch.from_s).fold(f64::INFINITY, f64::min);
         let to_s = stretches().map(|stretch| stretch.to_s).fold(0.0, f64::max);
         let shown = if rows.len() < all {
-            format!("{} of {all} parts, which were not always up", rows.len())
+            format!("{} of {all} subjects; only those that were degraded or down", rows.len())
         } else {
             String::new()
         };
-        let first = if self.results.replications > 1 { "the first replication is shown" } else { "" };
-        let caption = Caption {
-            name: "health".to_owned(),
-            title: "What was up, degraded and down".to_owned(),
-            subtitle: self.subtitle(&[first.to_owned(), shown]),
-        };
+        let first = if self.results.replications > 1 { FIRST_REPLICATION } else { "" };
+        let caption =
+            Caption::new("health".to_owned(), "Service health".to_owned(), self.subtitle(&[first.to_owned(), shown]));
         Some(Chart::Board(BoardChart { caption, rows, from_s, to_s }))
     }
 }

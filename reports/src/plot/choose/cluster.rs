@@ -1,8 +1,8 @@
-//! Charts of a cluster: what each service that changed size had to follow and how it did, and the
-//! nodes and pods of all.
+//! Builds the cluster charts: one per service whose replica count changed, one for nodes and pods, and one for the API
+//! server.
 //!
-//! These are read together: load, replicas, processor, latency and failures over one time axis say
-//! whether the replicas came in time, and what it cost those who asked before.
+//! A service's chart puts load, replicas, CPU, latency and failures on one time axis. Together they show whether
+//! scaling kept up with the load, and how requests were affected until it did.
 
 use sim_core::order::Order;
 use sim_core::results::{Group, Series};
@@ -71,7 +71,7 @@ impl Chooser<'_> {
             lines.iter_mut().for_each(|line| line.points.retain(known));
             lines
         };
-        let calls = of("calls", &[("ok", "answered", GREEN, Look::Plain), ("calls", "offered", AXIS, Look::Backdrop)]);
+        let calls = of("calls", &[("ok", "ok", GREEN, Look::Plain), ("calls", "offered", AXIS, Look::Backdrop)]);
         let replicas =
             of("replicas", &[("desired", "desired", ORANGE, Look::Steps), ("ready", "ready", BLUE, Look::FilledSteps)]);
         let cpu = of("utilisation", &[("cpu", "CPU", BLUE, Look::Filled)]);
@@ -85,24 +85,27 @@ impl Chooser<'_> {
             ],
         );
         let failed = of("calls", &[("failed", "failed", VERMILION, Look::Filled)]);
-        let used = panel("CPU in use (%)", "%", cpu, Scale::Linear).map(|panel| ("CPU", panel));
-        let used = used.or_else(|| Some(("utilisation", panel("busy workers (%)", "%", busy, Scale::Linear)?)));
-        let calm = if failed.is_empty() || failed.iter().any(happens) { "" } else { "no call failed" };
+        let used = panel("CPU utilisation (%)", "%", cpu, Scale::Linear).map(|panel| ("CPU", panel));
+        let used = used.or_else(|| Some(("utilisation", panel("worker utilisation (%)", "%", busy, Scale::Linear)?)));
+        let calm = if failed.is_empty() || failed.iter().any(happens) { "" } else { "no failed calls" };
         let named = |name, panel: Option<Panel>| panel.map(|panel| (name, panel));
         let panels = [
             named("load", panel("calls per second", "1/s", calls, Scale::Linear)),
             named("replicas", panel("replicas", "replicas", replicas, Scale::Linear)),
             used,
-            named("latency", panel("latency (ms, logarithmic)", "ms", latency, Scale::Logarithmic)),
+            named("latency", panel("latency (ms, log scale)", "ms", latency, Scale::Logarithmic)),
             named("failures", panel("failed calls per second", "1/s", failed, Scale::Linear)),
         ];
         let (names, panels): (Vec<&str>, Vec<Panel>) = panels.into_iter().flatten().unzip();
-        let title = format!("{service}: {}", listed(&names));
+        // The panel names are part of the key, and so of file names.
+        let key = format!("{service}: {}", listed(&names));
+        let title = format!("Scaling of {service}: {}", listed(&names));
         let released = self.windows.iter().any(|window| window.service.is_some());
-        let both = if released { "a release runs both versions for a while" } else { "" };
+        let both = if released { "both versions run during a release" } else { "" };
         let notes = [calm, both, notes].into_iter().filter(|note| !note.is_empty()).collect::<Vec<_>>().join(" · ");
         let asked = self.asked("service", service, "call");
-        self.over_time_of(asked, &format!("replicas-{}", words::slug(service)), &title, panels, &notes)
+        let name = format!("replicas-{}", words::slug(service));
+        Some(self.over_time_of(asked, &name, &title, panels, &notes)?.keyed(key))
     }
 
     /// Nodes, pods and how full the nodes are, where nodes come and go or pods wait for one.
@@ -118,10 +121,10 @@ impl Chooser<'_> {
             return None;
         }
         let of = |columns: &[Shown<'_>]| lines(series, "", columns);
-        let nodes = of(&[("ready_nodes", "ready", BLUE, Look::FilledSteps), ("nodes", "all", AXIS, Look::Steps)]);
+        let nodes = of(&[("ready_nodes", "ready", BLUE, Look::FilledSteps), ("nodes", "total", AXIS, Look::Steps)]);
         let pods = of(&[
             ("pending_pods", "pending", VERMILION, Look::Steps),
-            ("ending_pods", "ending", PURPLE, Look::Steps),
+            ("ending_pods", "terminating", PURPLE, Look::Steps),
             ("running_pods", "running", GREEN, Look::FilledSteps),
         ]);
         let full =
@@ -130,11 +133,11 @@ impl Chooser<'_> {
         let panels = [
             panel("nodes", "nodes", nodes, Scale::Linear),
             panel("pods", "pods", pods, Scale::Linear),
-            panel("CPU of the nodes (%)", "%", cpu, Scale::Linear),
-            panel("memory of the nodes (%)", "%", memory, Scale::Linear),
+            panel("node CPU (%)", "%", cpu, Scale::Linear),
+            panel("node memory (%)", "%", memory, Scale::Linear),
         ];
         let panels = panels.into_iter().flatten().collect();
-        self.over_time("cluster", "The cluster: its nodes, their pods, and how full they are", panels, "")
+        self.over_time("cluster", "Cluster nodes, pods and utilisation", panels, "")
     }
 
     /// How busy the API in front of the control plane is, and what that costs those who ask it.
@@ -142,17 +145,12 @@ impl Chooser<'_> {
         let series = self.series("api", "run")?;
         let of = |column, label, color| lines(series, "", &[(column, label, color, Look::Filled)]);
         let panels = [
-            panel("API servers busy (%)", "%", of("load", "busy", BLUE), Scale::Linear),
-            panel("longest wait (s)", "s", of("wait", "wait", ORANGE), Scale::Linear),
-            panel("requests refused", "requests", of("refused", "refused", VERMILION), Scale::Linear),
+            panel("API server utilisation (%)", "%", of("load", "busy", BLUE), Scale::Linear),
+            panel("maximum wait (s)", "s", of("wait", "wait", ORANGE), Scale::Linear),
+            panel("rejected requests", "requests", of("refused", "rejected", VERMILION), Scale::Linear),
         ];
         let panels = panels.into_iter().flatten().collect();
-        self.over_time(
-            "api",
-            "The API of the cluster: its load, how long requests wait, and how many are refused",
-            panels,
-            "",
-        )
+        self.over_time("api", "API server load, wait time and rejections", panels, "")
     }
 }
 

@@ -1,6 +1,6 @@
-//! The charts that are written to `plots/`.
+//! Selects the charts that are written to `plots/`.
 //!
-//! Dashboards and scripts refer to these files by name. So a file is written even if the report omits the chart because
+//! Dashboards and scripts refer to these files by name, so a file is written even if the report omits the chart because
 //! another one shows the same curves.
 
 use sim_core::results::{Group, Results};
@@ -37,9 +37,11 @@ impl Chooser<'_> {
         let notes = busiest_of(series.groups.len(), OWN_CHARTS, "workload");
         let chart = |group: &Group| {
             let name = format!("latency-{}", words::slug(&group.subject));
-            let title = format!("Latency of {}: median, 95th and 99th percentile", group.subject);
+            let key = format!("Latency of {}: median, 95th and 99th percentile", group.subject);
+            let title = format!("Latency of {}: p50, p95 and p99", group.subject);
             let requests = self.asked("workload", &group.subject, "request");
-            self.over_time_of(requests, &name, &title, vec![self.latency_panel(series, group)?], &notes)
+            let panels = vec![self.latency_panel(series, group)?];
+            Some(self.over_time_of(requests, &name, &title, panels, &notes)?.keyed(key))
         };
         self.busiest(series).into_iter().take(OWN_CHARTS).filter_map(chart).collect()
     }

@@ -1,4 +1,4 @@
-//! The call graph with its load, read off the log of the same name and the services' figures.
+//! Builds the call graph chart from the `call_graph` table and the services' metrics.
 
 use sim_core::metric;
 use sim_core::results::Table;
@@ -34,13 +34,13 @@ impl Chooser<'_> {
         if nodes.len() > NODES_MAX || edges.is_empty() {
             return None;
         }
-        let first = if self.results.replications > 1 { "edges: of the first replication" } else { "" };
+        let first = if self.results.replications > 1 { "edges show the first replication" } else { "" };
         Some(Chart::Graph(GraphChart {
-            caption: Caption {
-                name: "call-graph".to_owned(),
-                title: "Who calls whom: calls a second, and how many of them fail".to_owned(),
-                subtitle: self.subtitle(&[first.to_owned()]),
-            },
+            caption: Caption::new(
+                "call-graph".to_owned(),
+                "Call graph with call rates and error rates".to_owned(),
+                self.subtitle(&[first.to_owned()]),
+            ),
             nodes,
             edges,
         }))
@@ -54,13 +54,13 @@ impl Chooser<'_> {
         }
         let metric = |metric: &str| self.results.figure(kind, name, metric).filter(|metric| metric.value.is_finite());
         let failed = metric(metric::OK_SHARE).map_or(0.0, |share| 100.0 - share.value);
-        let rate = metric("rate").map(|rate| {
+        let rate = metric(metric::RATE).map(|rate| {
             let rate = format!("{}/s", words::figure(rate.value));
-            if failed > 0.0 { format!("{rate}, {} % fail", words::percentage(failed)) } else { rate }
+            if failed > 0.0 { format!("{rate}, {}% errors", words::percentage(failed)) } else { rate }
         });
         let slow = metric(metric::LATENCY_P99).map(|slow| format!("p99 {}", words::milliseconds(slow.value)));
-        let busy = [("cpu", "CPU"), ("utilisation", "busy")].into_iter().find_map(|(name, label)| {
-            metric(name).map(|figure| format!("{label} {} %", words::percentage(figure.value)))
+        let busy = [(metric::CPU, "CPU"), (metric::UTILISATION, "workers")].into_iter().find_map(|(name, label)| {
+            metric(name).map(|figure| format!("{label} {}%", words::percentage(figure.value)))
         });
         let second = [slow, busy].into_iter().flatten().collect::<Vec<_>>().join(" · ");
         let lines = [rate.unwrap_or_default(), second].into_iter().filter(|line| !line.is_empty()).collect();

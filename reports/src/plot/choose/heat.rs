@@ -1,10 +1,10 @@
-//! Fields over time: where there are many services or regions, when each was slow, full or failing.
+//! Builds heat maps of latency, utilisation and error rate over time, with one row per service or region.
 //!
-//! Lines of more than a handful of subjects cannot be told apart; rows of colours can.
+//! A heat map stays readable with more subjects than a line chart can show.
 
 use sim_core::results::{Group, Series};
 
-use super::Chooser;
+use super::{Chooser, FIRST_REPLICATION};
 use crate::plot::chart::{Caption, Chart, HeatChart, HeatColumns};
 use crate::words;
 
@@ -33,7 +33,7 @@ const FIELDS: [Field; 5] = [
         kind: "region",
         column: "failed",
         of: Some("offered"),
-        title: "Failed requests, by the customers' region",
+        title: "Error rate by client region",
         least: 3,
     },
     Field {
@@ -42,7 +42,7 @@ const FIELDS: [Field; 5] = [
         kind: "region",
         column: "p99",
         of: None,
-        title: "99th percentile of latency, by the customers' region",
+        title: "p99 latency by client region",
         least: 3,
     },
     Field {
@@ -51,7 +51,7 @@ const FIELDS: [Field; 5] = [
         kind: "service",
         column: "cpu",
         of: None,
-        title: "CPU in use, by service",
+        title: "CPU utilisation by service",
         least: 5,
     },
     Field {
@@ -60,7 +60,7 @@ const FIELDS: [Field; 5] = [
         kind: "service",
         column: "busy",
         of: None,
-        title: "Workers busy, by service",
+        title: "Worker utilisation by service",
         least: 5,
     },
     Field {
@@ -69,7 +69,7 @@ const FIELDS: [Field; 5] = [
         kind: "service",
         column: "failed",
         of: Some("calls"),
-        title: "Failed calls, by service",
+        title: "Error rate by service",
         least: 5,
     },
 ];
@@ -99,15 +99,15 @@ impl Chooser<'_> {
         let ends = rows.iter().map(|(group, _)| &group.t_s).max_by_key(|ends| ends.len())?.clone();
         let logarithmic = least > 0.0 && most > WIDE_SPAN * least;
         let notes = [
-            if self.results.replications > 1 { "the first replication is shown".to_owned() } else { String::new() },
+            if self.results.replications > 1 { FIRST_REPLICATION.to_owned() } else { String::new() },
             super::busiest_of(all, ROWS_MAX, field.kind),
-            if logarithmic { "colours by magnitude".to_owned() } else { String::new() },
+            if logarithmic { "logarithmic colour scale".to_owned() } else { String::new() },
         ];
-        let caption = Caption {
-            name: format!("{}-over-time", field.name),
-            title: format!("{}, over time", field.title),
-            subtitle: self.subtitle(&notes),
-        };
+        let caption = Caption::new(
+            format!("{}-over-time", field.name),
+            format!("{} over time", field.title),
+            self.subtitle(&notes),
+        );
         let (subjects, values) = rows.into_iter().map(|(group, values)| (group.subject.clone(), values)).unzip();
         Some(Chart::Heat(HeatChart {
             caption,
@@ -116,6 +116,8 @@ impl Chooser<'_> {
             columns: HeatColumns::Time(ends, field.kind),
             values,
             framed: Vec::new(),
+            infeasible: Vec::new(),
+            unavailable: Vec::new(),
             logarithmic,
         }))
     }

@@ -1,4 +1,4 @@
-//! Whole runs laid over each other: the replications of a run, or the variants of a comparison.
+//! Builds charts that overlay whole runs: the replications of a scenario, or the variants of a comparison.
 
 use sim_core::results::{Group, Series};
 
@@ -10,9 +10,9 @@ pub(super) const SERIES: &str = "replications";
 
 /// What is shown of each: the column, its heading, its unit.
 const PANELS: [(&str, &str, &str, Scale); 3] = [
-    ("ok", "answered requests per second", "1/s", Scale::Linear),
+    ("ok", "successful requests per second", "1/s", Scale::Linear),
     ("failed", "failed requests per second", "1/s", Scale::Linear),
-    ("p99", "99th percentile of latency (ms)", "ms", Scale::Fitting),
+    ("p99", "p99 latency (ms)", "ms", Scale::Fitting),
 ];
 
 /// How many ticks the vertical axis of a panel has, about.
@@ -23,11 +23,14 @@ impl Chooser<'_> {
     pub(super) fn replications(&self) -> Option<Chart> {
         let series = self.series(SERIES, "replication")?;
         let shown = series.groups.len();
-        let first =
-            if shown < self.results.replications as usize { format!("the first {shown}") } else { String::new() };
-        let marks = if self.windows.is_empty() { "" } else { "marked as in the first replication" };
-        let panels = panels(series, |group| format!("no. {}", group.subject));
-        self.timed(self.all_asked(), SERIES, "Replications, laid over each other", panels, [&first, marks])
+        let first = if shown < self.results.replications as usize {
+            format!("first {shown} replications")
+        } else {
+            String::new()
+        };
+        let marks = if self.windows.is_empty() { "" } else { "markers are from the first replication" };
+        let panels = panels(series, |group| format!("#{}", group.subject));
+        self.timed(self.all_asked(), SERIES, "Throughput, failures and latency by replication", panels, [&first, marks])
     }
 }
 
@@ -38,7 +41,7 @@ pub(crate) fn panels(series: &Series, name: fn(&Group) -> String) -> Vec<Panel> 
         let lines: Vec<Line> =
             groups.filter_map(|(group, color)| line(series, group, column, &name(group), color, Look::Plain)).collect();
         let axis = scale.axis(&lines, TICKS)?;
-        let label = if axis.logarithmic { format!("{label}, logarithmic") } else { label.to_owned() };
+        let label = if axis.logarithmic { format!("{label}, log scale") } else { label.to_owned() };
         Some(Panel { label, unit: unit.to_owned(), axis, lines })
     };
     PANELS.into_iter().filter_map(panel).collect()

@@ -1,4 +1,4 @@
-//! A chart of releases: who had the traffic, what went wrong there, and how many pods there were.
+//! Builds the release charts: the traffic percentage, error rate and ready replicas of each version.
 
 use sim_core::results::{Group, Series};
 
@@ -11,8 +11,8 @@ pub(super) const SERIES: &str = "versions";
 
 /// What is shown of each version: the column, its heading, its unit.
 const PANELS: [(&str, &str, &str, Look); 3] = [
-    ("share", "share of the traffic (%)", "%", Look::Steps),
-    ("error_rate", "failed requests (%)", "%", Look::Plain),
+    ("share", "traffic (%)", "%", Look::Steps),
+    ("error_rate", "error rate (%)", "%", Look::Plain),
     ("ready", "ready replicas", "replicas", Look::Steps),
 ];
 
@@ -62,6 +62,6 @@ impl Chooser<'_> {
             Some(Panel { label: (*label).to_owned(), unit: (*unit).to_owned(), axis, lines })
         });
         let panels = panels.collect();
-        self.over_time(name, "Releases: traffic, failures and replicas by version", panels, note)
+        self.over_time(name, "Traffic, error rate and replicas by version", panels, note)
     }
 }

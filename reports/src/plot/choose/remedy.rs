@@ -1,6 +1,6 @@
-//! A bad day and the same day with one change, in one panel: a picture that can be passed on without its report.
+//! Builds a single-panel chart of an outage with and without one mitigation, for use outside a report.
 //!
-//! It shows the share of requests that fail; where hardly any do, how long the busiest workload waits.
+//! The chart shows the error rate. If under 1% of requests failed, it shows the median latency of the busiest workload.
 
 use plotters::style::RGBColor;
 use sim_core::metric;
@@ -12,21 +12,20 @@ use crate::plot::style::{BLUE, VERMILION};
 use crate::plot::windows::windows;
 use crate::story::total_traffic;
 
-/// With more answers than this, in percent, failures are not the story.
+/// At or above this success rate, in percent, the chart shows latency instead of errors.
 const ANSWERED: f64 = 99.0;
 
-pub(in crate::plot) fn chart(bad: &Results, mended: &Results, change: &str) -> Option<Chart> {
+pub(in crate::plot) fn chart(bad: &Results, mitigated: &Results, change: &str) -> Option<Chart> {
     let fails = bad.figure("run", "", metric::OK_SHARE)?.value < ANSWERED;
     let curve = if fails { failed } else { median };
-    let (label, unit) = if fails { ("requests that fail (%)", "%") } else { ("median latency (ms)", "ms") };
-    let lines =
-        vec![curve(bad, "the outage", VERMILION, Look::Filled)?, curve(mended, "one change", BLUE, Look::Plain)?];
+    let (label, unit) = if fails { ("error rate (%)", "%") } else { ("median latency (ms)", "ms") };
+    let lines = vec![curve(bad, "outage", VERMILION, Look::Filled)?, curve(mitigated, "mitigated", BLUE, Look::Plain)?];
     let panel =
         Panel { label: label.to_owned(), unit: unit.to_owned(), axis: Scale::Linear.axis(&lines, TICKS)?, lines };
     let chooser = Chooser { results: bad, windows: windows(bad) };
     let mut chart = chooser.over_time("remedy", &bad.scenario, vec![panel], "")?;
     if let Chart::Lines(chart) = &mut chart {
-        chart.caption.subtitle = format!("Simulated by gameday, not measured. The one change: {change}.");
+        chart.caption.subtitle = format!("Simulated by gameday, not measured. Mitigation: {change}.");
     }
     Some(chart)
 }

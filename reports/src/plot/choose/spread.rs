@@ -1,4 +1,4 @@
-//! A fan over time: how the replications of a run differ from each other.
+//! Builds a fan chart of how p99 latency and failures vary across the replications of a run.
 
 use sim_core::metric;
 
@@ -36,14 +36,14 @@ impl Chooser<'_> {
             Some(Panel { label: label.to_owned(), unit: unit.to_owned(), axis, lines: vec![line] })
         };
         let panels = [
-            panel(metric::LATENCY_P99, "99th percentile of latency (ms)", "ms", BLUE, Scale::Linear),
+            panel(metric::LATENCY_P99, "p99 latency (ms)", "ms", BLUE, Scale::Linear),
             panel("failed", "failed requests per second", "1/s", VERMILION, Scale::Linear),
         ];
         let panels: Vec<Panel> = panels.into_iter().flatten().collect();
         if panels.is_empty() {
             return None;
         }
-        let title = "How replications differ: median, middle half, and 95 % of them";
+        let title = "Variation across replications: median, 50% and 95% ranges";
         self.over_all("spread", title, panels)
     }
 }

@@ -1,7 +1,7 @@
-//! Latency as a whole: what share was answered within which time, and what share was slower, by magnitude.
+//! Builds the latency distribution chart: the cumulative distribution, and its complement on a logarithmic scale.
 //!
-//! The upper panel shows the usual request, the lower one the unlucky: a straight line there is a tail as heavy
-//! as a power law, a bend downwards one that ends.
+//! The upper panel shows typical requests and the lower one the tail. When both axes are logarithmic, a straight line
+//! in the lower panel is a power-law tail, and a downward bend is a lighter one.
 
 use sim_core::order::Order;
 use sim_core::results::Distribution;
@@ -43,21 +43,21 @@ impl Chooser<'_> {
             return None;
         }
         let across = Axis::fitting([min, max].into_iter(), TICKS, words::plain);
-        let label = if across.logarithmic { "latency (ms, logarithmic)" } else { "latency (ms)" };
+        let label = if across.logarithmic { "latency (ms, log scale)" } else { "latency (ms)" };
         let shares = Axis { from: 100.0 * rarest, to: 100.0, logarithmic: true, ticks: ticks(rarest) };
         let panel =
             |label: &str, axis: Axis, lines| Panel { label: label.to_owned(), unit: "%".to_owned(), axis, lines };
         let notes = [busiest_of(all.len(), LINES.len(), "workload")];
         Some(Chart::Lines(LineChart {
-            caption: Caption {
-                name: "latency-tail-by-workload".to_owned(),
-                title: "How many requests were answered within a time, and how many took longer".to_owned(),
-                subtitle: self.subtitle(&notes),
-            },
+            caption: Caption::new(
+                "latency-tail-by-workload".to_owned(),
+                "Latency distribution of successful requests".to_owned(),
+                self.subtitle(&notes),
+            ),
             across: Across::Measured(across, label.to_owned()),
             panels: vec![
-                panel("answered within (%)", Axis::linear(100.0, 5), within),
-                panel("slower than that (%, logarithmic)", shares, slower),
+                panel("requests at or below this latency (%)", Axis::linear(100.0, 5), within),
+                panel("requests above this latency (%, log scale)", shares, slower),
             ],
             windows: Vec::new(),
             warm_up_s: 0.0,

@@ -1,9 +1,9 @@
-//! Paired differences with their intervals: what is surely better, what surely worse, and by how much.
+//! Builds a forest plot of the paired differences between points, with their confidence intervals and results.
 
 use plotters::style::RGBColor;
 use sim_core::study::{Comparison, Verdict};
 
-use super::{Chooser, TICKS};
+use super::{Chooser, TICKS, blank, setting};
 use crate::plot::axis::Axis;
 use crate::plot::chart::{Chart, Dot, DotChart, DotGroup};
 use crate::plot::style::{AXIS, BLUE, GREEN, VERMILION};
@@ -37,47 +37,62 @@ impl Chooser<'_> {
         if all.is_empty() || all.iter().all(|one| one.difference == 0.0) {
             return None;
         }
-        // As a share where all can be told so, and nothing vanished; else in the figure's own unit.
-        let relative = all.iter().all(|one| one.relative.is_some_and(|(share, ..)| share > LEAST - 1.0));
-        let scale = if relative { Scale::of_shares(&all) } else { Scale::of_differences(&all, &of.unit) };
+        let mut measured = all.clone();
+        measured.retain(|one| study::placeholder_text(results, one).is_none());
+        // Use percentages if every comparison has one and no value drops to nearly zero; otherwise the metric's unit.
+        let relative = measured.iter().all(|one| one.relative.is_some_and(|(share, ..)| share > LEAST - 1.0));
+        let unit = if of.unit == "%" { "pp" } else { &of.unit };
+        let scale = match (measured.is_empty(), relative) {
+            (true, _) => Scale { axis: blank(), label: String::new(), reference: f64::NAN, relative: false },
+            (false, true) => Scale::of_shares(&measured),
+            (false, false) => Scale::of_differences(&measured, unit),
+        };
         let mut groups: Vec<DotGroup> = Vec::new();
         for one in &all {
             let name = self.heading(one);
-            let dot = scale.dot(one, self.own(one.other, one.baseline), &of.unit);
+            let label = self.own(one.other, one.baseline);
+            let dot = match study::placeholder_text(results, one) {
+                Some(text) => Dot::missing(label, format!("{text} · {}", one.verdict.words())),
+                None => scale.dot(one, label, unit),
+            };
             match groups.last_mut().filter(|group| group.name == name) {
                 Some(group) => group.rows.push(dot),
                 None => groups.push(DotGroup { name, rows: vec![dot] }),
             }
         }
-        let cut = if rows > ROWS_MAX { format!("the first {ROWS_MAX} of {rows}") } else { String::new() };
-        let notes = ["paired, with 95 % intervals; verdicts corrected by Holm", &cut];
-        let title = format!("{}: what differs, and how sure that is", of.label());
-        Some(Chart::Dots(DotChart {
-            caption: self.caption(&format!("differences-{}", of.label()), title, &notes),
-            axis: scale.axis,
-            label: scale.label,
-            reference: scale.reference,
-            groups,
-        }))
+        let cut = if rows > ROWS_MAX { format!("first {ROWS_MAX} of {rows} comparisons") } else { String::new() };
+        let notes = ["paired runs, 95% confidence intervals, Holm-corrected significance", &cut];
+        let key = format!("{}: what differs, and how sure that is", of.label());
+        let title = format!("Differences in {}", words::spoken(&of.label()));
+        Some(
+            Chart::Dots(DotChart {
+                caption: self.caption(&format!("differences-{}", of.label()), title, &notes),
+                axis: scale.axis,
+                label: scale.label,
+                reference: scale.reference,
+                groups,
+            })
+            .keyed(key),
+        )
     }
 
-    /// What is the same on both sides, and what is compared with: "rate 100/s, against Random".
+    /// The parameter values that both points share, and the baseline: "rate=100/s, compared with balancer=Random".
     fn heading(&self, one: &Comparison) -> String {
         let (base, other) = (&self.results.points[one.baseline], &self.results.points[one.other]);
         let factors = self.results.factors.iter().zip(base.levels.iter().zip(&other.levels));
         let same = factors.filter(|(_, (level, theirs))| level == theirs);
-        let same = same.map(|(factor, (level, _))| format!("{} {}", factor.name, factor.levels[*level].label));
-        let against = format!("against {}", self.own(one.baseline, one.other));
+        let same = same.map(|(factor, (level, _))| setting(factor, *level));
+        let against = format!("compared with {}", self.own(one.baseline, one.other));
         same.chain([against]).collect::<Vec<_>>().join(", ")
     }
 
-    /// What a point has of its own, compared with another.
+    /// The parameter values in which `point` differs from `other`.
     fn own(&self, point: usize, other: usize) -> String {
         let (point, other) = (&self.results.points[point], &self.results.points[other]);
         let factors = self.results.factors.iter().zip(point.levels.iter().zip(&other.levels));
         let own = factors.filter(|(_, (level, theirs))| level != theirs);
-        let own: Vec<&str> = own.map(|(factor, (level, _))| factor.levels[*level].label.as_str()).collect();
-        if own.is_empty() { point.label.clone() } else { own.join(", ") }
+        let own: Vec<String> = own.map(|(factor, (level, _))| setting(factor, *level)).collect();
+        if own.is_empty() { point.label.clone() } else { own.join(" ") }
     }
 }
 
@@ -95,10 +110,10 @@ impl Scale {
         let ends = all.iter().filter_map(|one| one.relative).flat_map(|(value, low, high)| [value, low, high]);
         let ratios = ends.map(|share| (1.0 + share).max(LEAST));
         let (min, max) = ratios.fold((1.0_f64, 1.0_f64), |(a, b), ratio| (a.min(ratio), b.max(ratio)));
-        let label = "difference in percent".to_owned();
+        let label = "change (%)".to_owned();
         if max > WIDE * min {
             let axis = Axis::logarithmic(min, max, TICKS, |ratio| signed(100.0 * (ratio - 1.0)));
-            return Scale { axis, label: format!("{label}, by magnitude"), reference: 1.0, relative: true };
+            return Scale { axis, label: format!("{label}, log scale"), reference: 1.0, relative: true };
         }
         let mut axis = Axis::around(100.0 * (min - 1.0), 100.0 * (max - 1.0), TICKS);
         for tick in &mut axis.ticks {
@@ -117,7 +132,7 @@ impl Scale {
             [low, high]
         });
         let (min, max) = ends.fold((0.0_f64, 0.0_f64), |(a, b), end| (a.min(end), b.max(end)));
-        let label = if unit.is_empty() { "difference".to_owned() } else { format!("difference in {unit}") };
+        let label = if unit.is_empty() { "difference".to_owned() } else { format!("difference ({unit})") };
         Scale { axis: Axis::around(min, max, TICKS), label, reference: 0.0, relative: false }
     }
 

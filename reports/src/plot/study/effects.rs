@@ -1,13 +1,14 @@
-//! Main effects: the mean of a figure at each setting of each factor, over all settings of the others.
+//! Builds main effects charts: the mean of a metric at each value of each parameter, averaged over the other
+//! parameters.
 //!
-//! The further the dots of a factor lie apart, the more it matters. Where one factor was changed at a time,
-//! each dot is that one point. Where points are scattered over the whole space, settings hardly occur twice:
-//! then every point is shown by each quantity.
+//! The further apart a parameter's dots are, the larger its effect. In a one-at-a-time design, each dot is a single
+//! point. In a design whose points are scattered, values rarely repeat, so every point is plotted against each numeric
+//! parameter.
 
 use sim_core::order::Order;
 use sim_core::results::possible;
 
-use super::{Chooser, TICKS, along, fitting, is_numeric, with_unit};
+use super::{Chooser, TICKS, along, blank, fitting, is_numeric, setting, titled, with_unit};
 use crate::plot::chart::{Chart, Dot, DotChart, DotGroup, Mark, Measure, ScatterChart};
 use crate::plot::style::BLUE;
 use crate::study;
@@ -31,40 +32,55 @@ impl Chooser<'_> {
         }
         let mut groups = Vec::new();
         for (number, factor) in results.factors.iter().enumerate().filter(|(_, factor)| factor.levels.len() > 1) {
-            let dot = |(level, setting): (usize, &sim_core::study::Level)| {
-                let (mean, half) = study::together(results, metric, &self.points_of(number, level))?;
+            let dot = |level: usize| {
+                let (label, points) = (setting(factor, level), self.points_of(number, level));
+                if let Some(text) = self.placeholder(metric, &points) {
+                    return Some(Dot::missing(label, text.to_owned()));
+                }
+                let (mean, half) = study::together(results, metric, &points)?;
                 let interval = half.map(|half| possible(&of.unit, mean, half));
                 let note = words::with_margin(mean, interval, &of.unit);
-                Some(Dot { label: setting.label.clone(), value: mean, interval, color: BLUE, note })
+                Some(Dot { label, value: mean, interval, color: BLUE, note })
             };
-            let rows: Vec<Dot> = factor.levels.iter().enumerate().filter_map(dot).collect();
+            let rows: Vec<Dot> = (0..factor.levels.len()).filter_map(dot).collect();
             let spread = rows.iter().map(|dot| dot.value);
             let (min, max) = spread.fold((f64::INFINITY, f64::NEG_INFINITY), |(a, b), v| (a.min(v), b.max(v)));
-            groups.push((max - min, DotGroup { name: factor.name.clone(), rows }));
+            // A parameter that decides whether requests fail has the largest effect.
+            let is_mixed = min.is_finite() && rows.iter().any(|dot| dot.value.is_nan());
+            groups
+                .push((if is_mixed { f64::INFINITY } else { max - min }, DotGroup { name: factor.name.clone(), rows }));
         }
         groups.retain(|(_, group)| !group.rows.is_empty());
         groups.order_by(|a, b| b.0.total_cmp(&a.0));
         let groups: Vec<DotGroup> = groups.into_iter().map(|(_, group)| group).collect();
         let all: Vec<usize> = (0..results.points.len()).collect();
-        let (reference, _) = study::together(results, metric, &all)?;
+        let (mean, _) = study::together(results, metric, &all)?;
+        let reference = if self.placeholder(metric, &all).is_some() { f64::NAN } else { mean };
         let dots = groups.iter().flat_map(|group| &group.rows);
         let ends = dots.flat_map(|dot| dot.interval.map_or([dot.value; 2], |(low, high)| [low, high]));
-        let axis = fitting(ends.chain([reference]), TICKS)?;
+        let axis = fitting(ends.chain([reference]), TICKS).unwrap_or_else(blank);
         let averaged = results.factors.len() > 1 && !self.is_one_at_a_time();
-        let what = if averaged { "each setting is the mean over all others" } else { "one setting changed at a time" };
+        let what = if averaged { "averaged over the other parameters" } else { "one parameter varied at a time" };
         let what = if results.factors.len() == 1 { "" } else { what };
-        let title = match results.factors.len() {
-            1 => format!("{} by {}", of.label(), results.factors[0].name),
-            _ => format!("What each factor does to {}, the strongest first", of.label()),
+        let (key, title) = match &results.factors[..] {
+            [only] => (format!("{} by {}", of.label(), only.name), format!("{} by {}", titled(of), only.name)),
+            _ => (
+                format!("What each factor does to {}, the strongest first", of.label()),
+                format!("Effect of each parameter on {}, largest first", words::spoken(&of.label())),
+            ),
         };
-        let notes = [what, "whiskers: 95 % confidence interval", "line: the mean of all points"];
-        Some(Chart::Dots(DotChart {
-            caption: self.caption(&format!("effects-{}", of.label()), title, &notes),
-            label: with_unit(of),
-            axis,
-            reference,
-            groups,
-        }))
+        let line = if reference.is_nan() { "" } else { "vertical line: overall mean" };
+        let notes = [what, "error bars: 95% confidence interval", line];
+        Some(
+            Chart::Dots(DotChart {
+                caption: self.caption(&format!("effects-{}", of.label()), title, &notes),
+                label: with_unit(of),
+                axis,
+                reference,
+                groups,
+            })
+            .keyed(key),
+        )
     }
 
     /// The points that tell of a setting.
@@ -96,28 +112,40 @@ impl Chooser<'_> {
 
     fn scattered(&self, metric: usize, factor: usize) -> Option<Chart> {
         let (results, of, by) = (self.results, &self.results.metrics[metric], &self.results.factors[factor]);
-        let best = results.winners.first().map(|winner| winner.best);
+        let best = results.winners.first().map_or_else(Vec::new, |winner| study::leaders(results, winner));
         let mark = |(at, point): (usize, &sim_core::study::Point)| {
             let estimate = &point.estimates[metric];
             Mark {
-                label: by.levels[point.levels[factor]].label.clone(),
+                label: setting(by, point.levels[factor]),
                 x: (by.levels[point.levels[factor]].magnitude.unwrap_or(f64::NAN), 0.0),
                 y: (estimate.mean, estimate.half_width.unwrap_or(0.0)),
-                stands_out: Some(at) == best,
+                stands_out: best.contains(&at),
             }
         };
-        let marks: Vec<Mark> =
-            results.points.iter().enumerate().map(mark).filter(|mark| mark.y.0.is_finite()).collect();
+        let points = results.points.iter().enumerate().filter(|(at, _)| self.placeholder(metric, &[*at]).is_none());
+        let marks: Vec<Mark> = points.map(mark).filter(|mark| mark.y.0.is_finite()).collect();
         let y = fitting(marks.iter().map(|mark| mark.y.0), TICKS)?;
         let (from, to) = (by.levels.first()?.magnitude?, by.levels.last()?.magnitude?);
-        let found = if best.is_some() { "blue: the best" } else { "" };
-        let title = format!("{} of every candidate, by {}", of.label(), by.name);
-        Some(Chart::Scatter(ScatterChart {
-            caption: self.caption(&format!("{}-scatter-{}", of.label(), by.name), title, &[found]),
-            x: Measure { label: by.name.clone(), unit: String::new(), axis: along(from, to) },
-            y: Measure { label: with_unit(of), unit: of.unit.clone(), axis: y },
-            marks,
-            joined: false,
-        }))
+        let found = match best.len() {
+            0 => "",
+            1 => "blue: best configuration",
+            _ => "blue: tied for best",
+        };
+        let key = format!("{} of every candidate, by {}", of.label(), by.name);
+        let title = format!("{} of each configuration by {}", titled(of), by.name);
+        Some(
+            Chart::Scatter(ScatterChart {
+                caption: self.caption(
+                    &format!("{}-scatter-{}", of.label(), by.name),
+                    title,
+                    &[found, &self.omitted(&[metric])],
+                ),
+                x: Measure { label: by.name.clone(), unit: String::new(), axis: along(from, to) },
+                y: Measure { label: with_unit(of), unit: of.unit.clone(), axis: y },
+                marks,
+                joined: false,
+            })
+            .keyed(key),
+        )
     }
 }

@@ -1,7 +1,8 @@
-//! The Pareto frontier: what one has to choose between, and what nobody need choose.
+//! Builds Pareto frontier charts, which separate the points that offer a real trade-off from those that are dominated.
 
-use super::{Chooser, TICKS, fitting, with_unit};
+use super::{Chooser, TICKS, fitting, titled, with_unit};
 use crate::plot::chart::{Chart, Mark, Measure, ScatterChart};
+use crate::{study, words};
 
 impl Chooser<'_> {
     /// The first of the frontier's figures, which is the cost where there is one, against each other.
@@ -22,33 +23,43 @@ impl Chooser<'_> {
                 let estimate = &point.estimates[metric];
                 (estimate.mean, estimate.half_width.unwrap_or(0.0))
             };
-            Mark { label: point.label.clone(), x: figure(x), y: figure(y), stands_out: results.frontier.contains(&at) }
+            Mark {
+                label: study::point_label(results, at),
+                x: figure(x),
+                y: figure(y),
+                stands_out: results.frontier.contains(&at),
+            }
         };
-        let marks = results.points.iter().enumerate().map(mark);
+        let is_measured = |at: usize| [x, y].iter().all(|metric| self.placeholder(*metric, &[at]).is_none());
+        let marks = results.points.iter().enumerate().filter(|(at, _)| is_measured(*at)).map(mark);
         let marks: Vec<Mark> = marks.filter(|mark| mark.x.0.is_finite() && mark.y.0.is_finite()).collect();
         let measure = |metric: usize, figure: fn(&Mark) -> (f64, f64)| {
             let of = &results.metrics[metric];
             let ends = marks.iter().map(figure).flat_map(|(value, half)| [value, value + half]);
             let axis = fitting(ends, TICKS)?;
             let label = with_unit(of);
-            let label = if axis.logarithmic { format!("{label}, logarithmic") } else { label };
+            let label = if axis.logarithmic { format!("{label}, log scale") } else { label };
             Some(Measure { label, unit: of.unit.clone(), axis })
         };
         let (across, up) = (measure(x, |mark| mark.x)?, measure(y, |mark| mark.y)?);
         let names: Vec<String> = over.iter().map(|metric| results.metrics[*metric].label()).collect();
-        let blue =
-            format!("blue: no other point is as good in {} at once and better in one; grey: beaten", names.join(", "));
+        let blue = format!("blue: Pareto-optimal in {}; grey: dominated", words::list(&names, names.len()));
+        let omitted = self.omitted(&[x, y]);
+        let title = format!(
+            "{} against {}: Pareto frontier",
+            titled(&results.metrics[y]),
+            words::spoken(&results.metrics[x].label())
+        );
         let (x, y) = (&results.metrics[x].label(), &results.metrics[y].label());
-        Some(Chart::Scatter(ScatterChart {
-            caption: self.caption(
-                &format!("frontier-{x}-{y}"),
-                format!("{y} against {x}: what to choose between"),
-                &[&blue],
-            ),
-            x: across,
-            y: up,
-            joined: over.len() == 2,
-            marks,
-        }))
+        Some(
+            Chart::Scatter(ScatterChart {
+                caption: self.caption(&format!("frontier-{x}-{y}"), title, &[&blue, &omitted]),
+                x: across,
+                y: up,
+                joined: over.len() == 2,
+                marks,
+            })
+            .keyed(format!("{y} against {x}: what to choose between")),
+        )
     }
 }

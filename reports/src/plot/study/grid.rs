@@ -1,7 +1,7 @@
-//! Charts of two factors at once: lines with their confidence bands, and a field of cells.
+//! Builds charts of a metric against one or two parameters: lines with confidence bands, and a heat map.
 //!
-//! Lines that are not parallel say that the answer for one factor depends on the other: an interaction.
-//! Where there are more factors, each point of a line is the mean over all settings of the others.
+//! Lines that are not parallel show an interaction: the effect of one parameter depends on the other. With more than
+//! two parameters, each plotted value is the mean over the remaining ones.
 
 use plotters::style::RGBColor;
 use sim_core::figure::Better;
@@ -9,9 +9,9 @@ use sim_core::order::Order;
 use sim_core::results::possible;
 use sim_core::study::Factor;
 
-use super::{Chooser, TICKS, along, fitting, is_numeric, with_unit};
+use super::{Chooser, TICKS, along, fitting, is_numeric, misses_constraint, setting, titled, with_unit};
 use crate::plot::axis::{Axis, Tick};
-use crate::plot::chart::{Across, Band, Chart, HeatChart, HeatColumns, Line, LineChart, Look, Panel};
+use crate::plot::chart::{Across, Band, Cell, Chart, HeatChart, HeatColumns, Line, LineChart, Look, Panel};
 use crate::plot::style::LINES;
 use crate::study;
 
@@ -21,6 +21,10 @@ const SETTINGS_MAX: usize = 12;
 const ROWS_MAX: usize = 16;
 /// Pairs of factors that have a chart.
 const PAIRS_MAX: usize = 3;
+/// Values that differ by less than this fraction are tied.
+const ROUNDING: f64 = 1e-9;
+/// The subtitle note for a chart that shows fewer parameters than were varied.
+const AVERAGED: &str = "averaged over the other parameters";
 
 impl Chooser<'_> {
     /// How a figure answers to each factor that is a quantity, with a line a setting of another; if no factor
@@ -75,38 +79,43 @@ impl Chooser<'_> {
         // Where an interval reaches below zero, the axis of what cannot be negative need not.
         let axis = fitting(values.chain(ends.filter(|end| *end > 0.0)), TICKS)?;
         let label = with_unit(of);
-        let label = if axis.logarithmic { format!("{label}, logarithmic") } else { label };
-        let (mut name, mut title) =
-            (format!("{}-by-{}", of.label(), factor.name), format!("{} by {}", of.label(), factor.name));
+        let label = if axis.logarithmic { format!("{label}, log scale") } else { label };
+        let mut name = format!("{}-by-{}", of.label(), factor.name);
+        let mut key = format!("{} by {}", of.label(), factor.name);
+        let mut title = format!("{} by {}", titled(of), factor.name);
         if let Some(lines) = lines {
             name.push_str(&format!("-and-{}", results.factors[lines].name));
-            title.push_str(&format!(", a line a setting of {}", results.factors[lines].name));
+            key.push_str(&format!(", a line a setting of {}", results.factors[lines].name));
+            title.push_str(&format!(" for each value of {}", results.factors[lines].name));
         }
         let others = results.factors.len() > 1 + usize::from(lines.is_some());
         let cut = if settings.len() > LINES.len() {
-            format!("the first {} of {} settings", LINES.len(), settings.len())
+            format!("first {} of {} values", LINES.len(), settings.len())
         } else {
             String::new()
         };
         let notes =
-            ["bands: 95 % confidence interval", if others { "means over all other settings" } else { "" }, &cut];
-        Some(Chart::Lines(LineChart {
-            caption: self.caption(&name, title, &notes),
-            across: across_of(factor),
-            panels: vec![Panel { label, unit: of.unit.clone(), axis, lines: drawn }],
-            windows: Vec::new(),
-            warm_up_s: 0.0,
-        }))
+            ["bands: 95% confidence interval", if others { AVERAGED } else { "" }, &self.omitted(&[metric]), &cut];
+        Some(
+            Chart::Lines(LineChart {
+                caption: self.caption(&name, title, &notes),
+                across: across_of(factor),
+                panels: vec![Panel { label, unit: of.unit.clone(), axis, lines: drawn }],
+                windows: Vec::new(),
+                warm_up_s: 0.0,
+            })
+            .keyed(key),
+        )
     }
 
     /// The figure along a factor, at one setting of another if one is given.
     fn line(&self, metric: usize, across: usize, at: Option<(usize, usize)>, color: RGBColor) -> Line {
         let factor = &self.results.factors[across];
         let (mut points, mut band) = (Vec::new(), Vec::new());
-        for (level, setting) in factor.levels.iter().enumerate() {
-            let x = if is_numeric(factor) { setting.magnitude.unwrap_or(f64::NAN) } else { level as f64 };
+        for (level, value) in factor.levels.iter().enumerate() {
+            let x = if is_numeric(factor) { value.magnitude.unwrap_or(f64::NAN) } else { level as f64 };
             let settings: Vec<(usize, usize)> = at.into_iter().chain([(across, level)]).collect();
-            let (mean, half) = match study::together(self.results, metric, &self.points_at(&settings)) {
+            let (mean, half) = match self.measured(metric, &self.points_at(&settings)) {
                 Some((mean, half)) => (mean, half.unwrap_or(f64::NAN)),
                 None => (f64::NAN, f64::NAN),
             };
@@ -114,58 +123,91 @@ impl Chooser<'_> {
             let (low, high) = possible(&self.results.metrics[metric].unit, mean, half);
             band.push((x, low, high));
         }
-        let of = |(factor, level): (usize, usize)| self.results.factors[factor].levels[level].label.clone();
+        let of = |(factor, level): (usize, usize)| setting(&self.results.factors[factor], level);
         let label = at.map_or_else(|| "mean".to_owned(), of);
         Line { subject: None, label, color, look: Look::Dotted, points, bands: vec![Band { points: band }] }
     }
 
-    /// A figure at all settings of two factors, the best of each column framed.
+    /// A heat map of a metric over two parameters, with the best feasible cells outlined.
     pub(super) fn heat(&self, metric: usize) -> Option<Chart> {
         let (results, of) = (self.results, &self.results.metrics[metric]);
         let factors = &results.factors;
         let mut varied: Vec<usize> = (0..factors.len()).filter(|at| factors[*at].levels.len() > 1).collect();
-        // Who is compared has the rows; of the others that with the most settings has the columns.
+        // The compared parameter gets the rows. Of the others, the one with the most values gets the columns.
         let compared = self.compared();
         varied.order_by_key(|at| (Some(*at) != compared, std::cmp::Reverse(factors[*at].levels.len())));
         let (&rows, &columns) = (varied.first()?, varied.get(1)?);
         if !self.is_grid() || factors[rows].levels.len() > ROWS_MAX || factors[columns].levels.len() > SETTINGS_MAX {
             return None;
         }
-        let cell = |row: usize, column: usize| {
-            let points = self.points_at(&[(rows, row), (columns, column)]);
-            study::together(results, metric, &points).map_or(f64::NAN, |(mean, _)| mean)
-        };
         let (height, width) = (factors[rows].levels.len(), factors[columns].levels.len());
+        let points = |(row, column): Cell| self.points_at(&[(rows, row), (columns, column)]);
+        let mean = |cell: Cell| self.measured(metric, &points(cell)).map_or(f64::NAN, |(mean, _)| mean);
         let values: Vec<Vec<f64>> =
-            (0..height).map(|row| (0..width).map(|column| cell(row, column)).collect()).collect();
-        let best = |column: usize| {
-            let known = (0..height).filter(|row| values[*row][column].is_finite());
-            let ordered = |a: &usize, b: &usize| values[*a][column].total_cmp(&values[*b][column]);
-            match of.better {
-                Better::Lower => known.min_by(ordered).map(|row| (row, column)),
-                Better::Higher => known.max_by(ordered).map(|row| (row, column)),
-                Better::Neither => None,
+            (0..height).map(|row| (0..width).map(|column| mean((row, column))).collect()).collect();
+        let cells = || (0..height).flat_map(|row| (0..width).map(move |column| (row, column)));
+        let unavailable: Vec<Cell> =
+            cells().filter(|cell| self.placeholder(metric, &points(*cell)).is_some()).collect();
+        let (infeasible, mut framed): (Vec<Cell>, Vec<Cell>) = cells()
+            .filter(|(row, column)| values[*row][*column].is_finite())
+            .partition(|cell| points(*cell).into_iter().any(|point| misses_constraint(results, point)));
+        let frames = if results.winners.is_empty() {
+            // Without a winner, the results do not always record which points are feasible.
+            framed.clear();
+            ""
+        } else if varied.len() == 2 && results.winners[0].metric == metric {
+            // Each cell is one point and this metric ranks the study, so outline the points that the headline names.
+            let leaders: Vec<usize> = results.winners.iter().flat_map(|one| study::leaders(results, one)).collect();
+            framed.retain(|cell| points(*cell).iter().any(|point| leaders.contains(point)));
+            if results.winners.len() > 1 {
+                "outlined: best or tied for best in its group"
+            } else {
+                "outlined: best or tied for best"
             }
+        } else {
+            framed = best_of_each_column(&framed, &values, of.better);
+            "outlined: best or tied for best in its column"
         };
-        let framed: Vec<(usize, usize)> = (0..width).filter_map(best).collect();
         let all = values.iter().flatten().copied();
         let (least, most) = (all.clone().fold(f64::NAN, f64::min), all.fold(f64::NAN, f64::max));
-        let labels = |factor: &Factor| factor.levels.iter().map(|level| level.label.clone()).collect::<Vec<_>>();
-        let title = format!("{} by {} and {}", of.label(), factors[rows].name, factors[columns].name);
-        let others = if factors.len() > 2 { "means over all other settings" } else { "" };
         let logarithmic = least > 0.0 && most > 5.0 * least;
-        let colors = if logarithmic { "colours by magnitude" } else { "" };
-        let frames = if framed.is_empty() { "" } else { "framed: the best of each column" };
-        Some(Chart::Heat(HeatChart {
-            caption: self.caption(&format!("{}-heat", of.label()), title, &[frames, colors, others]),
+        let notes = [
+            if framed.is_empty() { "" } else { frames },
+            if infeasible.is_empty() { "" } else { "in parentheses: misses a constraint" },
+            &self.omitted(&[metric]),
+            if logarithmic { "logarithmic colour scale" } else { "" },
+            if varied.len() > 2 { AVERAGED } else { "" },
+        ];
+        let by = format!("by {} and {}", factors[rows].name, factors[columns].name);
+        let labels = factors[columns].levels.iter().map(|level| level.label.clone()).collect();
+        let chart = Chart::Heat(HeatChart {
+            caption: self.caption(&format!("{}-heat", of.label()), format!("{} {by}", titled(of)), &notes),
             unit: of.unit.clone(),
-            rows: labels(&factors[rows]),
-            columns: HeatColumns::Settings(labels(&factors[columns]), factors[columns].name.clone()),
+            rows: (0..height).map(|row| setting(&factors[rows], row)).collect(),
+            columns: HeatColumns::Settings(labels, factors[columns].name.clone()),
             values,
             framed,
+            infeasible,
+            unavailable,
             logarithmic,
-        }))
+        });
+        Some(chart.keyed(format!("{} {by}", of.label())))
     }
+}
+
+/// Those of `candidates` that have the best value among the candidates in their column, including ties.
+fn best_of_each_column(candidates: &[Cell], values: &[Vec<f64>], better: Better) -> Vec<Cell> {
+    let sign = match better {
+        Better::Lower => -1.0,
+        Better::Higher => 1.0,
+        Better::Neither => return Vec::new(),
+    };
+    let score = |&(row, column): &Cell| sign * values[row][column];
+    let is_best = |cell: &&Cell| {
+        let mut rivals = candidates.iter().filter(|other| other.1 == cell.1);
+        rivals.all(|other| score(other) - score(cell) <= ROUNDING * score(cell).abs())
+    };
+    candidates.iter().filter(is_best).copied().collect()
 }
 
 /// The horizontal axis of a factor: its settings, at scale if they are quantities.

@@ -1,0 +1,108 @@
+//! Display labels for the enumerated values and series names in results.
+//!
+//! The values are part of the output format and never change, so pages and charts translate them here. A value that is
+//! not listed is shown as it is. The `play` page has the same labels in `map.js` and `panels.js`.
+
+use crate::words;
+
+/// The label of the health row for the whole run, whose subject is empty.
+pub(crate) const ALL_REQUESTS: &str = "all requests";
+
+/// The label of a subject of the `causes` series, which has the form `CAUSE at NAME`.
+pub(super) fn located_cause(subject: &str) -> String {
+    subject
+        .split_once(" at ")
+        .map_or_else(|| subject.to_owned(), |(kind, name)| format!("{} at {name}", words::cause(kind)))
+}
+
+/// The label of a value in the `what` column of journal.csv.
+pub(crate) fn event(event: &str) -> &str {
+    match event {
+        "strike" => "injected",
+        "mended" => "fault ended",
+        "taken back" => "reverted",
+        "steady" => "steady state met",
+        "broken" => "steady state violated",
+        "halted" => "experiment aborted",
+        "breaker" => "circuit breaker",
+        "leads" => "leader elected",
+        "promise broken" => "safety violation",
+        "names renewed" => "DNS updates resumed",
+        "names not renewed" => "DNS updates stopped",
+        "healed" => "recovered",
+        "not healed" => "recovery failed",
+        "not healed yet" => "recovery in progress",
+        other => other,
+    }
+}
+
+/// The `how` column of journal.csv for an entry of kind `event`. The end of a fault refers to its injection by number.
+pub(crate) fn event_details(event: &str, details: &str) -> String {
+    match details.strip_prefix("strike ").filter(|_| event == "mended") {
+        Some(number) => format!("injection {number}"),
+        None => details.to_owned(),
+    }
+}
+
+/// The chart title for a series of a component, shard, policy or workload, if its name is not a clear title.
+pub(super) fn series_title(name: &str) -> Option<&'static str> {
+    Some(match name {
+        "avoided" => "Duplicate operations prevented",
+        "away" => "Time to reconnect",
+        "copies" => "Available data replicas",
+        "cut" => "Dropped connections",
+        "done" => "Operations applied",
+        "done_again" => "Duplicate operations applied",
+        "drill_rpo" => "RPO in restore drills",
+        "drill_rto" => "RTO in restore drills",
+        "ended" => "Calls that timed out",
+        "expelled" => "Consumers removed from their group",
+        "fullest" => "Most connections on one replica",
+        "gave_up" => "Requests that timed out waiting",
+        "handled" => "Records processed",
+        "handled_again" => "Records reprocessed",
+        "held" => "Delayed calls",
+        "in_doubt" => "In-doubt transactions",
+        "inside" => "Calls in flight",
+        "lost" => "Lost writes",
+        "over_budget" => "Retries denied by the retry budget",
+        "overrun" => "Lock holders that outlived their lease",
+        "refused" => "Rejections",
+        "rpo" => "Data loss window (RPO)",
+        "rto" => "Restore time (RTO)",
+        "stale" => "Stale reads",
+        "stopped" => "Partitions without a consumer",
+        "unwritten" => "Unflushed writes",
+        "violations" => "Safety violations",
+        "wait" => "Wait time",
+        "waited" => "Row lock wait time",
+        "worst_lag" => "Maximum partition lag",
+        _ => return None,
+    })
+}
+
+/// The label of a unit on an axis.
+pub(super) fn unit(unit: &str) -> &str {
+    match unit {
+        "servers" | "copies" => "replicas",
+        other => other,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_enumerated_part_is_translated() {
+        assert_eq!(located_cause("wait for a worker at slow server"), "queueing for a worker at slow server");
+        assert_eq!(located_cause("network at shop at home"), "network at shop at home");
+        assert_eq!(event_details("mended", "strike 3"), "injection 3");
+        assert_eq!(event_details("strike", "strike 3"), "strike 3");
+    }
+
+    #[test]
+    fn series_keep_their_names_unless_listed() {
+        assert_eq!([series_title("handled_again"), series_title("hit_ratio")], [Some("Records reprocessed"), None]);
+    }
+}
