@@ -1,4 +1,4 @@
-//! What is done by hand, as edits of a scenario's text. Whether they make sense is for the scenario's checks to tell.
+//! Interactive actions as edits of the scenario text. The edited scenario is validated afterwards, like any other.
 
 use language::layout::Layout;
 use language::text::{Code, Diagnostic, Source};
@@ -7,29 +7,29 @@ use sim_core::Time;
 
 use super::Future;
 
-/// A list of what happens in a scenario.
+/// One of a scenario's lists of timed events.
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum List {
-    /// What breaks.
+    /// Faults.
     Faults,
-    /// What people do.
+    /// Operator actions.
     Actions,
-    /// New versions.
+    /// Releases.
     Releases,
 }
 
-/// An edit of the text.
+/// An edit of the scenario text.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Change {
-    /// Another text altogether.
+    /// Replaces the whole text.
     Text(String),
-    /// `path=value`, as `--set` has it.
+    /// Applies `path=value`, like `--set`.
     Set(String),
-    /// The list or map at a path gets one more part.
+    /// Appends an entry to the list or map at a path.
     Push(String, String),
-    /// What is at a path goes.
+    /// Removes the value at a path.
     Remove(String),
 }
 
@@ -61,6 +61,6 @@ pub(super) fn act(future: &Future, list: List, name: &str, fields: &str, at: Tim
 }
 
 fn missing(source: &Source, path: &str) -> Diagnostic {
-    Diagnostic::new(Code::Override, source.name(), format!("`{path}` was not found in the text"))
-        .help("make this change in the text itself")
+    Diagnostic::new(Code::Override, source.name(), format!("`{path}` was not found in the scenario text"))
+        .help("make this change in the Scenario tab")
 }

@@ -1,12 +1,14 @@
-//! A session in the control room: a scenario that is watched, and changed, while it runs.
+//! The session behind `gameday play`: a scenario that is observed and edited while it runs.
 //!
-//! A session is a scenario's text and a moment in it. Whatever is done by hand is an edit of the text, and the world on
-//! show is always that text's first replication, run up to the moment. So nothing has to be recorded: `run` repeats the text.
-//! Chance goes by names, so what is added for a later time leaves all before it as it was.
+//! A session is a scenario's text and a simulation time. Every interactive action edits the text, and the displayed
+//! state is always the first replication of that text, run up to that time. Nothing needs recording, because `gameday
+//! run` reproduces the session from the text. Random streams are keyed by name, so adding a later event does not change
+//! earlier results.
 //!
-//! An edit that would spoil what has been seen begins another future, and the one that it came from runs along for comparison.
+//! An edit that would change results already shown starts a new branch (`Future`). The previous branch keeps running
+//! for comparison.
 //!
-//! Left out: the wall clock. Who asks says how far to go, and when it has waited long enough.
+//! The session never reads the wall clock. The caller says how far to advance and when its time budget is spent.
 
 mod edit;
 mod pulse;
@@ -25,44 +27,44 @@ use sim_core::{SimDuration, Time};
 pub use edit::{Change, List};
 use replay::{Replay, Sample};
 
-/// What is done by hand is done at a multiple of this.
+/// Interactive actions happen at a multiple of this duration.
 const GRAIN: SimDuration = SimDuration::from_millis(1);
 
-/// What can be asked of a session.
+/// A command for a [`Session`].
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Command {
-    /// Goes on by so many seconds, or as far as it gets in the time that it has.
+    /// Advances by this many simulated seconds, or as far as the time budget allows.
     Advance(f64),
-    /// Goes to this second, forward or back, however many commands it takes to get there.
+    /// Seeks forward or back to this time, in seconds. Later commands continue a seek that has not finished.
     GoTo(f64),
-    /// Shows the future of this number, and compares it with the one that was shown.
+    /// Shows the branch with this index, and compares it with the branch shown before.
     Switch(usize),
-    /// Lets something happen now.
+    /// Adds a fault, operator action or release at the current time.
     Act {
-        /// Where it is written down.
+        /// The scenario list that receives the entry.
         list: List,
-        /// What it is called.
+        /// The name of the entry.
         name: String,
-        /// Its fields but for `name` and `when`, as a file has them.
+        /// The fields of the entry in RON, without `name` and `when`.
         fields: String,
     },
-    /// Changes the scenario from its beginning.
+    /// Changes the scenario from the start of the run.
     Rewrite {
-        /// What the future is called that comes of it.
+        /// The name of the new branch.
         name: String,
-        /// Carried out in order, all or none.
+        /// The edits, applied in order and atomically.
         changes: Vec<Change>,
     },
 }
 
-/// One way for the day to go.
+/// A branch of the session: one version of the scenario and its results so far.
 struct Future {
-    /// What set it apart.
+    /// The change that created the branch.
     name: String,
     source: Source,
     loaded: Loaded,
-    /// How far it has been run, and what its charts show until there.
+    /// The latest simulated time. `samples` holds the chart data up to it.
     reached: Time,
     samples: Vec<Sample>,
 }
@@ -77,22 +79,22 @@ impl Future {
     }
 }
 
-/// A scenario, all that has been made of it, and the moment on show.
+/// A scenario, its branches and the current simulation time.
 pub struct Session {
     folder: PathBuf,
-    /// The files that the scenario named when it was opened: no edit reads others.
+    /// The files that the scenario referenced when it was opened. Edits cannot read any others.
     files: BTreeSet<String>,
-    /// The first is the file as it is.
+    /// The branches. The first is the original scenario.
     futures: Vec<Future>,
     shown: Replay,
     compared: Option<Replay>,
     present: Time,
-    /// How often another text was shown.
+    /// Incremented whenever the displayed scenario text changes.
     edition: u64,
 }
 
 impl Session {
-    /// Opens a scenario file at its beginning.
+    /// Opens a scenario file at time zero.
     ///
     /// # Errors
     ///
@@ -101,32 +103,32 @@ impl Session {
         let (source, folder) = (crate::source(path, overrides)?, crate::folder_of(path).to_owned());
         let loaded = crate::parse(&source, &folder)?;
         let (files, shown) = (loaded.inputs.files.clone(), Replay::new(0, &loaded));
-        let futures = vec![Future::new("as the file is".to_owned(), source, loaded)];
+        let futures = vec![Future::new("original scenario".to_owned(), source, loaded)];
         Ok(Session { folder, files, futures, shown, compared: None, present: Time::ZERO, edition: 0 })
     }
 
-    /// The scenario of which `run` repeats what is shown, and no other replication.
+    /// The scenario text with which `gameday run` reproduces the displayed branch, as a single replication.
     pub fn text(&self) -> String {
         let Future { source, loaded, .. } = self.future();
         let once = source.set("replications=1").ok().filter(|_| loaded.scenario.replications > 1);
         once.as_ref().unwrap_or(source).text().to_owned()
     }
 
-    /// The warnings about a text that could take the scenario's place.
+    /// Validates replacement text for the scenario, and returns its warnings.
     ///
     /// # Errors
     ///
-    /// What keeps it from that.
+    /// The diagnostics, if the text is not a valid scenario.
     pub fn check(&self, text: &str) -> Result<Diagnostics, Diagnostics> {
         let source = Source::new(self.future().source.name(), text);
         Ok(crate::warnings_of(&self.load(&source)?, &source))
     }
 
-    /// Carries out a command, and simulates until the present is reached or `enough` says so.
+    /// Executes a command, then simulates until the current time is reached or `enough` returns true.
     ///
     /// # Errors
     ///
-    /// What would be wrong with the scenario; the session is as it was then.
+    /// The diagnostics, if the command would make the scenario invalid. The session is then unchanged.
     pub fn obey(&mut self, command: Command, enough: &dyn Fn() -> bool) -> Result<(), Diagnostics> {
         match command {
             Command::Advance(seconds) => {
@@ -165,8 +167,9 @@ impl Session {
     fn load(&self, source: &Source) -> Result<Loaded, Diagnostics> {
         let scenario = language::schema::Scenario::from_source(source)?;
         if let Some(file) = Inputs::files(&scenario).difference(&self.files).next() {
-            let message = format!("{file:?} is not read: the scenario did not name it when the control room opened");
-            let help = "name it in the scenario's file, and start `gameday play` again";
+            let message =
+                format!("{file:?} is not read, because the scenario did not reference it when the session started");
+            let help = "reference it in the scenario file and restart `gameday play`";
             return Err(Diagnostic::new(Code::TraceFile, source.name(), message).help(help).into());
         }
         crate::check(scenario, source, &self.folder)

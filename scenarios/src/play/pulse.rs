@@ -1,7 +1,8 @@
-//! What has happened just now: the steps of a run's series are too long to watch something break.
+//! Live request metrics over a short sliding window. A run's series intervals are too long to watch a failure develop.
 //!
-//! Time is cut into beats, and "just now" is the last whole one and what there is of the next. That depends on the moment
-//! alone, not on the way there. Left out: requests that have not ended yet, however long they have waited.
+//! Time is divided into fixed intervals (beats). The window is the last complete beat plus the current partial one, so
+//! it depends only on the simulation time and not on how the session reached it. Requests in flight count towards the
+//! request rate, but not towards errors or latency, however long they have waited.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
-//! The first replication of a future, at any moment of it.
+//! Seeks to any time in the first replication of a branch.
 //!
-//! Forward it runs as in `run`. Back it goes from the last clone before the moment. Clones are of no use for another text:
-//! a world knows its faults from its beginning.
+//! Seeking forward simulates as `gameday run` does. Seeking back restarts from the last checkpoint before the target
+//! time. Checkpoints cannot be reused after an edit, because a world's faults are fixed when it is built.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

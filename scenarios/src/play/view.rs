@@ -1,7 +1,8 @@
-//! A session as JSON, for the page that shows it: the plan of the system, its charts, and how it is at the moment.
+//! Serialises a session as JSON for the page: the system's topology, the chart data and the current state.
 //!
-//! Parts are known by their paths in the scenario ("services.shop"), so the page can name them in edits. Times are in
-//! seconds, latencies in milliseconds. Left out: what components and nodes tell of themselves.
+//! Workloads, services and components are identified by their scenario paths (`services.shop`), so that the page can
+//! refer to them in edits. Times are in seconds and latencies in milliseconds. Component and node metrics are not
+//! included.
 
 use std::collections::BTreeMap;
 
@@ -22,8 +23,8 @@ use crate::{figures, run};
 const JOURNAL_MAX: usize = 200;
 
 impl Session {
-    /// What there is to see. `seen` are the "stamps" of an earlier view: a plan or charts that it had are left out.
-    /// On the way to the present there is only how much has been "replayed".
+    /// The session state for the page. `seen` is the `stamps` value of an earlier view; an unchanged plan or charts are
+    /// omitted. During a seek, only the progress (`replayed` and `of`) is returned.
     pub fn view(&self, seen: &Value) -> Value {
         let (future, present) = (self.future(), self.present.as_secs_f64());
         if self.shown.now() != self.present {

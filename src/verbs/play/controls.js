@@ -5,10 +5,10 @@
 
 /// The stops of a load's dial, in per cent.
 const LOADS = [0, 10, 25, 50, 75, 90, 100, 110, 125, 150, 175, 200, 250, 300, 400, 500, 1000];
-const VERSIONS = { sound: '', '10 % errors': ', error_rate: "10%"', '3× slower': ', latency: 3.0' };
+const VERSIONS = { healthy: '', '10% errors': ', error_rate: "10%"', '3× slower': ', latency: 3.0' };
 const CANARY_STEP = 'Analysis(checks: [ErrorRate(max: "2%")], interval: "15s", count: 2)';
 const ROLLOUTS = {
-  'as usual': '',
+  default: '',
   canary: `, rollout: Canary(steps: [SetWeight(10), ${CANARY_STEP}, SetWeight(50), ${CANARY_STEP}])`,
   'blue-green': ', rollout: BlueGreen()',
   rolling: ', rollout: Rolling()',
@@ -49,11 +49,11 @@ function form(label, fields, verb, onSubmit) {
 function dial(room, { name }, at) {
   const load = Math.round(100 * room.moment.loads[name]);
   const stop = LOADS.findLastIndex((one) => one <= load);
-  const slider = html('input', { id: `load-${at}`, type: 'range', max: LOADS.length - 1, value: stop, 'aria-label': `Load of ${name}` });
+  const slider = html('input', { id: `load-${at}`, type: 'range', max: LOADS.length - 1, value: stop, 'aria-label': `Load of workload ${name}` });
   const readout = html('b', {});
   const tell = (value) => {
-    put(readout, `${value} %`);
-    put(slider, { 'aria-valuetext': `${value} %` });
+    put(readout, `${value}%`);
+    put(slider, { 'aria-valuetext': `${value}%` });
     slider.style.setProperty('--at', `${(100 * slider.value) / slider.max}%`);
   };
   tell(load);
@@ -69,7 +69,7 @@ function dial(room, { name }, at) {
 
 function dials(room) {
   const workloads = room.plan.parts.filter((part) => part.dial);
-  return workloads.length ? [heading('Load', 'of what the scenario sends'), ...workloads.map((part, at) => dial(room, part, at))] : [];
+  return workloads.length ? [heading('Load', 'relative to the scenario'), ...workloads.map((part, at) => dial(room, part, at))] : [];
 }
 
 /// Buttons that break a thing: id, label, name in the journal, and the fault.
@@ -96,17 +96,17 @@ function serviceDeeds(room, service) {
   const release = (kind, rollout) => `service: ${quoted(name)}, version: (name: "v${version}"${VERSIONS[kind]})${ROLLOUTS[rollout]}`;
   return [
     harms(room,
-      ['kill', 'Kill a pod', `Kill a pod of ${name}`, `Crash, ${target(', count: 1')}`],
+      ['kill', 'Kill a replica', `Kill a pod of ${name}`, `Crash, ${target(', count: 1')}`],
       ['kill-half', 'Kill half', `Kill half of ${name}`, `Crash, ${target(', percent: "50%"')}`],
       ['slow', '3× slower', `Slow ${name}`, `Slow(3.0), ${target()}`],
-      ['errors', 'Errors', `20% errors at ${name}`, `Errors("20%"), ${target()}`]),
-    form('Balancer', [choice('balancer', 'Balancer', balancers.map((one) => one.name), now('balancer'))], 'Set', (to) => set(to, written(to))),
-    form('Pods', [input('scale', 'Pods', '', { type: 'number', min: 0, placeholder: 'scale to' })], 'Set',
+      ['errors', '20% errors', `20% errors at ${name}`, `Errors("20%"), ${target()}`]),
+    form('Balancer', [choice('balancer', 'Load balancing algorithm', balancers.map((one) => one.name), now('balancer'))], 'Set', (to) => set(to, written(to))),
+    form('Replicas', [input('scale', 'Desired replicas', '', { type: 'number', min: 0, placeholder: 'scale to' })], 'Set',
       (to) => room.act('actions', `Scale ${name} to ${to}`, `do: Scale(service: ${quoted(name)}, to: ${to})`)),
-    form('Queue', [number('queue', 'Places in the queue of each pod', now('queue'))], 'Set', (to) => set(`Queue of ${to}`, `queue=${to}`)),
-    form('Other', [input('setting', 'Workers, shedding, autoscaler or a policy, as setting=value', '', { placeholder: `workers=${2 * (service.workers ?? 50)}` })],
+    form('Queue', [number('queue', 'Queue capacity per replica', now('queue'))], 'Set', (to) => set(`Queue of ${to}`, `queue=${to}`)),
+    form('Other', [input('setting', 'Workers, load shedding, autoscaler or a policy, written as setting=value', '', { placeholder: `workers=${2 * (service.workers ?? 50)}` })],
       'Set', (value) => set(value, value)),
-    form(`v${version}`, [choice('version', 'How the new version is', Object.keys(VERSIONS)), choice('rollout', 'Rollout', Object.keys(ROLLOUTS))],
+    form(`v${version}`, [choice('version', 'Behaviour of the new version', Object.keys(VERSIONS)), choice('rollout', 'Rollout strategy', Object.keys(ROLLOUTS))],
       'Release', (kind, rollout) => room.act('releases', `Release ${name} v${version}`, release(kind, rollout))),
   ];
 }
@@ -114,17 +114,17 @@ function serviceDeeds(room, service) {
 /// By the kind of what is selected on the map.
 const DEEDS = {
   service: serviceDeeds,
-  workload: (room, { name }) => [form('Let in', [number('throttle', 'Requests a second', 100)], 'Throttle',
+  workload: (room, { name }) => [form('Limit', [number('throttle', 'Rate limit (req/s)', 100)], 'Throttle',
     (to) => room.act('actions', `Throttle ${name} to ${to}/s`, `do: Throttle(workload: ${quoted(name)}, to: "${to}/s")`))],
-  component: (room, { name }) => [harms(room, ['flush', 'Lose what it holds', `Flush ${name}`, `Flush(${quoted(name)})`])],
-  region: (room, { name }) => [harms(room, ['lose', 'Lose this region', `Lose ${name}`, `LoseRegion, target: (region: ${quoted(name)})`])],
-  zone: (room, { name, region, zone }) => [harms(room, ['lose', 'Lose this zone', `Lose ${name}`, `LoseZone, target: (region: ${quoted(region)}, zone: ${zone})`])],
+  component: (room, { name }) => [harms(room, ['flush', 'Flush contents', `Flush ${name}`, `Flush(${quoted(name)})`])],
+  region: (room, { name }) => [harms(room, ['lose', 'Fail this region', `Lose ${name}`, `LoseRegion, target: (region: ${quoted(name)})`])],
+  zone: (room, { name, region, zone }) => [harms(room, ['lose', 'Fail this zone', `Lose ${name}`, `LoseZone, target: (region: ${quoted(region)}, zone: ${zone})`])],
   link(room, { name, from, to }) {
-    if (from.kind === 'component' || to.kind === 'component') return [note('Only links between workloads and services can be broken here.')];
+    if (from.kind === 'component' || to.kind === 'component') return [note('Network faults can be injected only on links whose ends are workloads or services.')];
     const ends = `from: ${side(from)}, target: ${side(to)}`;
     return [harms(room,
-      ['cut', 'Cut this link', `Cut ${name}`, `Partition, ${ends}`],
-      ['delay', 'Delay by 200 ms', `Delay ${name}`, `Latency(delay: Constant("200ms")), ${ends}`])];
+      ['cut', 'Partition this link', `Cut ${name}`, `Partition, ${ends}`],
+      ['delay', 'Add 200 ms latency', `Delay ${name}`, `Latency(delay: Constant("200ms")), ${ends}`])];
   },
 };
 
@@ -134,12 +134,12 @@ const deeds = (room, thing) => [heading(thing.name, thing.kind), ...DEEDS[thing.
 function script(room) {
   const entry = ({ name, path, when }, at) => {
     const isInForce = path.startsWith('faults') && room.moment.inForce.includes(name);
-    const mend = button(`mend-${at}`, 'Mend', () => room.act('actions', `Mend: ${name}`, `do: End(${quoted(name)})`), { 'aria-label': `Mend: ${name}` });
-    const drop = button(`drop-${at}`, '×', () => room.rewrite(`without ${name}`, [{ remove: path }]), { 'aria-label': `Strike out: ${name}`, title: 'As if it had never been' });
+    const mend = button(`mend-${at}`, 'Stop fault', () => room.act('actions', `Stop: ${name}`, `do: End(${quoted(name)})`), { 'aria-label': `Stop fault: ${name}` });
+    const drop = button(`drop-${at}`, '×', () => room.rewrite(`without ${name}`, [{ remove: path }]), { 'aria-label': `Remove: ${name}`, title: 'Remove from the scenario and rerun from the start' });
     const time = html('span', { class: 'note' }, (when ?? '').replace(/^At\("(.*)"\)$/, '$1'));
     return html('div', { class: 'line' }, html('span', { class: 'wide' }, `${name} `, time), ...(isInForce ? [mend] : []), drop);
   };
-  return room.plan.script.length ? [heading('Faults and actions', 'of this future'), ...room.plan.script.map(entry)] : [];
+  return room.plan.script.length ? [heading('Faults and actions', 'in this branch'), ...room.plan.script.map(entry)] : [];
 }
 
 // What the system is made of.
@@ -154,7 +154,7 @@ function remix({ path, field }, mix) {
 
 /// A service calls `to` at the end of each endpoint; a workload asks for it as often as for the average of the others.
 function wire(room, from, to) {
-  if (from.mix?.some(([, other]) => other === to || to.startsWith(`${other}/`))) return room.say(`${from.name} asks for ${to} already.`);
+  if (from.mix?.some(([, other]) => other === to || to.startsWith(`${other}/`))) return room.say(`${from.name} already sends requests to ${to}.`);
   const changes = from.kind === 'workload'
     ? remix(from, [...from.mix, [sum(from.mix, ([weight]) => weight) / from.mix.length, to]])
     : from.endpoints.map(([, path]) => ({ push: [`${from.path}.${path}`, `Call(to: ${quoted(to)})`] }));
@@ -170,13 +170,13 @@ function unwire({ from, to }) {
 function rebuilding(room, thing, endpoints) {
   const remove = (label, changes) => buttons(button('remove', label, () => room.rewrite(`without ${thing.name}`, changes), { class: 'harm' }));
   if (thing.kind === 'link' && ![thing.from.kind, thing.to.kind].includes('component')) return [remove('Remove these calls', unwire(thing))];
-  if (thing.kind !== 'service' && thing.kind !== 'workload') return [note('This is changed in the text, under Scenario.')];
+  if (thing.kind !== 'service' && thing.kind !== 'workload') return [note('Edit this item in the Scenario tab.')];
   const others = endpoints.filter((to) => thing.kind === 'workload' || !to.startsWith(`${thing.name}/`));
   const calls = [...room.map.things.values()].filter((link) => link.to === thing).flatMap(unwire);
   return [
-    ...(others.length ? [form('Calls', [choice('callee', 'Whom it shall call', others)], 'Wire', (to) => wire(room, thing, to))] : []),
-    note('On the map, drag from the dot on its right to a service.'),
-    remove(calls.length ? 'Remove it, and all calls to it' : 'Remove it', [...calls, { remove: thing.path }]),
+    ...(others.length ? [form('Calls', [choice('callee', 'Endpoint to call', others)], 'Connect', (to) => wire(room, thing, to))] : []),
+    note('To add a call on the map, drag from the dot on the right of a card to a service.'),
+    remove(calls.length ? `Remove ${thing.kind} and all calls to it` : `Remove ${thing.kind}`, [...calls, { remove: thing.path }]),
   ];
 }
 
@@ -185,13 +185,13 @@ function building(room, thing) {
   const add = (map, name, fields) => room.rewrite(`with ${name}`, [{ push: [map, `${quoted(name)}: (${fields})`] }]);
   const named = (id, label) => input(id, label, '', { placeholder: 'name' });
   return [
-    html('div', {}, heading('Add', 'as if it had been there from the start'),
-      form('Service', [named('service', 'Name of the service'), number('replicas', 'Pods', 3), input('work', 'Work for a request', '5ms')], 'Add',
+    html('div', {}, heading('Add', 'applies from the start of the run'),
+      form('Service', [named('service', 'Service name'), number('replicas', 'Replicas', 3), input('work', 'Mean service time per request', '5ms')], 'Add',
         (name, pods, work) => add('services', name, `replicas: ${pods}, endpoints: { "serve": [Work(Exponential(mean: ${quoted(work)}))] }`)),
-      note('Its name, its pods, and the work for a request.'),
-      form('Workload', [named('workload', 'Name of the workload'), input('rate', 'Rate', '100/s'), choice('target', 'What it asks for', endpoints)], 'Add',
+      note('Name, replicas and mean service time.'),
+      form('Workload', [named('workload', 'Workload name'), input('rate', 'Request rate', '100/s'), choice('target', 'Target endpoint', endpoints)], 'Add',
         (name, often, to) => add('workloads', name, `to: ${quoted(to)}, rate: ${quoted(often)}`)),
-      note('Its name, its rate, and what it asks for.')),
+      note('Name, request rate and target endpoint.')),
     html('div', {}, heading(thing.name, `selected ${thing.kind}`), ...rebuilding(room, thing, endpoints)),
   ];
 }

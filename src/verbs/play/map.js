@@ -13,8 +13,16 @@ const SQUARES_MAX = 1200;
 /// Rather than shrink below this, the map scrolls; a phone is held nearer than a screen stands.
 const SCALE_MIN = innerWidth > 980 ? 0.68 : 0.5;
 
+const CAUSE_LABELS = {
+  'full queue': 'queue full', 'wait for a worker': 'queueing for a worker', shed: 'load shedding',
+  'slow server': 'slow replica', 'paused server': 'paused replica', 'lost node': 'node failure', wait: 'waiting',
+  distance: 'cross-region latency', 'name not resolved': 'DNS failure', 'open breaker': 'open circuit breaker',
+  'expired limit': 'timeout', 'long work': 'long service time',
+};
+
+const causeLabel = (kind) => CAUSE_LABELS[kind] ?? kind;
 const sum = (all, of) => all.reduce((total, one) => total + of(one), 0);
-const percent = (part) => `${part > 0.999 && part < 1 ? 99.9 : Number((100 * part).toFixed(1))} %`;
+const percent = (part) => `${part > 0.999 && part < 1 ? 99.9 : Number((100 * part).toFixed(1))}%`;
 const rate = (value) => quantity(value < 10 ? Number(value.toFixed(1)) : Math.round(value), '1/s');
 const short = (text, most) => (text.length > most ? `${text.slice(0, most - 1)}…` : text);
 const health = (bad) => (Number.isNaN(bad) ? 'idle' : bad >= 0.1 ? 'bad' : bad >= 0.01 ? 'doubt' : 'good');
@@ -163,7 +171,7 @@ class SystemMap {
       const rows = pods.filter((row) => isHere(this.zones[row.zone]));
       const isLost = lost.some(({ region, zone }) => (region ?? place.region) === place.region && (zone ?? place.zone) === place.zone);
       const down = count(rows, /d/gi);
-      const words = isLost ? 'lost' : down ? `${COMPACT.format(down)} down` : `${COMPACT.format(count(rows))} pod${count(rows) === 1 ? '' : 's'}`;
+      const words = isLost ? 'failed' : down ? `${COMPACT.format(down)} down` : `${COMPACT.format(count(rows))} pod${count(rows) === 1 ? '' : 's'}`;
       put(verdict, isZone ? words : '');
       put(element, { 'data-health': isLost || (down && down === count(rows)) ? 'bad' : down ? 'doubt' : 'good', 'aria-label': `${place.name}: ${words}` });
     });
@@ -183,8 +191,8 @@ class SystemMap {
       const bad = failing(links);
       put(load, part.type ?? rate(sum(links, (link) => (kind === 'workload' ? link.rate : link.attempts))));
       put(pods, kind === 'service' ? serving(moment.pods.filter((row) => row.of === path)) : '');
-      put(verdict, met?.kind ?? (bad >= 0.001 ? `${percent(bad)} fail` : bad >= 0 ? 'answered' : ''));
-      const told = [load.textContent, verdict.textContent, pods.textContent && `${pods.textContent.replace('/', 'of')} pods serve`];
+      put(verdict, causeLabel(met?.kind) ?? (bad >= 0.001 ? `${percent(bad)} errors` : bad >= 0 ? 'OK' : ''));
+      const told = [load.textContent, verdict.textContent, pods.textContent && `${pods.textContent.replace('/', 'of')} replicas ready`];
       put(element, { 'data-health': health(met ? Math.max(bad || 0, met.share) : bad), 'aria-label': [`${kind} ${part.name}`, ...told.filter(Boolean)].join(', ') });
     });
     return element;
@@ -221,7 +229,7 @@ class SystemMap {
 
   /// From here a line is dragged to a service that the part shall call.
   port(part) {
-    const port = svg('circle', { class: 'port', cx: part.width, cy: part.height / 2, r: 6 }, svg('title', {}, 'Drag to a service to call it'));
+    const port = svg('circle', { class: 'port', cx: part.width, cy: part.height / 2, r: 6 }, svg('title', {}, 'Drag to a service to add a call'));
     const wire = svg('path', { class: 'wire' });
     // Browsers heed no touch-action within an SVG, and would take the drag for a swipe back.
     port.addEventListener('touchstart', (event) => event.preventDefault(), { passive: false });
@@ -257,7 +265,7 @@ class SystemMap {
       put(pipe, { 'stroke-width': width });
       put(flow, { 'stroke-width': load ? 2 + width / 6 : 0 });
       put(label, calls.length ? rate(load) : 'uses');
-      put(element, { 'data-health': isSilent ? 'bad' : health(bad), 'aria-label': `link ${link.name}, ${label.textContent}${bad > 0 ? `, ${percent(bad)} fail` : ''}` });
+      put(element, { 'data-health': isSilent ? 'bad' : health(bad), 'aria-label': `link ${link.name}, ${label.textContent}${bad > 0 ? `, ${percent(bad)} errors` : ''}` });
     });
     return element;
   }

@@ -1,12 +1,18 @@
 //! What stands around the map: the figures of the moment, the charts of two futures, the journal, and the scenario's text.
 
 const CHARTS = [
-  { title: 'Requests a second', unit: '1/s', color: 'var(--accent)', of: (one) => one.offered },
-  { title: 'Failed or late a second', unit: '1/s', color: 'var(--bad)', of: (one) => one.failed + one.late },
-  { title: 'p99 of answers, ms', unit: 'ms', color: 'var(--doubt)', of: (one) => one.p99 },
-  { title: 'Pods running', unit: '', color: 'var(--good)', of: (one) => one.running },
+  { title: 'Request rate (req/s)', unit: '1/s', color: 'var(--accent)', of: (one) => one.offered },
+  { title: 'Failed or slow (req/s)', unit: '1/s', color: 'var(--bad)', of: (one) => one.failed + one.late },
+  { title: 'p99 latency (ms)', unit: 'ms', color: 'var(--doubt)', of: (one) => one.p99 },
+  { title: 'Running replicas', unit: '', color: 'var(--good)', of: (one) => one.running },
 ];
 const NEWS = { bad: /^(strike|broken|halted|no leader|not healed|cannot start|promise broken)$/, good: /^(mended|steady)$/ };
+const EVENT_LABELS = {
+  strike: 'injected', mended: 'fault ended', 'taken back': 'reverted', steady: 'steady state met', broken: 'steady state violated',
+  halted: 'experiment aborted', breaker: 'circuit breaker', leads: 'leader elected', 'promise broken': 'safety violation',
+  'names renewed': 'DNS updates resumed', 'names not renewed': 'DNS updates stopped',
+  healed: 'recovered', 'not healed': 'recovery failed', 'not healed yet': 'recovery in progress',
+};
 /// Milliseconds without a key after which the text is checked.
 const TYPING = 300;
 
@@ -31,12 +37,12 @@ function showTiles({ parts }, { offered, bad, p99, pods, setbacks }) {
   put($('served'), { 'data-health': state });
   put($('p99'), quantity(p99, 'ms'));
   put($('pods'), serving(pods));
-  const many = (one) => (one.count ? `${PLAIN.format(one.count)} still wait` : `${rate(one.rate)} ${one.failed ? 'fail' : 'late'}`);
-  const lines = setbacks.slice(0, 2).map((one) => `${many(one)}: ${one.kind} at ${parts.find((part) => part.path === one.at).name}`);
-  refill($('setbacks'), lines, () => (lines.length ? lines : ['There are none.']).map((line) => html('li', {}, line)));
+  const many = (one) => (one.count ? `${PLAIN.format(one.count)} overdue` : `${rate(one.rate)} ${one.failed ? 'failed' : 'slow'}`);
+  const lines = setbacks.slice(0, 2).map((one) => `${many(one)}: ${causeLabel(one.kind)} at ${parts.find((part) => part.path === one.at).name}`);
+  refill($('setbacks'), lines, () => (lines.length ? lines : ['None']).map((line) => html('li', {}, line)));
   // Said aloud only when trouble comes or goes.
-  if (state === 'bad') put($('spoken'), 'Many requests fail or are late.');
-  else if (state === 'good' && $('spoken').textContent) put($('spoken'), 'Requests are served well again.');
+  if (state === 'bad') put($('spoken'), 'Many requests are failing or slow.');
+  else if (state === 'good' && $('spoken').textContent) put($('spoken'), 'Recovered: requests are within the SLO.');
 }
 
 /// Newest first; many pods that heal one after the other are one line.
@@ -46,10 +52,10 @@ function showJournal({ journal, alerts }) {
     const lines = [];
     for (const [time, what, of, how] of journal.toReversed()) {
       if (what.includes('healed') && lines.at(-1)?.what === what) lines.at(-1).more += 1;
-      else lines.push({ time, what, text: how ? `${of}: ${short(how, 60)}` : of, more: 0 });
+      else lines.push({ time, what, text: how && what !== 'mended' ? `${of}: ${short(how, 60)}` : of, more: 0 });
     }
     return lines.map(({ time, what, text, more }) => html('li', { 'data-health': Object.keys(NEWS).find((kind) => NEWS[kind].test(what)) ?? '' },
-      html('time', {}, clock(Math.floor(time))), html('span', {}, html('b', {}, what), ` ${text}${more ? `, and ${more} more` : ''}`)));
+      html('time', {}, clock(Math.floor(time))), html('span', {}, html('b', {}, EVENT_LABELS[what] ?? what), ` ${text}${more ? `, and ${more} more` : ''}`)));
   });
 }
 
@@ -121,7 +127,7 @@ class Editor {
       clearTimeout(this.timer);
       this.timer = setTimeout(() => this.check(), TYPING);
     });
-    $('apply').addEventListener('click', () => room.rewrite('edited text', [{ text: $('text').value }]));
+    $('apply').addEventListener('click', () => room.rewrite('edited scenario', [{ text: $('text').value }]));
     $('discard').addEventListener('click', () => this.reset());
     $('locate').addEventListener('click', () => this.locate());
   }
@@ -133,7 +139,7 @@ class Editor {
   /// The session has another text.
   show() {
     if (!this.isTouched || $('text').value === this.room.plan.text) this.reset();
-    else this.tell('doubt', 'The scenario has changed since you began to type; this text lacks those changes.');
+    else this.tell('doubt', 'The scenario changed after you started editing. This text does not include those changes.');
   }
 
   reset() {
@@ -147,7 +153,7 @@ class Editor {
       const { error, diagnostics, warnings } = await this.room.ask({ check: $('text').value });
       this.line = diagnostics?.[0].line;
       $('locate').hidden = !this.line;
-      this.tell(error ? 'bad' : warnings ? 'doubt' : 'good', error || warnings || 'No mistakes.');
+      this.tell(error ? 'bad' : warnings ? 'doubt' : 'good', error || warnings || 'No errors.');
     });
   }
 

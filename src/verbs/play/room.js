@@ -44,8 +44,8 @@ class Room {
       // Hours pass in a minute or two.
       if (this.plan.duration > 3600) $('speed').value = this.plan.duration > 4 * 3600 ? 600 : 60;
       this.say(has_task
-        ? 'Press Play to watch the outage. To mend it, change the text under Scenario, Apply, and Judge task.'
-        : 'Press Play. Then drag the load, or choose a service, a link or a zone on the map and break it.');
+        ? 'Press Play to watch the outage. To fix it, edit the Scenario tab, apply your changes and press Check solution.'
+        : 'Press Play. Then change the load, or select a service, link or zone on the map and inject a fault.');
     });
   }
 
@@ -94,7 +94,7 @@ class Room {
 
   async ask(command) {
     const response = await fetch('session', { method: 'POST', body: JSON.stringify({ command, seen: this.stamps }) }).catch(() => null);
-    if (!response?.ok) throw new Error('gameday play does not answer: it may have ended. The text of this session is still under Scenario.');
+    if (!response?.ok) throw new Error('gameday play is not responding and may have exited. You can still copy the scenario from the Scenario tab.');
     return response.json();
   }
 
@@ -105,7 +105,7 @@ class Room {
       if (view.error) throw new Error(view.error);
       $('replaying').hidden = Boolean(view.moment);
       if (view.moment) this.show(view);
-      else put($('replaying'), `Simulating up to ${clock(Math.floor(view.of))}: ${Math.floor((100 * view.replayed) / view.of)} %`);
+      else put($('replaying'), `Simulating up to ${clock(Math.floor(view.of))}: ${Math.floor((100 * view.replayed) / view.of)}%`);
       if ((view.moment && !view.behind) || journeys !== this.journeys) return;
     }
   }
@@ -114,7 +114,7 @@ class Room {
     this.enqueue(async () => {
       if (!isStillWanted()) return;
       await this.command({ act: { list, name, fields } });
-      this.say(`${name}, at ${clock(this.moment.now)} in future ${letter(this.plan.shown)}.${this.isPlaying ? '' : ' Press Play to see what follows.'}`);
+      this.say(`${name}: applied at ${clock(this.moment.now)} in branch ${letter(this.plan.shown)}.${this.isPlaying ? '' : ' Press Play to see the effect.'}`);
     });
   }
 
@@ -122,45 +122,45 @@ class Room {
     const { plan } = this;
     this.enqueue(async () => {
       // Its paths are those of the text that was on show.
-      if (plan !== this.plan) throw new Error('The scenario has changed meanwhile. Look, and try again.');
+      if (plan !== this.plan) throw new Error('The scenario changed before this edit was applied. Review it and retry.');
       await this.command({ rewrite: { name, changes } });
-      this.say(`Future ${letter(this.plan.shown)}: ${name}, from the start.`);
+      this.say(`Branch ${letter(this.plan.shown)} (${name}): the change applies from the start of the run.`);
     });
   }
 
   /// What is saved or judged is the future on show, of which unapplied text is no part.
   refuseUnapplied() {
-    if (this.editor.isTouched) throw new Error('The text under Scenario has changes that are not applied: Apply or discard them first.');
+    if (this.editor.isTouched) throw new Error('The Scenario tab has unapplied changes. Apply or discard them first.');
   }
 
   async save() {
     this.refuseUnapplied();
     const { saved, error } = await this.ask('save');
     if (error) throw new Error(error);
-    this.say(`Saved future ${letter(this.plan.shown)}. Repeat it with: gameday run ${saved}`);
+    this.say(`Saved branch ${letter(this.plan.shown)}. Reproduce it with: gameday run ${saved}`);
   }
 
   async judge() {
     this.refuseUnapplied();
-    this.say('Running it on three seeds …');
+    this.say('Running the scenario on three seeds…');
     const { verdict, error } = await this.ask('judge');
-    this.say(verdict ?? 'Not judged. Only changes under Scenario count: strike out what you did under Act with ×.');
+    this.say(verdict ?? 'Not checked. Only changes in the Scenario tab count: use × to remove the faults and actions that you added in the Actions tab.');
     if (error) throw new Error(error);
   }
 
   async film() {
     const [{ now }, stills] = [this.moment, []];
-    if (now === 0) throw new Error('An animation shows the half minute up to now, and nothing has happened yet.');
+    if (now === 0) throw new Error('There is nothing to record yet. An animation shows the last 30 seconds, so press Play first.');
     for (let left = FILM.stills - 1; left >= 0; left -= 1) {
       await this.command({ go_to: now - (Math.min(now, FILM.shows) * left) / FILM.stills });
       this.map.flow(FLOW * stills.length);
-      stills.push(this.map.still(`${this.plan.name} · ${clock(Math.floor(this.moment.now))} · ${$('served').textContent} ended well`));
+      stills.push(this.map.still(`${this.plan.name} · ${clock(Math.floor(this.moment.now))} · ${$('served').textContent} within SLO`));
     }
     URL.revokeObjectURL(this.filmed);
     this.filmed = URL.createObjectURL(this.map.animation(stills, FILM.lasts, $('map-style').sheet));
     const download = `${this.plan.name} ${Math.floor(now)}s`.toLowerCase().replace(/[^\p{L}\d]+/gu, '-').concat('.svg');
     html('a', { href: this.filmed, download }).click();
-    this.say(`Saved ${download} among your downloads.`);
+    this.say(`Saved ${download} to your downloads folder.`);
   }
 
   // Time.
@@ -232,8 +232,8 @@ class Room {
     if (!this.isScrubbing) this.showTime(moment.now);
     $('time').style.setProperty('--seen', `${((100 * reached) / this.plan.duration).toFixed(1)}%`);
     const branches = moment.now < reached || this.plan.shown === 0;
-    put($('hint'), moment.digest ? `The end. Digest ${moment.digest}` : branches ? 'What you do now branches off a new future.' : 'Go back and act to branch.');
-    if (moment.halted) this.say(`The simulation has stopped: ${moment.halted}`);
+    put($('hint'), moment.digest ? `Run complete. Digest ${moment.digest}` : branches ? 'Your next action starts a new branch.' : 'Rewind, then take an action to start a new branch.');
+    if (moment.halted) this.say(`The simulation stopped: ${moment.halted}`);
     if (moment.digest || moment.halted) this.play(false);
   }
 
@@ -245,7 +245,7 @@ class Room {
     put($('time'), { max: duration, step: duration >= 60 && Number.isInteger(duration) ? 1 : 'any' });
     $('futures').replaceChildren(...futures.map((title, at) => new Option(`${letter(at)}: ${title}`, at, false, at === shown)));
     $('swap').hidden = compared === null;
-    if (compared !== null) put($('compared'), `against ${letter(compared)}: ${futures[compared]}`);
+    if (compared !== null) put($('compared'), `vs. ${letter(compared)}: ${futures[compared]}`);
     this.map = new SystemMap($('map'), this.plan, this.moment, {
       onSelect: (thing, byKeyboard) => this.select(thing, byKeyboard),
       onWire: (from, to) => wire(this, from, endpointsOf(to)[0]),

@@ -1,8 +1,10 @@
-//! The control room's web server: the page's files, which are in the program, and one address for its requests.
+//! The HTTP server of `gameday play`. It serves the embedded page assets and one endpoint for session commands.
 //!
-//! It listens on loopback. Other users of the machine lack the token that every path begins with. Other sites in the same
-//! browser lack it too, and are refused by their `Origin`, or by their `Host` if they have pointed their name at 127.0.0.1
-//! (DNS rebinding). Left out: TLS and other machines; that is what `ssh -L` is for.
+//! The server listens on loopback only. Every path starts with a random token, which other users of the machine and
+//! other sites in the same browser do not know. Cross-site requests are also rejected by their `Origin` header, or by
+//! their `Host` header if the site resolves its own name to 127.0.0.1 (DNS rebinding).
+//!
+//! TLS and remote access are not supported; use `ssh -L`.
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::sync::{Arc, mpsc};
@@ -35,7 +37,7 @@ const FILES: [(&str, &str, &[u8]); 11] = [
     ("semi-bold.ttf", "font/ttf", FONTS[1]),
 ];
 
-/// What every answer says to the browser.
+/// The security headers of every response.
 const HEADERS: [(&str, &str); 5] = [
     (
         "content-security-policy",
@@ -47,16 +49,16 @@ const HEADERS: [(&str, &str); 5] = [
     ("cache-control", "no-store"),
 ];
 
-/// What the page asks, and where the answer goes.
+/// A request body from the page, and the channel for its response.
 type Asked = (Bytes, oneshot::Sender<Value>);
 
-/// Serves on a thread of its own, on a free port if `port` is 0; returns the page's address, and its requests as they come.
+/// Starts the server on its own thread, on a free port if `port` is 0. Returns the page's URL and its requests.
 pub(super) fn start(port: u16) -> anyhow::Result<(String, mpsc::Receiver<Asked>)> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
-        .with_context(|| format!("cannot listen on port {port} (without --port a free one is taken)"))?;
+        .with_context(|| format!("cannot listen on port {port} (omit --port to use a free port)"))?;
     listener.set_nonblocking(true)?;
     let mut token = [0; 16];
-    getrandom::fill(&mut token).map_err(|error| anyhow!("cannot draw a token: {error}"))?;
+    getrandom::fill(&mut token).map_err(|error| anyhow!("cannot generate a session token: {error}"))?;
     let token = format!("{:032x}", u128::from_le_bytes(token));
     let address = format!("http://{}/{token}/", listener.local_addr()?);
 
@@ -83,7 +85,7 @@ async fn ask(State(session): State<mpsc::Sender<Asked>>, body: Bytes) -> Result<
 async fn guard(State(token): State<Arc<str>>, request: Request, next: Next) -> Response {
     let mut response = match is_ours(&request, &token) {
         true => next.run(request).await,
-        false => (StatusCode::FORBIDDEN, "Open the address that `gameday play` has printed.\n").into_response(),
+        false => (StatusCode::FORBIDDEN, "Open the URL that `gameday play` printed.\n").into_response(),
     };
     for (name, value) in HEADERS {
         response.headers_mut().insert(name, HeaderValue::from_static(value));
@@ -93,13 +95,13 @@ async fn guard(State(token): State<Arc<str>>, request: Request, next: Next) -> R
 
 fn is_ours(request: &Request, token: &str) -> bool {
     let host = request.headers().get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
-    // Any port: a tunnel has its own.
+    // Accept any port, because an SSH tunnel may use a different one.
     let is_local = matches!(host.split(':').next(), Some("127.0.0.1" | "localhost"));
     let is_same_origin = match request.headers().get(header::ORIGIN) {
         Some(origin) => *origin == format!("http://{host}"),
         None => request.method().is_safe(),
     };
-    // All of it is compared, so that the time tells nothing.
+    // Compare in constant time, so that timing does not reveal the token.
     let given = request.uri().path().split('/').nth(1).unwrap_or_default();
     let difference = given.bytes().zip(token.bytes()).fold(0, |all, (one, other)| all | (one ^ other));
     is_local && is_same_origin && given.len() == token.len() && difference == 0

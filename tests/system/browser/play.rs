@@ -1,4 +1,4 @@
-//! The control room: played in a browser, knocked at by strangers, and held to its promise that the past stays.
+//! Tests `gameday play`: its page in a browser, its access control, and that an action never changes earlier results.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -102,12 +102,12 @@ fn a_session_is_saved_as_a_scenario_with_the_same_digest() {
     (0..2).for_each(|_| click(&browser, "#step"));
     type_in(&browser, "[data-path='places.europe zone 1']", &String::from_iter([key::ENTER, key::TAB, key::ENTER]));
     click(&browser, "#step");
-    assert_eq!(browser.texts(".zone[data-health='bad']"), ["zone 1lost"]);
+    assert_eq!(browser.texts(".zone[data-health='bad']"), ["zone 1failed"]);
     click(&browser, "#back-far");
     assert_eq!(browser.texts("#now, .zone[data-health='bad']"), ["0:02:00"]);
     click(&browser, "[data-path='services.shop']");
     type_in(&browser, "#balancer", &format!("LeastC{}{}", key::TAB, key::ENTER));
-    assert_eq!(browser.texts("#compared"), ["against B: Load crowd to 300%"]);
+    assert_eq!(browser.texts("#compared"), ["vs. B: Load crowd to 300%"]);
     type_in(&browser, "#speed", "Max");
     click(&browser, "#play");
     browser.eval("(async () => { while (room.isTicking) await new Promise(requestAnimationFrame); })()");
@@ -122,7 +122,7 @@ fn a_session_is_saved_as_a_scenario_with_the_same_digest() {
     }
     let run = scratch.run(&["run", "shop-played-2.ron", "--format", "json", "--out", "out", "--threads", "1"]);
     let run: Value = serde_json::from_slice(&run.stdout).unwrap();
-    assert_eq!(browser.texts("#hint"), [format!("The end. Digest {}", run["digest"].as_str().unwrap())]);
+    assert_eq!(browser.texts("#hint"), [format!("Run complete. Digest {}", run["digest"].as_str().unwrap())]);
     assert!(browser.texts("#journal")[0].contains("Scale shop to 7"), "the alert has reached the world");
 
     for (screen, scheme) in [(DESK, "dark"), ((PHONE.1, PHONE.0), "light")] {
@@ -276,7 +276,7 @@ fn an_outage_is_mended_in_the_room() {
     assert_eq!(scratch.code(&["new", "github-2018", "--out", "mine.ron"]), 0);
     let copy = fs::read_to_string(scratch.0.join("mine.ron")).unwrap();
     scratch.write("mine.ron", &copy.replace(r#"After("30s")"#, "Manual()"));
-    for (scenario, verdict) in [("github-2018", "Not mended: "), ("mine.ron", "Mended: ")] {
+    for (scenario, verdict) in [("github-2018", "Not fixed: "), ("mine.ron", "Fixed: ")] {
         let room = Room::of(&scratch, scenario);
         let Some(browser) = room.enter() else { return };
         click(&browser, "#judge");
