@@ -1,19 +1,20 @@
-//! A balancer that gameday does not ship, rehearsed on real traffic against one that it does.
+//! Implements a custom load balancer and compares it with a built-in one on recorded traffic.
 //!
-//! The minutes are those of the penalty shoot-out in scenarios/worldcup98.ron: Europe asks for more
-//! than its servers can do, while some in the other regions stand idle. Power of two choices uses all
-//! servers but sends most requests across an ocean. [`NearUnlessFull`] stays near as long as there is
-//! room: the "spillover" of Google's and Envoy's locality-aware balancing, in its simplest form.
+//! The traffic is the penalty shoot-out in `scenarios/worldcup98.ron`, when load in Europe exceeds its capacity while
+//! replicas in other regions are idle. Power of two choices uses every replica, but sends most requests across an
+//! ocean. [`NearUnlessFull`] keeps requests in their region while it has spare capacity. This is the simplest form of
+//! the spillover in Google's and Envoy's locality-aware load balancing.
 //!
 //! ```text
 //! cargo run --release --example custom_balancer
 //! ```
 //!
-//! A strategy is a state machine behind one small trait: it is told what happens and answers, and
-//! never schedules, draws from a shared source or looks at a clock. Both runs have the same seed, so
-//! both face the very same visitors, who ask for the very same work at the very same nanoseconds.
-//! To let scenario files name a strategy, add it to the workspace instead: README.md tells how.
-#![allow(clippy::print_stdout, clippy::print_stderr, reason = "an example talks to its reader")]
+//! A strategy is a state machine behind one small trait. It receives events and returns decisions; it never schedules
+//! events, draws from a shared random stream or reads a clock. Both runs use the same seed, so they see identical
+//! traffic: the same requests, with the same work, at the same times.
+//!
+//! To select a strategy by name in scenario files, add it to the workspace. See `docs/guides/custom-strategies.md`.
+#![allow(clippy::print_stdout, clippy::print_stderr, reason = "an example prints its results")]
 
 use std::process::ExitCode;
 use std::sync::atomic::AtomicBool;
@@ -23,14 +24,14 @@ use models::service::ServiceId;
 use models::world::World;
 use scenarios::Loaded;
 use sim_core::results::Results;
-use sim_core::{Draw, Time};
+use sim_core::{Draw, Time, metric};
 
-/// The less loaded of two near backends; when that one is full, of two from anywhere.
+/// Picks the less loaded of two backends in the caller's region. If that one is saturated, picks from all regions.
 #[derive(Clone)]
 struct NearUnlessFull {
-    /// Calls in flight at which a backend counts as full.
+    /// The number of calls in flight at which a backend counts as saturated.
     full: u32,
-    /// The open backends of each region.
+    /// The available backends, by region.
     near: Vec<Vec<BackendId>>,
 }
 
@@ -39,7 +40,7 @@ impl Balance for NearUnlessFull {
         let load = |id: &BackendId| backends.connections[id.index()];
         let near = &self.near[usize::from(choice.region.0)];
         let near = (0..near.len().min(2)).map(|_| near[choice.draws.below(near.len())]);
-        // A retry must not go where its first attempt went.
+        // A retry must avoid the backends that it has already tried.
         let best = near.filter(|id| !choice.tried.contains(id)).min_by_key(load);
         if best.is_some_and(|id| load(&id) < self.full) {
             return best;
@@ -61,7 +62,7 @@ impl Balance for NearUnlessFull {
     }
 }
 
-/// Five minutes of the shoot-out, with every server open to everybody.
+/// Overrides that select five minutes of the shoot-out and let any request use a replica in any region.
 const CHANGES: [&str; 3] =
     ["duration=5min", "workloads.visitors.arrivals.from=45h30min", "services.site.balancer=PowerOfChoices(choices: 2)"];
 
@@ -69,15 +70,16 @@ fn main() -> ExitCode {
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios/worldcup98.ron");
     let loaded = match scenarios::load(file, &CHANGES.map(String::from)) {
         Ok(loaded) => loaded,
-        Err(mistakes) => {
-            eprintln!("{}", mistakes.render(false));
+        Err(diagnostics) => {
+            eprintln!("{}", diagnostics.render(false));
             return ExitCode::FAILURE;
         }
     };
-    let index = loaded.scenario.services.get_index_of("site").expect("the scenario has a site");
+    let index = loaded.scenario.services.get_index_of("site").expect("the scenario has a service named `site`");
     let regions = loaded.scenario.regions.len();
-    // Three times a server's workers. Lower is no better than anywhere: calls that cross an ocean are
-    // in flight for long, so a few of them make every server look full, and then all calls cross.
+    // The threshold is three times a replica's workers. A lower one does no better than ignoring locality:
+    // cross-region calls stay in flight for a long time, so a few of them make every replica look saturated, and then
+    // all calls spill over.
     let near_unless_full = |world: &mut World| {
         let balancer = NearUnlessFull { full: 12, near: vec![Vec::new(); regions] };
         world.set_balancer(ServiceId(index as u16), Box::new(balancer));
@@ -93,13 +95,13 @@ fn run(loaded: &Loaded, prepare: &(dyn Fn(&mut World) + Sync)) -> Results {
 }
 
 fn report(balancer: &str, results: &Results) {
-    let figure = |name| results.figure("workload", "visitors", name).expect("every workload has this figure");
-    let p99 = figure("latency.p99");
+    let value = |name| results.figure("workload", "visitors", name).expect("every workload has this metric");
+    let p99 = value(metric::LATENCY_P99);
     println!(
         "{balancer:16}{:>10} requests {:8.3} % ok   mean {:6.1} ms   p99 {:6.1} ms ({:.1} to {:.1})",
         results.requests,
-        figure("ok_share").value,
-        figure("latency.mean").value,
+        value(metric::OK_SHARE).value,
+        value(metric::LATENCY_MEAN).value,
         p99.value,
         p99.low.unwrap_or(p99.value),
         p99.high.unwrap_or(p99.value),
