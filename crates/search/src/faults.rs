@@ -1,8 +1,11 @@
-//! The faults that a search may draw for a scenario, and which are simpler than others.
+//! The space of fault schedules for a scenario, and the simplifications used to shrink one.
 //!
-//! That all fails when the only database is gone teaches nothing. So a service for which nothing stands in is never taken away
-//! whole, by one fault or by several together: as a whole it is only slowed. Members lose a minority at most. Left out: faults that
-//! need more than a number to describe (releases, scripts, memory, bandwidth, clocks) and those that are never over.
+//! An outage after losing the only database is not a useful finding. A schedule therefore never takes down every
+//! replica of a single point of failure, though it may slow them all. Consensus groups lose at most a minority of their
+//! members.
+//!
+//! Not drawn: faults with more than one numeric parameter (releases, scripts, memory, bandwidth, clocks) and permanent
+//! faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +18,7 @@ use sim_core::{Draw, RequestRng, SimDuration, Time};
 
 use crate::goal::Goal;
 
-/// What the number of a fault is.
+/// The unit of a fault's numeric parameter.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Strength {
     Fixed,
@@ -24,44 +27,73 @@ enum Strength {
     Millis,
 }
 
-/// What a fault does to whom it hits.
+/// The effect of a fault on its target.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Harm {
     Slows,
     TakesAway,
-    /// And is over at once.
+    /// The fault is instantaneous.
     Ends,
 }
 
-/// Each as a file has it, with `#` for its number.
-const KINDS: [(&str, Strength, Harm); 17] = [
-    ("Crash", Strength::Fixed, Harm::Ends),
-    ("DeletePods", Strength::Fixed, Harm::Ends),
-    ("Disconnect", Strength::Fixed, Harm::Ends),
-    ("Flush", Strength::Fixed, Harm::Ends),
-    ("Pause", Strength::Fixed, Harm::TakesAway),
-    ("Errors(\"#%\")", Strength::Percent, Harm::TakesAway),
-    ("Partition", Strength::Fixed, Harm::TakesAway),
-    ("LoseNodes", Strength::Fixed, Harm::TakesAway),
-    ("LoseZone", Strength::Fixed, Harm::TakesAway),
-    ("LoseRegion", Strength::Fixed, Harm::TakesAway),
-    ("LoseMembers", Strength::Fixed, Harm::TakesAway),
-    ("Slow(#.0)", Strength::Factor, Harm::Slows),
-    ("DiskStress(#.0)", Strength::Factor, Harm::Slows),
-    ("CpuStress(\"#%\")", Strength::Percent, Harm::Slows),
-    ("Latency(delay: Constant(\"#ms\"))", Strength::Millis, Harm::Slows),
-    ("Loss(share: \"#%\")", Strength::Percent, Harm::Slows),
-    ("Duplication(\"#%\")", Strength::Percent, Harm::Slows),
+/// The faults that a search can draw. They are named, and stored, like the variants of `Disruption`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+enum Kind {
+    Crash,
+    DeletePods,
+    Disconnect,
+    Flush,
+    Pause,
+    Errors,
+    Partition,
+    LoseNodes,
+    LoseZone,
+    LoseRegion,
+    LoseMembers,
+    Slow,
+    DiskStress,
+    CpuStress,
+    Latency,
+    Loss,
+    Duplication,
+    /// A stored fault that this release does not draw. Its schedule is skipped.
+    #[serde(other)]
+    Unknown,
+}
+
+/// The order determines the random draws.
+const KINDS: [(Kind, Strength, Harm); 17] = [
+    (Kind::Crash, Strength::Fixed, Harm::Ends),
+    (Kind::DeletePods, Strength::Fixed, Harm::Ends),
+    (Kind::Disconnect, Strength::Fixed, Harm::Ends),
+    (Kind::Flush, Strength::Fixed, Harm::Ends),
+    (Kind::Pause, Strength::Fixed, Harm::TakesAway),
+    (Kind::Errors, Strength::Percent, Harm::TakesAway),
+    (Kind::Partition, Strength::Fixed, Harm::TakesAway),
+    (Kind::LoseNodes, Strength::Fixed, Harm::TakesAway),
+    (Kind::LoseZone, Strength::Fixed, Harm::TakesAway),
+    (Kind::LoseRegion, Strength::Fixed, Harm::TakesAway),
+    (Kind::LoseMembers, Strength::Fixed, Harm::TakesAway),
+    (Kind::Slow, Strength::Factor, Harm::Slows),
+    (Kind::DiskStress, Strength::Factor, Harm::Slows),
+    (Kind::CpuStress, Strength::Percent, Harm::Slows),
+    (Kind::Latency, Strength::Millis, Harm::Slows),
+    (Kind::Loss, Strength::Percent, Harm::Slows),
+    (Kind::Duplication, Strength::Percent, Harm::Slows),
 ];
-/// Numbers that people would choose, and seconds.
+
+impl Kind {
+    /// The name of the fault in a scenario file.
+    fn name(self) -> String {
+        format!("{self:?}")
+    }
+}
+
+/// Round values and durations, which shrinking prefers.
 const ROUND: [u64; 11] = [1, 2, 3, 5, 10, 20, 30, 50, 100, 200, 500];
 const ROUND_SECONDS: [u64; 9] = [1, 5, 10, 20, 30, 60, 120, 300, 600];
 /// Of a service that keeps data so many pods are hit by their numbers: it matters which one leads.
 const NUMBERED_MAX: u32 = 6;
-
-fn name(form: &str) -> &str {
-    form.split('(').next().unwrap_or(form)
-}
 
 /// How much of a part is hit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,7 +108,7 @@ enum Extent {
 /// One fault of a schedule; times in seconds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScheduledFault {
-    kind: String,
+    kind: Kind,
     /// A service or a component; none for places and the control plane.
     part: Option<String>,
     extent: Extent,
@@ -87,24 +119,31 @@ pub struct ScheduledFault {
 }
 
 impl ScheduledFault {
-    fn form(&self) -> (&'static str, Strength, Harm) {
-        KINDS.into_iter().find(|(form, ..)| name(form) == self.kind).expect("only known kinds are allowed")
+    fn form(&self) -> (Kind, Strength, Harm) {
+        KINDS.into_iter().find(|(kind, ..)| *kind == self.kind).expect("only known kinds are allowed")
     }
 
     pub(crate) fn end(&self) -> u64 {
         self.at.saturating_add(self.lasts)
     }
 
-    /// As people write it in a file.
+    /// The fault in RON, as an entry of `faults`.
     pub fn written(&self) -> String {
-        let what = self.form().0.replace('#', &self.strength.to_string());
+        let (name, strength) = (self.kind.name(), self.strength);
+        let what = match (self.kind, self.form().1) {
+            (_, Strength::Fixed) => name,
+            (_, Strength::Factor) => format!("{name}({strength}.0)"),
+            (Kind::Loss, _) => format!("{name}(share: \"{strength}%\")"),
+            (_, Strength::Percent) => format!("{name}(\"{strength}%\")"),
+            (_, Strength::Millis) => format!("{name}(delay: Constant(\"{strength}ms\"))"),
+        };
         let whom = match (&self.part, self.extent) {
-            (Some(cache), _) if self.kind == "Flush" => format!("({cache:?})"),
+            (Some(cache), _) if self.kind == Kind::Flush => format!("({cache:?})"),
             (Some(part), Extent::Members(count)) => format!(", target: (component: {part:?}, count: {count})"),
             (None, Extent::Members(count)) => format!(", target: (count: {count})"),
             (None, _) => String::new(),
-            // Cut off from the other copies, but not from its customers.
-            (Some(part), Extent::Pod(pod)) if self.kind == "Partition" => {
+            // The replica is cut off from the other replicas, but not from its callers.
+            (Some(part), Extent::Pod(pod)) if self.kind == Kind::Partition => {
                 format!(", from: (service: {part:?}, pod: {pod}), target: (service: {part:?})")
             }
             (Some(part), Extent::Pod(pod)) => format!(", target: (service: {part:?}, pod: {pod})"),
@@ -156,10 +195,10 @@ fn needed<'a>(scenario: &'a Scenario, to: &'a str, known: &mut BTreeMap<&'a str,
     known.get(to).cloned().unwrap_or_default()
 }
 
-/// Who can be hit by faults of this kind, and how much of each.
-fn victims(scenario: &Scenario, kind: &str, share: u32) -> Vec<(Option<String>, Extent)> {
+/// The possible targets of a kind of fault, with each possible extent.
+fn victims(scenario: &Scenario, kind: Kind, share: u32) -> Vec<(Option<String>, Extent)> {
     let groups = scenario.components.iter().filter_map(|(name, component)| Some((Some(name), component.group()?)));
-    let members = groups.chain(scenario.raft_group().filter(|_| kind == "LoseMembers").map(|group| (None, group)));
+    let members = groups.chain(scenario.raft_group().filter(|_| kind == Kind::LoseMembers).map(|group| (None, group)));
     let members =
         members.flat_map(|(name, group)| (1..=group.members).map(move |n| (name.cloned(), Extent::Members(n))));
     let pods = scenario.services.iter().flat_map(|(name, service)| {
@@ -176,16 +215,16 @@ fn victims(scenario: &Scenario, kind: &str, share: u32) -> Vec<(Option<String>, 
             }
         };
         // Machines that are shared take others' pods with them.
-        extents.extend((kind != "LoseNodes").then_some(Extent::All));
+        extents.extend((kind != Kind::LoseNodes).then_some(Extent::All));
         extents.into_iter().map(|extent| (Some(name.clone()), extent))
     });
     let caches = scenario.components.iter().filter(|(_, component)| matches!(component, Component::Cache(_)));
     match kind {
-        "Flush" => caches.map(|(name, _)| (Some(name.clone()), Extent::All)).collect(),
-        "LoseZone" | "LoseRegion" => vec![(None, Extent::One)],
-        "LoseMembers" => members.collect(),
-        "Partition" | "DiskStress" => pods.chain(members).collect(),
-        "Disconnect" if scenario.workloads.values().all(|workload| workload.clients.is_none()) => Vec::new(),
+        Kind::Flush => caches.map(|(name, _)| (Some(name.clone()), Extent::All)).collect(),
+        Kind::LoseZone | Kind::LoseRegion => vec![(None, Extent::One)],
+        Kind::LoseMembers => members.collect(),
+        Kind::Partition | Kind::DiskStress => pods.chain(members).collect(),
+        Kind::Disconnect if scenario.workloads.values().all(|workload| workload.clients.is_none()) => Vec::new(),
         _ => pods.collect(),
     }
 }
@@ -199,22 +238,22 @@ impl Faults {
         goals: &[Goal],
         accepts: &dyn Fn(&ScheduledFault) -> bool,
     ) -> Result<Faults, String> {
-        let known = KINDS.map(|(form, ..)| name(form));
-        if let Some(other) = bounds.faults.iter().find(|kind| !known.contains(&kind.as_str())) {
-            return Err(format!("a search does not draw {other}; it knows {}", known.join(", ")));
+        let known = KINDS.map(|(kind, ..)| kind.name());
+        if let Some(other) = bounds.faults.iter().find(|kind| !known.contains(kind)) {
+            return Err(format!("a search cannot inject {other}; supported faults: {}", known.join(", ")));
         }
-        // That all fails without them teaches nothing; that somebody pays twice does, if the file asks for such faults.
+        // Taking down a single point of failure is only informative for safety goals, with explicitly listed faults.
         let is_spared = bounds.faults.is_empty() || !goals.iter().all(Goal::is_never);
         let single_points = if is_spared { single_points(scenario) } else { Vec::new() };
         let mut faults = Faults { bounds, between, menu: Vec::new(), single_points };
         let is_among =
             |names: &[String], name: Option<&String>| names.is_empty() || names.iter().any(|n| Some(n) == name);
-        for (form, strength, harm) in KINDS {
+        for (kind, strength, harm) in KINDS {
             let (strength, lasts) = (faults.range(strength).0, u64::from(harm != Harm::Ends));
-            for (part, extent) in victims(scenario, name(form), faults.range(Strength::Percent).1 as u32) {
-                let blow = ScheduledFault { kind: name(form).to_owned(), part, extent, strength, at: between.0, lasts };
+            for (part, extent) in victims(scenario, kind, faults.range(Strength::Percent).1 as u32) {
+                let blow = ScheduledFault { kind, part, extent, strength, at: between.0, lasts };
                 let Search { faults: kinds, targets, .. } = &faults.bounds;
-                let is_wanted = is_among(kinds, Some(&blow.kind)) && is_among(targets, blow.part.as_ref());
+                let is_wanted = is_among(kinds, Some(&kind.name())) && is_among(targets, blow.part.as_ref());
                 if is_wanted && faults.spares(scenario, std::slice::from_ref(&blow)) && accepts(&blow) {
                     faults.menu.push(blow);
                 }
@@ -222,7 +261,7 @@ impl Faults {
         }
         match faults.menu.is_empty() {
             true => {
-                Err("none of these faults finds anything to hit; a single point of failure is only slowed".to_owned())
+                Err("none of these faults has a target; a single point of failure can only be slowed down".to_owned())
             }
             false => Ok(faults),
         }
@@ -245,7 +284,8 @@ impl Faults {
     pub(crate) fn obvious(&self) -> Vec<Vec<ScheduledFault>> {
         let is_single =
             |blow: &&ScheduledFault| blow.part.as_ref().is_some_and(|part| self.single_points.contains(part));
-        let slow = self.menu.iter().filter(|blow| blow.kind == "Slow" && blow.extent == Extent::All).filter(is_single);
+        let slow =
+            self.menu.iter().filter(|blow| blow.kind == Kind::Slow && blow.extent == Extent::All).filter(is_single);
         slow.map(|blow| {
             vec![ScheduledFault { strength: self.range(Strength::Factor).1, lasts: self.lasts_max(), ..blow.clone() }]
         })
@@ -287,7 +327,7 @@ impl Faults {
     }
 
     /// A fault of one of these kinds, at any time or soon `after` one.
-    fn blow(&self, kinds: &[&str], after: Option<u64>, draws: &mut RequestRng) -> ScheduledFault {
+    fn blow(&self, kinds: &[Kind], after: Option<u64>, draws: &mut RequestRng) -> ScheduledFault {
         let kind = kinds[draws.below(kinds.len())];
         let menu: Vec<&ScheduledFault> = self.menu.iter().filter(|blow| blow.kind == kind).collect();
         let at = after.map(|after| after + draws.below(1 + self.lasts_max() as usize / 4) as u64);
@@ -307,8 +347,8 @@ impl Faults {
         ScheduledFault { strength, at, lasts: lasts.min(until - at), ..blow.clone() }
     }
 
-    fn kinds(&self) -> Vec<&str> {
-        let mut kinds: Vec<&str> = self.menu.iter().map(|blow| blow.kind.as_str()).collect();
+    fn kinds(&self) -> Vec<Kind> {
+        let mut kinds: Vec<Kind> = self.menu.iter().map(|blow| blow.kind).collect();
         kinds.dedup();
         kinds
     }
@@ -340,12 +380,12 @@ fn pods_taken(scenario: &Scenario, blow: &ScheduledFault, service: &str, copies:
     let regions = scenario.regions_with(&scenario.services[service]);
     let zones: u32 =
         regions.iter().filter_map(|name| scenario.regions.get(*name)).map(|one| u32::from(one.zones)).sum();
-    match (blow.kind.as_str(), blow.extent) {
-        ("LoseZone", _) => copies.div_ceil(zones.max(1)),
-        ("LoseRegion", _) => copies.div_ceil(regions.len().max(1) as u32),
-        ("Flush" | "Disconnect", _) | (_, Extent::Members(_)) => 0,
+    match (blow.kind, blow.extent) {
+        (Kind::LoseZone, _) => copies.div_ceil(zones.max(1)),
+        (Kind::LoseRegion, _) => copies.div_ceil(regions.len().max(1) as u32),
+        (Kind::Flush | Kind::Disconnect, _) | (_, Extent::Members(_)) => 0,
         (kind, _) if blow.part.as_deref() != Some(service) => {
-            u32::from(kind == "LoseNodes" && !scenario.nodes.is_empty())
+            u32::from(kind == Kind::LoseNodes && !scenario.nodes.is_empty())
         }
         (_, Extent::One | Extent::Pod(_)) => 1,
         (_, Extent::Percent(share)) => (copies * share).div_ceil(100),
@@ -359,7 +399,7 @@ impl Space for Faults {
     /// Each run has a few kinds of its own, and its faults come close together or each at its time.
     fn draw(&self, draws: &mut RequestRng) -> Vec<ScheduledFault> {
         let all = self.kinds();
-        let kinds: Vec<&str> = (0..=draws.below(4)).map(|_| all[draws.below(all.len())]).collect();
+        let kinds: Vec<Kind> = (0..=draws.below(4)).map(|_| all[draws.below(all.len())]).collect();
         let mut schedule = vec![self.blow(&kinds, None, draws)];
         let after = draws.chance(0.5).then_some(schedule[0].at);
         // Few faults at once are what happens most, and what one wants to know of first.
@@ -383,5 +423,23 @@ impl Space for Faults {
         }
         schedule.order_by_key(|blow| blow.at);
         schedule
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use scenarios::schema::Fault;
+    use scenarios::text::Source;
+
+    use super::*;
+
+    #[test]
+    fn every_kind_is_written_as_the_fault_of_its_name() {
+        for (kind, ..) in KINDS {
+            let part = Some("db".to_owned());
+            let written = ScheduledFault { kind, part, extent: Extent::All, strength: 2, at: 5, lasts: 1 }.written();
+            let fault = Fault::from_source(&Source::new("", &written)).expect(&written);
+            assert_eq!(fault.what.name(), kind.name());
+        }
     }
 }

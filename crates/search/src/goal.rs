@@ -1,10 +1,11 @@
-//! What a search tries to break, and how near a run came to it.
+//! The goals that a search tries to violate, and how close a run came to violating them.
 //!
-//! Goals are the scenario's own expectations, so that `gameday run` judges a finding as the search did. To compare goals of
-//! different units each has an allowance, as an objective has its error budget: 99.8 % uses twice what "above 99.9 %" allows.
+//! Goals are ordinary `expect` entries, so `gameday run` judges a finding as the search did. To compare goals with
+//! different units, each has an allowance, like the error budget of an SLO: 99.8% uses twice the allowance of "above
+//! 99.9%".
 
 use models::component::{Component, SideEffect};
-use models::reading::{Kind, Reading};
+use models::reading::{self, Reading};
 use scenarios::schema::{Bound, During, Expect, LIMIT_DEFAULT, Scenario};
 use scenarios::text::closest;
 use sim_core::SimDuration;
@@ -12,36 +13,48 @@ use sim_core::figure::Better;
 use sim_core::metric;
 use sim_core::results::{Check, Verdict};
 
-/// From so many times its allowance on a goal is missed clearly.
+/// A goal is clearly missed at this multiple of its allowance.
 const CLEARLY: f64 = 1.2;
-/// How the goal begins that has a span behind it.
-const RECOVERS: &str = "good again within";
-/// The share of requests that are served well once a system is good again.
+/// The accepted spellings of the recovery goal, which a duration follows. The first is displayed.
+const RECOVERS: [&str; 2] = ["recovers within", "good again within"];
+/// The percentage of good requests at which a system has recovered.
 const GOOD_AGAIN: &str = "99%";
-/// Goals that have a name: what must never happen, and what a scenario needs for that to be counted.
-const NAMED: [(&str, SideEffect, &str); 3] = [
-    ("nobody charged twice", SideEffect::DoneAgain, "a Ledger"),
-    ("no acknowledged write lost", SideEffect::Lost, "a Database, a Store or a Cache that takes writes"),
-    ("own writes read", SideEffect::Stale, "a Database or a Store"),
+/// The safety goals: the forbidden side effect, its accepted spellings (the first is displayed), and what it requires.
+const NAMED: [(SideEffect, [&str; 2], &str); 3] = [
+    (SideEffect::DoneAgain, ["no duplicate operations", "nobody charged twice"], "a Ledger"),
+    (SideEffect::Lost, ["no lost writes", "no acknowledged write lost"], "a Database, a Store or a writable Cache"),
+    (SideEffect::Stale, ["read your writes", "own writes read"], "a Database or a Store"),
 ];
 
-/// Something that shall hold whatever breaks.
+/// Where a goal comes from.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Kind {
+    /// A limit on a metric, or an SLO.
+    Limit,
+    /// A side effect that must never happen.
+    Never(SideEffect),
+    /// Recovery within this time after the last fault.
+    Recovers(SimDuration),
+    /// The consistency guarantees of stores.
+    Consistency,
+}
+
+/// A condition that must hold under any fault schedule.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Goal {
-    /// What people call it, if it is more than a limit.
-    name: Option<String>,
-    /// None for the promises of Raft, which every run checks unasked.
+    kind: Kind,
+    /// `None` for the guarantees of Raft, which every run checks.
     pub(crate) expect: Option<Expect>,
 }
 
-/// What became of a goal in one run.
+/// The result of a goal in one replication.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Measured {
-    /// Its figure; NaN if nothing was observed.
+    /// The value of the goal's metric. NaN if nothing was observed.
     pub value: f64,
-    /// The figure's unit.
+    /// The unit of the metric.
     pub unit: String,
-    /// How much of its allowance that is.
+    /// The fraction of the goal's allowance that was used. At 1 or more, the goal is missed.
     pub used: f64,
     /// Whether this run alone fails the check.
     pub(crate) fails: bool,
@@ -52,7 +65,7 @@ impl Measured {
         self.used < 1.0
     }
 
-    /// Whether that is enough for a finding.
+    /// Whether the goal was missed by enough to count as a finding.
     pub fn is_clearly_missed(&self) -> bool {
         self.used >= CLEARLY
     }
@@ -61,70 +74,73 @@ impl Measured {
 /// What a reading counts, if it is something that must never happen.
 pub(crate) fn counted(reading: &Reading) -> Option<SideEffect> {
     match (reading.kind, reading.name, reading.better) {
-        (Kind::Loss(_), ..) => Some(SideEffect::Lost),
+        (reading::Kind::Loss(_), ..) => Some(SideEffect::Lost),
         (_, metric::DONE_AGAIN, _) => Some(SideEffect::DoneAgain),
-        (_, "stale", Better::Lower) => Some(SideEffect::Stale),
+        (_, metric::STALE, Better::Lower) => Some(SideEffect::Stale),
         _ => None,
     }
 }
 
 impl Goal {
     pub(crate) fn of(expect: Expect) -> Goal {
-        Goal { name: None, expect: Some(expect) }
+        Goal { kind: Kind::Limit, expect: Some(expect) }
     }
 
     /// That of all members who agree by Raft, if there are any.
     pub(crate) fn promises(scenario: &Scenario) -> Option<Goal> {
         let has_store = scenario.components.values().any(|component| matches!(component, Component::Store(_)));
-        has_store.then(|| Goal { name: Some("stores keep their promises".to_owned()), expect: None })
+        has_store.then(|| Goal { kind: Kind::Consistency, expect: None })
     }
 
     /// For a scenario that expects nothing: the named goals that fit it, and that it recovers.
     pub(crate) fn usual(scenario: &Scenario) -> Vec<Goal> {
         let within = SimDuration::from_secs(((scenario.duration / 5).as_secs_f64() as u64).clamp(1, 300));
-        let named = NAMED.iter().flat_map(|(name, deed, _)| Goal::never(scenario, name, *deed));
+        let named = NAMED.iter().flat_map(|(effect, ..)| Goal::never(scenario, *effect));
         named.chain(Goal::recovers(scenario, within)).collect()
     }
 
-    /// Reads "p99 < 250ms", "good again within 5min" or a name; each may be several goals.
+    /// Parses "p99 < 250ms", "recovers within 5min" or the name of a safety goal. Each may expand to several goals.
     pub(crate) fn parse(text: &str, scenario: &Scenario) -> Result<Vec<Goal>, String> {
         let text = text.trim();
-        if let Some((name, deed, needs)) = NAMED.iter().find(|(name, ..)| *name == text) {
-            let goals = Goal::never(scenario, name, *deed);
-            let is_promised = *deed == SideEffect::Lost && Goal::promises(scenario).is_some();
+        if let Some((effect, _, needs)) = NAMED.iter().find(|(_, spellings, _)| spellings.contains(&text)) {
+            let goals = Goal::never(scenario, *effect);
+            let is_promised = *effect == SideEffect::Lost && Goal::promises(scenario).is_some();
             return match goals.is_empty() && !is_promised {
-                true => Err(format!("nothing here could break {name:?}: that takes {needs} among the components")),
+                true => Err(format!("the goal {text:?} requires {needs} in `components`")),
                 false => Ok(goals),
             };
         }
-        if let Some(span) = text.strip_prefix(RECOVERS) {
+        if let Some(span) = RECOVERS.iter().find_map(|spelling| text.strip_prefix(spelling)) {
             let span = span.trim_end_matches("after the last fault").trim();
             let spoken = [(" minutes", "min"), (" minute", "min"), (" seconds", "s")];
             let span = spoken.iter().fold(span.to_owned(), |span, (word, unit)| span.replace(word, unit));
             return Ok(Goal::recovers(scenario, span.parse()?));
         }
         let Some(at) = text.find(['<', '>']) else {
-            let names = NAMED.map(|(name, ..)| name);
-            return Err(match closest(text, names) {
-                Some(near) => format!("{text:?} is no goal: did you mean {near:?}?"),
-                None => format!("{text:?} is no goal: write \"p99 < 250ms\", \"{RECOVERS} 5min\" or one of {names:?}"),
+            let names = NAMED.map(|(_, [name, _], _)| name);
+            return Err(match closest(text, NAMED.iter().flat_map(|(_, spellings, _)| *spellings)) {
+                Some(near) => format!("unknown goal {text:?}: did you mean {near:?}?"),
+                None => format!(
+                    "unknown goal {text:?}: write a limit such as \"p99 < 250ms\", \"{} 5min\" or one of {names:?}",
+                    RECOVERS[0]
+                ),
             });
         };
         if text[at + 1..].starts_with('=') {
-            return Err(format!("{text:?}: a check is below or above its limit; write < or >"));
+            return Err(format!("invalid goal {text:?}: the comparison must be < or >"));
         }
         let limit = Some(Bound(text[at + 1..].trim().to_owned()));
         let (below, above) = if text[at..].starts_with('<') { (limit, None) } else { (None, limit) };
         Ok(vec![Goal::of(Expect { metric: Some(text[..at].trim().to_owned()), below, above, ..Expect::default() })])
     }
 
-    fn never(scenario: &Scenario, name: &str, deed: SideEffect) -> Vec<Goal> {
+    fn never(scenario: &Scenario, deed: SideEffect) -> Vec<Goal> {
         let metrics = scenario.components.keys().flat_map(|component| {
             let readings = scenario.readings(component).filter(|reading| counted(reading) == Some(deed));
             readings.map(move |reading| format!("{component}.{}", reading.name))
         });
         let none = |metric| Expect { metric: Some(metric), below: Some(Bound("1".to_owned())), ..Expect::default() };
-        metrics.map(|metric| Goal { name: Some(name.to_owned()), expect: Some(none(metric)) }).collect()
+        metrics.map(|metric| Goal { kind: Kind::Never(deed), expect: Some(none(metric)) }).collect()
     }
 
     fn recovers(scenario: &Scenario, within: SimDuration) -> Vec<Goal> {
@@ -135,7 +151,7 @@ impl Goal {
             during: During::Recovered(within),
             ..Expect::default()
         };
-        let goal = |expect| Goal { name: Some(format!("{RECOVERS} {within}")), expect: Some(expect) };
+        let goal = |expect| Goal { kind: Kind::Recovers(within), expect: Some(expect) };
         scenario.workloads.keys().map(objective).map(goal).collect()
     }
 
@@ -155,18 +171,32 @@ impl Goal {
         })
     }
 
-    /// "nobody charged twice (money.done_again < 1)".
+    /// The displayed name of the goal, unless it is a plain limit.
+    fn name(&self) -> Option<String> {
+        match self.kind {
+            Kind::Limit => None,
+            Kind::Never(effect) => NAMED.iter().find(|named| named.0 == effect).map(|named| named.1[0].to_owned()),
+            Kind::Recovers(within) => Some(format!("{} {within}", RECOVERS[0])),
+            Kind::Consistency => Some("stores keep their consistency guarantees".to_owned()),
+        }
+    }
+
+    /// A description for users: "no duplicate operations (money.done_again < 1)".
     pub fn words(&self) -> String {
-        let Some(expect) = &self.expect else { return self.name.clone().unwrap_or_default() };
+        let Some(expect) = &self.expect else { return self.name().unwrap_or_default() };
         let parts = [
             expect.metric.clone(),
             expect.above.as_ref().map(|limit| format!("> {}", limit.0)),
             expect.below.as_ref().map(|limit| format!("< {}", limit.0)),
-            expect.slo.as_ref().zip(expect.good).map(|(workload, good)| format!("{good} of {workload} served")),
+            expect
+                .slo
+                .as_ref()
+                .zip(expect.good)
+                .map(|(workload, good)| format!("{good} of requests from {workload} succeed")),
             expect.within.map(|within| format!("within {within}")),
         ];
         let limit = parts.into_iter().flatten().collect::<Vec<_>>().join(" ");
-        match (&self.name, expect.during) {
+        match (self.name(), expect.during) {
             (Some(name), _) => format!("{name} ({limit})"),
             (None, During::Whole) => limit,
             (None, during) => format!("{limit}, {during}"),
@@ -239,4 +269,28 @@ pub(crate) fn written(expect: &Expect) -> String {
     };
     let fields = texts.into_iter().filter_map(|(field, text)| Some(format!("{field}: {:?}", text?)));
     format!("({})", fields.chain(during).collect::<Vec<_>>().join(", "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn both_spellings_name_the_same_goals() {
+        let text = r#"Scenario(
+            name: "goals", duration: "1min",
+            components: { "rows": Database(), "money": Ledger() },
+            services: { "db": (endpoints: {
+                "pay": [Use(of: "rows", to: "write"), Use(of: "money", steps: [Work("1ms")])],
+            }) },
+            workloads: { "users": (to: "db/pay", rate: "1/s", keys: Uniform(keys: 10)) },
+        )"#;
+        let scenario = Scenario::from_source(&scenarios::text::Source::new("", text)).unwrap();
+        let recovers = RECOVERS.map(|spelling| format!("{spelling} 10s"));
+        for [new, old] in NAMED.map(|(_, spellings, _)| spellings.map(str::to_owned)).into_iter().chain([recovers]) {
+            let goals = Goal::parse(&old, &scenario).unwrap();
+            assert!(goals[0].words().starts_with(&new), "{goals:?}");
+            assert_eq!(Goal::parse(&new, &scenario), Ok(goals));
+        }
+    }
 }

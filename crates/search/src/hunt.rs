@@ -1,7 +1,9 @@
-//! The search itself: without faults first, then what broke it last time, then round by round; what is found is confirmed and shrunk.
+//! The search loop. It runs a baseline without faults, replays the schedules of earlier findings, and then tries new
+//! schedules in rounds. A violation is confirmed on a second seed and shrunk.
 //!
-//! Rounds have fixed sizes and are learnt of in order, so the number of threads changes nothing. Faults are shrunk in the system
-//! as it is, and only then the run and the system: a smaller system would fall to faults that the real one bears.
+//! Rounds have fixed sizes and are evaluated in order, so the result does not depend on the number of threads. Faults
+//! are shrunk before the duration and the system, because a smaller system could fail under faults that the real one
+//! tolerates.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -334,7 +336,8 @@ impl Hunt<'_> {
         let is_alike = |measured: &Measured| (used / ALIKE..=used * ALIKE).contains(&measured.used);
         let (case, proof) = self.shrunk(shortest, goal, &|case| subject.smaller(case), &is_alike);
         let goal = subject.goals[goal].clone();
-        let mut edits = vec![format!("description={:?}", format!("Found by a search, to break: {}.", goal.words()))];
+        let mut edits =
+            vec![format!("description={:?}", format!("Found by gameday search. Violates the goal: {}.", goal.words()))];
         if proof.replications != subject.given.scenario.replications {
             edits.push(format!("replications={}", proof.replications));
         }

@@ -1,11 +1,34 @@
-//! What else would break it: schedules of faults are tried on a scenario until one breaks a goal, and that one is made small.
+//! Fault search: tries fault schedules on a scenario until one violates a goal, then shrinks that schedule.
 //!
 //! ```text
 //! goal, faults ──▶ subject ──▶ hunt ──▶ witness
 //! ```
 //!
-//! Every run is of a scenario's text and the number of a replication, and of nothing else; the finding is one of those texts.
-//! Which case comes next is decided by [`sim_core::search`].
+//! Each run depends only on the text of a scenario and a replication number. A finding is one of those texts, so
+//! `gameday run` reproduces it. [`sim_core::search`] chooses the next schedule.
+//!
+//! # Entry points
+//!
+//! - [`Subject::read`] loads a scenario and its goals.
+//! - [`hunt()`] searches within [`Limits`] and returns an [`Outcome`].
+//! - [`testimony`] traces the first request that a [`Finding`] affected.
+//!
+//! # Example
+//!
+//! ```
+//! use std::sync::atomic::AtomicBool;
+//!
+//! use search::{Limits, Subject, hunt};
+//!
+//! let overrides = ["duration=20s", "warm_up=0s"].map(String::from);
+//! let mut subject = Subject::read("hello", &overrides, &["error_rate < 1%".to_owned()]).unwrap();
+//! let limits = Limits { runs: 6, stop: &AtomicBool::new(false), store: &(), progress: &(), found: &|_| {} };
+//! let outcome = hunt(&mut subject, &[], &limits).unwrap();
+//! assert!(outcome.runs <= 6);
+//! for fault in outcome.finding.iter().flat_map(|finding| &finding.schedule) {
+//!     println!("{}", fault.written());
+//! }
+//! ```
 
 mod faults;
 mod goal;

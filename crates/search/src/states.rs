@@ -1,8 +1,9 @@
-//! The abstract states that a run goes through: coarse enough that most runs reach no new one.
+//! Coverage for the search: the abstract states that a run reaches. They are coarse, so most runs reach no new one.
 //!
-//! Members have roles and are terms apart, breakers are open, so many replicas are ready, lines are so long. A component offers
-//! its own by its readings: a level counts by its order of magnitude, a share (how warm a cache is) by its quarter, what should not
-//! happen by whether it does. A state is a part's change from one sample to the next, alone and beside each other change of that step.
+//! States describe Raft roles and term gaps, circuit breakers, ready replicas and queue lengths. Components contribute
+//! their readings: a level by order of magnitude, a ratio (such as a hit ratio) by quarter, and a harmful event by
+//! whether it occurred. Coverage records each change between two samples, alone and paired with other changes in that
+//! step.
 
 use std::collections::BTreeMap;
 

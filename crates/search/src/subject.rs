@@ -1,6 +1,6 @@
-//! The scenario that is searched, and the text of each case: the user's own file with other faults and the goals in it.
+//! The scenario under search. Each test case is the user's own file, edited to contain a fault schedule and the goals.
 //!
-//! The file's own faults are set aside, so that what is found stands by itself; unless the rest of the file needs them.
+//! The file's own faults are removed so that a finding stands alone, unless the rest of the file refers to them.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -94,7 +94,9 @@ fn between(scenario: &Scenario) -> Result<(u64, u64), String> {
     let (from, until) = (seconds(from), (until.as_secs_f64() as u64).min(seconds(scenario.duration) - 1));
     match from < until {
         true => Ok((from, until)),
-        false => Err(format!("a run of {} leaves faults not a second of their time", scenario.duration)),
+        false => {
+            Err(format!("the window for faults must be at least 1s long and inside the run ({})", scenario.duration))
+        }
     }
 }
 

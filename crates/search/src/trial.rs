@@ -1,4 +1,4 @@
-//! One run of a search: what became of the goals and which states it has been in, kept for processes that share the work.
+//! One run of a search: the result of each goal and the states reached, stored so that processes can share the work.
 
 use std::io;
 use std::sync::atomic::Ordering;
@@ -9,7 +9,7 @@ use sim_core::Time;
 use sim_core::rng::{hash_name, mix};
 use sim_core::search::Coverage;
 
-use crate::goal::{Goal, Measured};
+use crate::goal::{self, Goal, Measured};
 use crate::hunt::Limits;
 use crate::states::States;
 use crate::subject::Subject;
@@ -29,8 +29,8 @@ impl Trial {
         limits: &Limits<'_>,
     ) -> io::Result<ClaimResult<Trial>> {
         let Ok(loaded) = subject.load(text) else { return Ok(ClaimResult::Done(Trial(None))) };
-        let all =
-            subject.goals.iter().fold(Fingerprint::of(&loaded).0, |hash, goal| mix(hash ^ hash_name(&goal.words())));
+        let identity = |goal: &Goal| hash_name(&goal.expect.as_ref().map(goal::written).unwrap_or_default());
+        let all = subject.goals.iter().fold(Fingerprint::of(&loaded).0, |hash, goal| mix(hash ^ identity(goal)));
         let make = || {
             let ran = run(subject, &loaded, replication, limits);
             (ran.is_some() || !limits.stop.load(Ordering::Relaxed)).then_some(Trial(ran))

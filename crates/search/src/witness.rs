@@ -1,8 +1,9 @@
-//! The first request that broke a check, step by step.
+//! Traces the first request that violated a goal, step by step.
 //!
-//! A request has the same number in every run of the same seed. So one run says who fares badly without the faults, a second who
-//! is the first to do so only with them, and a third follows that one: beyond its answer too, for work goes on when nobody waits.
-//! Figures that are of no request, such as costs, have none.
+//! A request has the same number in every run with the same seed. One run finds the requests that are affected even
+//! without the faults, a second finds the first that is affected only with them, and a third traces it. The trace
+//! continues after the response, because work can outlive its caller. Metrics that do not belong to a request, such as
+//! cost, have no trace.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
@@ -180,7 +181,9 @@ impl Follower<'_> {
         let mut sites = Vec::new();
         each_call(scenario, &mut |caller, to, policies| {
             let who = match caller {
-                Caller::Workload(id) => scenario.workloads.keys().nth(id.0.into()).map(|name| format!("one of {name}")),
+                Caller::Workload(id) => {
+                    scenario.workloads.keys().nth(id.0.into()).map(|name| format!("a client of {name}"))
+                }
                 Caller::Service(id) => scenario.services.keys().nth(id.0.into()).cloned(),
                 Caller::Component(id) => scenario.components.keys().nth(id.0.into()).cloned(),
                 Caller::Probes => None,
@@ -210,10 +213,10 @@ impl Observer<World> for Follower<'_> {
                     Some(CallPolicy::Deadline(_)) => "deadline".to_owned(),
                     _ => return,
                 };
-                self.note(now, call, |to| format!("no answer from {to} within the {limit}"));
+                self.note(now, call, |to| format!("no response from {to} within the {limit}"));
             }
             Event::Reply { call, outcome, .. } if outcome.is_failure() && !self.ended.contains(&call) => {
-                self.note(now, call, |to| format!("an attempt at {to} comes back: {}", outcome.label()));
+                self.note(now, call, |to| format!("an attempt to call {to} fails: {}", outcome.label()));
             }
             _ => {}
         }
@@ -230,27 +233,27 @@ impl Observer<World> for Follower<'_> {
             }
             Fact::Forked { call, fork } => {
                 self.calls.extend(self.calls.get(&call).map(|&(site, depth, _)| (fork, (site, depth, 0))));
-                self.note(now, call, |to| format!("{to} is asked once more, beside what is under way"));
+                self.note(now, call, |to| format!("a parallel attempt is sent to {to}"));
             }
             Fact::Sent { call, .. } => {
                 let Some((.., attempts)) = self.calls.get_mut(&call) else { return };
                 *attempts += 1;
                 if let attempt @ 2.. = *attempts {
-                    self.note(now, call, |to| format!("retry: attempt {attempt} at {to}"));
+                    self.note(now, call, |to| format!("retry: attempt {attempt} to call {to}"));
                 }
             }
             Fact::Started { call, replica, waited, .. } => {
                 let Some(&(_, depth, _)) = self.calls.get(&call) else { return };
                 self.depths.insert(replica.number(), depth + 1);
                 let millis = waited.as_millis_f64();
-                let line = if millis < 1.0 { String::new() } else { format!(" after {millis:.0} ms in line") };
-                let vain = if self.ended.contains(&call) { ", though nobody waits for it" } else { "" };
-                self.note(now, call, |to| format!("server {} takes up {to}{line}{vain}", replica.number()));
+                let line = if millis < 1.0 { String::new() } else { format!(" after {millis:.0} ms in the queue") };
+                let vain = if self.ended.contains(&call) { ", although the caller is no longer waiting" } else { "" };
+                self.note(now, call, |to| format!("replica {} starts processing {to}{line}{vain}", replica.number()));
             }
             Fact::Returned { call, outcome, customer, .. } if self.calls.contains_key(&call) => {
                 self.ended.insert(call);
                 self.note(now, call, |to| match customer {
-                    Some(_) => format!("the customer is told: {}", outcome.label()),
+                    Some(_) => format!("the client receives: {}", outcome.label()),
                     None => format!("the call to {to} ends: {}", outcome.label()),
                 });
             }
@@ -267,15 +270,15 @@ impl Witness for Follower<'_> {
         self.tasks.insert(task);
         let name = self.scenario.components.keys().nth(component.0.into()).expect("a component of the scenario");
         let what = match deed {
-            SideEffect::Done => "done",
-            SideEffect::DoneAgain => "done AGAIN",
+            SideEffect::Done => "operation applied",
+            SideEffect::DoneAgain => "operation applied AGAIN",
             SideEffect::Written => "written",
-            SideEffect::Lost => "the write is LOST, though it was acknowledged",
+            SideEffect::Lost => "the acknowledged write is LOST",
             SideEffect::Stale => "the read MISSES an acknowledged write",
         };
         let server = by.map(|(_, replica)| replica.number());
         let depth = server.and_then(|server| self.depths.get(&server)).copied().unwrap_or(0);
-        let server = server.map(|server| format!(" on server {server}")).unwrap_or_default();
+        let server = server.map(|server| format!(" on replica {server}")).unwrap_or_default();
         self.testimony.steps.push((now, depth, format!("{name}: {what}{server}")));
     }
 }
@@ -297,7 +300,7 @@ pub fn testimony(subject: &Subject, finding: &Finding, stop: &AtomicBool) -> Opt
     let mut root = follower.calls.iter().filter(|(_, (_, depth, _))| *depth == 0);
     if !root.any(|(call, _)| follower.ended.contains(call)) {
         let end = Time::ZERO + broken.scenario.duration;
-        follower.testimony.steps.push((end, 0, "the customer still waits when the run ends".to_owned()));
+        follower.testimony.steps.push((end, 0, "the client is still waiting when the run ends".to_owned()));
     }
     (!follower.calls.is_empty()).then_some(follower.testimony)
 }

@@ -1,23 +1,22 @@
-//! Advice: what would have helped, found by trying it on the same customers.
+//! Finds mitigations for `gameday advise` by testing candidate changes on identical traffic.
 //!
-//! Every part of a scenario offers its levers, and those of the parts that the worst trouble goes back to come first.
-//! Each is tried alone; the worse half is dropped and the better one run more
-//! often, again and again, until a handful is left. Those are tried in pairs too, and among the best of all ranking and
-//! selection finds the winner, as when [tuning](super::tune). What costs less goes first where a difference is small
-//! beside what can be gained at all.
+//! Each part of a scenario offers candidate changes. Those on the causal chain of the worst incident go first. Each is
+//! tested alone, and successive halving drops the worse half until a few remain. These are also tested in pairs, and
+//! ranking and selection picks the winner, as in [tuning](super::tune). If two effects differ little relative to the
+//! largest gain, the cheaper change ranks first.
 //!
-//! It counts how many customers are served well. Where the file sets no limit and most answers are late anyway, it counts
-//! who is answered at all; where hardly anybody is served badly, how long people wait. Lost data comes before all that: who
-//! was told that his order is kept was served well, as far as requests can tell.
+//! The default goal is the percentage of good requests. It is the success rate if the scenario sets no latency
+//! threshold and most responses are slow anyway, and p99 latency if nearly all requests are good. Data loss takes
+//! priority over all of these, because request metrics count a lost but acknowledged write as a success.
 //!
-//! Leaves out: three changes at once, and pairs of which neither part helps alone.
+//! Not tested: three changes at once, and pairs in which neither change helps alone.
 
 use std::io;
 use std::sync::atomic::AtomicBool;
 
 use language::Loaded;
-use language::schema::{LIMIT_DEFAULT, Scenario};
-use language::text::Diagnostics;
+use language::schema::{LIMIT_DEFAULT, Scenario, split_reference, walk};
+use language::text::{Diagnostics, key};
 use sim_core::SimDuration;
 use sim_core::figure::{Attention, Metric, MetricValue};
 use sim_core::metric;
@@ -196,7 +195,7 @@ impl Request {
             _ => Standing::Curable,
         };
         let trouble = if standing == Standing::Well { None } else { worst(&prepared.scenarios[0], work.stop) };
-        let order = by_cause(&prepared.plan, trouble.as_ref());
+        let order = by_cause(&prepared.plan, scenario, trouble.as_ref());
         let alone = Work { plan: &prepared.plan, scenarios: &prepared.scenarios, ..*work };
         let mut trial = Trial { race: Race { work: &alone, samples }, runs };
         let (mut field, each) =
@@ -239,24 +238,48 @@ fn worst(loaded: &Loaded, stop: &AtomicBool) -> Option<DegradedPeriod> {
     run.results.troubles.into_iter().next().filter(|_| !run.interrupted)
 }
 
-/// All changes: those that somebody asked for, those at the root of a trouble and up its chain to the customers, the rest.
-fn by_cause(plan: &Plan, trouble: Option<&DegradedPeriod>) -> Vec<usize> {
-    let causes = trouble
+/// Orders the candidate changes: the user's own, then those along the causal chain from its root, then the rest.
+fn by_cause(plan: &Plan, scenario: &Scenario, incident: Option<&DegradedPeriod>) -> Vec<usize> {
+    let chain: Vec<&str> = incident
         .iter()
-        .flat_map(|trouble| trouble.why.chain.iter().rev().map(|cause| &cause.at).chain([&trouble.subject]));
-    // A lever's words end with where it is: "a queue of 20 at stock", "no retries from shop to stock".
-    let endings: Vec<_> = causes.map(|part| ["at", "to", "for"].map(|word| format!(" {word} {part}"))).collect();
+        .flat_map(|incident| incident.why.chain.iter().rev().map(|cause| &cause.at).chain([&incident.subject]))
+        .map(String::as_str)
+        .collect();
+    let parts = parts_by_path(scenario);
     let mut order: Vec<usize> = (1..plan.points.len()).collect();
     order.order_by_key(|point| {
         let Level { label, settings } = &plan.points[*point].levels[0];
+        // The user's own changes are labelled with their override.
         (!settings.contains(label)).then(|| {
-            endings
-                .iter()
-                .position(|of_part| of_part.iter().any(|ending| label.ends_with(ending)))
-                .unwrap_or(usize::MAX)
+            let part = part_of(&settings[0], &parts);
+            chain.iter().position(|name| Some(*name) == part).unwrap_or(usize::MAX)
         })
     });
     order
+}
+
+/// The path and name of each service, component and workload. The path of a call has the name of the called service.
+fn parts_by_path(scenario: &Scenario) -> Vec<(String, &str)> {
+    let mut parts = Vec::new();
+    for (name, service) in &scenario.services {
+        let path = format!("services.{}", key(name));
+        for (endpoint, steps) in &service.endpoints {
+            walk(&format!("{path}.endpoints.{}", key(endpoint)), steps, &mut |path, step| {
+                let calls = step.calls().iter().enumerate();
+                parts.extend(calls.map(|(index, call)| (step.path_of_call(path, index), split_reference(&call.to).0)));
+            });
+        }
+        parts.push((path, name.as_str()));
+    }
+    parts.extend(scenario.components.keys().map(|name| (format!("components.{}", key(name)), name.as_str())));
+    parts.extend(scenario.workloads.keys().map(|name| (format!("workloads.{}", key(name)), name.as_str())));
+    parts
+}
+
+/// The innermost of `parts` that the override `set` changes.
+fn part_of<'a>(set: &str, parts: &[(String, &'a str)]) -> Option<&'a str> {
+    let is_inside = |path: &str| set.strip_prefix(path).is_some_and(|rest| rest.starts_with(['.', '[', '=']));
+    parts.iter().filter(|(path, _)| is_inside(path)).max_by_key(|(path, _)| path.len()).map(|(_, name)| *name)
 }
 
 /// Chooses what changes are judged by, where nobody has said, from the runs without one.
@@ -459,5 +482,40 @@ impl Trial<'_> {
             told.push(next);
         }
         (results, told)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use language::text::Source;
+
+    use super::*;
+
+    #[test]
+    fn a_change_belongs_to_the_part_that_its_path_names() {
+        let text = r#"Scenario(
+            name: "parts", duration: "1min",
+            components: { "pages": Cache(entries: 10) },
+            services: {
+                "my shop": (endpoints: { "buy": [Use(of: "pages", steps: [All([(to: "db"), (to: "db2")])])] }),
+                "db": (endpoints: { "read": [Work("1ms")] }),
+                "db2": (endpoints: { "read": [Work("1ms")] }),
+            },
+            workloads: { "users": (to: "my shop/buy", rate: "1/s", keys: Uniform(keys: 10)) },
+        )"#;
+        let scenario = crate::parse(&Source::new("parts.ron", text), Path::new("")).unwrap().scenario;
+        let parts = parts_by_path(&scenario);
+        for (set, part) in [
+            (r#"services."my shop".replicas=2"#, Some("my shop")),
+            (r#"services."my shop".endpoints.buy[0].steps[0][1].policies=[]"#, Some("db2")),
+            ("services.db2.queue=20", Some("db2")),
+            ("components.pages=Cache()", Some("pages")),
+            ("workloads.users.policies=[]", Some("users")),
+            ("cluster.api.servers=9", None),
+        ] {
+            assert_eq!(part_of(set, &parts), part, "{set}");
+        }
     }
 }

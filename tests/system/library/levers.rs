@@ -1,6 +1,6 @@
-//! What a scenario's comment says helps is among the changes that `advise` tries, or something nearly as good.
+//! The candidate changes of `advise` include the fix that a scenario's comment recommends, or one nearly as good.
 //!
-//! Leaves out: the race between the changes (tests/system/advise.rs), and the cures that the guide says are not found.
+//! Not covered: the ranking of changes (tests/system/advise.rs), and fixes that are documented as not found.
 
 use scenarios::schema::Scenario;
 use scenarios::text::Source;
@@ -8,7 +8,8 @@ use scenarios::text::Source;
 use super::figures::value;
 use crate::support;
 
-/// A scenario; what breaks or shortens it; the figure; what its comment says helps; the lever, by its words.
+/// The scenario, overrides that break or shorten it, the metric, the fix that its comment recommends, and the override
+/// of the candidate change.
 type Lesson = (&'static str, &'static [&'static str], &'static str, &'static str, &'static str);
 
 /// How much of what the comment's cure gains a lever has to.
@@ -16,80 +17,103 @@ const MOST: f64 = 0.75;
 
 #[rustfmt::skip]
 const CONTROL: &[Lesson] = &[
-    ("control-plane-down", &[], "customers.good_share", "regions.europe.zones=3", "3 zones in europe"),
-    ("api-overload", &["duration=35min"], "customers.good_share", "cluster.api.dns=None", "all names kept in memory by name servers"),
-    ("black-friday-by-hand", &[], "crowd.good_share", "actions[0].takes=1min", "people who need 1min for Scale shop to 150"),
-    ("sold-out", &["duration=15min"], "crowd.good_share", "nodes.large.scale.max=10", "up to 10 nodes in large"),
-    ("lost-disk", &["actions=[]"], "writers.failed", "components.config.group.members=5", "5 members at config"),
-    ("rolling-members", &[r#"actions[1].when=At("75s")"#], "writers.failed", "components.config.group.members=5", "5 members at config"),
+    ("control-plane-down", &[], "customers.good_share", "regions.europe.zones=3", "regions.europe.zones=3"),
+    ("api-overload", &["duration=35min"], "customers.good_share", "cluster.api.dns=None", "cluster.api.dns=None"),
+    ("black-friday-by-hand", &[], "crowd.good_share", "actions[0].takes=1min", "actions[0].takes=1min"),
+    ("sold-out", &["duration=15min"], "crowd.good_share", "nodes.large.scale.max=10", "nodes.large.scale.max=10"),
+    ("lost-disk", &["actions=[]"], "writers.failed", "components.config.group.members=5",
+        "components.config.group.members=5"),
+    ("rolling-members", &[r#"actions[1].when=At("75s")"#], "writers.failed", "components.config.group.members=5",
+        "components.config.group.members=5"),
     ("five-nines", &["replications=1", "components.config.group.members=1"], "config.leaderless",
-        "components.config.group.members=5", "3 members at config"),
-    ("raft-kv", &["components.carts.group.members=1"], "buyers.failed", "components.carts.group.members=3", "3 members at carts"),
+        "components.config.group.members=5", "components.config.group.members=3"),
+    ("raft-kv", &["components.carts.group.members=1"], "buyers.failed", "components.carts.group.members=3",
+        "components.carts.group.members=3"),
     ("raft-elections", &["duration=30min"], "config.leaderless",
-        r#"components.config.group.raft=(election_timeout: ("150ms", "300ms"), heartbeat: "50ms")"#, "elections after 300ms to 600ms at config"),
-    ("primary-failover", &[], "writers.failed", "components.consensus.lease=10s", "leases of 10s at consensus"),
+        r#"components.config.group.raft=(election_timeout: ("150ms", "300ms"), heartbeat: "50ms")"#,
+        r#"components.config.group.raft.election_timeout=("300ms", "600ms")"#),
+    ("primary-failover", &[], "writers.failed", "components.consensus.lease=10s",
+        r#"components.consensus.lease="10s""#),
 ];
 
 #[rustfmt::skip]
 const RESILIENCE: &[Lesson] = &[
     ("cascading-failure", &[r#"services.shop.endpoints.browse[1].policies=[Timeout("2s")]"#], "buyers.good_share",
-        r#"services.shop.endpoints.browse[1].policies=[Bulkhead(at_once: 12), Timeout("2s")]"#, "a circuit breaker from shop to recommendations"),
-    ("bulkhead-saves-checkout", &[r#"services.shop.endpoints.newsletter[1].policies=[Timeout("10s")]"#], "buyers.good_share",
-        r#"services.shop.endpoints.newsletter[1].policies=[Bulkhead(at_once: 10), Timeout("10s")]"#, "at most 12 calls at once from shop to mail"),
-    ("slow-dependency", &["duration=8min", r#"services.shop.endpoints.look[1].of[0].policies=[Timeout("1s")]"#], "visitors.good_share",
+        r#"services.shop.endpoints.browse[1].policies=[Bulkhead(at_once: 12), Timeout("2s")]"#,
+        r#"services.shop.endpoints.browse[1].policies=[CircuitBreaker(wait: "10s"), Timeout("2s")]"#),
+    ("bulkhead-saves-checkout", &[r#"services.shop.endpoints.newsletter[1].policies=[Timeout("10s")]"#],
+        "buyers.good_share",
+        r#"services.shop.endpoints.newsletter[1].policies=[Bulkhead(at_once: 10), Timeout("10s")]"#,
+        r#"services.shop.endpoints.newsletter[1].policies=[Bulkhead(at_once: 12), Timeout("10s")]"#),
+    ("slow-dependency", &["duration=8min", r#"services.shop.endpoints.look[1].of[0].policies=[Timeout("1s")]"#],
+        "visitors.good_share",
         r#"services.shop.endpoints.look[1].of[0].policies=[AdaptiveConcurrency(by: Vegas()), Timeout("1s")]"#,
-        "at most 25 calls at once from shop to database"),
+        r#"services.shop.endpoints.look[1].of[0].policies=[Bulkhead(at_once: 25), Timeout("1s")]"#),
     ("resilience-stack", &[r#"services.shop.endpoints.pay[1].of[0].policies=[Timeout("2s")]"#], "buyers.good_share",
         r#"services.shop.endpoints.pay[1].of[0].policies=[Bulkhead(at_once: 30), CircuitBreaker(window: Calls(50), minimum_calls: 20, wait: "10s",
-            trials: 5), Retry(attempts: 3, budget: Share("20%")), Timeout("2s")]"#, "a circuit breaker from shop to provider"),
+            trials: 5), Retry(attempts: 3, budget: Share("20%")), Timeout("2s")]"#,
+        r#"services.shop.endpoints.pay[1].of[0].policies=[CircuitBreaker(wait: "10s"), Timeout("2s")]"#),
     ("tail-hedging", &["duration=2min", "services.pages.endpoints.show[0].policies=[]"], "readers.latency.p99",
-        "services.pages.endpoints.show[0].policies=[Hedge()]", "slow calls sent to a second server from pages to index"),
-    ("overload-shedding", &["services.tickets.shedding=None"], "guests.good_share",
-        "services.tickets.shedding=CoDel()", "turning some away when there is always a line at tickets"),
-    ("pool-exhaustion", &[], "browsers.good_share", "components.connections.timeout=250ms", "less patience for a connection at connections"),
+        "services.pages.endpoints.show[0].policies=[Hedge()]", "services.pages.endpoints.show[0].policies=[Hedge()]"),
+    ("overload-shedding", &["services.tickets.shedding=None"], "guests.good_share", "services.tickets.shedding=CoDel()",
+        "services.tickets.shedding=CoDel()"),
+    ("pool-exhaustion", &[], "browsers.good_share", "components.connections.timeout=250ms",
+        r#"components.connections.timeout="250ms""#),
     ("reconnect-storm", &["duration=3min"], "phones.failed",
-        r#"workloads.phones.clients.wait=Uniform(low: "0s", high: "1min")"#, "reconnections spread over 1min for phones"),
+        r#"workloads.phones.clients.wait=Uniform(low: "0s", high: "1min")"#,
+        r#"workloads.phones.clients.wait=Uniform(low: "0s", high: "1min")"#),
 ];
 
 #[rustfmt::skip]
 const DATA: &[Lesson] = &[
-    ("consumer-lag", &[], "orders.lag", "components.orders.session_timeout=10s", "dead readers missed sooner at orders"),
-    ("replica-lag", &["duration=4min"], "profiles.stale", "components.profiles.replication.apply=1ms", "copies that apply writes twice as fast at profiles"),
-    ("hot-key", &["duration=4min"], "fans.failed", "components.stock.replication=Leader(reads: Any)", "every copy answers reads at stock"),
+    ("consumer-lag", &[], "orders.lag", "components.orders.session_timeout=10s",
+        r#"components.orders.session_timeout="10s""#),
+    ("replica-lag", &["duration=4min"], "profiles.stale", "components.profiles.replication.apply=1ms",
+        r#"components.profiles.replication.apply="1ms""#),
+    ("hot-key", &["duration=4min"], "fans.failed", "components.stock.replication=Leader(reads: Any)",
+        "components.stock.replication=Leader(reads: Any)"),
     ("ten-million-users", &["duration=30s", "actions=[]", "workloads.newcomers.rate=12000/s"], "newcomers.failed",
-        "components.users.sharding.hashed=true", "new keys spread over all shards at users"),
-    ("failover-loses-writes", &[], "orders.lost", "components.orders.replication.failover=Manual()", "a write waits until one copy has it at orders"),
-    ("active-active", &["duration=7min"], "baskets.lost", "components.baskets.replication.conflicts=Merge", "conflicting writes merged at baskets"),
-    ("durability", &[], "archive.destroyed", "components.archive.volumes=true", "disks that outlive their servers at archive"),
-    ("restore-drill", &[], "orders.lost", "components.orders.backup.log_every=5min", "the log is saved too, and restored up to a loss at orders"),
-    ("restore-drill", &[], "buyers.failed", "components.orders.copy_rate=400MiB", "400MiB copied a second at orders"),
+        "components.users.sharding.hashed=true", "components.users.sharding.hashed=true"),
+    ("failover-loses-writes", &[], "orders.lost", "components.orders.replication.failover=Manual()",
+        "components.orders.replication.synchronous=Any(1)"),
+    ("active-active", &["duration=7min"], "baskets.lost", "components.baskets.replication.conflicts=Merge",
+        "components.baskets.replication.conflicts=Merge"),
+    ("durability", &[], "archive.destroyed", "components.archive.volumes=true", "components.archive.volumes=true"),
+    ("restore-drill", &[], "orders.lost", "components.orders.backup.log_every=5min",
+        "components.orders.backup.log_every=5min"),
+    ("restore-drill", &[], "buyers.failed", "components.orders.copy_rate=400MiB",
+        r#"components.orders.copy_rate="400MiB""#),
     ("restore-drill", &["components.orders.backup.broken=100%"], "orders.destroyed",
-        "components.orders.backup.drill_every=6h", "a restore drill every 6h at orders"),
+        "components.orders.backup.drill_every=6h", r#"components.orders.backup.drill_every="6h""#),
 ];
 
 #[rustfmt::skip]
 const MODELS_AND_DELIVERY: &[Lesson] = &[
-    ("prefill-storm", &[], "people.good_share", "components.llama.long_prefill_token_threshold=512", "a quarter of a step at most for one prompt at llama"),
-    ("cache-aware-hotspot", &[], "fans.latency.p50", "services.chat.balancer=CacheAware(balance_abs_threshold: 8)", "fewest calls in flight first at chat"),
-    ("cold-model", &[], "people.good_share", "services.models.replicas=2", "2 servers at models"),
+    ("prefill-storm", &[], "people.good_share", "components.llama.long_prefill_token_threshold=512",
+        "components.llama.long_prefill_token_threshold=512"),
+    ("cache-aware-hotspot", &[], "fans.latency.p50", "services.chat.balancer=CacheAware(balance_abs_threshold: 8)",
+        "services.chat.balancer=LeastConnections()"),
+    ("cold-model", &[], "people.good_share", "services.models.replicas=2", "services.models.replicas=2"),
     ("hot-swap", &["services.chat.rollout=Recreate"], "people.failed",
-        "services.chat.rollout=Rolling(max_surge: 0, max_unavailable: 1)", "a release by one more server and none less at chat"),
+        "services.chat.rollout=Rolling(max_surge: 0, max_unavailable: 1)",
+        "services.chat.rollout=Rolling(max_surge: 1, max_unavailable: 0)"),
     ("hot-swap", &["services.chat.pod.termination.on_term=Exit"], "people.failed",
-        "services.chat.pod.termination.on_term=Drain", "servers that finish their work before they end at chat"),
-    ("shadow-that-hurts", &[], "customers.failed", "services.database.replicas=4", "3 servers at database"),
-    ("no-way-back", &[], "buyers.failed", "releases[0].version.migration.expands=true", "a migration that keeps the old form too in shop v2"),
-    ("friday-deploy", &[], "customers.failed", "actions[0].takes=5min", "people who need 1min for Release shop change"),
-    ("no-trace-of-it", &[], "traces.traced_of_failed", "monitoring.tracing.tail.num_traces=100000", "room for 100000 traces in monitoring"),
+        "services.chat.pod.termination.on_term=Drain", "services.chat.pod.termination.on_term=Drain"),
+    ("shadow-that-hurts", &[], "customers.failed", "services.database.replicas=4", "services.database.replicas=3"),
+    ("no-way-back", &[], "buyers.failed", "releases[0].version.migration.expands=true",
+        "releases[0].version.migration.expands=true"),
+    ("friday-deploy", &[], "customers.failed", "actions[0].takes=5min", "actions[0].takes=1min"),
+    ("no-trace-of-it", &[], "traces.traced_of_failed", "monitoring.tracing.tail.num_traces=100000",
+        "monitoring.tracing.tail.num_traces=100000"),
 ];
 
 /// Why the lever does not do, if it does not.
-fn shortfall(&(name, broken, figure, cure, about): &Lesson) -> Option<String> {
+fn shortfall(&(name, broken, figure, cure, set): &Lesson) -> Option<String> {
     let levers = support::load(name, broken).scenario.levers();
-    let Some(lever) = levers.iter().find(|lever| lever.about == about) else {
-        return Some(format!("{name}: {about:?} is not offered"));
-    };
-    let set = format!("{}={}", lever.path, lever.value);
-    let (with_cure, with_lever) = ([broken, &[cure]].concat(), [broken, &[&set]].concat());
+    if !levers.iter().any(|lever| format!("{}={}", lever.path, lever.value) == set) {
+        return Some(format!("{name}: {set} is not offered"));
+    }
+    let (with_cure, with_lever) = ([broken, &[cure]].concat(), [broken, &[set]].concat());
     let (subject, figure) = figure.split_once('.').expect("whose, and what");
     let run = |overrides: &[&str]| value(&support::run(name, overrides), subject, figure);
     let (before, after) = (run(broken), run(&with_lever));
@@ -98,7 +122,7 @@ fn shortfall(&(name, broken, figure, cure, about): &Lesson) -> Option<String> {
     let more_is_better = matches!(figure, "good_share" | "traced_of_failed");
     let gain = |value: f64| if more_is_better { value - before } else { before - value };
     let does = gain(cured) > 0.0 && gain(after) >= MOST * gain(cured);
-    (!does).then(|| format!("{name}: {figure} is {before}, with {about:?} {after}, with the comment's cure {cured}"))
+    (!does).then(|| format!("{name}: {figure} is {before}, with {set} {after}, with the recommended fix {cured}"))
 }
 
 fn assert_offered(lessons: &[Lesson]) {

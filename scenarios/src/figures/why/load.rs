@@ -1,8 +1,8 @@
-//! Capacity against demand: how much a service answers, how much it is asked, how much of that is asked again, and whether
-//! that alone keeps it down.
+//! Load analysis for root causes: a service's capacity, its load, retry amplification and metastable failure.
 //!
-//! All of it is measured, by the operational laws (Denning and Buzen, 1978): capacity is throughput over utilisation, the time
-//! of a request is what is in service over throughput. So it is the capacity for the mix of requests that there was.
+//! All values are measured, using the operational laws (Denning and Buzen, 1978): capacity is throughput divided by
+//! utilisation, and service time is requests in service divided by throughput. Capacity therefore applies to the
+//! observed mix of requests.
 
 use std::ops::Range;
 
@@ -122,8 +122,8 @@ impl Inquiry<'_> {
         (4 * self.during.clone().filter(is_full).count() >= self.during.len()).then_some(grown)
     }
 
-    /// How many attempts it gets for each that would come if nobody repeated any, and who does: up the way that most calls come.
-    pub(super) fn amplification(&self, of: ServiceId, steps: &Range<usize>) -> (f64, Vec<String>) {
+    /// The load amplification of a service along its busiest call path, and the kind and description of each source.
+    pub(super) fn amplification(&self, of: ServiceId, steps: &Range<usize>) -> (f64, Vec<(Repeat, String)>) {
         let mut way = vec![(of, 1.0)];
         loop {
             let callers = self.callers(way[way.len() - 1].0, steps);
@@ -147,8 +147,8 @@ impl Inquiry<'_> {
             let own = (1.0 - repeats.iter().map(|(_, of_all)| of_all).sum::<f64>()).max(1.0 / sent);
             first = share * first * own + (1.0 - share);
             by.extend(repeats.iter().filter(|(_, of_all)| *of_all >= 0.05).map(|&((caller, how), _)| match how {
-                Repeat::Shadow => format!("{} to {}", how.label(), self.layout.caller(Caller::Service(service))),
-                _ => format!("{} of {}", how.label(), self.layout.caller(caller)),
+                Repeat::Shadow => (how, format!("{} to {}", how.label(), self.layout.caller(Caller::Service(service)))),
+                _ => (how, format!("{} from {}", how.label(), self.layout.caller(caller))),
             }));
         }
         (1.0 / first, by)
@@ -186,8 +186,8 @@ impl Inquiry<'_> {
             let done = FULL * self.throughput(of, steps);
             self.is_full(of, steps) && usual * first(steps) < done && self.demand(of, steps) > done
         })?;
-        // Copies come whether it is full or not.
-        let is_copied = self.amplification(of, &steps).1.iter().any(|by| by.starts_with(Repeat::Shadow.label()));
+        // Shadow traffic does not depend on saturation.
+        let is_copied = self.amplification(of, &steps).1.iter().any(|(how, _)| *how == Repeat::Shadow);
         let is_fed = !is_copied && self.demand(of, &steps) > self.throughput(of, &steps);
         is_fed.then(|| Metastable { from_s: self.time(steps.start), first_attempts: Some(first(&steps)) })
     }
