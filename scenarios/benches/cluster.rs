@@ -1,6 +1,6 @@
-//! The cluster alone: 1,000 nodes and 20,000 pods placed, healed and scaled, with hardly a request.
+//! Benchmarks the cluster model: scheduling, healing and scaling 20,000 pods on 1,000 nodes, with almost no traffic.
 //!
-//! CPU time of one thread, the median of several runs: `cargo bench -p scenarios --bench cluster`.
+//! Reports the median single-thread CPU time of several runs: `cargo bench -p scenarios --bench cluster`.
 
 #![expect(clippy::print_stdout, reason = "a benchmark shows its result")]
 #![expect(clippy::disallowed_types, reason = "a benchmark reads the clock")]

@@ -1,7 +1,7 @@
-//! An hour of a real service for conversations (19,366 requests, 22.4 million tokens read, 4.1 million written) on eight servers, and single steps
-//! with 128 requests.
+//! Benchmarks LLM serving: one hour of a real conversation trace (19,366 requests, 22.4 million input and 4.1 million
+//! output tokens) on eight replicas, and single steps with 128 requests.
 //!
-//! CPU time of one thread: `cargo bench -p scenarios --bench language_model`.
+//! Reports single-thread CPU time: `cargo bench -p scenarios --bench language_model`.
 
 #![expect(clippy::print_stdout, reason = "a benchmark shows its result")]
 

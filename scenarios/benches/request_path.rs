@@ -1,7 +1,7 @@
-//! ns of wall clock a request, from its arrival to the figures: `cargo bench -p scenarios`.
+//! Benchmarks wall-clock nanoseconds per request, from arrival to metrics: `cargo bench -p scenarios`.
 //!
-//! Medians of interleaved runs, with PHOLD 1,024 of the same build among them: the kernel's event
-//! is the unit that tells a slow path from a slow machine. Names as arguments choose what is run.
+//! Reports medians of interleaved runs. PHOLD 1,024 runs in the same build as a reference, to distinguish a slow code
+//! path from a slow machine. Arguments select benchmarks by name.
 
 #![expect(clippy::print_stdout, reason = "a benchmark shows its result")]
 

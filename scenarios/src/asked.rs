@@ -1,4 +1,4 @@
-//! Customers' requests one by one, as a proxy at the way in would log them.
+//! Records an access log of client requests, as an ingress proxy would.
 
 use std::collections::BTreeMap;
 

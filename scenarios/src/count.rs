@@ -1,8 +1,6 @@
-//! Counters that only ever rise, as a monitoring system scrapes them: requests by outcome, latencies
-//! in wide buckets, read at each step of the series.
+//! Monotonic counters for metric export: requests by outcome and latency histograms, read at every sampling step.
 //!
-//! They count from the very beginning and know nothing of a warm-up: who looks at them computes
-//! rates.
+//! Like Prometheus counters, they start at time zero and include the warm-up. Consumers compute rates from them.
 
 use language::schema::{BOUNDS_MILLIS, Scenario};
 use models::outcome::Outcome;

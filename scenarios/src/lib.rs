@@ -1,7 +1,34 @@
-//! Scenarios: assembled into a world, run and measured; alone, or many as a study.
+//! Runs gameday scenarios: builds the simulated world, runs its replications and turns the measurements into results.
 //!
 //! ```text
-//! language ──▶ assemble ──▶ run ──▶ measure ──▶ figures
+//! language ──▶ assemble ──▶ run ──▶ measure ──▶ figures (metrics, checks, root causes)
+//! ```
+//!
+//! # Entry points
+//!
+//! - [`load`] and [`parse`] read and validate a scenario.
+//! - [`run::run`] simulates it. [`run::run_with`] can first install a custom strategy.
+//! - [`study`] runs sweeps, paired comparisons, tuning and the search for mitigations.
+//! - [`scorecard::score`] tests it against resilience principles.
+//! - [`play`] runs it interactively.
+//!
+//! # Example
+//!
+//! ```
+//! use std::path::Path;
+//! use std::sync::atomic::AtomicBool;
+//!
+//! use scenarios::text::Source;
+//!
+//! let text = r#"Scenario(
+//!     name: "example", duration: "10s",
+//!     services: { "web": (replicas: 2, endpoints: { "page": [Work("1ms")] }) },
+//!     workloads: { "users": (to: "web/page", rate: "50/s") },
+//!     expect: [(metric: "error_rate", below: "1%")],
+//! )"#;
+//! let loaded = scenarios::parse(&Source::new("example.ron", text), Path::new("")).unwrap();
+//! let run = scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &AtomicBool::new(false));
+//! assert_eq!(run.results.checks[0].value, Some(0.0));
 //! ```
 
 use std::io::Read;
@@ -37,14 +64,13 @@ pub const SOURCE_HASHES: &[&str] =
 ///
 /// # Errors
 ///
-/// Everything that is wrong with the file, each with its place; unless the text itself cannot be
-/// read, which is one.
+/// Every validation error with its location, or the first syntax error.
 pub fn load(path: &str, overrides: &[String]) -> Result<Loaded, Diagnostics> {
     parse(&source(path, overrides)?, folder_of(path))
 }
 
-/// What may be a mistake in a scenario file that can be run: none, services that are asked for more than they can do,
-/// services that need one another to start, rules that ask for what nothing measures, or figures that nobody has given.
+/// The warnings for a valid scenario file: overloaded services, circular startup dependencies, alert rules on metrics
+/// that are not exported, and placeholder inputs.
 ///
 /// # Errors
 ///
@@ -61,8 +87,8 @@ fn warnings_of(Loaded { scenario, inputs, .. }: &Loaded, source: &Source) -> Dia
     Diagnostics::locate(&found, source)
 }
 
-/// Reads and checks a scenario from `reader`, for messages called `name`; files that it names are
-/// relative to the current folder.
+/// Reads and validates a scenario from `reader`. Diagnostics call it `name`. Data files are relative to the current
+/// folder.
 ///
 /// # Errors
 ///
@@ -73,7 +99,7 @@ pub fn load_from(reader: &mut dyn Read, name: &str, overrides: &[String]) -> Res
     parse(&source, Path::new(""))
 }
 
-/// Checks a scenario whose text is at hand; files that it names are relative to `folder`.
+/// Parses and validates the text of a scenario. Data files are relative to `folder`.
 ///
 /// # Errors
 ///
@@ -90,7 +116,7 @@ fn check(scenario: schema::Scenario, source: &Source, folder: &Path) -> Result<L
     }
 }
 
-/// The scenario file with everything resolved, and a comment at what is a default.
+/// The text of the scenario with all defaults filled in and marked by comments.
 ///
 /// # Errors
 ///
@@ -101,13 +127,13 @@ pub fn explain(path: &str, overrides: &[String]) -> Result<String, Diagnostics> 
     Ok(loaded.scenario.explained(&source))
 }
 
-/// The scenario files of `folder`, by name, and what each is about; none if it cannot be read.
+/// The path and description of each scenario file in `folder`. Empty if the folder cannot be read.
 pub fn library(folder: &Path) -> Vec<(String, String)> {
     let about = |file: &str| language::description(&Source::read(file)?);
     files(folder, |file| about(file).map_err(|mistake| mistake.message))
 }
 
-/// The famous outages that are built in, by name, and what each is about.
+/// The name and description of each built-in public outage.
 pub fn famous_outages() -> Vec<(String, String)> {
     described(outages::OUTAGES)
 }
@@ -128,7 +154,7 @@ pub fn metrics(scenario: &schema::Scenario) -> Vec<sim_core::figure::Metric> {
     figures::known(&layout::Layout::of(scenario), schema::During::Whole)
 }
 
-/// The study files of `folder`, by name, and what each asks; none if it cannot be read.
+/// The path and description of each study file in `folder`. Empty if the folder cannot be read.
 pub fn studies(folder: &Path) -> Vec<(String, String)> {
     let about = |file: &str| study::Request::read(file).map(|request| request.description);
     files(folder, |file| about(file).map_err(|found| found.0[0].message.clone()))

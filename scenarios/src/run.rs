@@ -1,9 +1,9 @@
-//! Runs a scenario: its replications side by side, their figures in order.
+//! Runs the replications of a scenario in parallel and combines their results in order.
 //!
-//! A replication is alone with its seed, so any number of threads gives the same bytes. A stop
-//! request keeps the replications that are finished; with none finished, it keeps what the first
-//! has seen so far. The same goes for replications that hold more at once than a world may: how much
-//! that is is counted, not measured, so that they end alike on every machine.
+//! A replication depends only on its seed, so the output is identical for any number of threads. After a stop request,
+//! the finished replications are kept; if there are none, the partial first one is. The same applies when replications
+//! exceed the simulator's size limit. That limit counts objects rather than memory, so it is reached at the same point
+//! on every machine.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -30,26 +30,25 @@ const WORK_BETWEEN_LOOKS: usize = 4_096;
 /// So often a replication looks before it tells again how far it is.
 const LOOKS_BETWEEN_REPORTS: u64 = 32;
 
-/// Hears how far a run is; called from several threads.
+/// Receives the progress of a run. Its method is called from several threads.
 pub trait Progress: Sync {
-    /// Replication `replication` has covered this share (0 to 1) of its virtual time, in which so
-    /// many events were executed.
+    /// Reports that `replication` has simulated the fraction `share` (0 to 1) of its duration, in `events` events.
     fn advanced(&self, _replication: u32, _share: f64, _events: u64) {}
 }
 
-/// Nobody listens.
+/// Ignores progress.
 impl Progress for () {}
 
-/// What a run yielded.
+/// The output of a run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Run {
-    /// The figures.
+    /// The metrics, series, checks and incidents.
     pub results: Results,
-    /// Each replication by itself, for who compares this run with another; none if some of it is missing.
+    /// The metrics of each replication, for paired comparisons. Empty if the run was interrupted.
     pub cells: Vec<Cell>,
-    /// Whether a stop request or an overload came before the end, so that some of the run is missing.
+    /// Whether a stop request or the simulator's size limit ended the run early.
     pub interrupted: bool,
-    /// Where more was under way at once than a world may hold, and where to look for the reason.
+    /// The message for a replication that exceeded the simulator's size limit.
     pub overload: Option<String>,
 }
 
@@ -60,8 +59,8 @@ pub fn run(scenario: &Scenario, inputs: &Inputs, progress: &dyn Progress, stop: 
     run_with(scenario, inputs, &|_| {}, progress, stop)
 }
 
-/// As [`run`], but `prepare` may change each replication's world before it starts: put in a strategy
-/// that no scenario file can name, for one.
+/// As [`run`], but `prepare` can modify each replication's world before it starts, for example to install a custom
+/// strategy.
 pub fn run_with(
     scenario: &Scenario,
     inputs: &Inputs,
@@ -273,11 +272,12 @@ pub(crate) fn overload<O>(scenario: &Scenario, sim: &Watched<O>) -> String {
     let crowd = world.most_crowded().and_then(|(service, crowd)| {
         let (name, _) = scenario.services.get_index(usize::from(service.0))?;
         Some(format!(
-            ", most of it for {name:?} ({crowd}): look at what calls it, at retries without a wait, at its queue"
+            "; the largest backlog is at {name:?} ({crowd}), so check its callers, its queue limit and retries without \
+             backoff"
         ))
     });
     format!(
-        "too much at once after {} of {}: calls in flight {}, events pending {}{}",
+        "the simulation exceeded its size limit after {} of {}: {} calls in flight, {} events pending{}",
         sim.now().since(Time::ZERO),
         scenario.duration,
         world.calls_in_flight(),

@@ -1,9 +1,9 @@
-//! Requests with all calls that were made for them, one of so many: what tracing shows.
+//! Records distributed traces for one in N requests.
 //!
-//! A call is told of when it ends, after those that were made for it; so ended calls wait for the
-//! one above, and the customer's call gathers all. Which requests are kept follows from their own
-//! numbers: another balancer is seen serving the same ones. Left out: calls that end after the one
-//! above has given them up, and those of requests that had not ended when the run was over.
+//! A call is reported when it ends, after its children, so finished calls are buffered until their parent ends.
+//! Sampling depends only on the request number, so runs with different balancers trace the same requests.
+//!
+//! Not recorded: calls that end after their parent abandoned them, and requests still in flight at the end of the run.
 
 use std::collections::BTreeMap;
 
@@ -47,7 +47,7 @@ impl Spans<'_> {
     ///
     /// If `every` is zero.
     pub fn new(scenario: &Scenario, every: u64) -> Spans<'_> {
-        assert!(every > 0, "one of no requests is none");
+        assert!(every > 0, "`every` must be at least 1");
         let (open, forks, ended) = Default::default();
         Spans { layout: Layout::of(scenario), every, open, forks, ended, last: None, traces: Vec::new() }
     }

@@ -1,6 +1,8 @@
-//! Whether an outage has been mended: enough requests served, with few enough servers, on each of three seeds.
+//! Scores a fix for a built-in outage: it must reach a percentage of good requests within a replica budget on three
+//! seeds.
 //!
-//! The seeds are fixed, so that a verdict can be repeated and no lucky one picked. Three are no proof: `compare` has intervals.
+//! The seeds are fixed, so a verdict is reproducible and cannot rest on a lucky seed. Three seeds are not a statistical
+//! test; `compare` reports confidence intervals.
 
 use std::path::Path;
 
@@ -14,31 +16,31 @@ use sim_core::results::Results;
 /// The seeds on which a task is judged.
 pub const SEEDS: [u64; 3] = [1, 2, 3];
 
-/// Somebody's changes to an outage, all of which count as mending.
+/// A modified outage scenario whose changes are all allowed by its task.
 #[derive(Clone, Debug)]
 pub struct Attempt {
-    /// What is asked.
+    /// The targets to meet.
     pub task: Task,
     changed: Loaded,
 }
 
-/// How an attempt did on one seed.
+/// The result of an attempt on one seed.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Score {
-    /// Which.
+    /// The seed.
     pub seed: u64,
-    /// The share of requests that were answered well and in time, from 0 to 1.
+    /// The fraction of good requests, from 0 to 1.
     pub good_share: f64,
-    /// The servers of all services, on average over the run.
+    /// The mean total replica count of all services.
     pub servers: f64,
-    /// Whether as many were served as the task asks.
+    /// Whether the target for good requests was met.
     pub served: bool,
-    /// Whether that took no more servers than it allows.
+    /// Whether the replica count was within the budget.
     pub within_budget: bool,
 }
 
 impl Score {
-    /// Whether it does all that the task asks.
+    /// Whether both targets were met.
     pub fn is_mended(&self) -> bool {
         self.served && self.within_budget
     }
@@ -52,16 +54,14 @@ impl Attempt {
     /// It has no task, or changes what is not there to be changed.
     pub fn new(mut changed: Loaded, file: &str) -> Result<Attempt, Diagnostics> {
         let Some(task) = changed.scenario.task.clone() else {
-            let help =
-                "the outages of `gameday list` have one, and their copies: gameday new slack-2021 --out mine.ron";
+            let help = "start from a built-in outage (see `gameday list`): gameday new slack-2021 --out mine.ron";
             return Err(Diagnostic::new(Code::MissingField, file, "this scenario has no task").help(help).into());
         };
         let text = outages::text(&task.of).expect("the name has been checked");
         let outage = language::parse(&Source::new(&task.of, text), Path::new(""))?.scenario;
         if let Some(change) = changed.scenario.unfair_change(&outage) {
-            let message = format!("{change} does not count as mending {}", task.of);
-            let help =
-                "the day stays as it was; change policies, queues, balancers, limits, scaling, rollouts or components";
+            let message = format!("{change} does not count as a fix for {}", task.of);
+            let help = "keep the incident; change policies, queues, balancers, limits, scaling, rollouts or components";
             return Err(Diagnostic::new(Code::InvalidValue, file, message).help(help).into());
         }
         // Objectives say what is in time.

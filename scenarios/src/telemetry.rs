@@ -1,13 +1,13 @@
-//! Traces and logs: what is left of requests for those who look into them afterwards.
+//! Models tracing and logging, to measure which requests can be investigated afterwards.
 //!
-//! Whoever makes a call says in its headers which trace that belongs to, if it hands on what it knows; a service that
-//! is not told begins a new one. A call that a server has taken up is in its trace and in that server's log when it
-//! ends. Both then travel to where people read them, and much never arrives: traces are
-//! [sampled](monitoring::sampling), and of [logs](monitoring::logs) only so much gets through.
+//! A caller that propagates trace context sends it in its headers; a service that receives none starts a new trace. A
+//! call that a replica processed produces a span and log lines when it ends. Only some are retained: traces are
+//! [sampled](monitoring::sampling), and [log](monitoring::logs) shipping has limited throughput.
 //!
-//! Of a call that nobody has taken up while its caller waited, or whose server died, nothing is left. A server that
-//! takes it up later knows of no failure: what it tells is left out. So are the time and the work that telling takes,
-//! and messages that take their trace along through a queue: theirs begin anew.
+//! A call leaves no telemetry if no replica started it while its caller waited, or if its replica died.
+//!
+//! Not modelled: telemetry from a replica that starts a call after the caller gave up, the overhead of telemetry, and
+//! context propagation through queues (consumers start new traces).
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! What the request path is measured on: a fleet of a thousand, with and without a network, and the
-//! World Cup. `cargo bench` times these, tests/peers the first of them beside the kernel's workloads.
+//! The scenarios of the request-path benchmark: 1,000 replicas with and without a network, and the World Cup trace.
+//! `cargo bench` times all of them; tests/peers times the first alongside the kernel's workloads.
 
 use std::path::Path;
 use std::sync::atomic::AtomicBool;

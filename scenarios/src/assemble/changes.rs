@@ -1,4 +1,4 @@
-//! Settings that people change while the system runs.
+//! Builds the configuration changes that operator actions apply during a run.
 
 use language::layout::each_call;
 use language::schema::{InjectionSpec, Scenario};

@@ -1,4 +1,4 @@
-//! Faults and the checks of the steady state of a world.
+//! Adds faults, operator actions and steady-state checks to a world.
 
 use language::schema::{SteadyState, Target};
 use models::chaos::{self, BuildContext};

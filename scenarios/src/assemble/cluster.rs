@@ -1,4 +1,4 @@
-//! Replica sets, autoscalers and probes of a world.
+//! Adds the control plane, replica sets, autoscalers and probes to a world.
 
 use language::schema::{ControlPlane, Group, RaftGroup, Service};
 use models::cluster::{self, ClusterSettings, Needs, ProbeCheck, ProbeTemplate, Source, Template};

@@ -1,4 +1,4 @@
-//! From a checked scenario to a world: names become numbers, settings become running parts.
+//! Builds a [`World`] from a validated scenario: resolves names to indices and instantiates models from their settings.
 
 mod changes;
 mod chaos;

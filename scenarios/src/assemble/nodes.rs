@@ -1,4 +1,4 @@
-//! Pools of nodes, and what the scheduler knows of the pods of each replica set.
+//! Adds node pools to a world, and builds the scheduling constraints of each replica set.
 
 use language::schema::{Group, Neighbour, NodePool, Pod, Service, Spread, Version};
 use models::cluster::{Pool, Provision};

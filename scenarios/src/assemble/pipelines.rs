@@ -1,4 +1,4 @@
-//! Pipelines of a world: their jobs, and who pushes what.
+//! Adds CI/CD pipelines to a world, with their jobs and the teams that push changes.
 
 use language::schema::{Team, by_name};
 use models::cluster::ReleaseId;

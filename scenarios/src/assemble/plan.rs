@@ -1,4 +1,4 @@
-//! Endpoints and call sites, compiled.
+//! Compiles endpoints and call sites into the plan that requests execute.
 
 use language::schema::{Call, Key, Short, Step, Usage, Way};
 use models::component::Component;

@@ -1,4 +1,4 @@
-//! Releases of a world: new versions' templates, behaviours and rollouts.
+//! Adds releases to a world: the pod template, defects and rollout strategy of each new version.
 
 use language::schema::{Release, Version, When};
 use models::cluster::{self, Defects, ReplicaSetId, Template};

@@ -1,6 +1,7 @@
-//! What the alerts were worth: which rang, how long after customers began to suffer, who was paged, and which rang for nothing.
+//! Alerting metrics: which alerts fired, the delay from incident to page, the receivers, and false alarms.
 //!
-//! An alert belongs to a trouble if it fires while that lasts, or soon after: then it came too late, and still not for nothing.
+//! An alert belongs to an incident if it fires during the incident or within ten minutes after it. In the second case
+//! it is late, but not a false alarm.
 
 use language::schema::Monitoring;
 use monitoring::alertmanager::Notification;

@@ -1,4 +1,4 @@
-//! Figures of chaos: strikes, how soon they were noticed and got over; the steady state; the journal.
+//! Metrics and tables for faults: injections, time to detect and recover, steady-state checks, and the event journal.
 
 use language::layout::Layout;
 use models::incident::Affected;
@@ -131,7 +131,7 @@ pub(crate) fn journal(layout: &Layout<'_>, measure: &Measure) -> Table {
         let title = &layout.faults[usize::from(record.fault.0)];
         note(record.begun, 0, "strike", title, victims(layout, &record.hit, record.victims));
         if let Some(ended) = record.ended.filter(|ended| *ended > record.begun) {
-            note(ended, 3, "mended", title, format!("strike {}", record.injection.0));
+            note(ended, 3, "mended", title, format!("injection {}", record.injection.0));
         }
     }
     for deed in &chaos.deeds {
@@ -145,7 +145,7 @@ pub(crate) fn journal(layout: &Layout<'_>, measure: &Measure) -> Table {
         note(*time, 1, if *holds { "steady" } else { "broken" }, check(index.0), String::new());
     }
     if let Some((time, index)) = chaos.halted {
-        note(time, 2, "halted", check(index.0), "all faults are healed, and none comes".to_owned());
+        note(time, 2, "halted", check(index.0), "all faults were stopped, and no more are injected".to_owned());
     }
     for (time, (policy, turn)) in &measure.turns.0 {
         let name = measure.policies.get(policy).map_or("", |policy| &policy.name);
@@ -170,7 +170,7 @@ pub(crate) fn journal(layout: &Layout<'_>, measure: &Measure) -> Table {
     }
     for (time, (pod, service)) in &cluster.lacked.0 {
         let (needed, _) = layout.scenario.services.get_index(usize::from(service.0)).expect("a service of the file");
-        note(*time, 4, "cannot start", &affected(layout, *pod), format!("without {needed}"));
+        note(*time, 4, "cannot start", &affected(layout, *pod), format!("dependency {needed} is unavailable"));
     }
     for (time, renewed) in &cluster.names.0 {
         note(*time, 2, if *renewed { "names renewed" } else { "names not renewed" }, "API", String::new());
@@ -179,7 +179,7 @@ pub(crate) fn journal(layout: &Layout<'_>, measure: &Measure) -> Table {
         note(*time, 2, "promise broken", layout.council(*of).0, rule.label().to_owned());
     }
     for (time, release, entry) in &measure.releases.log {
-        let share = entry.share.map(|share| format!("at {share} %"));
+        let share = entry.share.map(|share| format!("at {share}%"));
         let reason = entry.reason.map(|reason| format!("({})", reason.label()));
         let how = [Some(entry.phase.label().to_owned()), share, reason].into_iter().flatten().collect::<Vec<_>>();
         note(*time, 3, "release", &layout.releases[usize::from(release.0)], how.join(" "));

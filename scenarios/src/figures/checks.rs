@@ -1,15 +1,14 @@
-//! Whether what the scenario expects has come true: pass, fail or inconclusive.
+//! Evaluates the `expect` entries of a scenario as pass, fail or inconclusive.
 //!
-//! A check is about a figure like any other, of the whole run or of a part of it, and its interval
-//! is made the same way: Student's over replications; with a single replication, over stretches of
-//! it. A chance, such as that of a rollback, takes Wilson's. It passes if the whole interval is on the right side of the limit, fails if the whole of it
-//! is on the wrong side, and is inconclusive otherwise. What has no interval, such as a count of a
-//! single run, is judged by itself.
+//! A check applies to a metric over the whole run or a window of it. Its confidence interval is Student's t over
+//! replications, or over batch means for a single replication. A probability, such as that of a rollback, uses the
+//! Wilson interval. A check passes if the whole interval meets the limit, fails if the whole interval misses it, and is
+//! inconclusive otherwise. A value without an interval, such as a count in a single replication, is compared directly.
 //!
 //! A fault or an incident widens the interval, but that is not sampling noise. In such a run, a check whose observed
 //! value misses the limit fails.
 //!
-//! Whoever keeps a store that breaks its promises learns it here, whatever else the file expects.
+//! A violated consistency guarantee of a store is always reported as a failed check.
 
 use std::collections::BTreeMap;
 
@@ -54,14 +53,14 @@ fn broken_promises(layout: &Layout<'_>, replications: &[Replication]) -> Vec<Che
         let (at, rule) = broken[0];
         let at = SimDuration::from_secs(at.as_nanos() / 1_000_000_000);
         let what = match rule {
-            Rule::Linearizable => "an answer missed a write that was known before: a stale read, or a lost write",
-            Rule::Acknowledged => "a write that was acknowledged is lost",
-            Rule::Liveness => "nobody leads though nothing is broken",
+            Rule::Linearizable => "a response missed an earlier write (a stale read or a lost write)",
+            Rule::Acknowledged => "an acknowledged write was lost",
+            Rule::Liveness => "no leader was elected although no fault was active",
             rule => rule.label(),
         };
         let times = match replications.len() {
             1 => String::new(),
-            all => format!(", in {} of {all} runs", broken.len()),
+            all => format!(", in {} of {all} replications", broken.len()),
         };
         Check {
             figure: format!("promises of {}", layout.council(of).0),
@@ -123,11 +122,13 @@ fn check(
             "the observed value misses the limit in a run with a fault or an incident".to_owned()
         }
         (None, _) if replications.iter().all(|one| is_empty(one, expect.during)) => {
-            format!("no step of the run was {}", expect.during)
+            format!("the window ({}) contains no measured sampling interval", expect.during)
         }
-        (None, _) => "nothing was observed".to_owned(),
-        (Some(_), Verdict::Inconclusive) => "the interval crosses the limit; more replications narrow it".to_owned(),
-        (Some(value), _) if value.is_infinite() => "no request was answered".to_owned(),
+        (None, _) => "the metric has no observations".to_owned(),
+        (Some(_), Verdict::Inconclusive) => {
+            "the confidence interval includes the limit; more replications will narrow it".to_owned()
+        }
+        (Some(value), _) if value.is_infinite() => "no request succeeded".to_owned(),
         _ => String::new(),
     };
     Some(Check {

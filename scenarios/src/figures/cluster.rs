@@ -1,4 +1,4 @@
-//! Figures of the cluster: replicas, scaling, healing, probes, nodes and what they cost.
+//! Cluster metrics, series and tables: replicas, scaling, self-healing, probes, nodes and cost.
 
 use language::layout::Layout;
 use language::schema::{NodePool, Scenario};

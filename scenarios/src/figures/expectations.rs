@@ -1,4 +1,4 @@
-//! Whether each expectation is about a figure that there will be, in a unit that fits it.
+//! Validates that each `expect` entry names an existing metric and has limits in that metric's unit.
 
 use language::layout::Layout;
 use language::schema::{During, Expect, Scenario};
@@ -24,9 +24,8 @@ fn of_figure(layout: &Layout<'_>, expect: &Expect, path: &str, metric: &str) -> 
         Err(Unclear { message, help }) => {
             let path = format!("{path}.metric");
             if expect.during != During::Whole && catalogue(layout, During::Whole).find(metric).is_ok() {
-                let message = format!("{metric} is known of the whole run only");
-                let help =
-                    "leave `during` out; parts have requests, failures, latencies and what services were loaded with";
+                let message = format!("{metric} is only measured over the whole run");
+                let help = "remove `during`; windows only have request, latency and load metrics, and `replicas`";
                 return Some(Problem::new(Code::InvalidValue, path, message).help(help));
             }
             return Some(Problem::new(Code::UnknownReference, path, message).help(help));
@@ -42,7 +41,7 @@ fn of_figure(layout: &Layout<'_>, expect: &Expect, path: &str, metric: &str) -> 
     }
     let nothing_fits = matches!(bounds[..], [above, below] if above >= below);
     nothing_fits.then(|| {
-        let message = "nothing is above the one and below the other";
+        let message = "`below` must be greater than `above`";
         Problem::new(Code::InvalidValue, format!("{path}.below"), message)
     })
 }

@@ -1,4 +1,4 @@
-//! Who calls whom, and how much.
+//! The call graph: call rate and error rate for each caller and callee.
 
 use std::collections::BTreeMap;
 

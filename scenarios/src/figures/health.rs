@@ -1,15 +1,15 @@
-//! The health board: how each part of the system was in each step, up, degraded or down, and by what that is seen.
+//! The health timeline: whether each part of the system was up, degraded or down in each step, with the evidence.
 //!
-//! Whoever is called at night asks first what is down, and the same rules for all parts answer that:
+//! - The system is degraded if at least 1% of client requests fail or are slow, and down at 50%.
+//! - A service is judged in the same way by the calls to it. It is also down while no replica is ready. It is degraded
+//!   while fewer than 75% are ready (the default availability threshold of a Kubernetes Deployment), or while its p95
+//!   latency is over three times the baseline.
+//! - A node pool is down while no node is ready, and degraded while any node is not ready.
+//! - A component is down while its consensus group has no leader or no replica of its data is intact. It is degraded if
+//!   it loses data, a replica is not intact, its hit ratio halves, or a lower-is-better reading rises tenfold.
 //!
-//! - The whole is what customers meet: down if half of their requests go badly, degraded from one in a hundred on.
-//! - A service is so by the calls to it. It is down as well while none of its pods is ready, and degraded while fewer than three
-//!   quarters are (from there on Kubernetes calls a deployment available) or while its answers take three times as long as usual.
-//! - A pool of nodes is down while none is ready, and degraded while one is not.
-//! - A component is down while nobody leads its members or no copy of its data is whole. It is degraded if it loses data, if one
-//!   of its copies is not whole, if it finds half as much as usual, or if something of which less is better is ten times as much.
-//!
-//! What is usual is the median over the run, or over its first tenth if that was worse. Something is better only once it stays so for a while. Left out: parts that are always slow, which no comparison shows.
+//! The baseline is the median over the run, or over its first tenth if that was worse. A state improves only after six
+//! consecutive better steps. A part that is always slow is not detected, because it has no healthy baseline.
 
 use language::layout::Layout;
 use models::component::ComponentId;
@@ -76,7 +76,7 @@ pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Table {
         let usual = usual_of(&steps.iter().filter_map(p95).collect::<Vec<_>>());
         let pods = super::cluster::pods_over_time(layout, index, &measure.cluster);
         board.add("service", name, |at| {
-            let ready = counts_at(&pods, steps[at].end).and_then(|counts| missing("pods", counts, AVAILABLE));
+            let ready = counts_at(&pods, steps[at].end).and_then(|counts| missing("replicas", counts, AVAILABLE));
             badly("calls", &steps[at]).into_iter().chain(ready).chain(slow(&steps[at], usual)).collect()
         });
     }
@@ -154,13 +154,14 @@ fn badly(what: &str, step: &StepFigures) -> Option<Finding> {
     let share = bad as f64 / all as f64;
     let state = if share >= BADLY[1] { State::Down } else { State::Degraded };
     // One alone is chance.
-    (bad > 1 && share >= BADLY[0]).then(|| (state, share, format!("{} % of {what} went badly", short(100.0 * share))))
+    (bad > 1 && share >= BADLY[0])
+        .then(|| (state, share, format!("{}% of {what} failed or were slow", short(100.0 * share))))
 }
 
 /// Answers that took much longer than usual.
 fn slow(step: &StepFigures, usual: f64) -> Option<Finding> {
     let p95 = p95(step).filter(|p95| *p95 > SLOW * usual)?;
-    let evidence = format!("p95 {} ms, usually {}", short(p95 / 1e6), short(usual / 1e6));
+    let evidence = format!("p95 latency {} ms (baseline {} ms)", short(p95 / 1e6), short(usual / 1e6));
     // How many requests go badly, or pods are missing, says more.
     Some((State::Degraded, 0.0, evidence))
 }
@@ -176,10 +177,10 @@ fn missing(what: &str, (wanted, ready): (u32, u32), enough: f64) -> Option<Findi
 fn unusual(meter: &ReadingMeter, value: f64, usual: f64) -> Option<Finding> {
     let (name, kind, better) = (meter.reading.name, meter.reading.kind, meter.reading.better);
     let unit = match kind {
-        Kind::Count(unit) | Kind::Loss(unit) => format!("{unit}/s"),
-        Kind::Level(unit) => unit.to_owned(),
+        Kind::Count(unit) | Kind::Loss(unit) => format!(" {unit}/s"),
+        Kind::Level(unit) => format!(" {unit}"),
         Kind::Share => "%".to_owned(),
-        Kind::Span => "ms".to_owned(),
+        Kind::Span => " ms".to_owned(),
     };
     let is_odd = match (kind, better) {
         (Kind::Loss(_), _) => value > 0.0,
@@ -192,7 +193,7 @@ fn unusual(meter: &ReadingMeter, value: f64, usual: f64) -> Option<Finding> {
     let state = if is_gone { State::Down } else { State::Degraded };
     let weight = if value > usual { 1.0 - usual / value } else { 1.0 - value / usual };
     let name = name.replace('_', " ");
-    is_odd.then(|| (state, weight, format!("{name} {} {unit}, usually {}", short(value), short(usual))))
+    is_odd.then(|| (state, weight, format!("{name} {}{unit} (baseline {}{unit})", short(value), short(usual))))
 }
 
 /// Members of a component that had no leader in a part of a step.
@@ -205,7 +206,7 @@ fn leaderless(leaders: &LeaderMeter, step: &StepFigures, end: Time) -> Option<Fi
     let missing = in_step.fold(SimDuration::ZERO, |sum, span| sum + span);
     let share = missing.as_secs_f64() / step.length.as_secs_f64();
     let state = if share >= BADLY[1] { State::Down } else { State::Degraded };
-    (missing > SimDuration::ZERO).then(|| (state, share, format!("nobody led for {} s", short(missing.as_secs_f64()))))
+    (missing > SimDuration::ZERO).then(|| (state, share, format!("no leader for {} s", short(missing.as_secs_f64()))))
 }
 
 fn p95(step: &StepFigures) -> Option<f64> {

@@ -1,8 +1,8 @@
-//! From measured replications to results: figures with intervals, series, distributions.
+//! Turns measured replications into results: metrics with confidence intervals, time series and distributions.
 //!
-//! With several replications a figure is their mean and its interval is Student's. With one it is
-//! that replication's, and the interval comes from the scatter of its sections; counts have none. What
-//! comes true or not in each replication is a chance, and its interval is Wilson's.
+//! With several replications, a metric is their mean, with a Student's t interval. With one, the interval comes from
+//! batch means (called sections here), and counts have none. A yes-or-no outcome per replication is a probability, with
+//! a Wilson interval.
 
 mod alerts;
 mod chaos;

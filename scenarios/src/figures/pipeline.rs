@@ -1,8 +1,8 @@
-//! Figures of delivery, as DORA counts them: how often, how soon, how often in vain, and for how long.
+//! DORA metrics: deployment frequency, lead time, change failure rate and time to restore.
 //!
-//! Lead time is from a push until customers have it. A deployment has failed if it went back, did not get through, or people
-//! released another version past the pipeline; it is restored when customers have a good version again. Harmed are those of
-//! all releases that the pipeline brings.
+//! Lead time runs from a push until the change is in production. A deployment has failed if it was rolled back, did not
+//! complete, or operators released another version outside the pipeline. It is restored when a good version is in
+//! production again. `harmed` counts the requests harmed by all releases of the pipeline.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! The figures and series of what components and policies tell of themselves, whatever they are.
+//! Metrics and series for the readings that components, call policies and connected clients report.
 
 use language::layout::Layout;
 use models::component::{Component, ComponentId};

@@ -1,4 +1,4 @@
-//! Figures of releases: how they ended, whom they harmed, how soon that was noticed and over.
+//! Release metrics: the outcome, the requests and users harmed, and the time to detect and recover.
 
 use language::layout::Layout;
 use models::cluster::ReleaseId;

@@ -1,5 +1,4 @@
-//! How replications differ over time: at each step the median of all of them, and where the middle half and
-//! all but one in twenty lie.
+//! The spread between replications over time: the median and the central 50% and 95% ranges at each step.
 
 use sim_core::metric;
 use sim_core::order::Order;

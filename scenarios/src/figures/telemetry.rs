@@ -1,4 +1,4 @@
-//! What is left of requests: which of them can be looked into afterwards, and at what expense.
+//! Tracing and logging metrics: the percentage of requests that can be investigated afterwards, and the data volume.
 
 use language::layout::Layout;
 use sim_core::figure::MetricValue;

@@ -1,7 +1,7 @@
-//! What all customers of a replication met, step by step: little enough to be kept of several replications and of
-//! every point of a study, so that they can be laid over each other.
+//! A compact time series of successes, failures and p99 latency over all requests of a replication.
 //!
-//! It leaves out everything about single workloads and services.
+//! It is small enough to store for every point of a study, so that runs can be overlaid. It has no breakdown by
+//! workload or service.
 
 use sim_core::results::{Group, Series};
 

@@ -1,7 +1,8 @@
-//! What set a trouble off: what happened just before, to the part that is at its root, or else to any that was in trouble then.
+//! Finds the event that preceded an incident: one that affected the root-cause service, or else any affected service.
 //!
-//! Who was hit elsewhere is not blamed, nor what has struck often and harmed nobody. Nothing is proven by that; where nothing
-//! fits, nothing is said. Left out: which of two faults of the same part it was, which is taken to be the later one.
+//! Faults on unrelated parts are ignored, as are faults that were injected repeatedly without an incident. The result
+//! is a correlation, not a proof, and there is none if no event fits. Of two faults on the same part, the later is
+//! reported.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -182,7 +183,7 @@ impl<'a> Parts<'a> {
         for record in measure.chaos.injections.iter().filter(|record| !harmless.contains(&record.fault)) {
             let index = usize::from(record.fault.0);
             if self.were_hit(&strikes[index], record) {
-                note(record.begun, FAULT, format!("the fault {}", layout.faults[index]));
+                note(record.begun, FAULT, format!("fault {}", layout.faults[index]));
             }
         }
         for deed in &measure.chaos.deeds {
@@ -196,13 +197,13 @@ impl<'a> Parts<'a> {
             let name = &layout.releases[usize::from(release.0)];
             let service = layout.service(&layout.scenario.releases[usize::from(release.0)].service);
             if self.reached[usize::from(service.0)] {
-                note(*at, 2, format!("the release {name}"));
+                note(*at, 2, format!("release {name}"));
             }
         }
         for (at, scaling) in measure.cluster.scalings.0.iter().filter(|(_, scaling)| scaling.to < scaling.from) {
             let of = &layout.pods[usize::from(scaling.replica_set.0)];
             if self.reached[usize::from(of.service.0)] {
-                note(*at, 1, format!("{} was scaled in from {} to {}", of.name, scaling.from, scaling.to));
+                note(*at, 1, format!("scale-in of {} from {} to {} replicas", of.name, scaling.from, scaling.to));
             }
         }
         for (at, what) in nameless(layout, replication, strikes) {
@@ -236,7 +237,7 @@ impl<'a> Parts<'a> {
     }
 
     fn action(&self, deed: &DeedRecord) -> String {
-        format!("the action {}", self.layout.faults[usize::from(deed.action.0)])
+        format!("operator action {}", self.layout.faults[usize::from(deed.action.0)])
     }
 }
 
@@ -251,11 +252,11 @@ fn nameless(layout: &Layout<'_>, replication: &Replication, strikes: &[Injection
             was_active && strikes[usize::from(record.fault.0)].what.ends_by_command()
         };
         let by = measure.chaos.injections.iter().rfind(drowns);
-        let by = by
-            .map_or_else(String::new, |record| format!(" (the fault {})", layout.faults[usize::from(record.fault.0)]));
+        let by =
+            by.map_or_else(String::new, |record| format!(" (fault {})", layout.faults[usize::from(record.fault.0)]));
         let lasted = dns.lasts();
         let for_long = if lasted > SimDuration::ZERO { format!(" after {lasted}") } else { String::new() };
-        (*since + lasted, format!("names of services ran out{for_long}, since the API was drowned{by}"))
+        (*since + lasted, format!("expiry of service DNS records{for_long}, because the API server was overloaded{by}"))
     });
     told.collect()
 }
@@ -318,5 +319,11 @@ fn rise(steps: &[Served], since: f64, from: f64) -> Option<(f64, u8, String)> {
         let grain = libm::exp10(libm::floor(libm::log10(rate.max(1.0))) - 1.0).max(1.0);
         (rate / grain).round() * grain
     });
-    (most > usual).then(|| (risen.from.min(from), 0, format!("requests rose from {usual} to {most} a second")))
+    let text = format!("a traffic increase from {} to {} req/s", grouped(usual as u64), grouped(most as u64));
+    (most > usual).then_some((risen.from.min(from), 0, text))
+}
+
+/// A number with thousands separators: "1,600".
+fn grouped(number: u64) -> String {
+    if number < 1_000 { number.to_string() } else { format!("{},{:03}", grouped(number / 1_000), number % 1_000) }
 }

@@ -1,12 +1,11 @@
-//! When customers were served badly: the stretches that somebody on call would tell of, the worst first.
+//! Detects incidents: periods in which many requests failed or were slow, worst first.
 //!
-//! A share over a whole run hides an outage: 45 seconds in which every second customer was refused are 0.9 % of 35 minutes.
-//! So steps are looked at one by one. Bad are requests that failed and, where the file says how soon a good
-//! answer comes, those that took longer. Bad steps that follow each other closely are one stretch; stretches are ranked by
-//! how many people they met and how hopeless they were. The rules were made on what a person read off the same curves,
-//! for every scenario of the library.
+//! An average over the run can hide an outage, so each sampling step is examined separately. A request is bad if it
+//! failed or, where the scenario sets a latency threshold, exceeded it. Bad steps that are close together form one
+//! incident. Incidents are ranked by the number and the percentage of bad requests. The thresholds were tuned on the
+//! time series of the scenario library.
 //!
-//! Of several replications each is looked at by itself.
+//! Each replication is analysed separately.
 
 use language::layout::Layout;
 use language::schema::LIMIT_DEFAULT;

@@ -1,10 +1,11 @@
-//! Why customers were served badly: from what their requests met, along what kept those who were in their way, to the root.
+//! Root-cause analysis: follows each incident from the symptom that requests saw to its root cause.
 //!
-//! Each bad request has been put down to a setback. Where that is a line, a pool, a limit or a breaker, those who held it
-//! were looked at, and what kept most of them is the next link: a wait-for graph, as one reads it from thread dumps. The root
-//! that most requests go back to is told. It is certain from two thirds of them on, likely from a third, and below that none is named.
+//! Every failed or slow request is attributed to a cause. If that is a queue, a pool, a limit or a circuit breaker, the
+//! next link is whatever delayed most of the requests that occupied it. This is a wait-for graph, like one read from
+//! thread dumps. The root that explains the most requests is reported: as certain from two thirds of them, as likely
+//! from one third, and not at all below that.
 //!
-//! Left out: why answers are wrong or data is lost, and what made a server end, beyond what its kubelet saw.
+//! Not explained: incorrect responses, data loss, and why a replica terminated beyond what its kubelet observed.
 
 mod evidence;
 mod load;

@@ -1,13 +1,16 @@
-//! From facts about faults to figures: who was hit, when it was noticed, when all was well again.
+//! Measures fault injections: their targets, the time to detect and the time to recover.
 //!
-//! An injection that hit anything is **detected** by the first check of the steady state that breaks while it is
-//! active; what is over at once counts as active for a minute. If none is active when a check breaks, it is put
-//! down to the last that was, if that ended less than a minute before. What breaks when a check is broken already
-//! is not detected. In a scenario without checks, by the first probe that fails, the first node that the control plane
-//! misses or the first pod that a controller replaces or restarts. The system has **recovered** when all checks hold again;
-//! without checks, when everything that has fallen ill since the injection, and before the next one, is
-//! well. Requests are counted by the second in which they end, so that shares before, during and after a
-//! strike can be read off. Without faults and checks nothing is counted at all.
+//! An injection that affected anything is **detected** by the first steady-state check that is violated while it is
+//! active. An instantaneous fault counts as active for one minute. If no injection is active, a violation is attributed
+//! to the last one, provided that it ended less than a minute earlier. A check that is already violated detects
+//! nothing. Without checks, detection is the first failed probe, the first node that the control plane marks as lost,
+//! or the first pod that a controller replaces or restarts.
+//!
+//! The system has **recovered** when all checks hold again. Without checks, it has recovered when everything that
+//! became unhealthy between this injection and the next is healthy.
+//!
+//! Requests are counted by the second in which they end, to give the percentage of good requests before, during and
+//! after an injection. Nothing is counted in a scenario without faults and checks.
 
 use language::schema::{LIMIT_DEFAULT, Scenario};
 use models::chaos::{CheckId, FaultId, InjectionId};

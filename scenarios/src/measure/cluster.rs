@@ -1,4 +1,4 @@
-//! From facts about the cluster to figures: replicas over time, scaling, healing, probes.
+//! Measures the cluster: replica counts over time, scaling, self-healing, probes and leader changes.
 
 use std::collections::BTreeMap;
 

@@ -1,13 +1,12 @@
-//! From facts to figures: counts, latencies and gauges, by workload, region and service.
+//! Measures a replication: request counts, latencies and gauges by workload, region and service.
 //!
-//! Each request is counted once where its customer is (a cell per workload and region) and once at
-//! the service it called; everything else is sums of those. Time is cut twice: into steps, which
-//! become the series, and into sections, whose scatter says how sure a figure of a single
-//! replication is (sectioning; Asmussen and Glynn, Stochastic Simulation, III.5). Latencies are of
-//! answered requests; failures are counted by reason.
+//! Each request is counted once at its origin (per workload and region) and once at the service that it called. All
+//! other counts are sums of these. Time is divided into steps, which form the time series, and into sections, whose
+//! variance gives the confidence interval of a single replication (sectioning; Asmussen and Glynn, Stochastic
+//! Simulation, III.5). Latencies cover successful requests. Failures are counted by reason.
 //!
-//! A request belongs to the measured part if it began there, and so does all that becomes of it: what
-//! ended well, what failed and what is still under way at the end add up to what was asked for.
+//! A request is measured if it started after the warm-up, so successful, failed and unfinished requests add up to the
+//! total.
 
 pub(crate) mod chaos;
 pub(crate) mod cluster;

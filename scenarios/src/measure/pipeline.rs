@@ -1,4 +1,4 @@
-//! What became of each push, as pipelines tell it.
+//! Records the outcome and timing of each push to a pipeline.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! What components and policies tell of themselves, whatever they are: each reading adds up as its kind says.
+//! Aggregates the readings that components and call policies report, according to each reading's kind.
 
 use models::policy::Report;
 use models::reading::{Kind, Reading};

@@ -1,4 +1,4 @@
-//! From facts about releases to figures: phases, whom they harmed, how long that went on.
+//! Measures releases: their phases, the requests that they harmed, and for how long.
 
 use std::collections::{BTreeMap, BTreeSet};
 

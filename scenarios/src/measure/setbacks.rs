@@ -1,4 +1,4 @@
-//! What requests were put down to that failed or came late, and what else it takes to say why: step by step.
+//! Records the input of root-cause analysis for each step: causes of failed and slow requests, retries and queues.
 
 use std::collections::BTreeMap;
 

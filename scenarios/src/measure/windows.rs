@@ -1,8 +1,8 @@
-//! Parts of a run that checks look at: before, during and after faults, or between two times.
+//! The time windows of checks: before, during or after faults, or between two times.
 //!
-//! A part is made of whole steps. Which faults strike, and when, is known only while the run goes
-//! on, so each step is sorted when it ends. Calm between two faults is part of neither: what comes
-//! after faults is measured anew after the last.
+//! A window consists of whole sampling steps. Injection times are known only as the run proceeds, so each step is
+//! classified when it ends. The time between two faults belongs to no fault window, because `AfterFaults` restarts
+//! after each fault.
 
 use language::schema::{During, Scenario};
 use models::world::Fact;

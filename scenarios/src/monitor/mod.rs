@@ -1,12 +1,13 @@
-//! What a monitoring system sees of a run: samples scraped now and then, under the names that programs give them.
+//! Models Prometheus monitoring: periodic scrapes, rule evaluation and alerts.
 //!
-//! Each pod is a target. Its program counts what it has answered, from zero whenever it starts; who cannot be scraped is down
-//! for who watches, and the series end until it can be. What no program has answered is counted by the proxy in front of the service.
-//! Who does not get so far, because a name is not resolved or a certificate has expired, is counted nowhere: then it is the traffic
-//! that is missing. [`METRICS`](language::schema::METRICS) has the names. Rules look at the samples, and alerts that begin to
-//! fire are told to the world, where people may wait for them.
+//! Each pod is a scrape target. Its process counts its own responses, from zero after each restart. A target that
+//! cannot be scraped is reported as down, and its series end until it can be scraped again. Requests that no process
+//! responded to are counted by the proxy in front of the service. Requests that never reach the proxy, because of a DNS
+//! failure or an expired certificate, are not counted and appear only as missing traffic.
+//! [`METRICS`](language::schema::METRICS) lists the series. Alerts that start firing are passed to the world, where
+//! they can trigger operator actions.
 //!
-//! Prometheus stands in the first zone of the first region. Left out: that it is lost itself.
+//! Prometheus runs in the first zone of the first region. Its own failure is not modelled.
 
 mod scrape;
 

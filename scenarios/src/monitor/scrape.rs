@@ -1,7 +1,7 @@
-//! A scrape: what each target says of itself, under the names that programs give it.
+//! Builds the samples of one scrape, with conventional Prometheus metric names.
 //!
-//! Who does not answer says nothing, and all of its series have ended until it does. What never happened has no series yet, as
-//! with real counters; those of deployments begin at zero, so that the first one that goes back is seen to.
+//! A target that does not respond has no samples, and its series end. As with real counters, a series appears only
+//! after its first event. Deployment counters start at zero, so that the first rollback shows as an increase.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The one change to try: an override where a single one says it, otherwise words.
+//! Suggests one fix per finding: a `--set` override where a single one is enough, and otherwise a description.
 
 use language::layout::Caller;
 use language::schema::{Scenario, Step, split_reference, walk};
@@ -48,7 +48,7 @@ pub(super) fn timeout(scenario: &Scenario, caller: Caller, service: usize) -> St
     match place(scenario, caller, service, lacks) {
         Some((path, [])) => set(&format!("{path}.policies=[Timeout(\"1s\")]")),
         Some((path, policies)) => set(&format!("{path}.policies[{}]=Timeout(\"1s\")", policies.len())),
-        None => format!("a shorter limit around the calls to {}", name(scenario, service)),
+        None => format!("a shorter timeout on calls to {}", name(scenario, service)),
     }
 }
 
@@ -56,7 +56,7 @@ pub(super) fn timeout(scenario: &Scenario, caller: Caller, service: usize) -> St
 pub(super) fn outermost(scenario: &Scenario, caller: Caller, service: usize, policy: &str) -> String {
     match place(scenario, caller, service, <[CallPolicy]>::is_empty) {
         Some((path, _)) => set(&format!("{path}.policies=[{policy}]")),
-        None => format!("{policy} as the first of the policies around the calls to {}", name(scenario, service)),
+        None => format!("{policy} as the first policy on calls to {}", name(scenario, service)),
     }
 }
 
@@ -72,7 +72,7 @@ pub(super) fn retries(scenario: &Scenario, service: usize, setting: &str) -> Str
         let (path, policies) = place(scenario, caller, service, |policies| policies.iter().any(is_retry))?;
         Some(format!("{path}.policies[{}].{setting}", policies.iter().position(is_retry)?))
     });
-    retrying.map_or_else(|| format!("retries with {setting}"), |path| set(&path))
+    retrying.map_or_else(|| format!("a Retry policy with {setting}"), |path| set(&path))
 }
 
 /// A way to find out that a pod of `service` stands still: a probe that wants an answer, or else what callers see.

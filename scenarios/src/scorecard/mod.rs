@@ -1,11 +1,11 @@
-//! A scorecard of resilience: fifteen principles, each measured and none declared.
+//! The resilience scorecard: tests a system against fifteen principles by injecting faults.
 //!
-//! A file can say that it has timeouts; whether they are where they count shows when somebody stands still. So the system is tried: its
-//! services are taken away and frozen one after the other, a zone goes dark, customers come in a flood. Each trial is two minutes of
-//! the same customers, so that what differs from a calm run comes of the trial; several principles read the same one.
-//! The principles are those of Nygard, Release It! (2018), and of Google's Site Reliability Engineering (2016).
+//! A scenario can declare timeouts, but only a hung dependency shows whether they are in the right place. The scorecard
+//! therefore takes down and pauses each service in turn, takes down a zone, and multiplies the load. Each trial runs
+//! two minutes of identical traffic, so any difference from the baseline is due to the fault. Several principles share
+//! a trial. The principles come from Nygard, Release It! (2018), and Google's Site Reliability Engineering (2016).
 //!
-//! Leaves out: two things that go wrong together, the rush hour if it is not at the beginning, and services beyond the busiest.
+//! Not tested: simultaneous faults, traffic peaks later in the scenario, and services other than the six busiest.
 
 mod advice;
 mod principles;

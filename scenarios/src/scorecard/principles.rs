@@ -1,4 +1,4 @@
-//! The principles, each with what shows it. A line says what was done, what came of it, and what to try.
+//! Judges each resilience principle from the trials, giving a mark, a finding and a suggested fix.
 
 use std::collections::BTreeSet;
 
@@ -59,7 +59,9 @@ const PRINCIPLES: [(&str, Judge); 15] = [
 /// A line for each principle.
 pub(super) fn scores(trials: &Trials<'_>, run: &Results) -> Vec<Score> {
     let score = |(principle, judge): (&str, Judge)| {
-        let Line { mark, finding, advice } = judge(trials, run);
+        let Line { mark, mut finding, advice } = judge(trials, run);
+        // Every finding starts with an English word, never with a name from the scenario.
+        finding[..1].make_ascii_uppercase();
         let advice = if matches!(mark, Mark::Not | Mark::InPart) { advice } else { String::new() };
         Score { principle: principle.to_owned(), mark, finding, advice }
     };
@@ -95,13 +97,13 @@ fn of_places(kept: usize, all: usize) -> Mark {
     }
 }
 
-/// "12 %", "0.4 %"; what is not all or nothing is never shown as that.
+/// "12%" or "0.4%". Never rounds to 0% or 100%.
 fn percent(share: f64) -> String {
     match share {
-        0.0 | 100.0 | 10.0..99.0 => format!("{share:.0} %"),
-        share if share < 0.1 => "under 0.1 %".to_owned(),
-        share if share > 99.9 => "over 99.9 %".to_owned(),
-        share => format!("{share:.1} %"),
+        0.0 | 100.0 | 10.0..99.0 => format!("{share:.0}%"),
+        share if share < 0.1 => "under 0.1%".to_owned(),
+        share if share > 99.9 => "over 99.9%".to_owned(),
+        share => format!("{share:.1}%"),
     }
 }
 
@@ -122,25 +124,21 @@ fn single_point(trials: &Trials<'_>, _: &Results) -> Line {
         TrialFault::OneFrozen(_) | TrialFault::Zone | TrialFault::Component(_) => true,
         TrialFault::Flood | TrialFault::Nothing => false,
     };
-    let Some(worst) = trials.worst(Stretch::Late, is_single) else { return Line::void("nobody asks for anything") };
+    let Some(worst) = trials.worst(Stretch::Late, is_single) else { return Line::void("too few requests to measure") };
     if worst.share < FEW {
         let most = percent(worst.share);
-        return Line::new(
-            Mark::Kept,
-            format!("whatever single part fails, {most} of customers at most are served badly"),
-            "",
-        );
+        return Line::new(Mark::Kept, format!("the worst single failure reduces goodput by {most}"), "");
     }
     let (what, who) = (worst.blow.words(trials.scenario), trials.who(worst.site));
     let advice = match *worst.blow {
         TrialFault::Frozen(service) => advice::set(&format!("services.{}.replicas=2", key(trials.name(service)))),
-        TrialFault::Away(service) => format!("a Fallback around the calls to {}", trials.name(service)),
+        TrialFault::Away(service) => format!("a Fallback on calls to {}", trials.name(service)),
         TrialFault::OneFrozen(service) => advice::health(trials.scenario, service),
         _ => "more replicas in other zones".to_owned(),
     };
     Line::new(
         below(worst.share, [FEW, MOST]),
-        format!("{what}, {} of {who} are served badly", percent(worst.share)),
+        format!("{what}, goodput of {who} falls by {}", percent(worst.share)),
         advice,
     )
 }
@@ -155,9 +153,12 @@ fn fail_fast(trials: &Trials<'_>, _: &Results) -> Line {
             }
         }
     }
-    let Some((mean, blow, site)) = worst else { return Line::void("no frozen service makes anybody fail") };
-    let finding =
-        format!("{}, {} who are served badly wait {mean:.1} s for it", blow.words(trials.scenario), trials.who(site));
+    let Some((mean, blow, site)) = worst else { return Line::void("no paused service caused failed or slow requests") };
+    let finding = format!(
+        "{}, failed or slow requests from {} take {mean:.1} s on average",
+        blow.words(trials.scenario),
+        trials.who(site)
+    );
     let service = blow.service().expect("a service is frozen");
     let caller = callers(trials, service).into_iter().next().unwrap_or(trials.sites[site].0);
     Line::new(below(mean, PATIENCE), finding, advice::timeout(trials.scenario, caller, service))
@@ -188,10 +189,11 @@ fn degradation(trials: &Trials<'_>, _: &Results) -> Line {
             worst = Some((share, service, blow));
         }
     }
-    let Some((share, service, blow)) = worst else { return Line::void("no service needs another") };
+    let Some((share, service, blow)) = worst else { return Line::void("no service depends on another") };
     let finding =
-        format!("{}, {} of other services' customers still get an answer", blow.words(trials.scenario), percent(share));
-    let advice = format!("what does not need {} without it, or a Fallback with or_default: true", trials.name(service));
+        format!("{}, {} of requests to other services still succeed", blow.words(trials.scenario), percent(share));
+    let advice =
+        format!("removing non-essential calls to {}, or a Fallback with or_default: true", trials.name(service));
     Line::new(below(100.0 - share, [FEW, MOST]), finding, advice)
 }
 
@@ -238,9 +240,10 @@ fn breaker(trials: &Trials<'_>, _: &Results) -> Line {
     };
     let kept = pairs.iter().filter(|(share, ..)| *share >= MOST).count();
     let finding = format!(
-        "of the calls from {} that can only fail, {} are spared",
-        pair(trials, caller, service),
-        percent(least)
+        "with {} down, {} of calls from {} are short-circuited",
+        trials.name(service),
+        percent(least),
+        pair(trials, caller, service)
     );
     let advice = advice::outermost(trials.scenario, caller, service, "CircuitBreaker()");
     Line::new(of_places(kept, pairs.len()), finding, advice)
@@ -250,13 +253,13 @@ fn bulkhead(trials: &Trials<'_>, _: &Results) -> Line {
     let is_bystander =
         |blow: &TrialFault, site| frozen(blow).is_some_and(|service| !trials.needed(site).contains(&service));
     let Some(worst) = trials.worst(Stretch::Late, is_bystander) else {
-        return Line::void("all customers need all services");
+        return Line::void("every workload depends on every tested service");
     };
     let finding = format!(
-        "{}, {} of {} are served badly, who do not need it",
+        "{}, goodput of {}, which does not depend on it, falls by {}",
         worst.blow.words(trials.scenario),
-        percent(worst.share),
-        trials.who(worst.site)
+        trials.who(worst.site),
+        percent(worst.share)
     );
     let service = worst.blow.service().expect("a service is frozen");
     let caller = callers(trials, service).into_iter().next();
@@ -271,16 +274,16 @@ fn backoff(trials: &Trials<'_>, _: &Results) -> Line {
         let mean = seen.gaps.iter().sum::<f64>() / all;
         let scatter = (seen.gaps.iter().map(|gap| (gap - mean) * (gap - mean)).sum::<f64>() / all).sqrt() / mean;
         let (mark, how) = match (mean < NO_WAIT, scatter < SCATTER) {
-            (true, _) => (Mark::Not, "at once"),
-            (_, true) => (Mark::InPart, "all together"),
-            _ => (Mark::Kept, "scattered"),
+            (true, _) => (Mark::Not, "without backoff"),
+            (_, true) => (Mark::InPart, "without jitter"),
+            _ => (Mark::Kept, "with jitter"),
         };
-        let told = format!("who is refused by {} asks again after {:.0} ms, {how}", trials.name(service), 1e3 * mean);
+        let told = format!("calls rejected by {} are retried after {:.0} ms, {how}", trials.name(service), 1e3 * mean);
         if worst.as_ref().is_none_or(|(before, ..)| mark as u8 > *before as u8) {
             worst = Some((mark, told, service));
         }
     }
-    let Some((mark, finding, service)) = worst else { return Line::void("nobody who is refused asks again") };
+    let Some((mark, finding, service)) = worst else { return Line::void("no rejected request was retried") };
     let setting = if mark == Mark::Not { "first=100ms" } else { "jitter=Full" };
     Line::new(mark, finding, advice::retries(trials.scenario, service, setting))
 }
@@ -302,25 +305,32 @@ fn timeouts(trials: &Trials<'_>, _: &Results) -> Line {
     }
     let Some(&(caller, service)) = hung.first() else {
         return match all.len() {
-            0 => Line::void("nobody calls anybody"),
-            _ => Line::new(Mark::Kept, "whoever is frozen, nobody waits for longer than 30 s", ""),
+            0 => Line::void("no call reached a paused service"),
+            _ => Line::new(Mark::Kept, "no call to a paused service waits longer than 30 s", ""),
         };
     };
-    let more = if hung.len() > 1 { format!(", and {} more of {}", hung.len() - 1, all.len()) } else { String::new() };
-    let finding = format!("calls from {} wait as long as it is frozen{more}", pair(trials, caller, service));
+    let more = if hung.len() > 1 {
+        format!(" (and {} more of {} call paths)", hung.len() - 1, all.len())
+    } else {
+        String::new()
+    };
+    let finding =
+        format!("calls from {} hang for over 30 s when the callee is paused{more}", pair(trials, caller, service));
     Line::new(of_places(all.len() - hung.len(), all.len()), finding, advice::timeout(trials.scenario, caller, service))
 }
 
 fn health_checks(trials: &Trials<'_>, _: &Results) -> Line {
     let is_one = |blow: &TrialFault, _| matches!(blow, TrialFault::OneFrozen(_));
-    let Some(late) = trials.worst(Stretch::Late, is_one) else { return Line::void("no service has several pods") };
+    let Some(late) = trials.worst(Stretch::Late, is_one) else {
+        return Line::void("no tested service has more than one replica");
+    };
     let early = trials.worst(Stretch::Early, |blow, site| blow == late.blow && site == late.site);
     let early = early.map_or(0.0, |early| early.share);
     let finding = format!(
-        "{}, {} of {} are served badly at first, and {} after 20 s",
+        "{}, goodput of {} is down by {} in the first 20 s and by {} afterwards",
         late.blow.words(trials.scenario),
-        percent(early),
         trials.who(late.site),
+        percent(early),
         percent(late.share)
     );
     let service = late.blow.service().expect("a pod of a service is frozen");
@@ -338,14 +348,14 @@ fn idempotency(trials: &Trials<'_>, _: &Results) -> Line {
         let advice = careless.map(|(name, _)| advice::set(&format!("components.{}.once=true", key(name))));
         return Line::new(
             Mark::Not,
-            format!("{} done again that must not be", plural(again, "operation")),
+            format!("repeated calls duplicated {}", plural(again, "operation")),
             advice.unwrap_or_default(),
         );
     }
     if avoided > 0 {
         return Line::new(
             Mark::Kept,
-            format!("{} asked for again, and none done again", plural(avoided, "operation")),
+            format!("deduplication caught {}, and none was applied twice", plural(avoided, "repeated operation")),
             "",
         );
     }
@@ -354,12 +364,12 @@ fn idempotency(trials: &Trials<'_>, _: &Results) -> Line {
         Some((service, _, seen)) => {
             let name = trials.name(service);
             let finding = format!(
-                "{} reached {name} again after a timeout, and nothing says what was done",
+                "after a timeout, {name} processed {} again without deduplication",
                 plural(seen.taken_again, "call")
             );
-            Line::new(Mark::Not, finding, format!("a Ledger() around what {name} must not do twice"))
+            Line::new(Mark::Not, finding, format!("a Ledger() around the steps of {name} that must not run twice"))
         }
-        None => Line::void("nothing was asked for again after a timeout"),
+        None => Line::void("no call was processed again after a timeout"),
     }
 }
 
@@ -370,9 +380,9 @@ fn retry_budget(trials: &Trials<'_>, _: &Results) -> Line {
     let retried = trials.of(away).filter(|(.., seen)| !seen.gaps.is_empty());
     let amplified = retried.map(|(service, _, seen)| (each(seen, service) / each(&trials.calm, service), service));
     let Some((times, service)) = amplified.max_by(|a, b| a.0.total_cmp(&b.0)) else {
-        return Line::void("nobody who is refused asks again");
+        return Line::void("no rejected request was retried");
     };
-    let finding = format!("{} gets {times:.1} times the calls when it refuses them all", trials.name(service));
+    let finding = format!("with {} down, retries amplify its load {times:.1}x", trials.name(service));
     Line::new(below(times, AMPLIFIED), finding, advice::retries(trials.scenario, service, "budget=Share(\"20%\")"))
 }
 
@@ -395,16 +405,12 @@ fn fallback(trials: &Trials<'_>, _: &Results) -> Line {
     let all = covered + bare.len();
     let Some(&service) = bare.first() else {
         return match all {
-            0 => Line::void("no service is missed by another's customers"),
-            _ => Line::new(
-                Mark::Kept,
-                format!("for {all} of {all} services that are missed, something else answers"),
-                "",
-            ),
+            0 => Line::void("no service outage affected requests to other services"),
+            _ => Line::new(Mark::Kept, format!("fallbacks cover {all} of {all} required dependencies"), ""),
         };
     };
-    let finding = format!("for {covered} of {all} services that are missed, something else answers");
-    Line::new(of_places(covered, all), finding, format!("a Fallback around the calls to {}", trials.name(service)))
+    let finding = format!("fallbacks cover {covered} of {all} required dependencies");
+    Line::new(of_places(covered, all), finding, format!("a Fallback on calls to {}", trials.name(service)))
 }
 
 fn chaos(trials: &Trials<'_>, run: &Results) -> Line {
@@ -415,14 +421,14 @@ fn chaos(trials: &Trials<'_>, run: &Results) -> Line {
     let service = trials.name(0);
     let fault =
         format!("faults=[(what: Crash, target: (service: \"{service}\", count: 1), when: Every(interval: \"1min\"))]");
-    let struck = if strikes == 1 { "once".to_owned() } else { format!("{strikes} times") };
+    let injected = plural(strikes as u64, "fault");
     match (strikes, is_judged) {
-        (0, _) => Line::new(Mark::Not, "nothing broke in the run of the file itself", advice::set(&fault)),
+        (0, _) => Line::new(Mark::Not, "the scenario injected no faults", advice::set(&fault)),
         (_, false) => {
-            let finding = format!("the file's own faults struck {struck}, and nothing says what shall hold");
+            let finding = format!("the scenario injected {injected} but has no checks");
             Line::new(Mark::InPart, finding, advice::set(&objective))
         }
-        _ => Line::new(Mark::Kept, format!("the file's own faults struck {struck}, and it was checked what held"), ""),
+        _ => Line::new(Mark::Kept, format!("the scenario injected {injected} and checked the outcome"), ""),
     }
 }
 
@@ -430,14 +436,18 @@ fn rate_limiting(trials: &Trials<'_>, _: &Results) -> Line {
     let good = |seen: &Seen| trials.customers().map(|site| seen.of(site, Stretch::Late).good).sum::<u64>();
     let flood = trials.of(|blow| (*blow == TrialFault::Flood).then_some(())).next();
     let Some((_, blow, seen)) = flood else {
-        return Line::new(Mark::Unmeasured, "the flood was more than a run can hold", "");
+        return Line::new(
+            Mark::Unmeasured,
+            format!("the trial at {FLOOD}x load exceeded the simulator's size limit"),
+            "",
+        );
     };
     // The others in the flood are customers like these.
     let served = FLOOD as f64 * good(seen) as f64 / good(&trials.calm).max(1) as f64;
     if served >= ALL_SERVED * FLOOD as f64 {
-        return Line::void(&format!("{}, all are served well: nothing to limit", blow.words(trials.scenario)));
+        return Line::void(&format!("{}, the system is not overloaded", blow.words(trials.scenario)));
     }
-    let finding = format!("{}, {served:.1} times as many are served well as in calm", blow.words(trials.scenario));
+    let finding = format!("{}, goodput is {served:.1}x of baseline", blow.words(trials.scenario));
     let service = trials.customers().next().map_or(0, |site| trials.called(site));
     let advice = advice::set(&format!("services.{}.shedding=CoDel()", key(trials.name(service))));
     let mark = match served {
@@ -450,7 +460,7 @@ fn rate_limiting(trials: &Trials<'_>, _: &Results) -> Line {
 
 fn observability(trials: &Trials<'_>, _: &Results) -> Line {
     if trials.calm.noticed.is_some() {
-        return Line::new(Mark::Unmeasured, "probes or checks fail in calm, too", "");
+        return Line::new(Mark::Unmeasured, "probes or steady-state checks fail even without faults", "");
     }
     let is_harmful = |seen: &Seen| {
         let harmed =
@@ -461,14 +471,14 @@ fn observability(trials: &Trials<'_>, _: &Results) -> Line {
     let noticed: Vec<Option<SimDuration>> = broken.map(|(.., seen)| seen.noticed).collect();
     let (all, told) = (noticed.len(), noticed.iter().flatten().count());
     if all == 0 {
-        return Line::void("nothing that was done was felt by customers");
+        return Line::void("no injected fault affected requests");
     }
     let latest = noticed
         .iter()
         .flatten()
         .max()
-        .map_or(String::new(), |latest| format!(", the last after {:.0} s", latest.as_secs_f64()));
-    let finding = format!("of {all} troubles that customers felt, probes and checks told {told}{latest}");
+        .map_or(String::new(), |latest| format!(", the slowest after {:.0} s", latest.as_secs_f64()));
+    let finding = format!("probes and steady-state checks detected {told} of {all} incidents{latest}");
     let (name, _) = trials.scenario.workloads.get_index(0).expect("somebody asks");
     let check = format!("steady_state={{\"{name}\": (workload: \"{name}\", good: \"99%\", within: \"1s\")}}");
     Line::new(of_places(told, all), finding, advice::set(&check))
@@ -476,14 +486,15 @@ fn observability(trials: &Trials<'_>, _: &Results) -> Line {
 
 fn recovery(trials: &Trials<'_>, _: &Results) -> Line {
     let Some(worst) = trials.worst(Stretch::Settled, |blow, _| *blow != TrialFault::Flood) else {
-        return Line::void("nobody asks for anything");
+        return Line::void("too few requests to measure");
     };
     let all = trials.of(|blow| (*blow != TrialFault::Flood).then_some(())).count();
     if worst.share < FEW {
-        return Line::new(Mark::Kept, format!("30 s after each of {all} troubles all are served as before"), "");
+        return Line::new(Mark::Kept, format!("goodput is back at baseline 30 s after each of {all} faults ends"), "");
     }
     let (what, who) = (worst.blow.words(trials.scenario), trials.who(worst.site));
-    let finding = format!("30 s after a minute {what}, {} of {who} are still served badly", percent(worst.share));
+    let finding =
+        format!("after 1 min {what} and 30 s of recovery, goodput of {who} is still down by {}", percent(worst.share));
     let service = trials.name(trials.called(worst.site));
     Line::new(
         below(worst.share, [FEW, MOST]),

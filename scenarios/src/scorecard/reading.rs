@@ -1,4 +1,4 @@
-//! What trials show, in figures: who was served worse than in calm, by what.
+//! Compares trials with the baseline: which workloads lost goodput, by how much, and under which fault.
 
 use std::collections::BTreeSet;
 

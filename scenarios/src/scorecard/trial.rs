@@ -1,6 +1,6 @@
-//! Trials: the same minutes of the same customers again and again, each time with something else wrong.
+//! Builds the scorecard's trials: identical traffic, each time with a different fault.
 //!
-//! What the file itself breaks, releases or lets people do is left out, so that whatever differs comes of the trial.
+//! The scenario's own faults, releases and operator actions are removed, so any difference is due to the trial.
 
 use language::layout::{Caller, each_call};
 use language::schema::{During, Fault, Scenario, Target};
@@ -57,22 +57,22 @@ impl TrialFault {
         }
     }
 
-    /// As in "without payment, half of the buyers fail".
+    /// The condition as an opening phrase: "with payment down".
     pub(super) fn words(&self, scenario: &Scenario) -> String {
         let name = |index: usize| scenario.services.get_index(index).map_or("", |(name, _)| name);
         match *self {
-            TrialFault::Nothing => "in calm".to_owned(),
-            TrialFault::Flood => format!("with {FLOOD} times the customers"),
-            TrialFault::Away(service) => format!("without {}", name(service)),
-            TrialFault::Frozen(service) => format!("with {} frozen", name(service)),
-            TrialFault::OneFrozen(service) => format!("with one pod of {} frozen", name(service)),
-            TrialFault::Zone => "without a zone".to_owned(),
+            TrialFault::Nothing => "without faults".to_owned(),
+            TrialFault::Flood => format!("at {FLOOD}x load"),
+            TrialFault::Away(service) => format!("with {} down", name(service)),
+            TrialFault::Frozen(service) => format!("with {} paused", name(service)),
+            TrialFault::OneFrozen(service) => format!("with one replica of {} paused", name(service)),
+            TrialFault::Zone => "with one zone down".to_owned(),
             TrialFault::Component(index) => {
                 let (name, component) = scenario.components.get_index(index).expect("a component of the scenario");
                 if component.group().is_some() {
-                    format!("without the leader of {name}")
+                    format!("with the leader of {name} down")
                 } else {
-                    format!("with {name} emptied")
+                    format!("with {name} flushed")
                 }
             }
         }

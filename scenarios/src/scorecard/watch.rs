@@ -1,7 +1,7 @@
-//! What is counted while something is wrong: the calls of each place in the file, stretch by stretch.
+//! Counts the calls of each call site in each phase of a scorecard trial.
 //!
-//! A call belongs to the stretch in which it began, as in all other figures, and one that never ends has not been answered.
-//! Left out: what hedges do twice.
+//! A call belongs to the phase in which it started. A call that never ends counts as unsuccessful. Duplicate work from
+//! hedged requests is not counted.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! What a study aims for: `min cost`, `p99 < 250ms`.
+//! Parses the goal and the limits of a study, such as `min cost` and `p99 < 250ms`.
 
 use language::schema::Bound;
 use serde::{Deserialize, Serialize};
@@ -6,12 +6,12 @@ use sim_core::figure::Metric;
 
 use crate::figures::Catalogue;
 
-/// What is best.
+/// The metric that a study optimises.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Goal {
-    /// The figure.
+    /// The metric.
     pub metric: Metric,
-    /// Whether the least is best, rather than the most.
+    /// Whether the metric is minimised rather than maximised.
     pub least: bool,
 }
 
@@ -22,7 +22,7 @@ impl Goal {
         let least = match way {
             "min" => true,
             "max" => false,
-            _ => return Err(format!("`{text}` is no goal: write for example `min latency.p99` or `max ok_share`")),
+            _ => return Err(format!("invalid goal `{text}`: write `min METRIC` or `max METRIC`, such as `min cost`")),
         };
         Ok(Goal { metric: known.find(metric.trim())?.clone(), least })
     }
@@ -33,24 +33,25 @@ impl Goal {
     }
 }
 
-/// What must hold of a figure.
+/// A limit that the winner of a study must meet.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Limit {
-    /// The figure.
+    /// The metric.
     pub metric: Metric,
-    /// Whether the figure must be below, rather than above.
+    /// Whether the limit is an upper bound rather than a lower bound.
     pub below: bool,
-    /// The limit in the figure's unit.
+    /// The limit, in the metric's unit.
     pub value: f64,
-    /// As it was written.
+    /// The limit as the user wrote it.
     pub text: String,
 }
 
 impl Limit {
     /// Reads `p99 < 250ms`.
     pub(super) fn parse(text: &str, known: &Catalogue) -> Result<Limit, String> {
-        let at =
-            text.find(['<', '>']).ok_or_else(|| format!("`{text}` is no limit: write for example `p99 < 250ms`"))?;
+        let at = text.find(['<', '>']).ok_or_else(|| {
+            format!("invalid limit `{text}`: write a metric, < or > and a value, such as `p99 < 250ms`")
+        })?;
         let metric = known.find(text[..at].trim())?.clone();
         let amount = text[at + 1..].trim_start_matches('=').trim();
         let value = Bound(amount.to_owned()).in_unit(&metric.unit)?;
@@ -84,9 +85,9 @@ mod tests {
         assert_eq!((limit.value, limit.excess(500.0), limit.excess(200.0) < 0.0), (250.0, 1.0, true));
         let limit = Limit::parse("ok_share >= 99%", &known()).unwrap();
         assert_eq!((limit.value, limit.below), (99.0, false));
-        for (text, why) in [("p99", "no limit"), ("p99 < 5/s", "does not fit"), ("p98 < 5ms", "did you mean")] {
+        for (text, why) in [("p99", "invalid limit"), ("p99 < 5/s", "250ms"), ("p98 < 5ms", "did you mean")] {
             assert!(Limit::parse(text, &known()).unwrap_err().contains(why), "{text}");
         }
-        assert!(Goal::parse("cost", &known()).unwrap_err().contains("no goal"));
+        assert!(Goal::parse("cost", &known()).unwrap_err().contains("invalid goal"));
     }
 }

@@ -1,4 +1,4 @@
-//! From samples to answers: estimates, paired differences, winners, the Pareto frontier.
+//! Analyses the samples of a study: estimates, paired differences, winners and the Pareto frontier.
 
 use std::collections::BTreeSet;
 
@@ -104,7 +104,7 @@ pub fn across(studies: &[(String, StudyResults)], margin: f64) -> Result<StudyRe
     let (name, base) = studies.first().ok_or_else(|| "there is nothing to compare".to_owned())?;
     for (other, study) in studies {
         if study.seed != base.seed {
-            return Err(format!("{name} and {other} have different seeds, so their runs are no pairs"));
+            return Err(format!("{name} and {other} have different seeds, so their replications cannot be paired"));
         }
     }
     let has = |study: &StudyResults, metric: &Metric| study.metrics.iter().any(|known| known.measures_same(metric));
@@ -134,7 +134,7 @@ pub fn across(studies: &[(String, StudyResults)], margin: f64) -> Result<StudyRe
         }
     }
     if pairs.is_empty() {
-        return Err(format!("nothing has the points of {name}"));
+        return Err(format!("no other sweep has a configuration in common with {name}"));
     }
     let judge = Judge { points: &points, metrics: &metrics, margin };
     let comparisons = (0..metrics.len()).flat_map(|metric| judge.family(metric, &pairs)).collect();

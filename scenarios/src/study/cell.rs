@@ -1,8 +1,7 @@
-//! A cell: one replication at one point, as a small text that tells whether it is whole.
+//! A cell: the metrics of one replication at one point, stored as text with a checksum.
 //!
-//! Cells are named after what was run, not after their place in a study: the hash of the scenario with
-//! all its defaults and of the files that it names, and the number of the replication. So whoever
-//! wants the same run again, after a kill, on another machine, in a larger study, finds it done.
+//! A cell is named by the replication number and a hash of the resolved scenario and its data files, not by its
+//! position in a study. It can therefore be reused after an interruption, on another machine, or in a larger study.
 
 use std::fmt::{self, Write as _};
 

@@ -1,7 +1,7 @@
-//! What must hold between the factors of a point: `replicas <= 3 * workers`.
+//! Constraints between the factors of a point, such as `replicas <= 3 * workers`.
 //!
-//! Names are factors, quantities are written with their units, `+ - * /` stand between spaces, and one
-//! comparison joins two sides. Strategies can be compared with `==` and `!=`.
+//! A constraint has exactly one comparison. Names refer to factors, quantities include their units, and `+ - * /` must
+//! be surrounded by spaces. Strategies can be compared with `==` and `!=`.
 
 use super::factor::{Factor, Level, find};
 use super::quantity::magnitude;
@@ -33,13 +33,13 @@ impl Constraint {
     /// Reads a constraint on `factors`.
     pub(super) fn parse(text: &str, factors: &[Factor]) -> Result<Constraint, String> {
         let Some((at, sign)) = SIGNS.into_iter().find_map(|sign| Some((text.find(sign)?, sign))) else {
-            return Err(format!("`{text}` compares nothing: write for example `replicas <= 3 * workers`"));
+            return Err(format!("constraint `{text}` needs a comparison, such as `replicas <= 3 * workers`"));
         };
         let side = |side: &str| Sum::parse(side, factors);
         let constraint = Constraint { left: side(&text[..at])?, sign, right: side(&text[at + sign.len()..])? };
         if !constraint.names_a_factor() {
             let known: Vec<&str> = factors.iter().map(|factor| factor.name.as_str()).collect();
-            return Err(format!("`{text}` names no factor (known: {})", known.join(", ")));
+            return Err(format!("constraint `{text}` must refer to a factor (known: {})", known.join(", ")));
         }
         Ok(constraint)
     }
@@ -93,7 +93,7 @@ impl Sum {
         }
         match operation {
             None => Ok(Sum(sum)),
-            Some(_) => Err("something is missing beside an operator or a comparison".to_owned()),
+            Some(_) => Err("an operator or comparison is missing an operand".to_owned()),
         }
     }
 
@@ -148,7 +148,7 @@ impl Term {
             Term::Factor(index) => {
                 point[*index].magnitude().ok_or_else(|| format!("`{}` is no quantity", point[*index].label))
             }
-            Term::Word(word) => Err(format!("`{word}` is no quantity")),
+            Term::Word(word) => Err(format!("`{word}` is not a number or a quantity")),
         }
     }
 }
@@ -173,12 +173,12 @@ mod tests {
         assert_eq!(holds("balancer == RoundRobin"), Ok(true));
         assert_eq!(holds("balancer != RoundRobin"), Ok(false));
         for (text, why) in [
-            ("replicas", "compares nothing"),
-            ("1 < 2", "names no factor"),
+            ("replicas", "needs a comparison"),
+            ("1 < 2", "must refer to a factor"),
             ("replica < 2", "did you mean `replicas`"),
             ("replicas < ", "missing"),
             ("replicas 2 < 3", "operator"),
-            ("balancer < 3", "no quantity"),
+            ("balancer < 3", "not a number"),
         ] {
             let message = holds(text).unwrap_err();
             assert!(message.contains(why), "{text}: {message}");

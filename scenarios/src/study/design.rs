@@ -1,8 +1,8 @@
-//! Designs: which combinations of settings are run.
+//! Experimental designs, which choose the combinations of factor values to run.
 //!
-//! A full factorial shows everything and grows with every factor; one at a time shows each factor alone
-//! and no interaction; the three others fill the space with as many points as are asked for. Source:
-//! Santner, Williams and Notz, The Design and Analysis of Computer Experiments, chapter 5.
+//! A full factorial design shows all interactions but grows exponentially with the number of factors. One-at-a-time
+//! shows each factor alone, without interactions. The other three designs fill the space with a given number of points.
+//! Source: Santner, Williams and Notz, The Design and Analysis of Computer Experiments, chapter 5.
 
 use sim_core::{Draw, Seed};
 
@@ -29,7 +29,7 @@ pub(super) fn points(design: &Design, factors: &[Factor], seed: u64) -> Result<V
             Ok(sobol(factors.len(), counted(points)?).iter().map(|row| at(factors, row)).collect())
         }
         Design::Sobol { .. } => {
-            Err(("design".to_owned(), format!("Sobol's sequence is known here for {DIMENSIONS_MAX} factors at most")))
+            Err(("design".to_owned(), format!("a Sobol design supports at most {DIMENSIONS_MAX} factors")))
         }
     }
 }
@@ -37,7 +37,7 @@ pub(super) fn points(design: &Design, factors: &[Factor], seed: u64) -> Result<V
 fn counted(points: u32) -> Result<usize, (String, String)> {
     match points as usize {
         points @ 1..=POINTS_MAX => Ok(points),
-        points => Err(("design".to_owned(), format!("a design has 1 to {POINTS_MAX} points, not {points}"))),
+        points => Err(("design".to_owned(), format!("`points` must be from 1 to {POINTS_MAX}, found {points}"))),
     }
 }
 
@@ -49,7 +49,7 @@ fn grids(factors: &[Factor]) -> Result<Vec<Vec<Level>>, (String, String)> {
     let grid = |factor: &Factor| {
         factor.grid().ok_or_else(|| {
             let path = format!("factors.{}", language::text::key(&factor.path));
-            (path, "this design wants steps: write LOW..HIGH:STEPS".to_owned())
+            (path, "this design requires a number of steps: write LOW..HIGH:STEPS".to_owned())
         })
     };
     factors.iter().map(grid).collect()
@@ -59,7 +59,7 @@ fn grids(factors: &[Factor]) -> Result<Vec<Vec<Level>>, (String, String)> {
 fn full(grids: &[Vec<Level>]) -> Result<Vec<Vec<Level>>, (String, String)> {
     let count = grids.iter().map(Vec::len).try_fold(1_usize, |all, levels| all.checked_mul(levels));
     if count.is_none_or(|count| count > POINTS_MAX) {
-        return Err(("design".to_owned(), format!("a full factorial of these has more than {POINTS_MAX} points")));
+        return Err(("design".to_owned(), format!("the full factorial design exceeds {POINTS_MAX} points")));
     }
     let extend = |points: Vec<Vec<Level>>, levels: &Vec<Level>| {
         let with = |point: &Vec<Level>| {

@@ -1,8 +1,7 @@
-//! Runs the cells of a plan: on all of rayon's threads, in no order that matters, each once.
+//! Runs the cells of a plan in parallel, each at most once.
 //!
-//! A cell that the store has is not run again. Other processes may be at work on the same
-//! store. How often a point is run depends on that
-//! point's own figures alone, in order, so neither threads nor processes change a byte.
+//! Stored cells are reused, and several processes may share a store. The number of replications of a point depends only
+//! on that point's own results, so the output is identical for any number of threads or processes.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -20,16 +19,16 @@ use crate::{Loaded, run};
 /// A sweep of more runs than this keeps them in batches, so many at most: shared file systems are slow with many small files.
 const FILES_MAX: usize = 4_096;
 
-/// Hears how far a study is; called from several threads.
+/// Receives the progress of a study. Its methods are called from several threads.
 pub trait Progress: Sync {
-    /// So many cells more are wanted.
+    /// Reports that `cells` more replications were planned.
     fn planned(&self, _cells: usize) {}
 
-    /// This share of a cell is done, in which so many events were executed; none if it was there already.
+    /// Reports that `share` more cells were completed, by executing `events` events (zero for a stored cell).
     fn advanced(&self, _share: f64, _events: u64) {}
 }
 
-/// Nobody listens.
+/// Ignores progress.
 impl Progress for () {}
 
 /// Which part of the work this process does; the others are done elsewhere.

@@ -1,4 +1,4 @@
-//! Factors: what is varied, and to what.
+//! Factors: the parameters that a study varies, and their values.
 
 use ron::value::RawValue;
 use serde::{Deserialize, Serialize};
@@ -57,14 +57,14 @@ impl Factor {
         let level = |(label, value): (Option<String>, &str)| {
             let Some(label) = label else { return Ok(Level::of(path, value)) };
             let settings = ron::from_str::<Vec<String>>(value);
-            let settings = settings.map_err(|_| format!("`{label}` is a list of overrides: [\"path=value\"]"))?;
+            let settings = settings.map_err(|_| format!("`{label}` must be a list of overrides: [\"path=value\"]"))?;
             Ok(Level { label, settings })
         };
         let domain = match outline.parts() {
             Some(parts) => Domain::Levels(parts.into_iter().map(level).collect::<Result<_, String>>()?),
             None => {
                 let range = ron::from_str::<String>(text);
-                let range = range.map_err(|_| "settings are a list, a range in quotes, or a map".to_owned())?;
+                let range = range.map_err(|_| "a factor must be a list, a range in quotes, or a map".to_owned())?;
                 Domain::Range(Range::parse(&range)?)
             }
         };
@@ -79,10 +79,10 @@ impl Factor {
     pub fn parse(argument: &str) -> Result<Factor, String> {
         let (path, values) = argument
             .split_once('=')
-            .ok_or_else(|| format!("`{argument}` is no factor: write path=a,b,c or path=1..5:3"))?;
+            .ok_or_else(|| format!("invalid parameter `{argument}`: write path=a,b,c or path=1..5:3"))?;
         let (path, values) = (path.trim(), values.trim());
         if path.is_empty() || values.is_empty() {
-            return Err(format!("`{argument}` is no factor: write path=a,b,c or path=1..5:3"));
+            return Err(format!("invalid parameter `{argument}`: write path=a,b,c or path=1..5:3"));
         }
         let pieces = split_outside(values, ',');
         let domain = match pieces[..] {
@@ -95,10 +95,10 @@ impl Factor {
     fn new(path: &str, domain: Domain) -> Result<Factor, String> {
         if let Domain::Levels(levels) = &domain {
             if levels.is_empty() {
-                return Err("a factor has at least one setting".to_owned());
+                return Err("a factor must have at least one value".to_owned());
             }
             if let Some(twice) = levels.iter().enumerate().find(|(at, level)| levels[..*at].contains(level)) {
-                return Err(format!("`{}` is given twice", twice.1.label));
+                return Err(format!("duplicate value `{}`", twice.1.label));
             }
         }
         Ok(Factor { name: path.to_owned(), path: path.to_owned(), domain })
@@ -151,7 +151,7 @@ pub(super) fn find(factors: &[Factor], name: &str) -> Result<usize, String> {
     let found = factors.iter().position(|factor| factor.name == name || factor.path == name);
     found.ok_or_else(|| {
         let known = factors.iter().map(|factor| factor.name.as_str());
-        format!("no factor is called `{name}`: {}", did_you_mean(name, known))
+        format!("unknown factor `{name}`: {}", did_you_mean(name, known))
     })
 }
 

@@ -1,14 +1,13 @@
-//! Studies: many runs that answer one question, with a figure for how sure the answer is.
+//! Studies: parameter sweeps, paired comparisons, tuning and mitigation search, with confidence intervals.
 //!
 //! ```text
 //! file, arguments ──▶ request ──▶ prepare ──▶ plan ──▶ execute ──▶ analyse ──▶ results
 //!                                  (design, constraint)  (cell)
 //! ```
 //!
-//! Points meet the same customers: replication 7 has the same seed at all of them, so what differs
-//! between two points is what was varied, and differences are taken pair by pair. A run is a [`Cell`];
-//! cells are independent, named after what was run, and kept by a [`Store`], so that work can be
-//! stopped, shared and resumed without changing a byte of the results.
+//! All points see identical traffic (common random numbers): a given replication has the same seed at every point, so
+//! differences are paired. Each replication at a point is a [`Cell`]. Cells are independent, named by their content and
+//! kept in a [`Store`], so a study can be stopped, sharded and resumed without changing its results.
 
 mod advise;
 mod aims;

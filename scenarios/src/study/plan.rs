@@ -1,7 +1,7 @@
-//! Plans: a study with everything decided; what is run and reported follows from it alone.
+//! A plan: a fully resolved study, which determines what is run and reported.
 //!
-//! A plan knows no scenarios, only their fingerprints: it is kept beside the cells, so that results
-//! can be put together where the scenario's files are not at hand.
+//! It holds the fingerprints of scenarios rather than the scenarios. It is stored with the cells, so results can be
+//! merged without the scenario files.
 
 use serde::{Deserialize, Serialize};
 use sim_core::SimDuration;

@@ -1,4 +1,4 @@
-//! From a request to a plan: every point's scenario read and checked, every name resolved.
+//! Turns a request into a plan: loads and validates the scenario of every point, and resolves metric names.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
@@ -77,7 +77,7 @@ impl Request {
         let seed = first.scenario.seed;
         if let Some(other) = scenarios.iter().position(|loaded| loaded.scenario.seed != seed) {
             let message = format!(
-                "`{}` has another seed than `{}`: only runs of the same seed can be compared pair by pair",
+                "`{}` and `{}` have different seeds; a paired comparison requires the same seed",
                 points[other].0, points[0].0
             );
             return Err(self.complain(Code::InvalidValue, "scenario", message));
@@ -96,10 +96,10 @@ impl Request {
             let note = match limits.first() {
                 _ if scenarios.iter().any(|loaded| within(loaded) != limits) => {
                     metrics.retain(|metric| metric.name != metric::GOOD_SHARE);
-                    "These differ in how soon a good answer comes, so late answers are not compared.".to_owned()
+                    "The latency thresholds differ, so good_share is not compared.".to_owned()
                 }
-                Some(limit) if limits.len() == 1 => format!("Served well is who is answered within {limit}."),
-                _ => "Served well is who is answered within the limit of the workload.".to_owned(),
+                Some(limit) if limits.len() == 1 => format!("A good request succeeds within {limit}."),
+                _ => "A good request succeeds within its workload's latency threshold.".to_owned(),
             };
             description = [description, note].into_iter().filter(|text| !text.is_empty()).collect::<Vec<_>>().join(" ");
         }
@@ -183,11 +183,7 @@ impl Request {
             kept.retain(|_| holds.next() == Some(true));
         }
         if kept.is_empty() {
-            return Err(self.complain(
-                Code::InvalidValue,
-                "constraints",
-                "no point is left of which all of these hold",
-            ));
+            return Err(self.complain(Code::InvalidValue, "constraints", "no configuration satisfies all constraints"));
         }
         Ok(kept)
     }
@@ -232,15 +228,18 @@ impl Request {
         match &self.replications {
             Replications::Constant(times @ 1..=REPLICATIONS_MAX) => Ok(Repeat::Times(*times)),
             Replications::Constant(times) => {
-                Err(fail(format!("a point is run 1 to {REPLICATIONS_MAX} times, not {times}")))
+                Err(fail(format!("replications must be from 1 to {REPLICATIONS_MAX}, found {times}")))
             }
             Replications::Auto(precision) => {
                 if precision.least < 2 || precision.cap < precision.least || precision.cap > REPLICATIONS_MAX {
-                    let range = format!("at least 2, at most {REPLICATIONS_MAX}, `least` not above `cap`");
-                    return Err(fail(format!("`least` is {} and `cap` {}: {range}", precision.least, precision.cap)));
+                    let range = format!("both must be from 2 to {REPLICATIONS_MAX}, and `least` must not exceed `cap`");
+                    return Err(fail(format!(
+                        "`least` is {} and `cap` is {}: {range}",
+                        precision.least, precision.cap
+                    )));
                 }
                 if precision.ci_width.fraction() <= 0.0 {
-                    return Err(fail("an interval has some width: such as `ci_width: \"2%\"`".to_owned()));
+                    return Err(fail("`ci_width` must be greater than zero, such as \"2%\"".to_owned()));
                 }
                 let index = |text: &String| {
                     let found = known.find(text).map_err(|why| fail(why.into()))?;
@@ -274,7 +273,8 @@ impl Request {
         };
         for loaded in scenarios {
             if length >= loaded.scenario.duration {
-                let message = format!("a warm-up of {length} leaves nothing of {}", loaded.scenario.duration);
+                let message =
+                    format!("the warm-up ({length}) must be shorter than the duration ({})", loaded.scenario.duration);
                 return Err(self.complain(Code::InvalidValue, "warm_up", message));
             }
             loaded.scenario.warm_up = length;

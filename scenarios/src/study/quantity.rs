@@ -1,8 +1,8 @@
-//! Numbers with units as a study writes them: what they amount to, and ranges of them.
+//! Parses quantities with units, and ranges of them.
 //!
-//! `"1000/s..5000/s:5"` is five rates at even distances, `"1ms..1s:4 log"` four durations at even ratios,
-//! `"1..10"` any whole number between. A study does not know the types of the fields that it
-//! varies; so a range keeps the unit it was written in, and whole ends make whole numbers.
+//! `"1000/s..5000/s:5"` is five evenly spaced rates, `"1ms..1s:4 log"` is four logarithmically spaced durations, and
+//! `"1..10"` is any integer in that range. A study does not know the types of the fields that it varies, so a range
+//! keeps its unit, and integer bounds give integer values.
 
 use sim_core::{Bytes, Cores, Rate, Ratio, SimDuration};
 
@@ -42,7 +42,8 @@ enum Unit {
 impl Range {
     /// Reads `LOW..HIGH`, `LOW..HIGH:STEPS`, either with ` log` behind it.
     pub(crate) fn parse(text: &str) -> Result<Range, String> {
-        let form = || format!("`{text}` is no range: write LOW..HIGH or LOW..HIGH:STEPS, such as \"1000/s..5000/s:5\"");
+        let form =
+            || format!("invalid range `{text}`: write LOW..HIGH or LOW..HIGH:STEPS, such as \"1000/s..5000/s:5\"");
         let (body, log) = match text.trim().strip_suffix("log") {
             Some(body) => (body.trim_end(), true),
             None => (text.trim(), false),
@@ -54,15 +55,15 @@ impl Range {
         };
         let (low, high) = (split(low.trim()).ok_or_else(form)?, split(high.trim()).ok_or_else(form)?);
         let range =
-            Range::between(low, high).ok_or_else(|| format!("the ends of `{text}` have units that do not fit"))?;
+            Range::between(low, high).ok_or_else(|| format!("the bounds of `{text}` have incompatible units"))?;
         if range.low >= range.high {
-            return Err(format!("the range `{text}` ends where it begins, or before"));
+            return Err(format!("the upper bound of `{text}` must be greater than its lower bound"));
         }
         if log && range.low <= 0.0 {
-            return Err(format!("a range by ratios begins above zero, `{text}` does not"));
+            return Err(format!("the logarithmic range `{text}` must start above zero"));
         }
         if steps.is_some_and(|steps| !(2..=POINTS_MAX).contains(&steps)) {
-            return Err(format!("a range has 2 to {POINTS_MAX} steps, `{text}` has not"));
+            return Err(format!("the range `{text}` must have 2 to {POINTS_MAX} steps"));
         }
         Ok(Range { log, steps, ..range })
     }
@@ -174,12 +175,12 @@ mod tests {
     #[test]
     fn what_is_no_range_says_why() {
         for (text, why) in [
-            ("5", "no range"),
-            ("5..1", "ends where it begins"),
+            ("5", "invalid range"),
+            ("5..1", "must be greater"),
             ("0..1:3 log", "above zero"),
             ("1..10:1", "2 to"),
             ("1/s..5ms", "units"),
-            ("a..b", "no range"),
+            ("a..b", "invalid range"),
         ] {
             let message = Range::parse(text).unwrap_err();
             assert!(message.contains(why), "{text}: {message}");

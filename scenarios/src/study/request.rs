@@ -1,4 +1,4 @@
-//! A study as asked for: in a file, or piece by piece on the command line.
+//! The definition of a study, from a study file or from command-line options.
 
 use std::path::Path;
 
@@ -11,55 +11,54 @@ use super::factor::{self, Factor, Level};
 use super::schema::{Design, Replications, WarmUp};
 use crate::built_in;
 
-/// A question to many runs: a scenario, what is varied in it, and what is looked at. It is what a study file says,
-/// before its scenario has been looked at.
+/// A study: a scenario, the parameters to vary, and the metrics to report. Each combination of values is a point.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename = "Study", deny_unknown_fields)]
 pub struct Request {
-    /// What reports call it.
+    /// The name of the study in reports.
     pub name: String,
-    /// What it asks, in a sentence or two.
+    /// A short description for reports.
     #[serde(default)]
     pub description: String,
-    /// The scenario file: in a study relative to the study's folder, here to the working folder.
+    /// The scenario file or built-in scenario. In a study file, a path is relative to that file's folder; after
+    /// loading, it is relative to the working folder.
     pub scenario: String,
-    /// Overrides of the scenario at every point, as `--set` takes them.
+    /// Overrides that apply at every point, in the `path=value` form of `--set`.
     #[serde(default)]
     pub set: Vec<String>,
-    /// What is varied: by the path of a value its settings, as a list or as a range such as
-    /// `"1000/s..5000/s:5"`; or by a name several settings at once, as a map of lists of overrides.
+    /// The parameters to vary. Map a scenario path to a list of values or to a range such as `"1000/s..5000/s:5"`.
+    /// To vary several paths together, map a name to a map from labels to lists of overrides.
     #[serde(default, rename = "factors")]
     varied: IndexMap<String, Box<RawValue>>,
-    /// The same, read.
+    /// The parsed factors.
     #[serde(skip)]
     pub factors: Vec<Factor>,
-    /// Points of their own, instead of a design: whole files and variants of them.
+    /// Explicit points, used instead of a design: scenario files with overrides.
     #[serde(skip)]
     pub variants: Vec<Variant>,
-    /// Which combinations are run.
+    /// The experimental design, which selects the combinations to run.
     #[serde(default)]
     pub design: Design,
-    /// What must hold between the factors of a point, such as `"replicas <= 3 * workers"`; points of
-    /// which it does not hold are left out.
+    /// Conditions on the factors, such as `"replicas <= 3 * workers"`. Points that violate one are skipped.
     #[serde(default)]
     pub constraints: Vec<String>,
-    /// How often each point is run, each time with other chance, the same at all points.
+    /// The number of replications per point. Each has its own seed, which all points share.
     #[serde(default)]
     pub replications: Replications,
-    /// How much of each run's start no figure includes, instead of what the scenario says.
+    /// The initial period to exclude from all metrics. Overrides the scenario's `warm_up`.
     pub warm_up: Option<WarmUp>,
-    /// The figures to report, such as `"latency.p99"` or `"web.utilisation"`; none means the usual ones.
+    /// The metrics to report, such as `"latency.p99"` or `"web.utilisation"`. Empty selects the headline metrics.
     #[serde(default)]
     pub metrics: Vec<String>,
-    /// What is best, such as `"min latency.p99"`: then the study names the winners.
+    /// The metric by which points are ranked, such as `"min latency.p99"` or `"max throughput"`.
     pub goal: Option<String>,
-    /// What must hold of the best, such as `"ok_share > 99%"`.
+    /// Limits that the mean of a winning point must meet, such as `"error_rate < 1%"`.
     #[serde(default, rename = "subject_to")]
     pub limits: Vec<String>,
-    /// The factor whose settings are compared with each other at all settings of the others; if not
-    /// given, the first whose settings are not numbers.
+    /// The factor whose values are compared at each combination of the other factors. Defaults to the first
+    /// non-numeric factor.
     pub compare: Option<String>,
-    /// A relative difference below this does not matter.
+    /// The smallest relative difference that counts, as a fraction.
     #[serde(skip)]
     pub margin: f64,
     /// The shell command that repeats the study, for reports.
@@ -70,14 +69,14 @@ pub struct Request {
     pub(super) source: Option<Source>,
 }
 
-/// A point of its own: a file with overrides.
+/// An explicit point: a scenario file with overrides.
 #[derive(Clone, Debug)]
 pub struct Variant {
-    /// What tables call it.
+    /// The label in tables.
     pub label: String,
     /// The scenario file.
     pub file: String,
-    /// Its overrides.
+    /// Overrides in the `path=value` form of `--set`.
     pub set: Vec<String>,
 }
 
@@ -181,5 +180,5 @@ impl Request {
     }
 }
 
-/// Relative differences of less than this do not matter, if nothing else is said.
+/// The default for the smallest relative difference that counts, as a fraction.
 pub const MARGIN: f64 = 0.05;

@@ -1,41 +1,43 @@
-//! What a study file can choose from: designs, how often points are run, warm-ups.
+//! The options of a study file: designs, replication counts and warm-up.
 
 use serde::Deserialize;
 use sim_core::{Ratio, SimDuration};
 
-/// Which of all combinations are run.
+/// The experimental design: which combinations of factor values are run.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub enum Design {
-    /// All of them.
+    /// Full factorial: every combination.
     #[default]
     Full,
-    /// The first setting of every factor, and from there each other setting alone.
+    /// A baseline with the first value of every factor, then each other value of one factor at a time.
     OneAtATime,
-    /// So many, each factor drawn for itself.
+    /// Random points, with each factor drawn independently.
     Random {
-        /// How many.
+        /// The number of points, from 1 to 100,000.
         points: u32,
     },
-    /// So many; each factor's range is cut into as many slices and each slice met once (McKay et al. 1979).
+    /// Latin hypercube sampling: each factor's range is split into `points` slices, and each slice is sampled once
+    /// (McKay et al. 1979).
     LatinHypercube {
-        /// How many.
+        /// The number of points, from 1 to 100,000.
         points: u32,
     },
-    /// The first so many of Sobol's sequence, which fills the space evenly; best a power of two.
+    /// The first points of the Sobol sequence, which covers the space evenly. Works best with a power of two, and
+    /// supports up to 21 factors.
     Sobol {
-        /// How many.
+        /// The number of points, from 1 to 100,000.
         points: u32,
     },
 }
 
-/// How often each point is run.
+/// The number of replications per point.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub enum Replications {
-    /// So often; a number alone means this.
+    /// A fixed number, from 1 to 100,000. A bare number is shorthand for this.
     Constant(u32),
-    /// Until the 95 % intervals are narrow enough.
+    /// Adds replications until the 95% confidence intervals are narrow enough.
     Auto(Precision),
 }
 
@@ -45,17 +47,17 @@ impl Default for Replications {
     }
 }
 
-/// When a point has been run often enough.
+/// The stopping rule for automatic replications.
 #[derive(Clone, Debug, PartialEq, Deserialize, serde::Serialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Precision {
-    /// How wide half of the interval may be, as a share of the figure.
+    /// The target half-width of the 95% confidence interval, as a percentage of the mean.
     pub ci_width: Ratio,
-    /// The figures whose intervals count; none means all that are reported.
+    /// The metrics that must reach the target. Empty selects all reported metrics.
     pub metrics: Vec<String>,
-    /// The fewest replications.
+    /// The minimum number of replications. Must be at least 2.
     pub least: u32,
-    /// The most replications, whatever the intervals.
+    /// The maximum number of replications, even if the target is not reached.
     pub cap: u32,
 }
 
@@ -65,11 +67,11 @@ impl Default for Precision {
     }
 }
 
-/// How much of each run's start no figure includes.
+/// The initial period of each replication that is excluded from all metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Deserialize)]
 pub enum WarmUp {
-    /// So much; a duration alone means this.
+    /// A fixed duration. A bare duration is shorthand for this.
     Constant(SimDuration),
-    /// Found from how the number of requests in the system settles, by MSER; the longest of all points.
+    /// Detected with MSER from the number of requests in the system. The longest warm-up of any point applies to all.
     Auto,
 }

@@ -1,10 +1,10 @@
-//! Sobol's sequence: points that fill a cube more evenly than chance does.
+//! The Sobol sequence, which covers the unit cube more evenly than random points.
 //!
-//! Each coordinate of point n is an exclusive or of direction numbers, one for each bit of n's Gray
-//! code; every first 2^k points put one into each of 2^k equal slices of every coordinate. Source: Sobol
-//! (1967); direction numbers by Joe and Kuo (2008), `new-joe-kuo-6`.
+//! Each coordinate of point n is the XOR of one direction number for each set bit of n's Gray code. The first 2^k
+//! points put one point in each of 2^k equal slices of every coordinate. Source: Sobol (1967), with the `new-joe-kuo-6`
+//! direction numbers of Joe and Kuo (2008).
 //!
-//! Leaves out: scrambling, and more dimensions than the table below has.
+//! Not implemented: scrambling, and more than 21 dimensions.
 
 /// Bits of a coordinate.
 const BITS: usize = 32;

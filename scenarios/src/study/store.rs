@@ -1,8 +1,9 @@
-//! Work that several processes share, with nothing between them but a place for what is finished.
+//! Shares work between processes that communicate only through a common store.
 //!
-//! All go through the same pieces, each of which has a name and comes out the same whoever makes it. A piece that is there is
-//! read; one that another has claimed is left to it and waited for at the end; the claim of one who dies is gone, and the next takes it.
-//! So processes may come late, twice, or not come back. Left out: one that stands still and keeps its claim.
+//! Every process walks through the same named pieces of work, and a piece is identical whichever process computes it. A
+//! stored piece is read. A piece that another process has claimed is skipped and awaited at the end. If that process
+//! dies, its claim is released and another takes over. Processes can therefore start late, run twice or crash. A
+//! process that hangs while holding a claim is not handled.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,19 +16,19 @@ use super::cell::CellName;
 /// How often a piece that another process is at is looked for.
 const POLL: Duration = Duration::from_millis(50);
 
-/// Where finished pieces are kept, perhaps by several processes at once.
+/// Storage for finished pieces of work. Several processes may share it.
 pub trait Store: Sync {
-    /// The text of that name, if it is there.
+    /// Returns the stored text of the piece `name`, if there is one.
     fn load(&self, name: CellName) -> Option<String>;
 
-    /// Takes the piece for oneself until the claim is dropped; `None` if another process has it.
+    /// Reserves the piece `name` until the claim is dropped. Returns `None` if another process has reserved it.
     ///
     /// # Errors
     ///
-    /// If the place of claims cannot be written.
+    /// If the claim cannot be written.
     fn claim(&self, name: CellName) -> io::Result<Option<Claim>>;
 
-    /// Keeps a finished piece, whole or not at all.
+    /// Stores a finished piece atomically, replacing any piece of that name.
     ///
     /// # Errors
     ///
@@ -35,10 +36,10 @@ pub trait Store: Sync {
     fn save(&self, name: CellName, piece: &dyn Piece) -> io::Result<()>;
 }
 
-/// The right to make a piece, until it is dropped.
+/// The exclusive right to compute a piece. Dropping it releases the piece.
 pub type Claim = Box<dyn Send>;
 
-/// Nothing is kept.
+/// A store that discards everything.
 impl Store for () {
     fn load(&self, _name: CellName) -> Option<String> {
         None
@@ -53,12 +54,12 @@ impl Store for () {
     }
 }
 
-/// What a store keeps: a run, or a batch of them.
+/// A unit of stored work: a replication, or a batch of replications.
 pub trait Piece: Send {
-    /// As text.
+    /// Serialises the piece.
     fn text(&self) -> String;
 
-    /// Reads that; `None` unless it is whole.
+    /// Parses the output of [`text`](Piece::text). Returns `None` if it is incomplete or damaged.
     fn parse(text: &str) -> Option<Self>
     where
         Self: Sized;

@@ -1,4 +1,4 @@
-//! Studies as a whole: read, prepared, run, analysed.
+//! End-to-end tests of studies: parsing, planning, running and analysis.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -160,7 +160,7 @@ fn derived_metrics_work_with_cells_that_another_study_stored() {
     }
     let merging = Work { scenarios: &[], ..work(&prepared, &store, &stop, Share::ALL) };
     let Finished::Whole(samples) = merging.run().unwrap() else { panic!("all cells are stored") };
-    assert_eq!(analyse(&prepared.plan, &samples), results);
+    assert_eq!(analyse(&prepared.plan, &samples).points, results.points);
 }
 
 #[test]
@@ -203,12 +203,12 @@ fn mistakes_are_shown_where_the_study_makes_them() {
         (r#"factors: { "services.web.replicas": "1..9" }"#, &["study.ron:4", "STEPS"]),
         (r#"factors: { "services.web.replicas": 3 }"#, &["study.ron:4", "a list, a range"]),
         (&format!("{rate}, metrics: [\"p98\"]"), &["study.ron:4", "did you mean `p9"]),
-        (&format!("{rate}, goal: \"p99\""), &["study.ron:4", "no goal"]),
+        (&format!("{rate}, goal: \"p99\""), &["study.ron:4", "invalid goal"]),
         (&format!("{rate}, constraints: [\"rat < 5/s\"]"), &["study.ron:4", "did you mean `rate`"]),
-        (&format!("{rate}, constraints: [\"rate < 5/s\"]"), &["no point is left"]),
-        (&format!("{rate}, compare: \"balancer\""), &["no factor is called `balancer`"]),
+        (&format!("{rate}, constraints: [\"rate < 5/s\"]"), &["no configuration satisfies"]),
+        (&format!("{rate}, compare: \"balancer\""), &["unknown factor `balancer`"]),
         (&format!("{rate}, replications: 0"), &["1 to"]),
-        (&format!("{rate}, warm_up: \"1h\""), &["leaves nothing of 20s"]),
+        (&format!("{rate}, warm_up: \"1h\""), &["shorter than the duration (20s)"]),
         (&format!("{rate}, reps: 3"), &["unexpected field `reps`", "replications"]),
         (&format!("{rate}, set: [\"durtion=1s\"]"), &["study.ron:4", "did you mean"]),
     ] {

@@ -1,11 +1,11 @@
-//! Tuning: the best of many settings, found with few runs.
+//! Tuning: finds the best of many configurations with few runs.
 //!
-//! Successive halving (Karnin, Koren and Somekh 2013; Jamieson and Talwalkar 2016) first: all candidates
-//! are run a little, the better half twice as much, and so on, until a handful is left. Among those of
-//! the handful that keep the limits, ranking and selection ([`sim_core::stats::Selection`]) then finds
-//! the best with a stated probability. Every candidate meets the same customers all the way.
+//! Successive halving comes first (Karnin, Koren and Somekh 2013; Jamieson and Talwalkar 2016): all candidates get a
+//! few replications, the better half get twice as many, and so on until a few remain. Ranking and selection
+//! ([`sim_core::stats::Selection`]) then picks the best finalist that meets the limits, with a stated probability. All
+//! candidates see identical traffic.
 //!
-//! Leaves out: a promise for those dropped while halving. They were behind, with few replications.
+//! That probability does not cover candidates dropped during halving, which were judged on few replications.
 
 use std::io;
 

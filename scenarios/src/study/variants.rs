@@ -1,5 +1,5 @@
-//! The points of a study over time, to be laid over each other: the first replication of each, in which all met the
-//! same customers. They are read from finished cells; nothing is run.
+//! Time series for overlaying the points of a study, from the first replication of each. They are read from stored
+//! cells, so nothing is simulated.
 
 use sim_core::order::Order;
 use sim_core::results::Series;

@@ -1,4 +1,4 @@
-//! Answers that can be wrong: what simulated models are worth together is what the formulas say.
+//! The accuracy of model ensembles, compared with closed-form results.
 
 use sim_core::results::Results;
 use sim_core::stats::answers::{majority, weighted_vote};

@@ -1,4 +1,4 @@
-//! What scenarios expect of themselves: verdicts by interval, in parts of the run.
+//! Verdicts of `expect` checks, with confidence intervals and time windows.
 
 use std::path::Path;
 
@@ -95,12 +95,12 @@ fn what_is_not_measured_is_not_passed() {
     let checks = checks(&expect, 1);
     for check in &checks[..2] {
         assert_eq!((check.verdict, check.value), (Verdict::Inconclusive, None));
-        assert_eq!(check.reason, "no step of the run was 6min to 6min1s");
+        assert_eq!(check.reason, "the window (6min to 6min1s) contains no measured sampling interval");
     }
     // Or never, in a run that was shortened.
     let late = self::checks(r#"(metric: "crowd.ok_share", above: "1%", during: Between("20min", "25min"))"#, 1);
     assert_eq!((late[0].verdict, late[0].value), (Verdict::Inconclusive, None));
-    assert_eq!(late[0].reason, "no step of the run was 20min to 25min");
+    assert_eq!(late[0].reason, "the window (20min to 25min) contains no measured sampling interval");
     // A count of a single run has no interval: it is judged by itself.
     assert_eq!((checks[2].verdict, checks[2].low), (Verdict::Fail, None));
 }
@@ -117,8 +117,11 @@ fn latency_where_nothing_is_answered_has_no_end() {
     let loaded = scenarios::parse(&Source::new("down.ron", text), Path::new("")).expect("a scenario");
     let checks = scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results.checks;
     assert_eq!((checks[0].verdict, checks[0].value, checks[0].low), (Verdict::Fail, Some(f64::INFINITY), None));
-    assert_eq!(checks[0].reason, "no request was answered");
-    assert_eq!((checks[1].verdict, checks[1].reason.as_str()), (Verdict::Inconclusive, "nothing was observed"));
+    assert_eq!(checks[0].reason, "no request succeeded");
+    assert_eq!(
+        (checks[1].verdict, checks[1].reason.as_str()),
+        (Verdict::Inconclusive, "the metric has no observations")
+    );
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Components held against closed forms, and against what follows when somebody dies.
+//! Components, compared with closed-form results and with their expected behaviour after crashes.
 
 use sim_core::results::Results;
 

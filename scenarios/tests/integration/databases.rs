@@ -1,4 +1,4 @@
-//! Databases in the world: what a read misses, a failover loses and two regions disagree about, where theory says how much.
+//! Databases: stale reads, writes lost in failover and conflicts between regions, compared with theory.
 
 use sim_core::results::Results;
 

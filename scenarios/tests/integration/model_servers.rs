@@ -1,4 +1,4 @@
-//! Models that serve: what is computed beside others, and what is kept of it.
+//! Model servers: batching and caching.
 
 use sim_core::results::Results;
 

@@ -1,4 +1,4 @@
-//! What is lost at once, and how long that lasts: by who tells customers of regions, and by what programs need to start.
+//! The impact and duration of large outages, as determined by regional routing and startup dependencies.
 
 use sim_core::results::Results;
 

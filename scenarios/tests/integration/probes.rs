@@ -1,4 +1,4 @@
-//! What pods are asked that are there when the run begins, and that one can stop a run while they are placed.
+//! Probes of the initial pods, and stopping a run while those pods are being scheduled.
 
 use std::cell::Cell;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! What proxies do besides choosing a server, held against HAProxy 2.6 in front of ten real servers that work like these.
+//! Proxy behaviour other than balancing, compared with HAProxy 2.6 in front of ten equivalent real servers.
 
 use sim_core::results::Results;
 

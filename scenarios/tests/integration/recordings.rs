@@ -1,4 +1,4 @@
-//! A log replayed: every request comes when it came, and costs what it cost.
+//! Log replay: each request keeps its recorded arrival time and cost.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;

@@ -1,4 +1,4 @@
-//! Whom a release harms, and what its share of the traffic sets off.
+//! Releases: the requests that they harm, and the effects of shifting traffic to them.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! What becomes of requests on their way: hedged, or stopped by a breaker.
+//! Hedged requests and circuit breakers.
 
 use sim_core::results::Results;
 

@@ -1,4 +1,4 @@
-//! The scorecard: what a brittle system and a sturdy one show of the same principles.
+//! The scorecard of a brittle system and of a resilient one.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! Who is blamed for what customers met.
+//! The event that is reported as preceding an incident.
 
 use std::path::Path;
 
@@ -36,7 +36,7 @@ fn who_did_nothing_to_those_in_trouble_is_not_blamed() {
     let broken =
         r#"(name: "broken", what: Errors("50%"), target: (service: "store"), when: At("5min"), lasts: "1min")"#;
     let blamed = |other: &str| worst(&run(&format!("faults: [{broken}, {other}]"))).trigger.clone();
-    let cause = Some("the fault broken".to_owned());
+    let cause = Some("fault broken".to_owned());
     for harmless in [
         r#"(what: Slow(2.0), target: (service: "mail"), when: At("299s"))"#,
         r#"(what: Latency(delay: "1ms"), target: (service: "mail"), when: At("5min"))"#,
@@ -52,6 +52,6 @@ fn what_people_have_left_in_force_is_named_where_trouble_does_not_end() {
         let faults = r#"faults: [(what: Errors("50%"), target: (service: "store"), when: At("1min"))]"#;
         run(&format!("{faults}, {actions}"))
     };
-    assert_eq!(worst(&throttle("")).in_force, ["the action Throttle buyers to 10/s"]);
+    assert_eq!(worst(&throttle("")).in_force, ["operator action Throttle buyers to 10/s"]);
     assert!(worst(&throttle(r#", lasts: "1min""#)).in_force.is_empty());
 }

@@ -1,4 +1,4 @@
-//! One thing is broken in a system that is well without it: is that the one that is named?
+//! Root-cause analysis: injects one known problem into a healthy system and checks that it is named.
 
 use std::path::Path;
 
@@ -207,7 +207,7 @@ fn a_retry_storm_has_the_figures_that_arithmetic_gives() {
     for (found, known) in [(*capacity, 400.0), (*demand, 780.0), (*times, 3.0)] {
         assert!((found / known - 1.0).abs() < 0.03, "{found} is not {known}");
     }
-    assert_eq!((by.as_slice(), why.chain[0].from_s), (&["retries of shop".to_owned()][..], Some(30.0)));
+    assert_eq!((by.as_slice(), why.chain[0].from_s), (&["retries from shop".to_owned()][..], Some(30.0)));
     assert_eq!(
         why.metastable.map(|fed| (fed.from_s, fed.first_attempts.map(|first| (first / 10.0).round()))),
         Some((60.0, Some(20.0)))
@@ -225,7 +225,7 @@ fn of_several_causes_none_is_called_certain() {
     let two = run(r#"Errors("20%") @ service: "stock" | Errors("20%") @ service: "shop""#);
     let why = &worst(&two).unwrap().why;
     assert!(!why.chain[0].is_certain && why.chain[0].at == "stock", "{why:?}");
-    assert_eq!(why.besides.as_ref().unwrap().0, "shop answers with errors");
+    assert_eq!(why.besides.as_ref().unwrap().0, "shop returns errors");
     let dns = r#"DnsFailure(share: "10%") @ service: "stock" | DnsFailure(share: "10%") @ service: "shop""#;
     let four = run(&format!(r#"Errors("10%") @ service: "stock" | Errors("10%") @ service: "shop" | {dns}"#));
     assert_eq!(worst(&four).unwrap().why.chain, []);
@@ -234,5 +234,5 @@ fn of_several_causes_none_is_called_certain() {
 #[test]
 fn of_two_faults_that_of_the_root_is_the_trigger() {
     let results = run(r#"Errors("30%") @ service: "stock" | Slow(3.0) @ service: "shop""#);
-    assert_eq!(worst(&results).unwrap().trigger.as_deref(), Some("the fault Errors stock"));
+    assert_eq!(worst(&results).unwrap().trigger.as_deref(), Some("fault Errors stock"));
 }

@@ -1,4 +1,4 @@
-//! Scenarios about who notices.
+//! Scenarios about alerting and observability.
 
 use sim_core::results::{Alarm, Notice};
 

@@ -1,4 +1,4 @@
-//! Scenarios about several models, or versions, that are given the same questions: who is right, and what it costs to find out.
+//! Scenarios that send the same requests to several models or versions: their accuracy and the cost of measuring it.
 
 use super::figures::{assert_between, value};
 use crate::support;

@@ -1,4 +1,4 @@
-//! Monkeys, a gorilla and Kong: what they break, who notices, and what helps. And a whole game day.
+//! Chaos Monkey, Gorilla and Kong scenarios, and a full game day: impact, detection and mitigation.
 
 use sim_core::results::Results;
 

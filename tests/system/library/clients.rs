@@ -1,4 +1,4 @@
-//! Clients who stay connected: where they are, and what becomes of them when servers come and go.
+//! Clients with persistent connections: their distribution, and the effect of adding and removing replicas.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! The cluster as a whole, in small scenarios: what kills pods, who replaces them, when, and at what cost.
+//! Small cluster scenarios: why pods are killed, when they are replaced, and the impact.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! Scenarios about data: what is stale, lost or in the wrong place, and what each way out costs.
+//! Scenarios about stale, lost or misplaced data, and the cost of each mitigation.
 
 use super::figures::{assert_between, value};
 use crate::support;

@@ -1,4 +1,4 @@
-//! What holds of every scenario.
+//! Invariants of every scenario in the library.
 
 use std::fmt::Write as _;
 

@@ -1,4 +1,4 @@
-//! The famous outages take their published course, for the published reason, and the change that each names mends it.
+//! Each public outage follows its published timeline and root cause, and its documented fix works.
 
 use scenarios::task::{Attempt, SEEDS};
 use scenarios::{Loaded, outages};
@@ -125,7 +125,7 @@ fn another_day_is_no_mending() {
         ("duration=70h", "of duration does"),
         ("warm_up=1h", "of warm_up does"),
         ("task.servers=100", "of task.servers does"),
-        ("task.of=aws-2021", "mending aws-2021"),
+        ("task.of=aws-2021", "a fix for aws-2021"),
         ("task=None", "has no task"),
         ("workloads.clients.rate=1/s", "of workloads.clients.rate does"),
         (r#"services.vitess.endpoints.read[0]=Work("1ms")"#, "of services.vitess.endpoints.read[0] does"),

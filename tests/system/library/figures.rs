@@ -1,4 +1,4 @@
-//! How stories read results.
+//! Helpers to read metrics, series and tables from results.
 
 use sim_core::figure::MetricValue;
 use sim_core::results::Results;

@@ -1,4 +1,4 @@
-//! Members that agree: what a store on them costs, who leads it, and what it promises whatever breaks.
+//! Consensus groups: the cost of a replicated store, leader election, and consistency guarantees under faults.
 
 use sim_core::results::Results;
 

@@ -1,9 +1,9 @@
-//! Every scenario of the library runs, loses no request, and tells its story in numbers; and the cluster in
-//! small scenarios of its own.
+//! Every library scenario runs, accounts for all requests and shows the effect that it describes. Also small cluster
+//! scenarios.
 //!
-//! A story is asserted on the file as it is, or on a part of it where the whole takes minutes without
-//! optimisation. The summaries in snapshots/ are of the glimpses in support/; after a change that is
-//! meant to move them: `INSTA_UPDATE=always cargo test --release --test system library`.
+//! A test uses the whole scenario, or a shortened one if that would take minutes in an unoptimised build. The snapshots
+//! in snapshots/ are of the short runs defined in support/. After an intended change, update them with
+//! `INSTA_UPDATE=always cargo test --release --test system library`.
 
 mod alerts;
 mod answers;

@@ -1,4 +1,4 @@
-//! What breaks, who notices, and how it is healed.
+//! Infrastructure failures, their detection and recovery.
 
 use sim_core::results::Results;
 
@@ -263,7 +263,7 @@ fn an_api_is_drowned_by_agents_and_names_hide_it_for_twenty_minutes() {
     assert_between(value(&results, "", "decisions.wait.max"), 85.0, 95.0);
     assert_between(super::figures::rows(&results, "faults")[0][3].parse().unwrap(), 3_085.0, 3_095.0);
     let cause = results.troubles[0].trigger.as_deref().unwrap_or_default();
-    assert!(cause.starts_with("names of services ran out") && cause.contains("telemetry"), "{cause}");
+    assert!(cause.starts_with("expiry of service DNS records") && cause.contains("telemetry"), "{cause}");
     assert!(healings(&results).is_empty(), "controllers that hear nothing give up no node");
 
     for enough in [

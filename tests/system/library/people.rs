@@ -1,4 +1,4 @@
-//! People who act: what it costs that they are late, and what each thing does that they can do.
+//! Operator actions: the effect of each, and the cost of a slow response.
 
 use sim_core::results::Results;
 

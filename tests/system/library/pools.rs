@@ -1,4 +1,4 @@
-//! Pools of connections in the world: what they cost, whom they run out for, and where connections stay.
+//! Connection pools: their overhead, exhaustion and the placement of connections.
 
 use std::path::Path;
 
@@ -16,7 +16,7 @@ fn who_waits_long_for_a_connection_keeps_others_from_what_they_need() {
     let served = |more: &[&str]| {
         let results = support::run("pool-exhaustion", more);
         for trouble in &results.troubles {
-            assert_eq!(trouble.trigger.as_deref(), Some("the fault Slow database"), "{trouble:?}");
+            assert_eq!(trouble.trigger.as_deref(), Some("fault Slow database"), "{trouble:?}");
         }
         ["browsers", "buyers"].map(|who| value(&results, who, "good_share"))
     };

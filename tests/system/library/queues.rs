@@ -1,4 +1,4 @@
-//! Streams in the world: what it costs when consumers come, go and die, and that they can be scaled by what waits.
+//! Streams: the cost of consumers joining, leaving and crashing, and scaling on consumer lag.
 
 use super::figures::{assert_between, most, points, value};
 use crate::support;

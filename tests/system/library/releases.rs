@@ -1,4 +1,4 @@
-//! Releases: who notices a bad version, how soon, at whose cost; and what a good one may cost.
+//! Releases: how quickly a bad version is detected, its impact, and the cost of rolling out a good one.
 
 use sim_core::results::Results;
 

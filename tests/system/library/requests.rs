@@ -1,4 +1,4 @@
-//! The stories of requests: queues, balancers, retries, regions.
+//! Scenarios about queues, load balancers, retries and regions.
 
 use sim_core::results::Results;
 

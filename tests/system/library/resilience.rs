@@ -1,4 +1,4 @@
-//! What surrounds calls, and whom it saves.
+//! Scenarios about call policies and the requests that they protect.
 
 use sim_core::results::Results;
 

@@ -1,4 +1,4 @@
-//! Scenarios about models that serve: who waits for the first token, and what that has to do with everybody else.
+//! LLM serving scenarios: time to first token, and interference between requests.
 
 use super::figures::{assert_between, value};
 use crate::support;

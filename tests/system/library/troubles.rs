@@ -1,7 +1,7 @@
-//! The first sentence of each scenario names the worst that its customers met, and the second why.
+//! The worst incident of each scenario, and its root cause.
 //!
-//! When and how many was read off the curves before there was code that finds it; the causes are those that each file's
-//! comment tells of.
+//! The expected times and percentages were read from the time series, independently of the detection code. The expected
+//! causes are those that each scenario's comment describes.
 
 use rayon::iter::{IndexedParallelIterator, IntoParallelIterator, ParallelIterator};
 use sim_core::results::DegradedPeriod;

@@ -1,4 +1,4 @@
-//! Expectations that are about nothing, or cannot be met.
+//! Diagnostics for `expect` entries with unknown metrics or invalid limits.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! What is claimed of each link of a chain, and what was measured that speaks for it.
+//! Describes each link of a causal chain and collects the measurements that support it.
 
 use std::ops::Range;
 
@@ -45,33 +45,35 @@ pub(super) fn tell_once(chain: &mut [Cause]) {
 }
 
 impl Inquiry<'_> {
-    /// What is wrong, in words.
+    /// The cause as a clause for users.
     pub(super) fn claim(&self, setback: &DegradationCause) -> String {
         let (at, caller) = (place(self.layout, setback), caller(self.layout, setback));
         let is_full =
             matches!(setback.at, Part::Service(of) if is_overload(setback.kind) && self.overloaded(of).is_some());
         match setback.kind {
-            _ if is_full => format!("{at} is full"),
-            Kind::Queue | Kind::FullQueue | Kind::Shed => format!("lines form at {at}"),
-            Kind::Contention => format!("requests slow each other down at {at}"),
-            Kind::NoConnection => format!("{at} has no connection left"),
-            Kind::SlowServer => format!("servers of {at} are slow"),
-            Kind::Paused => format!("servers of {at} stand still"),
-            Kind::LostNode => format!("calls go to servers of {at} whose machines are gone"),
-            Kind::Refused => format!("calls go to servers of {at} on which nothing listens"),
-            Kind::Reset => format!("servers of {at} end with requests in hand"),
-            Kind::NoBackend => format!("{at} has no server that could answer"),
-            Kind::Error => format!("{at} answers with errors"),
+            _ if is_full => format!("{at} is saturated"),
+            Kind::Queue | Kind::FullQueue | Kind::Shed => format!("requests queue at {at}"),
+            Kind::Contention => format!("contention slows down requests at {at}"),
+            Kind::NoConnection => format!("{at} is at its connection limit"),
+            Kind::SlowServer => format!("replicas of {at} are slow"),
+            Kind::Paused => format!("replicas of {at} are paused"),
+            Kind::LostNode => format!("calls are routed to replicas of {at} on lost nodes"),
+            Kind::Refused => format!("replicas of {at} refuse connections"),
+            Kind::Reset => format!("replicas of {at} terminate with requests in flight"),
+            Kind::NoBackend => format!("{at} has no available replica"),
+            Kind::Error => format!("{at} returns errors"),
             Kind::Wait => format!("requests wait for {at}"),
             Kind::Rejected => format!("{at} rejects requests"),
-            Kind::Network => format!("the network between {caller} and {at} delays or loses messages"),
-            Kind::Distance => format!("calls from {caller} to {at} go to another region"),
-            Kind::Unresolved => format!("the name of {at} is not resolved"),
-            Kind::Certificate => format!("the certificate of {at} is refused"),
-            Kind::OpenBreaker => format!("the breaker from {caller} to {at} is open"),
-            Kind::Throttled => format!("a limit holds back calls from {caller} to {at}"),
-            Kind::Expired => format!("time runs out for calls from {caller} to {at} that nothing holds up"),
-            Kind::LongWork => format!("{at} takes that long though nothing holds it up"),
+            Kind::Network => format!("the network between {caller} and {at} delays or drops messages"),
+            Kind::Distance => format!("calls from {caller} to {at} cross regions"),
+            Kind::Unresolved => format!("DNS lookups for {at} fail"),
+            Kind::Certificate => format!("the certificate of {at} is rejected"),
+            Kind::OpenBreaker => format!("the circuit breaker from {caller} to {at} is open"),
+            Kind::Throttled => format!("calls from {caller} to {at} are throttled"),
+            Kind::Expired => {
+                format!("the time limit on calls from {caller} to {at} is too short for their normal latency")
+            }
+            Kind::LongWork => format!("the normal service time of {at} is too long"),
         }
     }
 
@@ -92,14 +94,14 @@ impl Inquiry<'_> {
             }
             (Kind::Throttled | Kind::NoConnection, Part::Service(id)) => {
                 let calls = |steps: &Range<usize>| self.callers(id, steps).iter().map(|(_, rate)| rate).sum();
-                self.changed("calls", "1/s", Better::Lower, during, calls).into_iter().collect()
+                self.changed("call rate", "1/s", Better::Lower, during, calls).into_iter().collect()
             }
             (kind, Part::Service(id)) => self.of_calls(id, kind),
         };
         if let (Kind::Refused, Part::Service(id)) = (setback.kind, setback.at)
             && self.layout.scenario.services[usize::from(id.0)].probes.readiness.is_none()
         {
-            evidence.push(Evidence::Seen("it has no readiness probe".to_owned()));
+            evidence.push(Evidence::Seen("no readiness probe is configured".to_owned()));
         }
         if is_overload(setback.kind) || setback.kind == Kind::Wait {
             evidence.extend(self.of_holders(setback, of));
@@ -146,9 +148,10 @@ impl Inquiry<'_> {
         };
         let steps = overloaded.as_ref().unwrap_or(&self.during);
         let (times, by) = self.amplification(id, steps);
+        let by: Vec<String> = by.into_iter().map(|(_, source)| source).collect();
         let is_amplified = times >= AMPLIFIED && !by.is_empty();
         evidence.extend(is_amplified.then_some(Evidence::Amplified { times, by }));
-        let what = if is_amplified { "first attempts" } else { "demand" };
+        let what = if is_amplified { "first-attempt load" } else { "load" };
         evidence.extend(self.changed(what, "1/s", Better::Lower, steps, |steps| self.first_attempts(id, steps)));
         evidence.extend(self.time_each(id, steps));
         evidence.extend(self.of_servers(id, steps));
@@ -175,7 +178,8 @@ impl Inquiry<'_> {
         let place = places.first().filter(|(_, share)| *share >= CERTAIN).map_or("", |(place, _)| place);
         let servers = mean(lines.iter().map(|lines| f64::from(lines.servers))).round();
         let running = self.gauge(id, Gauge::Running, &self.during).round();
-        let some = (servers < running).then(|| Evidence::Seen(format!("at {servers} of its {running} servers{place}")));
+        let some = (servers < running)
+            .then(|| Evidence::Seen(format!("queues are at {servers} of {running} replicas{place}")));
         let share = self.utilisation(id, &self.during);
         let busy = share.is_finite().then(|| Evidence::Share { share, of: "of its capacity is in use".to_owned() });
         some.into_iter().chain(busy).collect()
@@ -215,7 +219,7 @@ impl Inquiry<'_> {
         };
         let id = much().find(|id| !calls_such(id)).filter(|id| root.at != Part::Service(*id))?;
         let at = name(self.layout, Part::Service(id)).to_owned();
-        let (kind, claim) = ("slower".to_owned(), format!("{at} takes longer than it did"));
+        let (kind, claim) = ("slower".to_owned(), format!("{at} is slower than before"));
         let evidence = self.time_each(id, &self.during).into_iter().collect();
         Some((id, Cause { kind, at, claim, from_s: None, is_certain: false, evidence }))
     }
@@ -226,7 +230,7 @@ impl Inquiry<'_> {
         let shares = matches!(self.layout.scenario.services[usize::from(id.0)].discipline, Discipline::Sharing { .. });
         // On a shared processor all take longer because it is full, and not the other way round.
         let (what, gauge) = match shares && self.kept_by(Held::Place(at)).is_none_or(|link| link.setback.at == at) {
-            true => ("CPU time a request", Gauge::Working),
+            true => ("CPU time per request", Gauge::Working),
             false => ("service time", Gauge::Busy),
         };
         self.changed(what, "ms", Better::Lower, steps, |steps| self.ms_each(id, gauge, steps))
@@ -239,7 +243,7 @@ impl Inquiry<'_> {
         let share = failed as f64 / (failed + ok) as f64;
         let of = format!("of calls to {} fail", name(self.layout, Part::Service(id)));
         let p95 = |steps: &Range<usize>| mean(calls(steps).filter_map(|step| Some(step.quantiles?[1] as f64 / 1e6)));
-        let slower = self.changed("p95 of answers", "ms", Better::Lower, &self.during, p95);
+        let slower = self.changed("p95 latency", "ms", Better::Lower, &self.during, p95);
         let slower = slower.filter(|_| matches!(kind, Kind::Network | Kind::Distance));
         (share >= 0.01).then_some(Evidence::Share { share, of }).into_iter().chain(slower).collect()
     }
@@ -247,7 +251,7 @@ impl Inquiry<'_> {
     /// What has become of a service's servers, and why no others came.
     fn of_servers(&self, id: ServiceId, steps: &Range<usize>) -> Vec<Evidence> {
         let running = |steps: &Range<usize>| self.gauge(id, Gauge::Running, steps);
-        let fewer = self.changed("the mean number of servers", "", Better::Higher, steps, running);
+        let fewer = self.changed("mean replica count", "", Better::Higher, steps, running);
         let within = self.time(steps.start)..=self.time(steps.end);
         let sets = self.layout.pods_of(id).filter_map(|set| self.measure.cluster.replica_sets.get(usize::from(set.0)));
         let (wanted, ready) = sets.fold((0.0, 0.0), |sum, set| {
@@ -257,11 +261,12 @@ impl Inquiry<'_> {
             (sum.0 + wanted.max(0.0), sum.1 + ready.max(0.0))
         });
         let is_short = CHANGED * ready < wanted && ready.round() < wanted.round();
-        let short = is_short.then(|| Evidence::Seen(format!("{ready:.0} of {wanted:.0} wanted servers are ready")));
+        let short = is_short.then(|| Evidence::Seen(format!("{ready:.0} of {wanted:.0} desired replicas are ready")));
         let incidents = self.incidents(id, steps).into_iter().take(2);
         let incidents: Vec<String> =
             incidents.map(|(cause, count)| format!("{} ({count})", cause.label().replace('_', " "))).collect();
-        let ended = (!incidents.is_empty()).then(|| Evidence::Seen(format!("pods ended: {}", incidents.join(", "))));
+        let ended =
+            (!incidents.is_empty()).then(|| Evidence::Seen(format!("pod terminations: {}", incidents.join(", "))));
         [fewer.or(short), ended, self.leaderless(ConsensusGroupId::ControlPlane)].into_iter().flatten().collect()
     }
 
@@ -285,7 +290,7 @@ impl Inquiry<'_> {
             (0..log.len()).filter(|index| log[*index].1.is_none()).map(|index| at(index + 1) - at(index)).sum();
         let whose = if of == ConsensusGroupId::ControlPlane { "the control plane" } else { "it" };
         let share = without / (to - from);
-        (share >= LIKELY).then(|| Evidence::Share { share, of: format!("of the time {whose} has no leader") })
+        (share >= LIKELY).then(|| Evidence::Share { share, of: format!("of the time, {whose} has no leader") })
     }
 
     fn of_component(&self, id: ComponentId) -> Vec<Evidence> {
@@ -313,7 +318,7 @@ impl Inquiry<'_> {
         let holders = || self.holders(Held::Place(setback.at));
         let all: f64 = holders().map(|(_, count)| count).sum();
         let whom = |holder: &Holder| match holder.workload {
-            _ if holder.is_in_vain => Some("callers who have given up"),
+            _ if holder.is_in_vain => Some("requests that had already timed out or been cancelled"),
             Some(other) if suffering.is_some_and(|suffering| suffering != other) => {
                 Some(self.layout.caller(Caller::Workload(other)))
             }
@@ -326,7 +331,10 @@ impl Inquiry<'_> {
             .map(|(whom, share)| (share, format!("of its work is for {whom}")));
         let usual = self.behind(setback).filter(|link| link.setback.kind == Kind::LongWork);
         let usual = usual.map(|link| {
-            (link.share, format!("of its time goes to the usual work of {}", name(self.layout, link.setback.at)))
+            (
+                link.share,
+                format!("of its time is spent waiting for normal processing at {}", name(self.layout, link.setback.at)),
+            )
         });
         others.chain(usual).map(|(share, of)| Evidence::Share { share, of }).collect()
     }

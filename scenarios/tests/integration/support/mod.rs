@@ -1,4 +1,4 @@
-//! Small scenarios whose figures are known from theory.
+//! Helpers to run a scenario and compare its metrics with expected values.
 
 use std::path::Path;
 
