@@ -1,7 +1,7 @@
-//! Replicas, nodes and healing, looked up once for pages, terminals and sentences.
+//! Looks up replica counts, self-healing and cluster resources for the HTML report, the terminal and the summary text.
 //!
-//! What cannot change says nothing: a service is listed if it is scaled or if its replicas changed,
-//! and results without a cluster yield nothing here.
+//! A service is listed only if it is autoscaled, has a release, or its replica count changed. Results without a
+//! cluster yield nothing.
 
 use sim_core::figure::MetricValue;
 use sim_core::metric;
@@ -11,29 +11,29 @@ use sim_core::results::{Results, Table};
 use crate::figures;
 use crate::words;
 
-/// What became of the replicas of a service.
+/// The replica counts of one service.
 #[derive(Clone, Debug)]
 pub(crate) struct Fleet<'a> {
     pub(crate) service: &'a str,
-    /// How many were wanted over time in the first replication; empty if that was not seen.
+    /// The desired replicas over time in the first replication; empty if they were not recorded.
     pub(crate) desired: &'a [f64],
-    /// The figures, as [`FLEET`] orders them.
+    /// The metrics, in the order of [`FLEET`].
     pub(crate) figures: [Option<&'a MetricValue>; FLEET.len()],
 }
 
-/// The figures of replicas that tables show, with their headings.
+/// The replica metrics that tables show, with their headings.
 pub(crate) const FLEET: [(&str, &str); 7] = [
-    (metric::REPLICAS_MEAN, "on average"),
-    (metric::REPLICAS_DESIRED_MAX, "most wanted"),
-    (metric::REPLICAS_READY_MAX, "most ready"),
-    (metric::REPLICAS_DESIRED_END, "wanted at the end"),
+    (metric::REPLICAS_MEAN, "mean"),
+    (metric::REPLICAS_DESIRED_MAX, "max desired"),
+    (metric::REPLICAS_READY_MAX, "max ready"),
+    (metric::REPLICAS_DESIRED_END, "final desired"),
     (metric::REPLICA_HOURS, "replica-hours"),
-    (metric::SCALED_OUT, "scaled out"),
-    (metric::SCALED_IN, "scaled in"),
+    (metric::SCALED_OUT, "scale-outs"),
+    (metric::SCALED_IN, "scale-ins"),
 ];
 
 impl<'a> Fleet<'a> {
-    /// The figure called `name`, where it was measured.
+    /// The metric called `name`, if it was measured.
     pub(crate) fn figure(&self, name: &str) -> Option<&'a MetricValue> {
         let at = FLEET.iter().position(|(known, _)| *known == name)?;
         self.figures[at]
@@ -46,7 +46,7 @@ pub(crate) fn fleets<'a>(results: &'a Results) -> Vec<Fleet<'a>> {
     let fleet = |figure: &'a MetricValue| {
         let service = figure.metric.subject.as_str();
         let over_time = results.series("replicas").and_then(|all| all.groups.iter().find(|one| one.subject == service));
-        // Desired and ready ones.
+        // The columns are the desired and the ready replicas.
         let columns = over_time.map_or(&[][..], |group| &group.values);
         let desired = columns.first().map_or(&[][..], Vec::as_slice);
         let figures = FLEET.map(|(name, _)| results.figure("service", service, name));
@@ -58,25 +58,25 @@ pub(crate) fn fleets<'a>(results: &'a Results) -> Vec<Fleet<'a>> {
     known.filter_map(fleet).collect()
 }
 
-/// Whether what was observed is not the same all the time.
+/// Whether the finite `values` are not all equal.
 pub(crate) fn changes(values: &[f64]) -> bool {
     let mut known = values.iter().filter(|value| value.is_finite());
     let first = known.next();
     known.any(|value| Some(value) != first)
 }
 
-/// How often one remedy for one cause was tried, and how it went.
+/// The outcomes of one self-healing action for one cause.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Healed {
-    /// What was wrong, in words: "node lost".
+    /// The cause, for display: "node lost".
     pub(crate) cause: String,
-    /// What was done: "replace".
+    /// The action: "replace".
     pub(crate) action: String,
     pub(crate) succeeded: f64,
     pub(crate) failed: f64,
-    /// How many were under way when the run was over.
+    /// The number that were still in progress at the end of the run.
     pub(crate) unfinished: f64,
-    /// Seconds that a success took on average; not a number if there was none.
+    /// The mean duration of a success, in seconds; NaN if there was none.
     pub(crate) took_s: f64,
 }
 
@@ -85,16 +85,16 @@ impl Healed {
         self.succeeded + self.failed + self.unfinished
     }
 
-    /// ", 10 under way", where the run was over before they were.
+    /// ", 10 in progress" if any were unfinished at the end of the run; otherwise empty.
     pub(crate) fn under_way(&self) -> String {
         match self.unfinished {
-            some if some > 0.0 => format!(", {} under way", words::count(some)),
+            some if some > 0.0 => format!(", {} in progress", words::count(some)),
             _ => String::new(),
         }
     }
 }
 
-/// Healings by cause and action, the most frequent first.
+/// Self-healing by cause and action, the most frequent first.
 pub(crate) fn healed(results: &Results) -> Vec<Healed> {
     let mut all: Vec<Healed> = Vec::new();
     for figure in results.of_kind("cluster") {
@@ -119,7 +119,7 @@ pub(crate) fn healed(results: &Results) -> Vec<Healed> {
     all
 }
 
-/// What the cluster was on average, as names with what is to be said of them.
+/// The cluster's mean resource use and its totals, as pairs of a label and a text.
 pub(crate) fn facts(results: &Results) -> Vec<(&'static str, String)> {
     let metric = |name: &str| results.figure("cluster", "", name).filter(|figure| figure.value.is_finite());
     let number = |name: &str| metric(name).map(count);
@@ -129,36 +129,36 @@ pub(crate) fn facts(results: &Results) -> Vec<(&'static str, String)> {
         (!parts.is_empty()).then(|| parts.join(" · "))
     };
     let facts = [
-        ("nodes", all_of(&[("nodes", "on average"), (metric::NODES_READY, "ready")])),
+        ("nodes", all_of(&[(metric::NODES, "on average"), (metric::NODES_READY, "ready")])),
         (
             "pods",
             all_of(&[
                 (metric::PODS_RUNNING, "running"),
                 (metric::PODS_PENDING, "pending"),
-                (metric::PODS_ENDING, "ending"),
+                (metric::PODS_ENDING, "terminating"),
             ]),
         ),
         ("CPU", all_of(&[(metric::CPU_REQUESTED, "requested"), (metric::CPU_USED, "used")])),
         ("memory", all_of(&[(metric::MEMORY_REQUESTED, "requested"), ("memory.used", "used")])),
         ("node-hours", number(metric::NODE_HOURS)),
-        ("cost", number("cost")),
-        ("commands", number("commands")),
+        ("cost", number(metric::COST)),
+        ("control plane commands", number(metric::COMMANDS)),
     ];
     facts.into_iter().filter_map(|(name, fact)| Some((name, fact?))).collect()
 }
 
-/// A figure with its margin where it has one worth telling; what is counted goes without its unit.
+/// A value with its margin, unless that is zero. Only `%` and `$` are shown as units.
 pub(crate) fn count(figure: &MetricValue) -> String {
     let unit = if matches!(figure.metric.unit.as_str(), "%" | "$") { figure.metric.unit.as_str() } else { "" };
     words::with_margin(figure.value, figures::interval(figure).filter(|(low, high)| high > low), unit)
 }
 
-/// The log called `name`, if it has entries.
+/// The table called `name`, if it has rows.
 pub(crate) fn log<'a>(results: &'a Results, name: &str) -> Option<&'a Table> {
     results.tables.iter().find(|table| table.name == name && !table.rows.is_empty())
 }
 
-/// A label of the results as words.
+/// An enumerated value with spaces in place of underscores.
 pub(crate) fn spaced(label: &str) -> String {
     label.replace('_', " ")
 }

@@ -1,7 +1,6 @@
-//! The figures of each subject, gathered from the flat list of metrics into rows of a table.
+//! Groups the flat list of metrics in [`Results`] into one row for each subject.
 //!
-//! [`Results`] is tidy: a metric a line, named by convention. Tables, headlines and the choice of
-//! the busiest subjects all need the same few of them; they are looked up here and nowhere else.
+//! Tables, sentences and the choice of the busiest subjects need the same few metrics, which are looked up here.
 
 use sim_core::figure::{Metric, MetricValue};
 use sim_core::metric;
@@ -18,34 +17,46 @@ pub(crate) const PERCENTILES: [(&str, &str); 4] = [
     (metric::LATENCY_P999, "p99.9"),
 ];
 
-/// How much of what a service has was in use, with their headings. A worker that waits for an answer is
-/// busy and needs no processor, so the two differ; what pods request and are scaled by is the latter.
-pub(crate) const LOADS: [(&str, &str); 2] = [("cpu", "CPU"), ("utilisation", "workers busy")];
+/// The measures of a service's load, with their headings. They differ because a worker that waits for a response is
+/// busy but uses no CPU. Pods request CPU and are scaled by it.
+pub(crate) const LOADS: [(&str, &str); 2] = [(metric::CPU, "CPU"), (metric::UTILISATION, "workers busy")];
 
-/// What a table says of one subject.
+/// The request metrics of one subject.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Row<'a> {
     pub(crate) subject: &'a str,
     pub(crate) requests: Option<&'a MetricValue>,
-    /// How many ended, well or not.
+    /// The number of requests that completed, successfully or not.
     pub(crate) ended: Option<f64>,
-    /// Of those that ended, how many were answered, in percent.
+    /// The success rate, in percent.
     pub(crate) ok: Option<f64>,
-    /// Of those, how many got less than they asked for, if any did.
+    /// The percentage of degraded responses, if there were any.
     pub(crate) degraded: Option<&'a MetricValue>,
-    /// How many of the answers were right, where some can be wrong.
+    /// The percentage of correct responses, if responses can be incorrect.
     pub(crate) accuracy: Option<&'a MetricValue>,
-    /// How many were wrong themselves, if any were.
+    /// The number of invalid requests, if there were any.
     pub(crate) invalid: Option<&'a MetricValue>,
-    /// Reasons with how many failed for them, most frequent first; none that is zero.
+    /// The errors that occurred with their counts, most frequent first.
     pub(crate) failed: Vec<(&'a str, f64)>,
-    /// As [`PERCENTILES`] orders them.
+    /// The latencies, in the order of [`PERCENTILES`].
     pub(crate) percentiles: [Option<&'a MetricValue>; 4],
-    /// As [`LOADS`] orders them.
+    /// The loads, in the order of [`LOADS`].
     pub(crate) loads: [Option<&'a MetricValue>; 2],
 }
 
-/// The kinds of subjects that have figures, but for the run itself, in the order of the results.
+impl Row<'_> {
+    /// The percentage of requests that did not succeed.
+    pub(crate) fn error_rate(&self) -> Option<f64> {
+        self.ok.map(|ok| 100.0 - ok)
+    }
+
+    /// Whether any request did not succeed.
+    pub(crate) fn is_failing(&self) -> bool {
+        !self.failed.is_empty() || self.error_rate().is_some_and(|rate| rate > 0.0)
+    }
+}
+
+/// The kinds of subjects that have metrics, except the run itself, in the order of the results.
 pub(crate) fn kinds(results: &Results) -> Vec<&str> {
     let mut kinds: Vec<&str> = Vec::new();
     for figure in &results.figures {
@@ -56,25 +67,25 @@ pub(crate) fn kinds(results: &Results) -> Vec<&str> {
     kinds
 }
 
-/// A row a subject of `kind`, in the order of the results.
+/// One row for each subject of `kind`, in the order of the results.
 pub(crate) fn rows<'a>(results: &'a Results, kind: &str) -> Vec<Row<'a>> {
     let mut rows: Vec<(Row<'a>, [Option<f64>; 2])> = Vec::new();
     for figure in results.of_kind(kind) {
-        // Metrics come grouped by subject, so the last row is nearly always the one.
+        // Metrics are grouped by subject, so the last row nearly always matches.
         let at = rows.iter().rposition(|(row, _)| row.subject == figure.metric.subject).unwrap_or_else(|| {
             rows.push((Row { subject: &figure.metric.subject, ..Row::default() }, [None; 2]));
             rows.len() - 1
         });
         let (row, [ok, failed]) = &mut rows[at];
         match figure.metric.name.as_str() {
-            "requests" => row.requests = Some(figure),
+            metric::REQUESTS => row.requests = Some(figure),
             "calls" => row.requests = row.requests.or(Some(figure)),
-            "ok" => *ok = Some(figure.value),
+            metric::OK => *ok = Some(figure.value),
             metric::OK_SHARE => row.ok = Some(figure.value),
             metric::DEGRADED_SHARE => row.degraded = Some(figure),
-            "accuracy" => row.accuracy = Some(figure),
+            metric::ACCURACY => row.accuracy = Some(figure),
             "invalid" => row.invalid = Some(figure),
-            "failed" => *failed = Some(figure.value),
+            metric::FAILED => *failed = Some(figure.value),
             name => match name.strip_prefix("failed.") {
                 Some(reason) if figure.value > 0.0 => row.failed.push((reason, figure.value)),
                 _ => {
@@ -102,7 +113,7 @@ fn finished<'a>(mut row: Row<'a>, [ok, failed]: [Option<f64>; 2]) -> Row<'a> {
     row
 }
 
-/// The row of the run as a whole; of its only workload if there is none.
+/// The row of the whole run, or that of its only workload if the run has none.
 pub(crate) fn run(results: &Results) -> Option<Row<'_>> {
     let total = rows(results, "run").into_iter().next();
     total.filter(|row| row.requests.is_some() || row.ok.is_some()).or_else(|| {
@@ -111,10 +122,10 @@ pub(crate) fn run(results: &Results) -> Option<Row<'_>> {
     })
 }
 
-/// What tells figures of its own, which have no column in common.
+/// The kinds of subjects whose metrics differ too much to share table columns.
 pub(crate) const TELLING: [&str; 4] = ["component", "shard", "policy", "telemetry"];
 
-/// What each component, or policy, told of itself, in words: "hit ratio 82.3 ± 0.7 %".
+/// Each subject of `kind` with its metrics as text: "hit ratio 82.3 ± 0.7%".
 pub(crate) fn told<'a>(results: &'a Results, kind: &'a str) -> Vec<(&'a str, Vec<String>)> {
     let mut told: Vec<(&str, Vec<String>)> = Vec::new();
     for figure in results.of_kind(kind) {
@@ -129,13 +140,13 @@ pub(crate) fn told<'a>(results: &'a Results, kind: &'a str) -> Vec<(&'a str, Vec
     told
 }
 
-/// Both ends of a metric's interval, where it has them.
+/// The ends of a metric's confidence interval, if it has one.
 pub(crate) fn interval(figure: &MetricValue) -> Option<(f64, f64)> {
     figure.low.zip(figure.high).filter(|(low, high)| low.is_finite() && high.is_finite())
 }
 
-/// How much a subject was used, to tell the busiest; zero if it was not counted.
+/// The number of requests or calls of a subject; zero if they were not counted.
 pub(crate) fn traffic(results: &Results, kind: &str, subject: &str) -> f64 {
-    let counted = ["requests", "calls"].into_iter().find_map(|name| results.figure(kind, subject, name));
+    let counted = [metric::REQUESTS, "calls"].into_iter().find_map(|name| results.figure(kind, subject, name));
     counted.map_or(0.0, |figure| figure.value).max(0.0)
 }

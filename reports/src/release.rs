@@ -1,4 +1,4 @@
-//! Releases, looked up once for pages, terminals and sentences: how they ended and whom they harmed.
+//! Looks up the outcome and impact of each release for the HTML report, the terminal and the summary text.
 
 use sim_core::figure::MetricValue;
 use sim_core::metric;
@@ -6,33 +6,33 @@ use sim_core::results::Results;
 
 use crate::{cluster, words};
 
-/// What became of a release.
+/// The outcome and metrics of one release.
 #[derive(Clone, Debug)]
 pub(crate) struct Release<'a> {
-    /// "shop v2".
+    /// The service and the version: "shop v2".
     pub(crate) name: &'a str,
-    /// The figures, as [`FIGURES`] orders them.
+    /// The metrics, in the order of [`FIGURES`].
     pub(crate) figures: [Option<&'a MetricValue>; FIGURES.len()],
     promoted: Option<&'a MetricValue>,
     rolled_back: Option<&'a MetricValue>,
     replications: u32,
-    /// Why it went back or no further in the first replication, if it is known.
+    /// Why it was rolled back or stalled in the first replication, if known.
     pub(crate) reason: Option<String>,
 }
 
-/// The figures of releases that tables show, with their headings.
+/// The release metrics that tables show, with their headings.
 pub(crate) const FIGURES: [(&str, &str); 6] = [
-    ("harmed", "requests harmed"),
-    (metric::USERS_HARMED, "users harmed"),
-    ("detect", "detected after"),
-    ("recover", "over after"),
-    ("judged", "requests judged"),
-    ("took", "took"),
+    (metric::HARMED, "affected requests"),
+    (metric::USERS_HARMED, "affected users"),
+    ("detect", "time to detect"),
+    ("recover", "time to recover"),
+    ("judged", "analysed requests"),
+    (metric::TOOK, "duration"),
 ];
 
 /// The releases of the results, in their order.
 pub(crate) fn releases(results: &Results) -> Vec<Release<'_>> {
-    let known = results.of_kind("release").filter(|figure| figure.metric.name == "promoted");
+    let known = results.of_kind("release").filter(|figure| figure.metric.name == metric::PROMOTED);
     known
         .map(|figure| {
             let name = figure.metric.subject.as_str();
@@ -48,7 +48,7 @@ pub(crate) fn releases(results: &Results) -> Vec<Release<'_>> {
         .collect()
 }
 
-/// The last reason that the log of releases gives for one.
+/// The last reason that the table of releases records for the release `name`.
 fn reason(results: &Results, name: &str) -> Option<String> {
     let log = results.entries("releases", ["service", "release", "reason"]).into_iter();
     let mut reasons = log.filter(|[service, release, _]| format!("{service} {release}") == name).map(|entry| entry[2]);
@@ -56,25 +56,25 @@ fn reason(results: &Results, name: &str) -> Option<String> {
 }
 
 impl Release<'_> {
-    /// How it ended: "promoted", "rolled back", "not through"; of several replications how often: "rolled back in 28 of
-    /// 30 runs".
+    /// "promoted", "rolled back" or "not completed", with a count if there are several replications: "rolled back in 28
+    /// of 30 replications".
     pub(crate) fn outcome(&self) -> String {
         let happened = |figure: &&MetricValue| figure.value > 0.0;
-        // Bad news first, where replications differ.
+        // A rollback takes precedence if replications differ.
         let (what, share) = match (self.rolled_back.filter(happened), self.promoted.filter(happened)) {
             (Some(rolled_back), _) => ("rolled back", rolled_back.value),
             (None, Some(promoted)) => ("promoted", promoted.value),
-            (None, None) => return "not through".to_owned(),
+            (None, None) => return "not completed".to_owned(),
         };
         let times = (share * f64::from(self.replications)).round();
         match self.replications {
             0 | 1 => what.to_owned(),
-            all if times == f64::from(all) => format!("{what} in all {all} runs"),
-            all => format!("{what} in {times} of {all} runs"),
+            all if times == f64::from(all) => format!("{what} in all {all} replications"),
+            all => format!("{what} in {times} of {all} replications"),
         }
     }
 
-    /// A figure in words.
+    /// The metric with the index `at` in [`FIGURES`], formatted.
     pub(crate) fn figure(&self, at: usize) -> String {
         let Some(figure) = self.figures[at] else { return words::NOTHING.to_owned() };
         if figure.metric.unit == "s" { words::lasting(figure.value) } else { cluster::count(figure) }
@@ -96,8 +96,8 @@ mod tests {
     #[test]
     fn how_often_is_said() {
         assert_eq!(told(1, 0.0, 1.0), "rolled back");
-        assert_eq!(told(1, 0.0, 0.0), "not through");
-        assert_eq!(told(30, 1.0, 0.0), "promoted in all 30 runs");
-        assert_eq!(told(30, 2.0 / 30.0, 28.0 / 30.0), "rolled back in 28 of 30 runs");
+        assert_eq!(told(1, 0.0, 0.0), "not completed");
+        assert_eq!(told(30, 1.0, 0.0), "promoted in all 30 replications");
+        assert_eq!(told(30, 2.0 / 30.0, 28.0 / 30.0), "rolled back in 28 of 30 replications");
     }
 }

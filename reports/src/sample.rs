@@ -1,15 +1,18 @@
-//! Results made up for tests: an outage with everything measured, a quiet run with almost nothing.
+//! Run results for tests, from an outage with every metric to a quiet run with almost none.
 
 use sim_core::figure::MetricValue;
-use sim_core::results::{Check, DegradedPeriod, Distribution, Group, Mark, Results, Score, Series, Table, Verdict};
+use sim_core::results::{
+    Alarm, Check, DegradedPeriod, Distribution, Group, Mark, Notice, Results, Score, Series, Table, Verdict,
+};
 use sim_core::stats::Histogram;
+use sim_core::why::{Cause, Evidence, Metastable, Why};
 
 /// The end of each ten seconds of half an hour.
 fn instants() -> Vec<f64> {
     (1..=180).map(|at| f64::from(at) * 10.0).collect()
 }
 
-/// A gentle, seedless wobble between 0 and 1, without the platform's functions.
+/// Deterministic noise between 0 and 1 that does not depend on the platform.
 fn wobble(t_s: f64, salt: u32) -> f64 {
     let mixed = (t_s as u32).wrapping_mul(2_654_435_761).wrapping_add(salt.wrapping_mul(40_503)) ^ (t_s as u32 / 7);
     f64::from(mixed.wrapping_mul(2_246_822_519) >> 20) / 4_096.0
@@ -31,7 +34,7 @@ fn figure(kind: &str, subject: &str, name: &str, value: f64, margin: Option<f64>
     MetricValue { low, high, ..MetricValue::new(kind, subject, name, unit, value) }
 }
 
-/// The usual figures of a subject with `requests` requests, `failed` of them in vain.
+/// The usual metrics of a subject with `requests` requests, of which `failed` failed.
 fn usual(kind: &str, subject: &str, requests: f64, failed: f64, p50: f64) -> Vec<MetricValue> {
     let mut figures = vec![
         figure(kind, subject, "requests", requests, None, "requests"),
@@ -232,7 +235,7 @@ pub(crate) fn quiet() -> Results {
     }
 }
 
-/// A quiet run of a system that was tried by the principles of resilience.
+/// A quiet run with a resilience scorecard.
 pub(crate) fn scored() -> Results {
     let score = |principle: &str, mark, finding: &str, advice: &str| Score {
         principle: principle.to_owned(),
@@ -325,7 +328,7 @@ pub(crate) fn cluster() -> Results {
     results
 }
 
-/// The outage, with how replications differ and who calls whom: nine services, three layers deep.
+/// The outage with the spread between replications and a call graph of nine services in three layers.
 pub(crate) fn meshed() -> Results {
     let mut results = outage();
     let lines = ["p2.5", "p25", "p50", "p75", "p97.5"];
@@ -375,7 +378,7 @@ pub(crate) fn faults(entries: &[(&str, &str, &str)]) -> Table {
     Table::new("faults", header, entries.iter().map(row).collect())
 }
 
-/// The outage with checks: one that passed, one that failed, one in doubt, one without a figure.
+/// The outage with four checks: two passed, one failed and one is inconclusive.
 pub(crate) fn checked() -> Results {
     let check = |figure: &str, demand: &str, during: &str, value: Option<f64>, margin: Option<f64>, unit: &str| Check {
         figure: figure.to_owned(),
@@ -403,5 +406,46 @@ pub(crate) fn checked() -> Results {
         },
         check("run.failed", "below 60000", "whole run", Some(55_460.0), None, "requests"),
     ];
+    results
+}
+
+/// The outage on a cluster, with a chain of causes, an alert, lost data and placeholder inputs.
+pub(crate) fn explained() -> Results {
+    let cause = |kind: &str, claim: &str, from_s, evidence| Cause {
+        kind: kind.to_owned(),
+        at: "stock".to_owned(),
+        claim: claim.to_owned(),
+        from_s,
+        is_certain: true,
+        evidence,
+    };
+    let slower =
+        Evidence::Changed { what: "service time".to_owned(), unit: "ms".to_owned(), before: 5.1, during: 19.0 };
+    let load = Evidence::Load { capacity: 1_600.0, demand: 2_460.0 };
+    let amplified = Evidence::Amplified { times: 3.0, by: vec!["retries from shop".to_owned()] };
+    let mut results = cluster();
+    results.troubles[0].why = Why {
+        chain: vec![
+            cause("overload", "stock is saturated", Some(601.0), vec![load, amplified]),
+            cause("slow server", "replicas of stock are slow", None, vec![slower]),
+        ],
+        share: 1.0,
+        metastable: Some(Metastable { from_s: 660.0, first_attempts: Some(702.0) }),
+        ..Why::default()
+    };
+    let (alert, paged) = ("HighErrorRate".to_owned(), "on-call".to_owned());
+    results.troubles[0].notice = Notice::By(Alarm { alert, after_s: 105.0, paged, paged_after_s: Some(135.0) });
+    results.figures.push(figure("component", "orders", "lost", 6_055.0, None, "writes"));
+    results.tables.push(Table::new("guesses", "line,text", vec![vec!["7".to_owned(), String::new()]; 4]));
+    results
+}
+
+/// The quiet run with 40 services. The last `failing` of them have errors, and have the fewest requests.
+pub(crate) fn forty(failing: u32) -> Results {
+    let mut results = quiet();
+    for at in 0..40 {
+        let failed = if at + failing >= 40 { 100.0 } else { 0.0 };
+        results.figures.extend(usual("service", &format!("s{at}"), 9_000.0 - 100.0 * f64::from(at), failed, 5.0));
+    }
     results
 }

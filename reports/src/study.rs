@@ -12,7 +12,7 @@ use sim_core::stats::Interval;
 use sim_core::study::{Comparison, Estimate, StudyResults, Winner};
 
 use crate::{placeholder, words};
-pub(crate) use ranking::{headline, infeasible, leaders, nearest, sentence};
+pub(crate) use ranking::{headline, infeasible, leaders, sentence};
 
 /// The confidence level of all intervals.
 const LEVEL: f64 = 0.95;
@@ -43,7 +43,7 @@ impl Constraint {
 /// Describes a comparison whose verdict is "worse": "latency.p99 of pr is worse by 12.3% (from 100 ms to 112 ms)".
 ///
 /// The `latency_all` metrics count a failed request as one hour. If the difference rests on that placeholder, the text
-/// gives the change in error rate instead: "latency_all.p99 of pr is n/a (over 1% failed); error rate from 0% to 1.70%".
+/// gives the change in error rate: "latency_all.p99 of pr is n/a (over 1% failed); error rate from 0% to 1.70%".
 pub fn describe_regression(results: &StudyResults, comparison: &Comparison) -> String {
     let metric = &results.metrics[comparison.metric];
     let subject = format!("{} of {}", metric.label(), point_label(results, comparison.other));
@@ -103,7 +103,7 @@ fn label_without(results: &StudyResults, point: usize, shared: &[Option<usize>])
     }
 }
 
-/// An estimate with the half-width of its interval, unless that is zero. See [`value`] for one that may be a placeholder.
+/// An estimate with the half-width of its interval, unless that is zero. Use [`value`] if it may be a placeholder.
 pub(crate) fn estimate(estimate: &Estimate, unit: &str) -> String {
     let half = estimate.half_width.filter(|half| *half > ROUNDING * estimate.mean.abs());
     let interval = half.map(|half| possible(unit, estimate.mean, half));
@@ -204,17 +204,17 @@ mod tests {
     #[test]
     fn the_headline_names_winners_and_how_sure_they_are() {
         let mut results = balancers();
-        insta::assert_snapshot!(headline(&results), @"LeastConnections wins at 2 of 2 settings of rate, by p99 latency; 1 of 2 are clear.");
+        insta::assert_snapshot!(headline(&results), @"Best by p99 latency across 2 settings of rate: a tie at 1 and balancer=LeastConnections at 1. The lead is clear at 1 of 2.");
         results.winners.remove(0);
-        insta::assert_snapshot!(headline(&results), @"rate 180/s: LeastConnections wins with p99 latency 90.0 ± 1.8 ms; the next, Random, is 60.0 ± 1.0 ms behind.");
+        insta::assert_snapshot!(headline(&results), @"At rate=180/s, the best is balancer=LeastConnections with p99 latency 90.0 ± 1.8 ms; next is balancer=Random, 60.0 ± 1.0 ms behind.");
         results.winners.clear();
-        insta::assert_snapshot!(headline(&results), @"Of 2 comparisons: 1 better, 1 inconclusive.");
+        insta::assert_snapshot!(headline(&results), @"2 comparisons: 1 better, 1 inconclusive.");
         results.comparisons.clear();
-        insta::assert_snapshot!(headline(&results), @"8 runs at 4 points.");
+        insta::assert_snapshot!(headline(&results), @"8 replications of 4 configurations.");
         (results.frontier, results.frontier_metrics) = (vec![1, 3], vec![0]);
-        insta::assert_snapshot!(headline(&results), @"2 of 4 points are beaten by no other in latency.p99 together.");
+        insta::assert_snapshot!(headline(&results), @"The Pareto frontier of latency.p99 has 2 of 4 configurations.");
         results.unmet = vec!["p99 < 20ms".to_owned(), "cost < 5".to_owned()];
-        insta::assert_snapshot!(headline(&results), @"No candidate keeps the limits: p99 < 20ms, cost < 5. 2 of 4 points are beaten by no other in latency.p99 together.");
+        insta::assert_snapshot!(headline(&results), @"No configuration meets p99 < 20ms and cost < 5. The Pareto frontier of latency.p99 has 2 of 4 configurations.");
     }
 
     #[test]

@@ -1,86 +1,66 @@
-//! A run as text that a person understands at a glance.
+//! Formats a run ([`summary`]) or a study ([`study()`]) as text for a terminal.
 //!
-//! First what happened in a sentence, then who was served how well, then when. Tables take the room
-//! they are given: in a narrow terminal first the margins go, then the less telling columns.
+//! A run summary has labelled sections: the verdict, checks, incidents, other findings, requests and latency, then
+//! tables and sparklines. In a narrow terminal, tables drop margins first, then less important columns.
 
 mod chaos;
 mod charts;
 mod checks;
 mod cluster;
+mod overview;
 mod release;
 mod scorecard;
 mod study;
+mod subjects;
 mod table;
 
-use sim_core::figure::MetricValue;
-use sim_core::order::Order;
 use sim_core::results::{Results, Verdict};
 
-use crate::figures::{self, LOADS, PERCENTILES, Row};
-use crate::story::{margins, story};
-use crate::words;
+use crate::{figures, story, words};
 
-pub use study::study;
-use table::{Column, Table};
+pub use study::{study, study_with_constraints};
 
-/// Narrower than this no table is legible.
+/// The smallest width at which tables are legible, in columns.
 const WIDTH_MIN: usize = 40;
-/// The widest that a subject's name may be.
+/// The most columns that a name takes in a table.
 const NAME_MAX: usize = 28;
-/// Of what has no columns beside it.
-const TOLD_NAME_MAX: usize = 44;
-/// Between columns.
+/// The spaces between table columns.
 const GAP: usize = 2;
-/// More subjects of a kind than this would push the headline off the screen.
+/// The most rows of one table. More would push the verdict off the screen.
 const ROWS_MAX: usize = 24;
 
-/// What `results` say, in at most `width` columns (40 at least), with ANSI colours if `color`.
+/// The summary of a run in at most `width` columns (at least 40), with ANSI colours if `color` is set.
 ///
-/// Ends with a line break. Names are stripped of control characters.
+/// The last line is `Digest  <hex>` and ends with a line break. Control characters in names are replaced by spaces.
 pub fn summary(results: &Results, width: usize, color: bool) -> String {
     let width = width.max(WIDTH_MIN);
     let pen = Pen { color };
-    let story = story(results);
-    let mut text = String::new();
-    let mut paragraph = |lines: Vec<String>| {
-        if !lines.is_empty() {
-            text.push_str(&lines.join("\n"));
-            text.push_str("\n\n");
-        }
-    };
-    let color = match story.verdict {
-        Verdict::Fail => RED,
-        Verdict::Inconclusive => YELLOW,
-        Verdict::Pass => GREEN,
-    };
-    let bold = |line: String| pen.paint(BOLD, &pen.paint(color, &line));
-    let mut opening = vec![pen.paint(DIM, &cut(&results.scenario, width))];
-    opening.extend(wrapped(&story.headline, width).into_iter().map(bold));
-    opening.extend(story.details.iter().flat_map(|detail| wrapped(detail, width)));
-    paragraph(opening);
-    paragraph(checks::paragraph(results, width, pen));
-    paragraph(scorecard::paragraph(results, width, pen));
-    for kind in figures::kinds(results) {
-        paragraph(table(results, kind, width, pen));
-    }
-    for kind in figures::TELLING {
-        paragraph(told(results, kind, width, pen));
-    }
-    paragraph(release::paragraph(results, width, pen));
-    cluster::paragraphs(results, width, pen).into_iter().for_each(&mut paragraph);
-    chaos::paragraphs(results, width, pen).into_iter().for_each(&mut paragraph);
-    paragraph(charts::paragraph(results, width, pen));
-    let runs = words::plural(f64::from(results.replications), "replication");
-    let events = words::plural(results.events as f64, "event");
-    let closing = format!("seed {} · {runs} · {events} · digest {:016x}", results.seed, results.digest);
-    // In a narrow terminal the margins are left out, and there is nothing to explain.
-    let margins = margins(results).filter(|_| text.contains('±'));
-    let closing = margins.into_iter().chain([&closing[..]]).flat_map(|line| wrapped(line, width));
-    let closing = closing.map(|line| pen.paint(DIM, &line)).collect::<Vec<_>>().join("\n");
-    text.push_str(&closing);
-    text.truncate(text.trim_end().len());
-    text.push('\n');
-    text
+    let mut sections = vec![overview::title(results, width, pen), overview::warning(results, width, pen)];
+    sections.push(checks::section(results, width, pen));
+    sections.extend(overview::incidents(results, width, pen));
+    sections.extend(overview::findings(results, width, pen));
+    sections.push(scorecard::section(results, width, pen));
+    sections.push(overview::requests(results, width, pen));
+    sections.extend(figures::kinds(results).into_iter().map(|kind| subjects::table(results, kind, width, pen)));
+    sections.extend(figures::TELLING.map(|kind| subjects::own_metrics(results, kind, width, pen)));
+    sections.push(release::section(results, width, pen));
+    sections.extend(cluster::sections(results, width, pen));
+    sections.extend(chaos::sections(results, width, pen));
+    sections.push(charts::section(results, width, pen));
+    // A narrow terminal shows no margins, so they need no explanation.
+    let margins = story::margins(results).filter(|_| sections.iter().flatten().any(|line| line.contains('±')));
+    let events = format!("{} simulated.", words::plural(results.events as f64, "event"));
+    let notes = [Some(events), story::warm_up(results), margins.map(str::to_owned)];
+    let notes = wrapped(&notes.into_iter().flatten().collect::<Vec<_>>().join(" "), width);
+    sections.push(notes.iter().map(|line| pen.paint(DIM, line)).collect());
+    sections.push(vec![format!("Digest  {:016x}", results.digest)]);
+    joined(sections)
+}
+
+/// The sections that have any lines, separated by blank lines and followed by a line break.
+fn joined(sections: Vec<Vec<String>>) -> String {
+    let sections = sections.into_iter().filter(|lines| !lines.is_empty());
+    sections.map(|lines| lines.join("\n") + "\n").collect::<Vec<_>>().join("\n")
 }
 
 const BOLD: &str = "1";
@@ -89,7 +69,16 @@ const RED: &str = "31";
 const GREEN: &str = "32";
 const YELLOW: &str = "33";
 
-/// Writes with or without colour.
+/// The ANSI code of a verdict's colour.
+fn color_of(verdict: Verdict) -> &'static str {
+    match verdict {
+        Verdict::Pass => GREEN,
+        Verdict::Fail => RED,
+        Verdict::Inconclusive => YELLOW,
+    }
+}
+
+/// Applies ANSI styles if colour is enabled.
 #[derive(Clone, Copy)]
 struct Pen {
     color: bool,
@@ -99,94 +88,27 @@ impl Pen {
     fn paint(self, code: &str, text: &str) -> String {
         if self.color { format!("\u{1b}[{code}m{text}\u{1b}[0m") } else { text.to_owned() }
     }
-}
 
-/// The figures of every subject of `kind`, with its failures by reason below it.
-fn table(results: &Results, kind: &str, width: usize, pen: Pen) -> Vec<String> {
-    let mut rows = figures::rows(results, kind);
-    let all = rows.len();
-    if all > ROWS_MAX {
-        // Stable: of equals the earlier stay, and the scenario's order is kept among those shown.
-        let mut by_traffic: Vec<f64> = rows.iter().map(|row| figures::traffic(results, kind, row.subject)).collect();
-        by_traffic.order_by(|a, b| b.total_cmp(a));
-        let least = by_traffic[ROWS_MAX - 1];
-        rows.retain(|row| figures::traffic(results, kind, row.subject) >= least);
-        rows.truncate(ROWS_MAX);
-    }
-    let names: Vec<&str> = rows.iter().map(|row| row.subject).collect();
-    // Margins tell more than a second view of the load.
-    let choices = [columns(&rows, true, 2), columns(&rows, true, 1), columns(&rows, false, 2)];
-    let Some(table) = Table::fit(kind, &names, choices, width) else { return Vec::new() };
-    let mut lines = vec![pen.paint(DIM, &table.head())];
-    for (at, row) in rows.iter().enumerate() {
-        lines.push(table.row(at));
-        if !row.failed.is_empty() {
-            let reason = |(reason, count): &(&str, f64)| format!("{reason} {}", words::count(*count));
-            let reasons = format!("failed: {}", row.failed.iter().map(reason).collect::<Vec<_>>().join(" · "));
-            lines.extend(wrapped(&reasons, width - 2).iter().map(|line| format!("  {}", pen.paint(RED, line))));
+    /// `label` in the style `code`, followed by `text`, which starts at column `indent` and is wrapped to `width`.
+    ///
+    /// If that leaves less than half the width, the text goes below the label instead.
+    fn labelled(self, (code, label): (&str, &str), text: &str, indent: usize, width: usize) -> Vec<String> {
+        if 2 * indent > width {
+            return std::iter::once(self.paint(code, &cut(label, width))).chain(indented(text, 4, width)).collect();
         }
+        let mut lines = indented(text, indent, width).into_iter();
+        let first = lines.next().unwrap_or_default();
+        let first = format!("{}{}", self.paint(code, label), first.get(wide(label)..).unwrap_or_default());
+        std::iter::once(first).chain(lines).collect()
     }
-    if all > rows.len() {
-        lines.push(pen.paint(DIM, &format!("… and {} more, less busy", all - rows.len())));
-    }
-    lines
 }
 
-/// What components, or policies, told of themselves, at most [`ROWS_MAX`] of them.
-fn told(results: &Results, kind: &str, width: usize, pen: Pen) -> Vec<String> {
-    let mut told = figures::told(results, kind);
-    let all = told.len();
-    told.truncate(ROWS_MAX);
-    let names = told.iter().map(|(name, _)| wide(name)).chain([wide(kind)]).max().unwrap_or(0).min(TOLD_NAME_MAX) + GAP;
-    let mut lines = Vec::new();
-    if all > 0 {
-        lines.push(pen.paint(DIM, kind));
-    }
-    for (name, figures) in &told {
-        let text = wrapped(&figures.join(" · "), width.saturating_sub(names).max(WIDTH_MIN / 2));
-        let begins = std::iter::once(cut(name, names - GAP)).chain(std::iter::repeat(String::new()));
-        lines.extend(begins.zip(text).map(|(begin, text)| format!("{begin:<names$}{text}")));
-    }
-    if all > told.len() {
-        lines.push(pen.paint(DIM, &format!("… and {} more", all - told.len())));
-    }
-    lines
-}
-
-/// The columns that any of `rows` can fill, with so many of the [`LOADS`].
-fn columns(rows: &[Row<'_>], margins: bool, loads: usize) -> Vec<Column> {
-    let figure = |figure: Option<&MetricValue>| {
-        figure.map_or(words::NOTHING.to_owned(), |figure| {
-            let interval = figures::interval(figure).filter(|_| margins);
-            words::with_margin(figure.value, interval, &figure.metric.unit)
-        })
-    };
-    let requests = |row: &Row<'_>| row.requests.map_or(words::NOTHING.to_owned(), |figure| words::count(figure.value));
-    let ok = |row: &Row<'_>| row.ok.map_or(words::NOTHING.to_owned(), |ok| format!("{} %", words::percentage(ok)));
-    let column = |heading: &str, importance, cell: &dyn Fn(&Row<'_>) -> String| {
-        Column::new(heading, importance, rows.iter().map(cell).collect())
-    };
-    let mut columns = vec![column("requests", 7, &requests), column("ok", 8, &ok)];
-    columns.push(column("degraded", 7, &|row: &Row<'_>| figure(row.degraded)));
-    columns.push(column("right", 7, &|row: &Row<'_>| figure(row.accuracy)));
-    let invalid = |row: &Row<'_>| row.invalid.map_or(words::NOTHING.to_owned(), |figure| words::count(figure.value));
-    columns.push(column("invalid", 6, &invalid));
-    for (at, importance) in [5, 1, 6, 2].into_iter().enumerate() {
-        columns.push(column(PERCENTILES[at].1, importance, &|row: &Row<'_>| figure(row.percentiles[at])));
-    }
-    for (at, importance) in [4, 3].into_iter().take(loads).enumerate() {
-        columns.push(column(LOADS[at].1, importance, &|row: &Row<'_>| figure(row.loads[at])));
-    }
-    columns.retain(Column::tells);
-    columns
-}
-
-/// How many columns of a terminal `text` takes, wide scripts aside.
+/// The number of columns that `text` takes, counting every character as one.
 fn wide(text: &str) -> usize {
     text.chars().count()
 }
 
-/// `text` without control characters, in at most `width` columns.
+/// `text` without control characters, truncated to `width` columns.
 fn cut(text: &str, width: usize) -> String {
     let text = words::printable(text);
     if wide(&text) <= width {
@@ -195,7 +117,12 @@ fn cut(text: &str, width: usize) -> String {
     text.chars().take(width.saturating_sub(1)).chain(['…']).collect()
 }
 
-/// `text` in lines of at most `width` columns, broken at spaces.
+/// `text` wrapped to `width` columns, with `indent` spaces at the start of every line.
+fn indented(text: &str, indent: usize, width: usize) -> Vec<String> {
+    wrapped(text, width - indent).iter().map(|line| format!("{:indent$}{line}", "")).collect()
+}
+
+/// `text` in lines of at most `width` columns, broken at spaces. A longer word is truncated.
 pub fn wrapped(text: &str, width: usize) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for word in words::printable(text).split_whitespace() {
@@ -218,71 +145,83 @@ mod tests {
     #[test]
     fn an_outage_at_full_width() {
         insta::assert_snapshot!(summary(&sample::outage(), 120, false), @"
-        Black Friday <rehearsal>
-        In every run, in the first from 0:10:00 to 0:15:00, 30 % of crowd's requests failed; then it was well again. Just
-        before: the fault Crash stock.
-        2.70 % of 10,267,055 requests in 5 runs of 29 min failed (81 % timeout, 19 % queue full).
-        Figures leave out a warm-up of 1 min.
+        Black Friday <rehearsal>: DEGRADED (1 incident; no checks)    30 min simulated, seed 42, 5 replications
 
-        workload             requests       ok              p50             p95             p99        p99.9
-        crowd               1,853,411  97.03 %    41.0 ± 1.2 ms  127.1 ± 3.8 ms  217.3 ± 6.5 ms  861 ± 26 ms
-          failed: timeout 44,550 · queue-full 10,450
-        partners & friends    200,000  99.77 %  22.00 ± 0.66 ms   68.2 ± 2.0 ms  116.6 ± 3.5 ms  462 ± 14 ms
-          failed: timeout 372 · queue-full 88
+        INCIDENT  0:10:00 to 0:15:00 (5 min), recovered
+          Impact        30% error rate in workload crowd
+          Replications  5 of 5 had an incident; the first of them is described
+          Preceded by   the fault Crash stock
 
-        service     requests       ok              p50              p95              p99           p99.9             CPU
-        shop       2,053,411  98.48 %    39.0 ± 1.2 ms   120.9 ± 3.6 ms   206.7 ± 6.2 ms     819 ± 25 ms  30.60 ± 0.70 %
-          failed: timeout 25,272 · queue-full 5,928
-        stock     15,702,555  99.97 %   5.10 ± 0.15 ms  15.81 ± 0.47 ms  27.03 ± 0.81 ms  107.1 ± 3.2 ms  39.45 ± 0.70 %
-          failed: timeout 3,304 · queue-full 776
-        payments   6,673,586  99.86 %  12.00 ± 0.36 ms    37.2 ± 1.1 ms    63.6 ± 1.9 ms  252.0 ± 7.6 ms  11.00 ± 0.70 %
-          failed: timeout 7,776 · queue-full 1,824
+        REQUESTS  10,267,055 in 5 replications (1,180 req/s), 277,300 failed (2.70%)
+                  errors: 81% timeout, 19% queue full
+        LATENCY   p50 40.0 ± 1.2 ms, p95 124.0 ± 3.7 ms, p99 212.0 ± 6.4 ms (successful requests, all workloads)
 
-        offered    ████████████▇▇▇▇▇▇▇▇▇▇▇▇▆▇▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▇▆▇▇▇▇▇▇▇▇▇▇▇▇█████████████  max 1,449/s
-        failed     ▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁██▇███▇▇██▇█▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁  max 323/s
-        p99 crowd  ▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▇███████████▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁  max 8.45 s
-        pods shop  ▅▅▅▅▅▅▅▅▅▅▅▅▅▅▅▅▆▆▆▆▆▆▆▆▆▆▆▆▇▇▇▇▇▇▇▇▇▇██████████████████████████████████  max 70
-                   0:00:00                                                          0:30:00
+        WORKLOAD             requests  errors              p50             p95             p99        p99.9  main error
+        crowd               1,853,411   2.97%    41.0 ± 1.2 ms  127.1 ± 3.8 ms  217.3 ± 6.5 ms  861 ± 26 ms  timeout (44,550)
+          other errors: queue-full (10,450)
+        partners & friends    200,000  0.230%  22.00 ± 0.66 ms   68.2 ± 2.0 ms  116.6 ± 3.5 ms  462 ± 14 ms  timeout (372)
+          other errors: queue-full (88)
 
-        ± is half of the 95 % confidence interval.
-        seed 42 · 5 replications · 41,000,321 events · digest 123456789abcdef0
+        SERVICE     requests   errors      p50      p95      p99   p99.9    CPU  workers busy  main error
+        shop       2,053,411    1.52%  39.0 ms   121 ms   207 ms  819 ms  30.6%         61.2%  timeout (25,272)
+          other errors: queue-full (5,928)
+        payments   6,673,586   0.144%  12.0 ms  37.2 ms  63.6 ms  252 ms  11.0%         22.0%  timeout (7,776)
+          other errors: queue-full (1,824)
+        stock     15,702,555  0.0260%  5.10 ms  15.8 ms  27.0 ms  107 ms  39.5%         78.9%  timeout (3,304)
+          other errors: queue-full (776)
+
+        offered        ████████████▇▇▇▇▇▇▇▇▇▇▇▇▆▇▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▇▆▇▇▇▇▇▇▇▇▇▇▇▇█████████████  max 1,449 req/s
+        failed         ▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁██▇███▇▇██▇█▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁  max 323 req/s
+        p99 crowd      ▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▇███████████▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁  max 8.45 s
+        replicas shop  ▅▅▅▅▅▅▅▅▅▅▅▅▅▅▅▅▆▆▆▆▆▆▆▆▆▆▆▆▇▇▇▇▇▇▇▇▇▇██████████████████████████████████  max 70
+                       0:00:00                                                          0:30:00
+
+        41,000,321 events simulated. Metrics exclude a warm-up of 1 min. ± is the half-width of the 95% confidence interval.
+
+        Digest  123456789abcdef0
         ");
     }
 
     #[test]
     fn a_cluster_adds_its_replicas_and_healings() {
         let text = summary(&sample::cluster(), 100, false);
-        let (from, to) = (text.find("replicas ").unwrap_or(0), text.find("offered  ").unwrap_or(0));
-        insta::assert_snapshot!(text[from..to].trim_end(), @r"
-        replicas  on average  most wanted  wanted at the end  replica-hours  scaled out  scaled in
-        shop            61.4           72                 70           30.7          16          1
+        let (from, to) = (text.find("REPLICAS ").unwrap_or(0), text.find("offered  ").unwrap_or(0));
+        insta::assert_snapshot!(text[from..to].trim_end(), @"
+        REPLICAS  mean  max desired  max ready  final desired  replica-hours  scale-outs  scale-ins
+        shop      61.4           72         70             70           30.7          16          1
 
-        healing                 succeeded  failed  under way  on average in
-        node lost: replace             58       1          1     5 min 43 s
-        out of memory: restart          4       –          –         12.3 s
+        SELF-HEALING            succeeded  failed  in progress  mean duration
+        node lost: replace             58       1            1     5 min 43 s
+        out of memory: restart          4       –            –         12.3 s
 
-        nodes: 10.4 on average · 9.90 ready
-        pods: 71 running · 2.50 pending · 0.310 ending
-        CPU: 88.0 % requested · 41.2 % used
-        node-hours: 5.20 · cost: $12.30 · commands: 1,832
+        RESOURCES
+          nodes: 10.4 on average · 9.90 ready
+          pods: 71 running · 2.50 pending · 0.310 terminating
+          CPU: 88.0% requested · 41.2% used
+          node-hours: 5.20 · cost: $12.30 · control plane commands: 1,832
         ");
     }
 
     #[test]
     fn a_quiet_run_in_a_narrow_terminal() {
         insta::assert_snapshot!(summary(&sample::quiet(), 60, false), @"
-        hello
-        None of 75,600 requests in 30 min failed, p99 4.24 ms.
+        hello: NO INCIDENTS (no checks)
+        30 min simulated, seed 1, 1 replication
 
-        workload  requests     ok     p50      p95      p99    p99.9
-        visitors    75,600  100 %  800 µs  2.48 ms  4.24 ms  16.8 ms
+        REQUESTS  75,600 (42 req/s), none failed
+        LATENCY   p50 800 µs, p95 2.48 ms, p99 4.24 ms (successful
+                  requests)
 
-        offered  ███████████████████████████████████  max 43.9/s
-        p99      ███████████████████████████████████  max 4.40 ms
-                 0:00:00                     0:30:00
+        WORKLOAD  requests  errors     p50      p99    p99.9
+        visitors    75,600      0%  800 µs  4.24 ms  16.8 ms
 
-        seed 1 · 1 replication · 302,400 events · digest
-        0000000000000007
+        offered  ████████████████████████████████  max 43.9 req/s
+        p99      ████████████████████████████████  max 4.40 ms
+                 0:00:00                  0:30:00
+
+        302,400 events simulated.
+
+        Digest  0000000000000007
         ");
     }
 
@@ -290,25 +229,30 @@ mod tests {
     fn checks_come_before_the_figures_and_their_verdicts_stay_in_a_narrow_terminal() {
         let checks = |width| {
             let text = summary(&sample::checked(), width, false);
-            let (from, to) = (text.find("\nchecks ").unwrap_or(0), text.find("\nworkload ").unwrap_or(0));
+            let (from, to) = (text.find("\nCHECKS").unwrap_or(0), text.find("\nINCIDENT").unwrap_or(0));
             text[from..to].trim().to_owned()
         };
-        insta::assert_snapshot!(checks(100), @r"
-        checks                          expected         during            found       verdict
-        crowd.latency.p99            below 250ms      whole run   217.3 ± 6.5 ms          pass
-        crowd: good within 250ms  at least 99.9%  during faults     68.2 ± 2.1 %          fail
-        shop.cpu                       below 60%      whole run     59.1 ± 1.3 %  inconclusive
-          the interval crosses the limit; more replications narrow it
-        run.failed                   below 60000      whole run  55,460 requests          pass
+        insta::assert_snapshot!(checks(100), @"
+        CHECKS
+          FAIL          crowd SLO, during faults: 68.2 ± 2.1% of requests succeeded within 250ms (target: at
+                        least 99.9%)
+          INCONCLUSIVE  shop.cpu: 59.1 ± 1.3% (target: below 60%)
+                        the interval crosses the limit; more replications narrow it
+          PASS          crowd.latency.p99: 217.3 ± 6.5 ms (target: below 250ms)
+          PASS          run.failed: 55,460 requests (target: below 60000)
         ");
-        insta::assert_snapshot!(checks(60), @r"
-        checks                          expected       verdict
-        crowd.latency.p99            below 250ms          pass
-        crowd: good within 250ms  at least 99.9%          fail
-        shop.cpu                       below 60%  inconclusive
-          the interval crosses the limit; more replications narrow
-          it
-        run.failed                   below 60000          pass
+        insta::assert_snapshot!(checks(60), @"
+        CHECKS
+          FAIL          crowd SLO, during faults: 68.2 ± 2.1% of
+                        requests succeeded within 250ms (target: at
+                        least 99.9%)
+          INCONCLUSIVE  shop.cpu: 59.1 ± 1.3% (target: below 60%)
+                        the interval crosses the limit; more
+                        replications narrow it
+          PASS          crowd.latency.p99: 217.3 ± 6.5 ms (target:
+                        below 250ms)
+          PASS          run.failed: 55,460 requests (target: below
+                        60000)
         ");
     }
 
@@ -316,21 +260,31 @@ mod tests {
     fn charts_show_the_fleet_and_when_faults_were_active() {
         let text = summary(&sample::cluster(), 80, false);
         let from = text.find("\noffered ").unwrap_or(0);
-        insta::assert_snapshot!(text[from..].trim(), @r"
-        offered    █████████▇▇▇▇▇▇▇▇▇▇▆▆▆▆▆▆▆▆▆▆▆▆▆▆▇▆▇▇▇▇▇▇▇▇▇█████████  max 1,449/s
-        failed     ▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁██▇██████▇▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁  max 323/s
-        p99 crowd  ▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▇█████████▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁  max 8.45 s
-        pods shop  ▅▅▅▅▅▅▅▅▅▅▅▅▆▆▆▆▆▆▆▆▆▇▇▇▇▇▇▇█████████████████████████  max 70
-        faults     ········▒········▒▒▒▒▒▒▒▒▒▒··························
-                   0:00:00                                       0:30:00
+        insta::assert_snapshot!(text[from..].trim(), @"
+        offered        ████████▇▇▇▇▇▇▇▇▇▆▆▆▆▆▆▆▆▆▆▆▆▇▇▇▇▇▇▇▇▇████████  max 1,449 req/s
+        failed         ▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁████████▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁  max 323 req/s
+        p99 crowd      ▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▇███████▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁  max 8.45 s
+        replicas shop  ▅▅▅▅▅▅▅▅▅▅▆▆▆▆▆▆▆▆▇▇▇▇▇▇██████████████████████  max 70
+        faults         ·······▒·······▒▒▒▒▒▒▒▒·······················
+                       0:00:00                                0:30:00
 
-        seed 42 · 1 replication · 41,000,321 events · digest 123456789abcdef0
+        41,000,321 events simulated. Metrics exclude a warm-up of 1 min. ± is the
+        half-width of the 95% confidence interval.
+
+        Digest  123456789abcdef0
         ");
     }
 
     #[test]
     fn no_line_is_wider_than_asked() {
-        for results in [sample::outage(), sample::quiet(), sample::cluster(), sample::checked(), sample::scored()] {
+        for results in [
+            sample::outage(),
+            sample::quiet(),
+            sample::cluster(),
+            sample::checked(),
+            sample::scored(),
+            sample::explained(),
+        ] {
             for width in 0..130 {
                 let text = summary(&results, width, false);
                 let widest = text.lines().map(wide).max().unwrap_or(0);
@@ -353,5 +307,40 @@ mod tests {
             stripped = stripped.replace(code, "");
         }
         assert_eq!(stripped, plain);
+    }
+
+    #[test]
+    fn an_incident_has_labelled_causes() {
+        let text = summary(&sample::explained(), 100, false);
+        insta::assert_snapshot!(text[..text.find("\nWORKLOAD").unwrap_or(0)].trim(), @"
+        Black Friday <rehearsal>: DEGRADED (1 incident and data loss; no checks)
+        30 min simulated, seed 42, 1 replication
+
+        Warning: 4 inputs are placeholders, marked `// guess` in the scenario file. Replace them with
+        measured values.
+
+        INCIDENT  0:10:00 to 0:15:00 (5 min), recovered
+          Impact              30% error rate in workload crowd
+          Preceded by         the fault Crash stock
+          Root cause          replicas of stock are slow: service time rose from 5.10 ms to 19.0 ms
+          Effect              stock is saturated from 0:10:01: load 2,460 req/s, capacity 1,600 req/s; load
+                              amplified 3.0x by retries from shop
+          Metastable failure  from 0:11:00 demand is only 702 req/s, but retries sustain the overload
+          Alerts              HighErrorRate fired after 1 min 45 s; on-call was notified after 2 min 15 s
+
+        DATA LOSS
+          6,055 acknowledged writes to orders were lost.
+
+        CLUSTER
+          shop: 40 to 70 replicas, 30.7 replica-hours, 16 scale-outs, 1 scale-in.
+          Self-healing: 58 of 60 pods replaced (node lost), 1 in progress, 5 min 43 s on average; 4 of 4
+            pods restarted (out of memory), 12.3 s on average.
+          Cost: $12.30 for 5.20 node-hours.
+
+        REQUESTS  2,053,411 (1,180 req/s), 55,460 failed (2.70%)
+                  errors: 81% timeout, 19% queue full
+        LATENCY   p50 40.0 ± 1.2 ms, p95 124.0 ± 3.7 ms, p99 212.0 ± 6.4 ms (successful requests, all
+                  workloads)
+        ");
     }
 }

@@ -1,192 +1,144 @@
-//! The cluster in sentences: how far services grew, what was healed, what it cost.
+//! Describes the cluster: scaling, operator actions, control plane and provider delays, self-healing and cost.
 
 use sim_core::figure::MetricValue;
 use sim_core::metric;
 use sim_core::results::Results;
 
+use super::{LISTED_MAX, clauses, in_first, rest};
 use crate::cluster::{self, Fleet, Healed};
-use crate::release::{self, Release};
 use crate::words;
 
-/// Services, and kinds of healing, that have a sentence or a clause of their own.
-const TOLD: usize = 3;
-/// Releases that have one: few are ever tried together, and each is what its run is about.
-const RELEASES_TOLD: usize = 8;
-/// Seconds that a decision waits before it matters: autoscalers look every 15 s, and an election takes two or three.
-const NOTICED_S: f64 = 10.0;
+/// The shortest delay that is reported, in seconds. Autoscalers run every 15 s, and an election takes 2 to 3 s.
+const DELAY_MIN_S: f64 = 10.0;
 
-/// A sentence a service that grew or shrank, one on healing, one on what it took.
-pub(super) fn sentences(results: &Results) -> Vec<String> {
+/// One sentence for each finding about the cluster.
+pub(crate) fn sentences(results: &Results) -> Vec<String> {
     let fleets = cluster::fleets(results);
     let resized: Vec<&Fleet<'_>> = fleets.iter().filter(|fleet| cluster::changes(fleet.desired)).collect();
-    let mut sentences: Vec<String> = resized.iter().take(TOLD).map(|fleet| size(fleet, results)).collect();
-    sentences.extend(rest(resized.len(), TOLD, "service", "scaled"));
-    sentences.extend(people(results));
-    sentences.extend(undecided(results));
+    let mut sentences: Vec<String> = resized.iter().take(LISTED_MAX).map(|fleet| size(fleet, results)).collect();
+    sentences.extend(rest(resized.len(), LISTED_MAX, "service", "scaled"));
+    sentences.extend(operator_actions(results));
+    sentences.extend(control_plane(results));
     sentences.extend(sold_out(results));
     sentences.extend(slow_provider(results));
     sentences.extend(leaderless(results));
-    sentences.extend(unplaced(results));
-    let releases = release::releases(results);
-    sentences.extend(releases.iter().take(RELEASES_TOLD).map(release_told));
-    sentences.extend(rest(releases.len(), RELEASES_TOLD, "release", "tried"));
+    sentences.extend(unschedulable(results));
     sentences.extend(healing(&cluster::healed(results)));
-    sentences.extend(bill(results));
+    sentences.extend(cost(results));
     sentences
 }
 
-/// "2 more services were scaled." What was left out must not seem not to have been.
-fn rest(all: usize, told: usize, noun: &str, done: &str) -> Option<String> {
-    match all.saturating_sub(told) {
-        0 => None,
-        1 => Some(format!("1 more {noun} was {done}.")),
-        more => Some(format!("{more} more {noun}s were {done}.")),
-    }
-}
-
-/// "shop: 100 to 1,000 replicas, 338 replica-hours, 14 times out, 18 times in."
+/// "shop: 100 to 1,000 replicas, 338 replica-hours, 14 scale-outs, 18 scale-ins."
 fn size(fleet: &Fleet<'_>, results: &Results) -> String {
     let known = || fleet.desired.iter().copied().filter(|count| count.is_finite());
     let (least, most) = (known().fold(f64::INFINITY, f64::min), known().fold(0.0, f64::max));
-    let of_first = if results.replications > 1 { " in the first run" } else { "" };
-    let mut clauses = vec![format!("{} to {} replicas{of_first}", words::count(least), words::count(most))];
-    let figure = |name: &str| fleet.figure(name).map(cluster::count);
-    clauses.extend(figure(metric::REPLICA_HOURS).map(|hours| format!("{hours} replica-hours")));
-    let times = |name: &str, way: &str| fleet.figure(name).map(|times| format!("{} {way}", times_of(times)));
-    clauses.extend(times(metric::SCALED_OUT, "out"));
-    clauses.extend(times(metric::SCALED_IN, "in"));
-    format!("{}: {}.", fleet.service, clauses.join(", "))
+    let mut parts = vec![format!("{} to {} replicas{}", words::count(least), words::count(most), in_first(results))];
+    parts.extend(fleet.figure(metric::REPLICA_HOURS).map(|hours| format!("{} replica-hours", cluster::count(hours))));
+    let events = |name: &str, noun: &str| fleet.figure(name).map(|times| words::plural(times.value, noun));
+    parts.extend(events(metric::SCALED_OUT, "scale-out"));
+    parts.extend(events(metric::SCALED_IN, "scale-in"));
+    format!("{}: {}.", fleet.service, parts.join(", "))
 }
 
-/// "shop v2: rolled back (error rate), 217 requests harmed; detected after 62 s."
-fn release_told(release: &Release<'_>) -> String {
-    let reason = release.reason.as_ref().map_or(String::new(), |reason| format!(" ({reason})"));
-    let harmed = match release.figures[0] {
-        Some(harmed) if harmed.value == 1.0 => "1 request harmed".to_owned(),
-        Some(harmed) if harmed.value > 0.0 => format!("{} requests harmed", cluster::count(harmed)),
-        _ => "no request harmed".to_owned(),
-    };
-    let detected = release.figures[2].map_or(String::new(), |_| format!("; detected after {}", release.figure(2)));
-    format!("{}: {}{reason}, {harmed}{detected}.", release.name, release.outcome())
-}
-
-fn times_of(figure: &MetricValue) -> String {
-    words::plural(figure.value, "time")
-}
-
-/// "People: Scale shop to 150 at 0:10:14; Throttle crowd to 90/s from 0:12:00 to 0:20:00."
-fn people(results: &Results) -> Option<String> {
-    let deeds = results.entries("actions", ["action", "done_s", "ended_s"]);
+/// "Operator actions: Scale shop to 150 at 0:10:14; Throttle crowd to 90/s from 0:12:00 to 0:20:00."
+fn operator_actions(results: &Results) -> Option<String> {
     let clock = |text: &str| text.parse().ok().map(words::clock);
-    let told = deeds.iter().take(TOLD).filter_map(|[action, done, ended]| {
+    let describe = |[action, done, ended]: [&str; 3]| {
         let from = clock(done)?;
         Some(match clock(ended) {
             _ if done == ended => format!("{action} at {from}"),
             Some(to) => format!("{action} from {from} to {to}"),
             None => format!("{action} from {from}"),
         })
-    });
-    let told: Vec<String> = told.collect();
-    let more = match deeds.len().saturating_sub(TOLD) {
-        0 => String::new(),
-        more => format!("; and {more} more"),
     };
-    (!told.is_empty()).then(|| format!("People: {}{more}.", told.join("; ")))
+    let actions = results.entries("actions", ["action", "done_s", "ended_s"]);
+    let actions: Vec<String> = actions.into_iter().filter_map(describe).collect();
+    (!actions.is_empty()).then(|| format!("Operator actions: {}.", clauses(&actions)))
 }
 
-/// "The control plane had no leader for 3 min 2 s; decisions waited up to 3 min 4 s." Where anybody may have noticed.
-fn undecided(results: &Results) -> Option<String> {
+/// "The control plane had no leader for 3 min 2 s; its decisions were delayed by up to 3 min 4 s."
+fn control_plane(results: &Results) -> Option<String> {
     let value = |name: &str| results.figure("cluster", "", name).map(|figure| figure.value);
-    let (leaderless, waited) = (value("leaderless").unwrap_or(0.0), value(metric::DECISIONS_WAIT_MAX)?);
-    let refused = value(metric::API_REFUSED).unwrap_or(0.0);
-    let waited_up_to = format!("ecisions waited up to {}", words::lasting(waited));
-    match leaderless > 0.0 {
-        _ if waited < NOTICED_S => None,
-        false if refused > 0.0 => {
-            Some(format!("The API refused {}; d{waited_up_to}.", words::plural(refused, "request")))
-        }
-        true => Some(format!("The control plane had no leader for {}; d{waited_up_to}.", words::lasting(leaderless))),
-        false => Some(format!("D{waited_up_to} for the control plane.")),
-    }
+    let waited = value(metric::DECISIONS_WAIT_MAX).filter(|waited| *waited >= DELAY_MIN_S)?;
+    let delay = format!("decisions were delayed by up to {}", words::lasting(waited));
+    let [leaderless, rejected] = [metric::LEADERLESS, metric::API_REFUSED].map(|name| value(name).unwrap_or(0.0));
+    Some(if leaderless > 0.0 {
+        format!("The control plane had no leader for {}; its {delay}.", words::lasting(leaderless))
+    } else if rejected > 0.0 {
+        format!("The API server rejected {}; control plane {delay}.", words::plural(rejected, "request"))
+    } else {
+        format!("Control plane {delay}.")
+    })
 }
 
-/// "The provider had no more machines when 19 were asked for." Where it had none, or not enough.
+/// "The cloud provider had no capacity for 19 requested nodes."
 fn sold_out(results: &Results) -> Option<String> {
     let missing = results.figure("cluster", "", metric::NODES_SOLD_OUT)?.value;
-    let verb = if missing == 1.0 { "was" } else { "were" };
     (missing > 0.0)
-        .then(|| format!("The provider had no more machines when {} {verb} asked for.", words::count(missing)))
+        .then(|| format!("The cloud provider had no capacity for {}.", words::plural(missing, "requested node")))
 }
 
-/// "The provider let nodes wait up to 12 min before it began with them." Where anybody may have noticed.
+/// "The cloud provider delayed node launches by up to 12 min."
 fn slow_provider(results: &Results) -> Option<String> {
     let waited = results.figure("cluster", "", "nodes.launch_wait.max")?.value;
-    let sentence =
-        || format!("The provider let nodes wait up to {} before it began with them.", words::lasting(waited));
-    (waited >= NOTICED_S).then(sentence)
+    (waited >= DELAY_MIN_S)
+        .then(|| format!("The cloud provider delayed node launches by up to {}.", words::lasting(waited)))
 }
 
-/// "Nobody led config for 6.1 s in all, 2.4 s at most." One for each store whose members had to elect.
+/// "config had no leader for 6.1 s in total (longest gap 2.4 s)." One sentence for each store that lost its leader.
 fn leaderless(results: &Results) -> Vec<String> {
     let sentence = |figure: &MetricValue| {
         let name = &figure.metric.subject;
-        let longest = results.figure("component", name, metric::LEADERLESS_MAX)?.value;
-        let all = words::lasting(figure.value);
-        (figure.value > 0.0)
-            .then(|| format!("Nobody led {name} for {all} in all, {} at most.", words::lasting(longest)))
+        let longest = words::lasting(results.figure("component", name, metric::LEADERLESS_MAX)?.value);
+        let total = words::lasting(figure.value);
+        (figure.value > 0.0).then(|| format!("{name} had no leader for {total} in total (longest gap {longest})."))
     };
-    results
-        .of_kind("component")
-        .filter(|figure| figure.metric.name == "leaderless")
-        .filter_map(sentence)
-        .take(TOLD)
-        .collect()
+    let stores = results.of_kind("component").filter(|figure| figure.metric.name == metric::LEADERLESS);
+    stores.filter_map(sentence).take(LISTED_MAX).collect()
 }
 
-/// "6 pods of shop find no node at the end: 0/3 nodes are available: 3 node(s) had untolerated taint."
-fn unplaced(results: &Results) -> Vec<String> {
+/// "6 pods of shop are unschedulable at the end of the run: 0/3 nodes are available: 3 node(s) had untolerated taint."
+fn unschedulable(results: &Results) -> Vec<String> {
     let rows = cluster::log(results, "unplaced").map_or(&[][..], |table| &table.rows);
     let sentence = |row: &Vec<String>| {
         let [deployment, pods, why] = row.as_slice() else { return None };
         let number: f64 = pods.parse().ok()?;
-        let verb = if number == 1.0 { "finds" } else { "find" };
-        Some(format!("{} of {deployment} {verb} no node at the end: {why}", words::plural(number, "pod")))
+        let (pods, verb) = (words::plural(number, "pod"), if number == 1.0 { "is" } else { "are" });
+        Some(format!("{pods} of {deployment} {verb} unschedulable at the end of the run: {why}"))
     };
-    let told = rows.iter().take(TOLD).filter_map(sentence);
-    let more = rows.len().saturating_sub(TOLD);
-    let more = (more > 0).then(|| format!("Pods of {more} more find none either."));
-    told.chain(more).collect()
+    let more = rest(rows.len(), LISTED_MAX, "deployment", "left with unschedulable pods");
+    rows.iter().take(LISTED_MAX).filter_map(sentence).chain(more).collect()
 }
 
-/// "Healing: 58 of 60 pods replaced (node lost), 5 min 43 s on average."
+/// "Self-healing: 58 of 60 pods replaced (node lost), 5 min 43 s on average."
 fn healing(healed: &[Healed]) -> Option<String> {
     let clause = |one: &Healed| {
-        let (who, what) = match one.action.as_str() {
+        let (noun, done) = match one.action.as_str() {
             "restart" => ("pod", "restarted"),
             "replace" => ("pod", "replaced"),
             "drain" => ("node", "drained"),
-            "rejoin" => ("node", "back"),
+            "rejoin" => ("node", "rejoined"),
             other => ("case", other),
         };
-        let of = words::plural(one.tried(), who);
+        let all = words::plural(one.tried(), noun);
         let took =
             if one.took_s.is_finite() { format!(", {} on average", words::lasting(one.took_s)) } else { String::new() };
-        format!("{} of {of} {what} ({}){}{took}", words::count(one.succeeded), one.cause, one.under_way())
+        format!("{} of {all} {done} ({}){}{took}", words::count(one.succeeded), one.cause, one.under_way())
     };
-    let mut clauses: Vec<String> = healed.iter().take(TOLD).map(clause).collect();
-    if healed.len() > TOLD {
-        let rest: f64 = healed[TOLD..].iter().map(Healed::tried).sum();
-        clauses.push(format!("{} more of other kinds", words::count(rest)));
+    let mut parts: Vec<String> = healed.iter().take(LISTED_MAX).map(clause).collect();
+    if healed.len() > LISTED_MAX {
+        let others: f64 = healed[LISTED_MAX..].iter().map(Healed::tried).sum();
+        parts.push(format!("{} more of other kinds", words::count(others)));
     }
-    (!clauses.is_empty()).then(|| format!("Healing: {}.", clauses.join("; ")))
+    (!parts.is_empty()).then(|| format!("Self-healing: {}.", parts.join("; ")))
 }
 
-/// "Cost: $12.30 for 5.20 node-hours, $0.69 for a million tokens." Where nodes have a price.
-fn bill(results: &Results) -> Option<String> {
-    let metric = |name: &str| results.figure("cluster", "", name);
+/// "Cost: $12.30 for 5.20 node-hours, $0.69 per million tokens." `None` if nodes have no price.
+fn cost(results: &Results) -> Option<String> {
+    let figure = |name: &str| results.figure("cluster", "", name);
     let hours =
-        metric(metric::NODE_HOURS).map_or(String::new(), |hours| format!(" for {} node-hours", cluster::count(hours)));
-    let tokens = metric(metric::COST_PER_MILLION_TOKENS).filter(|cost| cost.value.is_finite());
-    let tokens = tokens.map_or(String::new(), |cost| format!(", {} for a million tokens", cluster::count(cost)));
-    Some(format!("Cost: {}{hours}{tokens}.", cluster::count(metric("cost")?)))
+        figure(metric::NODE_HOURS).map_or(String::new(), |hours| format!(" for {} node-hours", cluster::count(hours)));
+    let tokens = figure(metric::COST_PER_MILLION_TOKENS).filter(|cost| cost.value.is_finite());
+    let tokens = tokens.map_or(String::new(), |cost| format!(", {} per million tokens", cluster::count(cost)));
+    Some(format!("Cost: {}{hours}{tokens}.", cluster::count(figure(metric::COST)?)))
 }

@@ -1,53 +1,73 @@
-//! Delivery in sentences: how often, how soon and how often in vain, and where that stands among teams.
+//! Describes releases, and the DORA metrics of delivery pipelines with their performance levels.
 //!
-//! The clusters are those of DORA's report of 2024 (Accelerate State of DevOps, page 13). They are not in line: of high
-//! performers a fifth of all changes fail, of medium ones a tenth; so a share belongs to the cluster whose own is nearest.
+//! The levels are those of the 2024 Accelerate State of DevOps report, page 13. Their change failure rates are not in
+//! order (20% for high performers, 10% for medium ones), so a rate gets the level whose own rate is nearest.
 
 use sim_core::metric;
 use sim_core::results::Results;
 
-use crate::words;
+use super::rest;
+use crate::release::{self, Release};
+use crate::{cluster, words};
 
+/// One day in seconds.
 const DAY: f64 = 86_400.0;
+/// The most releases that are described individually.
+const RELEASES_MAX: usize = 8;
 
-/// By the share of changes that fail, in percent.
+/// The change failure rate of each level, in percent.
 const FAILURES: [(&str, f64); 4] = [("elite", 5.0), ("high", 20.0), ("medium", 10.0), ("low", 40.0)];
 
-/// "shop: 7 deployments of 9 pushes, 1 h 2 min from push to production (elite); 14 % failed (medium), over after 12 min (elite);
-/// 217 requests harmed." One for each pipeline.
-pub(super) fn sentences(results: &Results) -> Vec<String> {
-    let pipelines = results.of_kind("pipeline").filter(|figure| figure.metric.name == "pushes");
-    pipelines.map(|pushes| sentence(results, &pushes.metric.subject, pushes.value)).collect()
+/// One sentence for each pipeline and each release.
+pub(crate) fn sentences(results: &Results) -> Vec<String> {
+    let pipelines = results.of_kind("pipeline").filter(|figure| figure.metric.name == metric::PUSHES);
+    let pipelines = pipelines.map(|pushes| pipeline(results, &pushes.metric.subject, pushes.value));
+    let releases = release::releases(results);
+    let more = rest(releases.len(), RELEASES_MAX, "release", "attempted");
+    pipelines.chain(releases.iter().take(RELEASES_MAX).map(outcome)).chain(more).collect()
 }
 
-fn sentence(results: &Results, name: &str, pushes: f64) -> String {
+/// "shop v2: rolled back (error rate), 217 requests affected; detected after 62 s."
+fn outcome(release: &Release<'_>) -> String {
+    let reason = release.reason.as_ref().map_or(String::new(), |reason| format!(" ({reason})"));
+    let affected = match release.figures[0] {
+        Some(affected) if affected.value == 1.0 => "1 request".to_owned(),
+        Some(affected) if affected.value > 0.0 => format!("{} requests", cluster::count(affected)),
+        _ => "no requests".to_owned(),
+    };
+    let detected = release.figures[2].map_or(String::new(), |_| format!("; detected after {}", release.figure(2)));
+    format!("{}: {}{reason}, {affected} affected{detected}.", release.name, release.outcome())
+}
+
+/// "shop: 7 deployments from 9 pushes, lead time 1 h 2 min (elite), change failure rate 14.3% (medium), …"
+fn pipeline(results: &Results, name: &str, pushes: f64) -> String {
     let value = |metric: &str| results.figure("pipeline", name, metric).map(|figure| figure.value);
-    let deployments = words::plural(value("deployments").unwrap_or(0.0), "deployment");
-    let mut text = format!("{name}: {deployments} of {}", words::plural(pushes, "push").replace("pushs", "pushes"));
+    let deployments = words::plural(value(metric::DEPLOYMENTS).unwrap_or(0.0), "deployment");
+    let mut text = format!("{name}: {deployments} from {}", words::plural(pushes, "push").replace("pushs", "pushes"));
     if let Some(lead) = value(metric::LEAD_TIME) {
         let place = place(lead, [DAY, 7.0 * DAY, 30.0 * DAY]);
-        text.push_str(&format!(", {} from push to production ({place})", words::lasting(lead)));
+        text.push_str(&format!(", lead time {} ({place})", words::lasting(lead)));
     }
     if let Some(rate) = value(metric::CHANGE_FAILURE_RATE) {
         let distance = |(_, of): &&(&str, f64)| (of - rate).abs();
         let nearest = FAILURES.iter().min_by(|one, other| distance(one).total_cmp(&distance(other)));
-        let place = nearest.expect("there are clusters").0;
-        text.push_str(&format!("; {} % failed ({place})", words::percentage(rate)));
+        let place = nearest.expect("there are levels").0;
+        text.push_str(&format!(", change failure rate {} ({place})", words::percent(rate)));
     }
     if let Some(restore) = value("restore") {
         // High and medium performers both need up to a day.
         text.push_str(&format!(
-            ", over after {} ({})",
+            ", time to restore {} ({})",
             words::lasting(restore),
             place(restore, [DAY / 24.0, DAY, DAY])
         ));
     }
-    let harmed = value("harmed").filter(|harmed| *harmed > 0.0);
-    text.push_str(&harmed.map_or(String::new(), |harmed| format!("; {} harmed", words::plural(harmed, "request"))));
-    text + ". In brackets: DORA's clusters of 2024."
+    let harmed = value(metric::HARMED).filter(|harmed| *harmed > 0.0);
+    text.push_str(&harmed.map_or(String::new(), |harmed| format!("; {} affected", words::plural(harmed, "request"))));
+    text + ". Ratings are the DORA 2024 performance levels."
 }
 
-/// The cluster of a time that shall be short, where each begins above these limits.
+/// The level of a duration. `limits` are the seconds at which high, medium and low begin.
 fn place(seconds: f64, limits: [f64; 3]) -> &'static str {
     ["elite", "high", "medium", "low"][limits.iter().filter(|limit| seconds >= **limit).count()]
 }
@@ -71,6 +91,6 @@ mod tests {
             figure("harmed", "requests", 217.0),
         ];
         let told = sentences(&Results { figures, ..sample::quiet() });
-        insta::assert_snapshot!(told.join("\n"), @"shop: 7 deployments of 9 pushes, 1 h 2 min from push to production (elite); 14.3 % failed (medium), over after 2 h (high); 217 requests harmed. In brackets: DORA's clusters of 2024.");
+        insta::assert_snapshot!(told.join("\n"), @"shop: 7 deployments from 9 pushes, lead time 1 h 2 min (elite), change failure rate 14.3% (medium), time to restore 2 h (high); 217 requests affected. Ratings are the DORA 2024 performance levels.");
     }
 }

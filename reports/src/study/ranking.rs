@@ -1,7 +1,7 @@
 //! States which configuration of a study is best, or which are tied, and how many miss the constraints.
 
 use sim_core::order::Order;
-use sim_core::study::{Comparison, StudyResults, Verdict, Winner};
+use sim_core::study::{Comparison, Point, StudyResults, Verdict, Winner};
 
 use super::{ROUNDING, behind, failure_change, own, place, placeholder_text, runs, value};
 use crate::words;
@@ -92,13 +92,16 @@ fn lead(results: &StudyResults, winner: &Winner) -> String {
 /// "5 of 16 configurations miss a constraint". `None` if every point of the group is feasible.
 pub(crate) fn infeasible(results: &StudyResults, winner: &Winner) -> Option<String> {
     let missed = winner.excluded.len();
-    let all = 1 + winner.comparisons.len() + missed;
+    let is_in_group = |point: &&Point| {
+        point.levels.iter().zip(&winner.shared).all(|(level, shared)| shared.is_none_or(|shared| shared == *level))
+    };
+    let all = results.points.iter().filter(is_in_group).count();
     let verb = if missed == 1 { "misses" } else { "miss" };
     (missed > 0).then(|| format!("{missed} of {all} configurations {verb} a constraint"))
 }
 
 /// The comparison with the runner-up.
-pub(crate) fn nearest(winner: &Winner) -> Option<&Comparison> {
+fn nearest(winner: &Winner) -> Option<&Comparison> {
     winner.comparisons.iter().min_by(|a, b| a.difference.abs().total_cmp(&b.difference.abs()))
 }
 

@@ -1,36 +1,36 @@
-//! Chaos in a few lines: each fault with what it did and how soon that was over; each check.
+//! The tables of injected faults, with their impact and recovery, and of steady-state checks.
 
 use sim_core::metric;
 use sim_core::results::Results;
 
 use super::Pen;
-use super::cluster::lines;
-use super::table::{Column, Table};
+use super::table::{self, Column};
 use crate::words;
 
-/// A paragraph each for faults and checks, of which there may be none.
-pub(super) fn paragraphs(results: &Results, width: usize, pen: Pen) -> [Vec<String>; 2] {
+/// The sections on faults and on steady-state checks. Either may be empty.
+pub(super) fn sections(results: &Results, width: usize, pen: Pen) -> [Vec<String>; 2] {
     let faults = [
-        Shown("strikes", 7, |of| words::count(of.figure("strikes"))),
-        Shown("victims", 4, |of| words::count(of.figure("victims"))),
-        Shown("detected", 3, |of| words::count(of.figure("detected"))),
-        Shown("after", 5, |of| words::lasting(of.figure(metric::DETECT_MEAN))),
-        Shown("recovered after", 6, |of| words::lasting(of.figure(metric::RECOVER_MEAN))),
-        Shown("served well meanwhile", 2, |of| {
-            words::served(of.figure(metric::GOOD_BEFORE), of.figure(metric::GOOD_DURING))
-        }),
+        Shown("injections", 7, |of| words::count(of.figure(metric::STRIKES))),
+        Shown("targets", 4, |of| words::count(of.figure(metric::VICTIMS))),
+        Shown("detected", 3, |of| words::count(of.figure(metric::DETECTED))),
+        Shown("time to detect", 5, |of| words::lasting(of.figure(metric::DETECT_MEAN))),
+        Shown("time to recover", 6, |of| words::lasting(of.figure(metric::RECOVER_MEAN))),
+        Shown("good requests", 2, |of| words::served(of.figure(metric::GOOD_BEFORE), of.figure(metric::GOOD_DURING))),
     ];
     let checks = [
-        Shown("broken, times", 2, |of| words::count(of.figure("breaks"))),
-        Shown("in all", 1, |of| words::lasting(of.figure("broken"))),
+        Shown("violations", 2, |of| words::count(of.figure(metric::BREAKS))),
+        Shown("total duration", 1, |of| words::lasting(of.figure(metric::BROKEN))),
     ];
-    [table(results, "fault", &faults, width, pen), table(results, "check", &checks, width, pen)]
+    [
+        section(results, "fault", "FAULT", &faults, width, pen),
+        section(results, "check", "STEADY STATE", &checks, width, pen),
+    ]
 }
 
-/// A column: its heading, how telling it is, and what it says of a fault or a check.
+/// A column: its heading, its importance, and the function that formats a cell.
 struct Shown(&'static str, u8, fn(&Subject<'_>) -> String);
 
-/// A fault or a check, with its figures.
+/// A fault or a steady-state check.
 struct Subject<'a> {
     results: &'a Results,
     kind: &'a str,
@@ -38,13 +38,13 @@ struct Subject<'a> {
 }
 
 impl Subject<'_> {
-    /// Not a number where it was not measured.
+    /// The value of the metric `name`; NaN if it was not measured.
     fn figure(&self, name: &str) -> f64 {
         self.results.figure(self.kind, self.name, name).map_or(f64::NAN, |figure| figure.value)
     }
 }
 
-fn table(results: &Results, kind: &str, figures: &[Shown], width: usize, pen: Pen) -> Vec<String> {
+fn section(results: &Results, kind: &str, heading: &str, figures: &[Shown], width: usize, pen: Pen) -> Vec<String> {
     let mut names: Vec<&str> = Vec::new();
     for figure in results.of_kind(kind) {
         if !names.contains(&figure.metric.subject.as_str()) {
@@ -55,6 +55,5 @@ fn table(results: &Results, kind: &str, figures: &[Shown], width: usize, pen: Pe
         let cells = names.iter().map(|name| cell(&Subject { results, kind, name }));
         Column::new(heading, *importance, cells.collect())
     };
-    let columns: Vec<Column> = figures.iter().map(column).filter(Column::tells).collect();
-    lines(Table::fit(kind, &names, [columns], width), names.len(), &format!("{kind}s"), pen)
+    table::lines(heading, &names, figures.iter().map(column).collect(), width, pen)
 }

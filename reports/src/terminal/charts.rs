@@ -1,29 +1,31 @@
-//! Small charts: traffic, failures, the slowest hundredth and replicas over time, a block a stretch.
+//! Sparklines of offered load, failures, p99 latency and ready replicas over time.
 //!
-//! Each has its peak as its height. Below them, when faults were active and releases under way.
+//! Each is scaled to its own peak. The rows below them mark when faults were active and releases were in progress.
 
 use sim_core::results::{Group, Results, Series};
 
-use super::{DIM, GAP, NAME_MAX, Pen, RED, cut, wide};
+use super::{DIM, GAP, Pen, RED, cut, wide};
 use crate::figures;
 use crate::plot::windows::{KINDS, Window, windows};
 use crate::story::total_traffic;
 use crate::words;
 
-/// The widest that a chart may be.
+/// The most columns that a sparkline takes.
 const WIDTH_MAX: usize = 72;
-/// What the peak takes behind a chart.
-const PEAK_WIDTH: usize = 14;
-/// Services whose replicas are shown, the first whose number changed.
+/// The most columns that a label takes.
+const LABEL_MAX: usize = 20;
+/// The columns reserved for the peak value after a sparkline.
+const PEAK_WIDTH: usize = 17;
+/// The most services whose replica count is shown.
 const FLEETS_MAX: usize = 3;
 
-/// A figure over time.
+/// A metric over time.
 struct Curve<'a> {
     name: String,
     unit: &'a str,
     values: &'a [f64],
     t_s: &'a [f64],
-    /// Whether high is bad.
+    /// Whether the curve shows failures, and is drawn in red.
     alarming: bool,
 }
 
@@ -39,8 +41,8 @@ impl<'a> Curve<'a> {
     }
 }
 
-/// The charts that `results` support, in at most `width` columns.
-pub(super) fn paragraph(results: &Results, width: usize, pen: Pen) -> Vec<String> {
+/// The sparklines for which `results` have data, in at most `width` columns.
+pub(super) fn section(results: &Results, width: usize, pen: Pen) -> Vec<String> {
     let mut curves: Vec<Curve<'_>> = Vec::new();
     if let Some((series, group)) = total_traffic(results).and_then(|series| Some((series, series.groups.first()?))) {
         curves
@@ -56,7 +58,7 @@ pub(super) fn paragraph(results: &Results, width: usize, pen: Pen) -> Vec<String
     let mut marked: Vec<(&str, Vec<Window>)> = KINDS.into_iter().map(of_kind).collect();
     marked.retain(|(_, windows)| !windows.is_empty());
     let names = curves.iter().map(|curve| wide(&curve.name)).chain(marked.iter().map(|(name, _)| wide(name)));
-    let names = names.max().unwrap_or(0).min(NAME_MAX / 2);
+    let names = names.max().unwrap_or(0).min(LABEL_MAX).min(width / 3);
     let room = width.saturating_sub(names + 2 * GAP + PEAK_WIDTH).min(WIDTH_MAX);
     let mut lines: Vec<String> = curves.iter().map(|curve| line(curve, names, room, pen)).collect();
     if let Some(end) = end {
@@ -67,30 +69,32 @@ pub(super) fn paragraph(results: &Results, width: usize, pen: Pen) -> Vec<String
                 .map(|(name, windows)| format!("{:<names$}  {}", cut(name, names), marks(&windows, end, blocks))),
         );
         let (from, to) = ("0:00:00", words::clock(end));
-        let between = blocks.saturating_sub(wide(from) + wide(&to));
+        let between = blocks.saturating_sub(wide(from) + wide(&to)).max(1);
         lines.push(pen.paint(DIM, &format!("{:names$}  {from}{:between$}{to}", "", "")));
     }
     lines
 }
 
-/// The slowest hundredth of the workload that the headline is about, or else of the busiest.
+/// The p99 latency of the workload with the worst incident, or else of the busiest workload.
 fn slowest(results: &Results) -> Option<Curve<'_>> {
     let series = results.series.iter().find(|series| series.name == "latency" && series.kind == "workload")?;
     let traffic = |group: &Group| figures::traffic(results, &series.kind, &group.subject);
     let troubled = results.troubles.first().filter(|trouble| trouble.kind == "workload");
     let troubled = troubled.and_then(|trouble| series.groups.iter().find(|group| group.subject == trouble.subject));
-    // The earlier of equals.
+    // The first workload wins a tie.
     let busiest = series.groups.iter().reduce(|best, next| if traffic(next) > traffic(best) { next } else { best });
-    let told = troubled.or(busiest)?;
-    let name = if series.groups.len() > 1 { format!("p99 {}", told.subject) } else { "p99".to_owned() };
-    Curve::of(series, told, "p99", name)
+    let shown = troubled.or(busiest)?;
+    let name = if series.groups.len() > 1 { format!("p99 {}", shown.subject) } else { "p99".to_owned() };
+    Curve::of(series, shown, "p99", name)
 }
 
-/// Ready replicas of services whose number changed.
+/// The ready replicas of services whose replica count changed.
 fn fleets(results: &Results) -> Vec<Curve<'_>> {
     let Some(series) = results.series("replicas") else { return Vec::new() };
-    let curves =
-        series.groups.iter().filter_map(|group| Curve::of(series, group, "ready", format!("pods {}", group.subject)));
+    let curves = series
+        .groups
+        .iter()
+        .filter_map(|group| Curve::of(series, group, "ready", format!("replicas {}", group.subject)));
     let changes = |curve: &Curve<'_>| curve.values.windows(2).any(|pair| pair[0] != pair[1]);
     curves.filter(changes).take(FLEETS_MAX).collect()
 }
@@ -99,14 +103,17 @@ fn line(curve: &Curve<'_>, names: usize, room: usize, pen: Pen) -> String {
     let peak = curve.peak();
     let blocks = blocks(curve.values, room, peak);
     let blocks = if curve.alarming { pen.paint(RED, &blocks) } else { blocks };
-    // What a replica is called is said above; the room is for the number.
-    let unit = if curve.unit == "replicas" { "" } else { curve.unit };
+    // The label already says "replicas".
+    let unit = match curve.unit {
+        "replicas" => "",
+        "1/s" => "req/s",
+        unit => unit,
+    };
     let peak = words::quantity(if peak >= 100.0 && unit != "ms" { peak.round() } else { peak }, unit);
     format!("{:<names$}  {blocks}  max {peak}", cut(&curve.name, names))
 }
 
-/// `values` in at most `width` blocks, each as high as the greatest of its share; a blank where
-/// nothing was observed.
+/// `values` as at most `width` blocks, each showing the maximum of its interval. An interval without data is blank.
 fn blocks(values: &[f64], width: usize, peak: f64) -> String {
     const BLOCKS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
     let width = width.min(values.len());
@@ -119,7 +126,7 @@ fn blocks(values: &[f64], width: usize, peak: f64) -> String {
     (0..width).map(block).collect()
 }
 
-/// Which of `width` stretches until `end` any of `windows` touches.
+/// Marks which of `width` equal intervals up to `end` seconds overlap any of `windows`.
 fn marks(windows: &[Window], end: f64, width: usize) -> String {
     let touched = |at: usize| {
         let (from, to) = (end * at as f64 / width as f64, end * (at + 1) as f64 / width as f64);

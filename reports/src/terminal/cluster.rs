@@ -1,18 +1,18 @@
-//! The cluster in a few lines: replicas that can change, nodes and pods, what was healed.
+//! The cluster's tables: replica counts, self-healing, and the mean use of nodes, pods, CPU and memory.
 
 use sim_core::results::Results;
 
-use super::table::{Column, Table};
-use super::{DIM, Pen, ROWS_MAX, wrapped};
+use super::table::{self, Column};
+use super::{BOLD, GAP, Pen, indented};
 use crate::cluster::{self, FLEET, Fleet, Healed};
 use crate::words;
 
-/// How telling each of the figures of replicas is, as [`FLEET`] orders them.
+/// The importance of each column of replica counts, in the order of [`FLEET`].
 const IMPORTANCE: [u8; FLEET.len()] = [7, 6, 2, 3, 5, 4, 4];
 
-/// A paragraph each for replicas, healing and the cluster, of which there may be none.
-pub(super) fn paragraphs(results: &Results, width: usize, pen: Pen) -> [Vec<String>; 3] {
-    [replicas(results, width, pen), healing(results, width, pen), whole(results, width)]
+/// The sections on replicas, self-healing and resources. Any of them may be empty.
+pub(super) fn sections(results: &Results, width: usize, pen: Pen) -> [Vec<String>; 3] {
+    [replicas(results, width, pen), healing(results, width, pen), resources(results, width, pen)]
 }
 
 fn replicas(results: &Results, width: usize, pen: Pen) -> Vec<String> {
@@ -22,8 +22,7 @@ fn replicas(results: &Results, width: usize, pen: Pen) -> Vec<String> {
     let column = |(at, (_, heading)): (usize, &(&str, &str))| {
         Column::new(heading, IMPORTANCE[at], fleets.iter().map(|fleet| figure(fleet, at)).collect())
     };
-    let columns: Vec<Column> = FLEET.iter().enumerate().map(column).filter(Column::tells).collect();
-    lines(Table::fit("replicas", &names, [columns], width), names.len(), "services", pen)
+    table::lines("REPLICAS", &names, FLEET.iter().enumerate().map(column).collect(), width, pen)
 }
 
 fn healing(results: &Results, width: usize, pen: Pen) -> Vec<String> {
@@ -35,30 +34,21 @@ fn healing(results: &Results, width: usize, pen: Pen) -> Vec<String> {
         Column::new(heading, importance, healed.iter().map(of).collect())
     };
     let count = |count: f64| if count > 0.0 { words::count(count) } else { words::NOTHING.to_owned() };
-    let mut columns = vec![
+    let columns = vec![
         column("succeeded", 4, &|one| words::count(one.succeeded)),
         column("failed", 3, &|one| count(one.failed)),
-        column("under way", 2, &|one| count(one.unfinished)),
-        column("on average in", 1, &|one| words::lasting(one.took_s)),
+        column("in progress", 2, &|one| count(one.unfinished)),
+        column("mean duration", 1, &|one| words::lasting(one.took_s)),
     ];
-    columns.retain(Column::tells);
-    lines(Table::fit("healing", &names, [columns], width), names.len(), "kinds", pen)
+    table::lines("SELF-HEALING", &names, columns, width, pen)
 }
 
-pub(super) fn lines(table: Option<Table<'_>>, rows: usize, what: &str, pen: Pen) -> Vec<String> {
-    let Some(table) = table.filter(|_| rows > 0) else { return Vec::new() };
-    let mut lines = vec![pen.paint(DIM, &table.head())];
-    lines.extend((0..rows.min(ROWS_MAX)).map(|at| table.row(at)));
-    if rows > ROWS_MAX {
-        lines.push(pen.paint(DIM, &format!("… and {} more {what}", rows - ROWS_MAX)));
-    }
-    lines
-}
-
-/// A line a fact; those of a single figure share one.
-fn whole(results: &Results, width: usize) -> Vec<String> {
-    let told = |(name, fact): (&str, String)| format!("{name}: {fact}");
+/// One line for each resource. Those with a single value share the last line.
+fn resources(results: &Results, width: usize, pen: Pen) -> Vec<String> {
+    let facts = cluster::facts(results);
+    let heading = (!facts.is_empty()).then(|| pen.paint(BOLD, "RESOURCES"));
     let (long, short): (Vec<String>, Vec<String>) =
-        cluster::facts(results).into_iter().map(told).partition(|fact| fact.contains(" · "));
-    long.into_iter().chain([short.join(" · ")]).flat_map(|line| wrapped(&line, width)).collect()
+        facts.into_iter().map(|(name, fact)| format!("{name}: {fact}")).partition(|fact| fact.contains(" · "));
+    let lines = long.into_iter().chain([short.join(" · ")]).flat_map(|line| indented(&line, GAP, width));
+    heading.into_iter().chain(lines).collect()
 }

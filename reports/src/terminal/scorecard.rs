@@ -1,16 +1,16 @@
-//! The scorecard: a principle a line, what was found below it, and what to try.
+//! The resilience scorecard: for each principle its mark, the finding, and the change to try.
 
 use sim_core::results::{Mark, Results};
 
-use super::{DIM, GREEN, Pen, RED, YELLOW, wide, wrapped};
+use super::{BOLD, DIM, GAP, GREEN, Pen, RED, YELLOW, cut, indented, wide, wrapped};
+use crate::{checks, words};
 
-/// How many columns the marks take.
-const MARKS: usize = 16;
-
-/// Two lines or more for each principle.
-pub(super) fn paragraph(results: &Results, width: usize, pen: Pen) -> Vec<String> {
+/// One or more lines for each principle. Empty if the run has no scorecard.
+pub(super) fn section(results: &Results, width: usize, pen: Pen) -> Vec<String> {
+    let marks = results.scorecard.iter().map(|score| checks::mark(score.mark).len()).max().unwrap_or(0);
     let names = results.scorecard.iter().map(|score| wide(&score.principle)).max().unwrap_or(0);
-    let mut lines = Vec::new();
+    let indent = marks + names + 3 * GAP;
+    let mut lines = Vec::from_iter((marks > 0).then(|| pen.paint(BOLD, "SCORECARD")));
     for score in &results.scorecard {
         let code = match score.mark {
             Mark::Kept => GREEN,
@@ -18,26 +18,21 @@ pub(super) fn paragraph(results: &Results, width: usize, pen: Pen) -> Vec<String
             Mark::Not => RED,
             Mark::Void | Mark::Unmeasured => DIM,
         };
-        let mark = pen.paint(code, score.mark.label());
-        let head = format!("{:names$}  ", score.principle);
-        let gap = " ".repeat(MARKS - score.mark.label().len());
-        let beside = width.saturating_sub(names + 2 + MARKS);
-        // In a narrow terminal what was found goes below.
-        if beside >= wide(&score.finding).min(width / 2) {
-            let mut found = wrapped(&score.finding, beside).into_iter();
-            lines.push(format!("{head}{mark}{gap}{}", found.next().unwrap_or_default()));
-            lines.extend(found.map(|line| format!("{:1$}{line}", "", names + 2 + MARKS)));
+        let mark = pen.paint(code, &format!("{:marks$}", checks::mark(score.mark)));
+        let principle = cut(&words::capitalised(&score.principle), width - marks - 2 * GAP);
+        // In a narrow terminal the finding goes below the principle.
+        if 2 * indent <= width {
+            let mut finding = wrapped(&score.finding, width - indent).into_iter();
+            lines.push(format!("  {mark}  {principle:names$}  {}", finding.next().unwrap_or_default()));
+            lines.extend(finding.map(|line| format!("{:indent$}{line}", "")));
         } else {
-            lines.push(format!("{head}{mark}"));
-            lines.extend(wrapped(&score.finding, width - 2).into_iter().map(|line| format!("  {line}")));
+            lines.push(format!("  {mark}  {principle}"));
+            lines.extend(indented(&score.finding, 2 * GAP, width));
         }
         if !score.advice.is_empty() {
-            let advice = wrapped(&format!("try: {}", score.advice), width - 2).into_iter();
-            lines.extend(advice.map(|line| format!("  {}", pen.paint(DIM, &line))));
+            let advice = indented(&format!("Try: {}", score.advice), 2 * GAP, width);
+            lines.extend(advice.iter().map(|line| pen.paint(DIM, line)));
         }
-    }
-    if !lines.is_empty() {
-        lines.insert(0, pen.paint(DIM, "scorecard"));
     }
     lines
 }
@@ -49,14 +44,14 @@ mod tests {
 
     #[test]
     fn each_principle_has_its_mark_what_was_found_and_what_to_try() {
-        let lines = |width| paragraph(&sample::scored(), width, Pen { color: false }).join("\n");
+        let lines = |width| section(&sample::scored(), width, Pen { color: false }).join("\n");
         insta::assert_snapshot!(lines(80), @r#"
-        scorecard
-        bulkhead      kept            with payment frozen, 0 % of <visitors> are served
-                                      badly, who do not need it
-        retry budget  in part         payment gets 1.4 times the calls
-          try: --set 'shop.budget=Share("20%")'
-        fallback      does not apply  no service is missed
+        SCORECARD
+          PASS     Bulkhead      with payment frozen, 0 % of <visitors> are served
+                                 badly, who do not need it
+          PARTIAL  Retry budget  payment gets 1.4 times the calls
+            Try: --set 'shop.budget=Share("20%")'
+          N/A      Fallback      no service is missed
         "#);
     }
 }

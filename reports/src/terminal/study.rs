@@ -1,132 +1,210 @@
-//! A study as text: who wins where and how sure that is, then the figures, then what differs.
+//! Formats a sweep or comparison for a terminal: the best configurations, all metrics, differences and the frontier.
 
-use sim_core::study::{Comparison, StudyResults, Verdict};
+use std::collections::BTreeSet;
+
+use sim_core::order::Order;
+use sim_core::study::{Comparison, StudyResults, Verdict, Winner};
 
 use super::table::{Column, Table};
-use super::{BOLD, DIM, Pen, RED, WIDTH_MIN, cut, wrapped};
-use crate::study::{closing, estimate, p_value, sentence};
+use super::{BOLD, DIM, GAP, GREEN, NAME_MAX, Pen, RED, WIDTH_MIN, cut, indented, joined, wide, wrapped};
+use crate::study::{self as text, Constraint};
 use crate::words;
 
-/// More rows than this are for the CSV files.
+/// The most rows of one table. The CSV files have all of them.
 const ROWS_MAX: usize = 40;
-const GREEN: &str = "32";
+/// The most tied configurations that are listed with their constrained metrics.
+const LEADERS_MAX: usize = 8;
 
-/// What `results` say, in at most `width` columns (40 at least), with ANSI colours if `color`.
+/// The summary of a study in at most `width` columns (at least 40), with ANSI colours if `color` is set.
 pub fn study(results: &StudyResults, width: usize, color: bool) -> String {
-    let width = width.max(WIDTH_MIN);
-    let pen = Pen { color };
-    let mut paragraphs = vec![opening(results, width, pen)];
-    paragraphs.push(results.winners.iter().flat_map(|winner| wrapped(&sentence(results, winner), width)).collect());
-    paragraphs.push(points(results, width, pen));
-    paragraphs.push(differences(results, width, pen));
-    paragraphs.push(frontier(results, width, pen));
-    paragraphs.push(wrapped(&closing(results), width).iter().map(|line| pen.paint(DIM, line)).collect());
-    let paragraphs = paragraphs.into_iter().filter(|lines| !lines.is_empty());
-    format!("{}\n", paragraphs.map(|lines| lines.join("\n")).collect::<Vec<_>>().join("\n\n"))
+    study_with_constraints(results, &[], width, color)
 }
 
-fn opening(results: &StudyResults, width: usize, pen: Pen) -> Vec<String> {
-    let mut lines = vec![pen.paint(BOLD, &cut(&results.study, width))];
-    lines.extend(wrapped(&results.description, width));
+/// Like [`study`], but also shows the constrained metrics of the best configurations, and flags each confidence
+/// interval that includes its limit.
+///
+/// # Panics
+///
+/// If a constraint's metric is not an index of [`StudyResults::metrics`].
+pub fn study_with_constraints(results: &StudyResults, constraints: &[Constraint], width: usize, color: bool) -> String {
+    let width = width.max(WIDTH_MIN);
+    let pen = Pen { color };
+    let mut opening = vec![pen.paint(BOLD, &cut(&results.study, width))];
+    opening.extend(wrapped(&results.description, width));
+    let mut ranking: Vec<String> =
+        results.winners.iter().flat_map(|winner| best(results, winner, constraints, width)).collect();
+    if !results.unmet.is_empty() {
+        ranking.extend(wrapped(&text::headline(results), width));
+    }
+    let closing = wrapped(&format!("{}.", text::closing(results)), width);
+    joined(vec![
+        opening,
+        ranking,
+        points(results, width, pen),
+        differences(results, width, pen),
+        frontier(results, width, pen),
+        closing.iter().map(|line| pen.paint(DIM, line)).collect(),
+    ])
+}
+
+/// The best configurations of a group. With constraints, those that meet them with confidence come first.
+fn best(results: &StudyResults, winner: &Winner, constraints: &[Constraint], width: usize) -> Vec<String> {
+    let mut lines = wrapped(&format!("{}.", text::sentence(results, winner)), width);
+    if constraints.is_empty() {
+        return lines;
+    }
+    let is_marginal = |point: usize, constraint: &Constraint| {
+        let estimate = &results.points[point].estimates[constraint.metric];
+        estimate.half_width.is_some_and(|half| (estimate.mean - constraint.limit).abs() < half)
+    };
+    let mut leaders = text::leaders(results, winner);
+    leaders.order_by_key(|point| constraints.iter().any(|constraint| is_marginal(*point, constraint)));
+    for point in leaders.into_iter().take(LEADERS_MAX) {
+        let describe = |constraint: &Constraint| {
+            let limit = words::plain(constraint.limit);
+            let limit = match results.metrics[constraint.metric].unit.as_str() {
+                "%" => format!("{limit}%"),
+                unit => words::quantity(constraint.limit, unit),
+            };
+            let flag =
+                if is_marginal(point, constraint) { format!(" (interval includes {limit})") } else { String::new() };
+            format!("meets {} with {}{flag}", constraint.text, text::value(results, point, constraint.metric))
+        };
+        let values: Vec<String> = constraints.iter().map(describe).collect();
+        lines.extend(indented(&format!("{} {}", text::own(results, winner, point), values.join("; ")), GAP, width));
+    }
     lines
 }
 
-/// The figures at every point.
-fn points(results: &StudyResults, width: usize, pen: Pen) -> Vec<String> {
-    let shown = &results.points[..results.points.len().min(ROWS_MAX)];
-    let names: Vec<&str> = shown.iter().map(|point| point.label.as_str()).collect();
-    let column = |(index, metric): (usize, &sim_core::figure::Metric)| {
-        let cells = shown.iter().map(|point| estimate(&point.estimates[index], &metric.unit)).collect();
-        Column::new(&metric.label(), (results.metrics.len() - index).min(255) as u8, cells)
+/// A table with one row for each of `points`, which starts with one column for each parameter.
+///
+/// If those columns would take more than half the width, the values are listed and the names go above the table.
+/// `colors` has the ANSI code of each row that has one.
+fn table(
+    results: &StudyResults,
+    points: &[usize],
+    columns: Vec<Column>,
+    colors: &[Option<&str>],
+    width: usize,
+    pen: Pen,
+) -> Vec<String> {
+    let parameters: Vec<&str> = results.factors.iter().map(|factor| factor.name.as_str()).collect();
+    let values = |point: &usize| -> Vec<&str> {
+        let levels = results.factors.iter().zip(&results.points[*point].levels);
+        levels.map(|(factor, level)| factor.levels[*level].label.as_str()).collect()
     };
-    let mut columns: Vec<Column> = results.metrics.iter().enumerate().map(column).collect();
-    let uneven = results.points.iter().any(|point| point.replications != results.points[0].replications);
-    if uneven {
-        let cells = shown.iter().map(|point| point.replications.to_string()).collect();
-        columns.push(Column::new("runs", 1, cells));
+    let rows: Vec<Vec<&str>> = std::iter::once(parameters.clone()).chain(points.iter().map(values)).collect();
+    let widest = |at: usize| rows.iter().filter_map(|row| row.get(at)).map(|cell| wide(cell)).max().unwrap_or(0);
+    let widths: Vec<usize> = (0..parameters.len()).map(widest).collect();
+    let aligned = |row: &Vec<&str>| {
+        let cells: Vec<String> = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}")).collect();
+        cells.join("  ")
+    };
+    let name_max = (width / 2).max(NAME_MAX.min(width - WIDTH_MIN / 2));
+    let mut lines = Vec::new();
+    let mut labels: Vec<String> = rows.iter().map(aligned).collect();
+    if parameters.is_empty() || wide(&labels[0]) > name_max {
+        let own = points.iter().map(|point| results.points[*point].label.clone());
+        labels = std::iter::once("configuration".to_owned()).chain(own).collect();
+        if !parameters.is_empty() {
+            lines = wrapped(&format!("Parameters: {}", parameters.join(", ")), width);
+        }
     }
-    let Some(table) = Table::fit("point", &names, [columns], width) else { return Vec::new() };
-    let mut lines = vec![pen.paint(DIM, &table.head())];
-    lines.extend((0..shown.len()).map(|at| table.row(at)));
-    if results.points.len() > shown.len() {
+    let names: Vec<&str> = labels[1..].iter().map(String::as_str).collect();
+    let Some(table) = Table::fit_names(&labels[0], &names, name_max, [columns], width) else { return Vec::new() };
+    lines.push(pen.paint(BOLD, &table.head()));
+    lines.extend((0..names.len()).map(|at| match colors.get(at).copied().flatten() {
+        Some(code) => pen.paint(code, &table.row(at)),
+        None => table.row(at),
+    }));
+    lines
+}
+
+/// The values of a metric at `points`.
+fn column(results: &StudyResults, points: &[usize], metric: usize, importance: u8) -> Column {
+    let cells = points.iter().map(|point| text::value(results, *point, metric)).collect();
+    Column::new(&results.metrics[metric].label(), importance, cells)
+}
+
+/// Every metric at every point.
+fn points(results: &StudyResults, width: usize, pen: Pen) -> Vec<String> {
+    let shown: Vec<usize> = (0..results.points.len().min(ROWS_MAX)).collect();
+    let metrics = results.metrics.len();
+    let mut columns: Vec<Column> =
+        (0..metrics).map(|metric| column(results, &shown, metric, (metrics - metric).min(255) as u8)).collect();
+    if results.points.iter().any(|point| point.replications != results.points[0].replications) {
+        let cells = shown.iter().map(|point| results.points[*point].replications.to_string()).collect();
+        columns.push(Column::new("replications", 1, cells));
+    }
+    let mut lines = table(results, &shown, columns, &[], width, pen);
+    if !lines.is_empty() && results.points.len() > shown.len() {
         lines.push(pen.paint(DIM, &format!("… and {} more", results.points.len() - shown.len())));
     }
     lines
 }
 
-/// What differs, metric by metric, where only one group of points is compared.
+/// The differences from the baseline, metric by metric. Empty for a sweep that has several groups of points.
 fn differences(results: &StudyResults, width: usize, pen: Pen) -> Vec<String> {
-    let baselines: std::collections::BTreeSet<usize> = results.comparisons.iter().map(|one| one.baseline).collect();
-    if baselines.is_empty()
-        || (baselines.len() > 1 && !results.factors.is_empty())
-        || results.comparisons.len() > ROWS_MAX
-    {
+    let all = &results.comparisons;
+    let baselines: BTreeSet<usize> = all.iter().map(|one| one.baseline).collect();
+    if baselines.is_empty() || (baselines.len() > 1 && !results.factors.is_empty()) || all.len() > ROWS_MAX {
         return Vec::new();
     }
-    let baseline = &results.points[results.comparisons[0].baseline].label;
-    let metric = |one: &Comparison| results.metrics[one.metric].label();
-    let several = results.points.len() > 2;
-    let name = |one: &Comparison| if several { results.points[one.other].label.clone() } else { metric(one) };
-    let names: Vec<String> = results.comparisons.iter().map(name).collect();
-    let names: Vec<&str> = names.iter().map(String::as_str).collect();
-    let cells = |cell: &dyn Fn(&Comparison) -> String| results.comparisons.iter().map(cell).collect();
-    let unit = |one: &Comparison| results.metrics[one.metric].unit.as_str();
-    let percent = |share: f64| format!("{:+.1} %", 100.0 * share);
-    let mut columns = vec![
-        Column::new("difference", 3, cells(&|one| words::with_margin(one.difference, one.interval, unit(one)))),
-        Column::new(
-            "relative",
-            4,
-            cells(&|one| one.relative.map_or(words::NOTHING.into(), |(value, ..)| percent(value))),
-        ),
-        Column::new(
-            "95 % interval",
-            2,
-            cells(&|one| {
-                one.relative
-                    .map_or(words::NOTHING.into(), |(_, low, high)| format!("{} … {}", percent(low), percent(high)))
-            }),
-        ),
-        Column::new("p (Holm)", 1, cells(&|one| one.p.map_or(words::NOTHING.into(), p_value))),
-        Column::new("verdict", 5, cells(&|one| one.verdict.words().to_owned())),
+    let column = |heading, importance, cell: &dyn Fn(&Comparison) -> Option<String>| {
+        let cells = all.iter().map(|one| cell(one).unwrap_or_else(|| words::NOTHING.to_owned()));
+        Column::new(heading, importance, cells.collect())
+    };
+    let interval = |(_, low, high): (f64, f64, f64)| format!("{} to {}", text::percent(low), text::percent(high));
+    let columns = vec![
+        column("metric", 6, &|one| Some(results.metrics[one.metric].label())).left_aligned(),
+        column("difference", 3, &|one| Some(text::difference(results, one))),
+        column("relative", 4, &|one| text::relative(results, one).map(|(share, ..)| text::percent(share))),
+        column("95% interval", 2, &|one| text::relative(results, one).map(interval)),
+        column("p (Holm)", 1, &|one| one.p.map(text::p_value)),
+        column("verdict", 5, &|one| Some(one.verdict.words().to_owned())),
     ];
-    if several {
-        columns.insert(0, Column::new("metric", 6, cells(&metric)));
+    let color = |one: &Comparison| match one.verdict {
+        Verdict::Worse => Some(RED),
+        Verdict::Better => Some(GREEN),
+        _ => None,
+    };
+    let heading = match baselines.len() {
+        1 => format!("Compared with {}", text::point_label(results, all[0].baseline)),
+        _ => "Differences".to_owned(),
+    };
+    let (others, colors): (Vec<usize>, Vec<_>) = all.iter().map(|one| (one.other, color(one))).unzip();
+    let mut lines = titled(&heading, table(results, &others, columns, &colors, width, pen), width, pen);
+    // A placeholder hides the size of a difference, so give the change that caused it.
+    let hidden = all.iter().filter(|one| text::placeholder_text(results, one).is_some());
+    let notes = hidden.filter_map(|one| Some((one.other, text::failure_change(results, one)?)));
+    for (point, change) in notes.collect::<BTreeSet<_>>() {
+        lines.extend(wrapped(&format!("{}: {change}", text::point_label(results, point)), width));
     }
-    let heading = if baselines.len() == 1 { format!("compared with {baseline}") } else { "differences".to_owned() };
-    let Some(table) = Table::fit(&heading, &names, [columns], width) else { return Vec::new() };
-    let mut lines = vec![pen.paint(DIM, &table.head())];
-    lines.extend(results.comparisons.iter().enumerate().map(|(at, one)| match one.verdict {
-        Verdict::Worse => pen.paint(RED, &table.row(at)),
-        Verdict::Better => pen.paint(GREEN, &table.row(at)),
-        _ => table.row(at),
-    }));
     lines
 }
 
-/// Who is beaten by nobody in everything.
+/// The points that no other point beats in all the frontier's metrics at once.
 fn frontier(results: &StudyResults, width: usize, pen: Pen) -> Vec<String> {
     if results.frontier.is_empty() || results.points.len() < 3 {
         return Vec::new();
     }
-    let shown: Vec<usize> = results.frontier.iter().copied().take(ROWS_MAX).collect();
-    let names: Vec<&str> = shown.iter().map(|point| results.points[*point].label.as_str()).collect();
-    let column = |&metric: &usize| {
-        let of = &results.metrics[metric];
-        let cells = shown.iter().map(|point| estimate(&results.points[*point].estimates[metric], &of.unit)).collect();
-        Column::new(&of.label(), 1, cells)
-    };
-    let columns = results.frontier_metrics.iter().map(column).collect();
-    let Some(table) = Table::fit("Pareto frontier", &names, [columns], width) else { return Vec::new() };
-    let mut lines = vec![pen.paint(DIM, &table.head())];
-    lines.extend((0..shown.len()).map(|at| table.row(at)));
-    lines
+    let shown = &results.frontier[..results.frontier.len().min(ROWS_MAX)];
+    let columns = results.frontier_metrics.iter().map(|metric| column(results, shown, *metric, 1)).collect();
+    titled("Pareto frontier", table(results, shown, columns, &[], width, pen), width, pen)
+}
+
+/// `lines` below a title. Empty if there are no lines.
+fn titled(title: &str, lines: Vec<String>, width: usize, pen: Pen) -> Vec<String> {
+    if lines.is_empty() {
+        return lines;
+    }
+    wrapped(title, width).iter().map(|line| pen.paint(BOLD, line)).chain(lines).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sample_study::balancers;
+    use crate::sample_study::{balancers, failing, tied};
 
     #[test]
     fn winners_come_first_with_how_sure_they_are() {
@@ -134,18 +212,19 @@ mod tests {
         Two balancers
         Does it matter?
 
-        rate 100/s: LeastConnections wins with p99 latency 50.0 ± 1.0 ms, but cannot be told from Random
-        rate 180/s: LeastConnections wins with p99 latency 90.0 ± 1.8 ms; the next, Random, is 60.0 ± 1.0 ms
-        behind
+        At rate=100/s, no significant difference between balancer=LeastConnections and balancer=Random (best
+        p99 latency 50.0 ± 1.0 ms).
+        At rate=180/s, the best is balancer=LeastConnections with p99 latency 90.0 ± 1.8 ms; next is
+        balancer=Random, 60.0 ± 1.0 ms behind.
 
-        point                       latency.p99
-        100/s, Random             51.0 ± 1.0 ms
-        100/s, LeastConnections   50.0 ± 1.0 ms
-        180/s, Random            150.0 ± 3.0 ms
-        180/s, LeastConnections   90.0 ± 1.8 ms
+        rate   balancer             latency.p99
+        100/s  Random             51.0 ± 1.0 ms
+        100/s  LeastConnections   50.0 ± 1.0 ms
+        180/s  Random            150.0 ± 3.0 ms
+        180/s  LeastConnections   90.0 ± 1.8 ms
 
-        seed 1 · 4 points · 8 runs · warm-up 10 s (found) · the same customers everywhere, as telling as
-        12.0 times the runs · ± is half of the 95 % confidence interval
+        Seed 1, 4 configurations, 8 replications in total, warm-up 10 s (detected). Paired runs on identical
+        traffic (12x variance reduction). ± is the half-width of the 95% confidence interval.
         ");
     }
 
@@ -158,11 +237,58 @@ mod tests {
         let mut results = balancers();
         results.comparisons.remove(0);
         let plain = study(&results, 100, false);
-        assert!(plain.contains("compared with 180/s, Random"), "{plain}");
+        assert!(plain.contains("Compared with rate=180/s balancer=Random"), "{plain}");
         let mut colored = study(&results, 100, true);
         for code in ["\u{1b}[0m", "\u{1b}[1m", "\u{1b}[2m", "\u{1b}[31m", "\u{1b}[32m"] {
             colored = colored.replace(code, "");
         }
         assert_eq!(colored, plain);
+    }
+
+    #[test]
+    fn an_interval_that_includes_the_limit_is_flagged() {
+        let text = study_with_constraints(&tied(), &[Constraint::new("good_share > 99%", 1, 99.0)], 100, false);
+        insta::assert_snapshot!(text, @"
+        Two balancers
+        Does it matter?
+
+        The best are web=3 orders=8 and web=4 orders=7, tied at node-hours 0.367 h; 1 of 4 configurations
+        misses a constraint.
+          web=4 orders=7 meets good_share > 99% with 99.490 ± 0.060%
+          web=3 orders=8 meets good_share > 99% with 99.35 ± 0.38% (interval includes 99%)
+
+        web  orders  node_hours       good_share
+        3    7          0.333 h    98.10 ± 0.50%
+        3    8          0.367 h    99.35 ± 0.38%
+        4    7          0.367 h  99.490 ± 0.060%
+        4    8          0.400 h  99.800 ± 0.050%
+
+        Seed 1, 4 configurations, 8 replications in total, warm-up 10 s (detected). ± is the half-width of
+        the 95% confidence interval.
+        ");
+    }
+
+    #[test]
+    fn a_placeholder_is_replaced_by_the_change_in_error_rate() {
+        insta::assert_snapshot!(study(&failing(), 100, false), @"
+        Two balancers
+        Does it matter?
+
+        The best is base with p99 latency including failures 5.22 ± 0.14 ms; next is pr, n/a (over 1%
+        failed), error rate from 0% to 1.70%.
+
+        configuration       latency_all.p99       ok_share
+        base                 5.22 ± 0.14 ms           100%
+        pr             n/a (over 1% failed)  98.30 ± 0.10%
+
+        Compared with base
+        configuration  metric                     difference  relative    95% interval  p (Holm)  verdict
+        pr             latency_all.p99  n/a (over 1% failed)         –               –    0.0010    worse
+        pr             ok_share              −1.70 ± 0.00 pp     −1.7%  −1.7% to −1.7%    0.0010    worse
+        pr: error rate from 0% to 1.70%
+
+        Seed 1, 2 configurations, 4 replications in total, warm-up 10 s (detected). ± is the half-width of
+        the 95% confidence interval.
+        ");
     }
 }

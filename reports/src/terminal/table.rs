@@ -1,23 +1,29 @@
-//! Tables that take the room they are given: in a narrow terminal the less telling columns go.
+//! Tables that fit a given width by dropping their least important columns.
 
-use super::{GAP, NAME_MAX, cut, wide};
+use super::{BOLD, DIM, GAP, NAME_MAX, Pen, cut, wide};
 use crate::words;
 
-/// A column of a table: its heading and its cells.
+/// A table column with its heading and cells.
 pub(super) struct Column {
     heading: String,
     cells: Vec<String>,
-    /// The least important goes first.
+    /// Columns with the lowest importance are dropped first.
     importance: u8,
+    is_left_aligned: bool,
 }
 
 impl Column {
+    /// A right-aligned column.
     pub(super) fn new(heading: &str, importance: u8, cells: Vec<String>) -> Column {
-        Column { heading: heading.to_owned(), cells, importance }
+        Column { heading: heading.to_owned(), cells, importance, is_left_aligned: false }
     }
 
-    /// Whether any cell says something.
-    pub(super) fn tells(&self) -> bool {
+    pub(super) fn left_aligned(self) -> Column {
+        Column { is_left_aligned: true, ..self }
+    }
+
+    /// Whether any cell has a value.
+    pub(super) fn has_values(&self) -> bool {
         self.cells.iter().any(|cell| cell != words::NOTHING)
     }
 
@@ -35,15 +41,26 @@ pub(super) struct Table<'a> {
 }
 
 impl<'a> Table<'a> {
-    /// The first of `choices` that fits into `width`, or as much as fits of the last; `None` if that
-    /// is nothing.
+    /// The first of `choices` that fits into `width`, or else the most important columns of the last. `None` if no
+    /// column fits.
     pub(super) fn fit<const N: usize>(
         heading: &'a str,
         names: &'a [&'a str],
         choices: [Vec<Column>; N],
         width: usize,
     ) -> Option<Table<'a>> {
-        let name_width = names.iter().map(|name| wide(name)).chain([wide(heading)]).max().unwrap_or(0).min(NAME_MAX);
+        Table::fit_names(heading, names, NAME_MAX, choices, width)
+    }
+
+    /// Like [`Table::fit`], with names of up to `name_max` columns.
+    pub(super) fn fit_names<const N: usize>(
+        heading: &'a str,
+        names: &'a [&'a str],
+        name_max: usize,
+        choices: [Vec<Column>; N],
+        width: usize,
+    ) -> Option<Table<'a>> {
+        let name_width = names.iter().map(|name| wide(name)).chain([wide(heading)]).max().unwrap_or(0).min(name_max);
         let room = width.saturating_sub(name_width);
         let fits = |columns: &[Column]| columns.iter().map(|column| column.width() + GAP).sum::<usize>() <= room;
         let mut columns = Vec::new();
@@ -60,6 +77,11 @@ impl<'a> Table<'a> {
         (!columns.is_empty()).then_some(Table { heading, names, name_width, columns })
     }
 
+    /// Whether the column with this heading was kept.
+    pub(super) fn has(&self, heading: &str) -> bool {
+        self.columns.iter().any(|column| column.heading == heading)
+    }
+
     pub(super) fn head(&self) -> String {
         self.line(self.heading, |column| &column.heading)
     }
@@ -68,8 +90,27 @@ impl<'a> Table<'a> {
         self.line(self.names[at], |column| &column.cells[at])
     }
 
-    fn line(&self, name: &str, cell: impl Fn(&Column) -> &str) -> String {
-        let cells = self.columns.iter().map(|column| format!("{:>1$}", cell(column), column.width() + GAP));
-        format!("{:<width$}{}", cut(name, self.name_width), cells.collect::<String>(), width = self.name_width)
+    /// The heading, at most `most` rows, and the number of the others. Empty if the table has no rows.
+    pub(super) fn lines(&self, most: usize, pen: Pen) -> Vec<String> {
+        let rows = self.names.len();
+        let mut lines = Vec::from_iter((rows > 0).then(|| pen.paint(BOLD, &self.head())));
+        lines.extend((0..rows.min(most)).map(|at| self.row(at)));
+        lines.extend((rows > most).then(|| pen.paint(DIM, &format!("… and {} more", rows - most))));
+        lines
     }
+
+    fn line(&self, name: &str, cell: impl Fn(&Column) -> &str) -> String {
+        let cells = self.columns.iter().map(|column| match column.is_left_aligned {
+            true => format!("{:GAP$}{:<2$}", "", cell(column), column.width()),
+            false => format!("{:>1$}", cell(column), column.width() + GAP),
+        });
+        let line = format!("{:<2$}{}", cut(name, self.name_width), cells.collect::<String>(), self.name_width);
+        line.trim_end().to_owned()
+    }
+}
+
+/// The lines of a table with the columns that have values and fit into `width`.
+pub(super) fn lines(heading: &str, names: &[&str], mut columns: Vec<Column>, width: usize, pen: Pen) -> Vec<String> {
+    columns.retain(Column::has_values);
+    Table::fit(heading, names, [columns], width).map_or_else(Vec::new, |table| table.lines(super::ROWS_MAX, pen))
 }

@@ -1,0 +1,173 @@
+//! Describes the requests of a whole run: totals, errors, slow or degraded responses, backlog and latency.
+
+use sim_core::figure::MetricValue;
+use sim_core::metric;
+use sim_core::results::Results;
+
+use super::{LISTED_MAX, why};
+use crate::figures::{self, PERCENTILES};
+use crate::words;
+
+/// The smallest percentage of slow, degraded or unfinished requests that is reported.
+const REPORTED_MIN: f64 = 1.0;
+/// Above this percentage of slow responses, a scenario without checks is assumed to be slow by design.
+const SLOW_BY_DESIGN: f64 = 50.0;
+/// From this percentage of requests unfinished at the end, the system did not keep up with its load.
+const OVERRUN: f64 = 10.0;
+/// A latency is unstable if its interval is at least this fraction of its value wide.
+const UNSTABLE: f64 = 0.5;
+
+/// "2.70% of 2,053,411 requests in 29 min failed (81% timeout, 19% queue full), p99 212 ± 6 ms."
+pub(super) fn sentence(results: &Results) -> String {
+    let time = words::length(measured_seconds(results));
+    let time = if results.replications > 1 { format!("{} replications of {time}", results.replications) } else { time };
+    if total(results) == 0.0 {
+        return format!("No requests in {time}.");
+    }
+    let requests = words::plural(total(results), "request");
+    let outcome = match error_rate(results) {
+        Some(rate) if rate > 0.0 => {
+            let errors = errors(results).map_or_else(String::new, |errors| format!(" ({errors})"));
+            format!("{} of {requests} in {time} {}{errors}", words::percent(rate), failed(results))
+        }
+        Some(_) => format!("None of {requests} in {time} failed"),
+        None => format!("{requests} in {time}"),
+    };
+    let clauses: Vec<String> = std::iter::once(outcome).chain(impaired(results)).chain(tail(results)).collect();
+    format!("{}.", clauses.join(", "))
+}
+
+/// "18,026 (60 req/s), 666 failed (3.70%)"
+pub(crate) fn totals(results: &Results) -> String {
+    let (total, replications) = (total(results), results.replications);
+    if total == 0.0 {
+        return "none".to_owned();
+    }
+    let over = if replications > 1 { format!(" in {replications} replications") } else { String::new() };
+    let rate = why::rate(total / f64::from(replications.max(1)) / measured_seconds(results));
+    let outcome = match error_rate(results) {
+        Some(share) if share > 0.0 => match failures(results).filter(|_| backlog(results).is_none()) {
+            Some(count) => format!(", {} failed ({})", words::count(count), words::percent(share)),
+            None => format!(", {} {}", words::percent(share), failed(results)),
+        },
+        Some(_) => ", none failed".to_owned(),
+        None => String::new(),
+    };
+    format!("{}{over} ({rate}){outcome}", words::count(total))
+}
+
+/// What the error rate counts. With a backlog it includes requests that never completed.
+fn failed(results: &Results) -> &'static str {
+    if backlog(results).is_some() { "failed or got no response" } else { "failed" }
+}
+
+/// The seconds of one replication that metrics cover.
+fn measured_seconds(results: &Results) -> f64 {
+    results.simulated_seconds - results.warm_up_seconds
+}
+
+/// The number of requests in all replications, excluding the warm-up.
+fn total(results: &Results) -> f64 {
+    let mean = figures::run(results).and_then(|row| row.requests).map(|figure| figure.value);
+    mean.map_or(results.requests as f64, |mean| (mean * f64::from(results.replications)).round())
+}
+
+/// The number of failed requests in all replications, if there are any.
+fn failures(results: &Results) -> Option<f64> {
+    let mean: f64 = figures::run(results)?.failed.iter().map(|(_, count)| count).sum();
+    (mean > 0.0).then(|| (mean * f64::from(results.replications)).round())
+}
+
+/// The percentage of all requests that did not succeed.
+pub(crate) fn error_rate(results: &Results) -> Option<f64> {
+    if let Some(rate) = figures::run(results).and_then(|row| row.error_rate()) {
+        return Some(rate);
+    }
+    let sum = |name: &str| {
+        let of_name = results.of_kind("workload").filter(|figure| figure.metric.name == name);
+        of_name.map(|figure| figure.value).sum::<f64>()
+    };
+    let (ok, failed) = (sum(metric::OK), sum(metric::FAILED));
+    (ok + failed > 0.0).then(|| 100.0 * failed / (ok + failed))
+}
+
+/// Whether any requests failed, or enough were slow or unfinished to be reported.
+pub(super) fn has_bad_requests(results: &Results) -> bool {
+    backlog(results).is_some() || slow(results).is_some() || error_rate(results).is_some_and(|rate| rate > 0.0)
+}
+
+/// The most frequent errors with their share of all failures: "81% timeout, 19% queue full".
+pub(crate) fn errors(results: &Results) -> Option<String> {
+    let failed = figures::run(results)?.failed;
+    let total: f64 = failed.iter().map(|(_, count)| count).sum();
+    let main = failed.iter().take(LISTED_MAX).filter(|(_, count)| *count >= 0.01 * total);
+    let main = main.map(|(error, count)| format!("{:.0}% {}", 100.0 * count / total, error.replace(['_', '-'], " ")));
+    Some(main.collect::<Vec<_>>().join(", ")).filter(|text| !text.is_empty())
+}
+
+/// One clause each for slow, degraded and incorrect responses, if there are enough to report.
+pub(crate) fn impaired(results: &Results) -> Vec<String> {
+    let value = |name: &str| results.figure("run", "", name).map(|figure| figure.value);
+    let degraded = value(metric::DEGRADED_SHARE).filter(|share| *share >= REPORTED_MIN);
+    let incorrect = value(metric::ACCURACY).map(|accuracy| 100.0 - accuracy).filter(|share| *share > 0.0);
+    let clauses = [
+        slow(results).map(|share| format!("{} took over {}", words::percent(share), words::length(results.limit_s))),
+        degraded.map(|share| format!("{} got a degraded response", words::percent(share))),
+        incorrect.map(|share| format!("{} got an incorrect response", words::percent(share))),
+    ];
+    clauses.into_iter().flatten().collect()
+}
+
+/// The percentage of requests that succeeded but exceeded the latency threshold, if it is worth reporting.
+fn slow(results: &Results) -> Option<f64> {
+    let share = |name: &str| results.figure("run", "", name).map(|figure| figure.value);
+    let slow = share(metric::OK_SHARE)? - share(metric::GOOD_SHARE)?;
+    let is_by_design = slow > SLOW_BY_DESIGN && results.checks.is_empty();
+    (slow >= REPORTED_MIN && results.limit_s.is_finite() && !is_by_design).then_some(slow)
+}
+
+/// The percentage of requests that were still in flight at the end of the run.
+fn unfinished(results: &Results) -> Option<f64> {
+    let row = figures::run(results)?;
+    let (requests, ended) = (row.requests?.value, row.ended?);
+    Some(100.0 * (requests - ended) / requests)
+}
+
+/// Whether so many requests were unfinished at the end that the system did not keep up with its load.
+pub(super) fn is_overrun(results: &Results) -> bool {
+    unfinished(results).is_some_and(|share| share >= OVERRUN)
+}
+
+/// "42.2% of requests were still waiting for a response at the end of the run", if enough were.
+pub(crate) fn backlog(results: &Results) -> Option<String> {
+    let share = unfinished(results).filter(|share| *share >= REPORTED_MIN)?;
+    Some(format!("{} of requests were still waiting for a response at the end of the run", words::percent(share)))
+}
+
+/// "p50 57.0 ms, p95 88.9 ms, p99 108 ms (successful requests)"
+pub(crate) fn latency(results: &Results) -> Option<String> {
+    let percentiles = PERCENTILES.iter().zip(figures::run(results)?.percentiles).take(3);
+    let percentiles = percentiles.filter_map(|((_, name), figure)| Some(format!("{name} {}", percentile(figure?)?)));
+    let percentiles: Vec<String> = percentiles.collect();
+    let mixed = if figures::rows(results, "workload").len() > 1 { ", all workloads" } else { "" };
+    (!percentiles.is_empty()).then(|| format!("{} (successful requests{mixed})", percentiles.join(", ")))
+}
+
+/// "p99 212 ms". `None` with several workloads, because their combined p99 describes none of them.
+fn tail(results: &Results) -> Option<String> {
+    let figure = match &figures::rows(results, "workload")[..] {
+        [only] => only.percentiles[2]?,
+        [] => results.figure("run", "", metric::LATENCY_P99)?,
+        _ => return None,
+    };
+    let of = if error_rate(results).is_some_and(|rate| rate > 1.0) { " of successful requests" } else { "" };
+    Some(format!("p99{of} {}", percentile(figure)?))
+}
+
+/// A latency with its margin, or marked as unstable if it changed too much during the run to have one.
+fn percentile(figure: &MetricValue) -> Option<String> {
+    let interval = figures::interval(figure);
+    let is_stable = interval.is_none_or(|(low, high)| high - low < UNSTABLE * figure.value);
+    let shown = words::with_margin(figure.value, interval.filter(|_| is_stable), &figure.metric.unit);
+    figure.value.is_finite().then(|| if is_stable { shown } else { format!("{shown} (unstable)") })
+}

@@ -1,0 +1,143 @@
+//! The first sections of a run summary: the verdict, incidents, other findings, requests and latency.
+
+use sim_core::results::{Results, Verdict};
+
+use super::{BOLD, GAP, Pen, YELLOW, color_of, cut, indented, wide, wrapped};
+use crate::story::incident::{self, Incident};
+use crate::story::{self, cluster, data, delivery, monitoring, requests};
+use crate::words;
+
+/// The column at which the text beside a section heading starts.
+const INDENT: usize = 10;
+
+/// The scenario's name and verdict, with the duration, seed and replications beside or below them.
+pub(super) fn title(results: &Results, width: usize, pen: Pen) -> Vec<String> {
+    let (verdict, text) = verdict(results);
+    let title = format!("{}: {text}", cut(&results.scenario, width - 1));
+    let paint = |line: &str| pen.paint(BOLD, &pen.paint(color_of(verdict), line));
+    let settings = format!(
+        "{} simulated, seed {}, {}",
+        words::length(results.simulated_seconds),
+        results.seed,
+        words::plural(f64::from(results.replications), "replication")
+    );
+    if wide(&title) + 2 * GAP + wide(&settings) <= width {
+        return vec![format!("{}{:2$}{settings}", paint(&title), "", 2 * GAP)];
+    }
+    wrapped(&title, width).iter().map(|line| paint(line)).chain(wrapped(&settings, width)).collect()
+}
+
+/// The verdict that sets the title's colour, and its text: "FAILED (1 of 3 checks)".
+///
+/// Incidents, data loss and a backlog are named unless a check failed, so that passing checks cannot hide them.
+fn verdict(results: &Results) -> (Verdict, String) {
+    let of_all = |verdict| format!("{} of {} checks", results.checked(verdict), results.checks.len());
+    if results.checked(Verdict::Fail) > 0 {
+        return (Verdict::Fail, format!("FAILED ({})", of_all(Verdict::Fail)));
+    }
+    let problems = story::problems(results);
+    let color = if problems.is_empty() { Verdict::Pass } else { Verdict::Inconclusive };
+    let problems = words::list(&problems, problems.len());
+    let with = if problems.is_empty() { String::new() } else { format!(", with {problems}") };
+    if results.checked(Verdict::Inconclusive) > 0 {
+        (Verdict::Inconclusive, format!("INCONCLUSIVE ({}){with}", of_all(Verdict::Inconclusive)))
+    } else if !results.checks.is_empty() {
+        (color, format!("PASSED ({}){with}", of_all(Verdict::Pass)))
+    } else if !problems.is_empty() {
+        (color, format!("DEGRADED ({problems}; no checks)"))
+    } else {
+        let errors = requests::error_rate(results).filter(|rate| *rate > 0.0);
+        let errors = errors.map_or_else(String::new, |rate| format!("{} error rate; ", words::percent(rate)));
+        (color, format!("NO INCIDENTS ({errors}no checks)"))
+    }
+}
+
+/// The warning about placeholder inputs, if the scenario has any.
+pub(super) fn warning(results: &Results, width: usize, pen: Pen) -> Vec<String> {
+    let lines = wrapped(&story::guesses(results).unwrap_or_default(), width);
+    lines.iter().map(|line| pen.paint(YELLOW, line)).collect()
+}
+
+/// One section for each of the worst incidents, and the number of the others.
+pub(super) fn incidents(results: &Results, width: usize, pen: Pen) -> Vec<Vec<String>> {
+    let section = |Incident { period, impact, context, causes, alerts }| {
+        let facts: Vec<_> = [("Impact", impact)].into_iter().chain(context).chain(causes).chain(alerts).collect();
+        let indent = facts.iter().map(|(label, _)| wide(label)).max().unwrap_or(0) + 2 * GAP;
+        let mut lines = pen.labelled((BOLD, "INCIDENT"), &period, INDENT, width);
+        for (label, text) in facts {
+            lines.extend(pen.labelled((BOLD, &format!("  {label}")), &text, indent, width));
+        }
+        lines
+    };
+    let omitted = incident::omitted(results).map(|text| wrapped(&text, width));
+    incident::incidents(results).into_iter().map(section).chain(omitted).collect()
+}
+
+/// The findings about data, releases, the cluster and monitoring. A section without findings is empty.
+pub(super) fn findings(results: &Results, width: usize, pen: Pen) -> [Vec<String>; 5] {
+    let sections = [
+        ("DATA LOSS", data::lost(results)),
+        ("DATA ANOMALIES", data::anomalies(results)),
+        ("RELEASES", delivery::sentences(results)),
+        ("CLUSTER", cluster::sentences(results)),
+        ("MONITORING", monitoring::sentences(results)),
+    ];
+    sections.map(|(heading, findings)| {
+        let mut lines = Vec::from_iter((!findings.is_empty()).then(|| pen.paint(BOLD, heading)));
+        for finding in findings {
+            // Continuation lines are indented further, to show where the next finding starts.
+            let parts = wrapped(&finding, width - 2 * GAP).into_iter().enumerate();
+            lines.extend(parts.map(|(at, part)| format!("{:1$}{part}", "", if at == 0 { GAP } else { 2 * GAP })));
+        }
+        lines
+    })
+}
+
+/// The request totals with their errors and causes, and the latency percentiles.
+pub(super) fn requests(results: &Results, width: usize, pen: Pen) -> Vec<String> {
+    let mut lines = pen.labelled((BOLD, "REQUESTS"), &requests::totals(results), INDENT, width);
+    let details = [
+        requests::errors(results).map(|errors| format!("errors: {errors}")),
+        Some(requests::impaired(results).join(", ")),
+        requests::backlog(results),
+        story::first_causes(results),
+    ];
+    lines.extend(details.iter().flatten().flat_map(|detail| indented(detail, INDENT, width)));
+    if let Some(latency) = requests::latency(results) {
+        lines.extend(pen.labelled((BOLD, "LATENCY"), &latency, INDENT, width));
+    }
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sample;
+
+    fn text(results: &Results) -> String {
+        verdict(results).1
+    }
+
+    #[test]
+    fn the_worst_check_decides_the_verdict() {
+        let mut results = sample::checked();
+        assert_eq!(text(&results), "FAILED (1 of 4 checks)");
+        results.checks.remove(1);
+        assert_eq!(text(&results), "INCONCLUSIVE (1 of 3 checks), with 1 incident");
+        results.checks.remove(1);
+        assert_eq!(verdict(&results), (Verdict::Inconclusive, "PASSED (2 of 2 checks), with 1 incident".to_owned()));
+        results.troubles.clear();
+        assert_eq!(verdict(&results), (Verdict::Pass, "PASSED (2 of 2 checks)".to_owned()));
+    }
+
+    #[test]
+    fn a_run_without_checks_never_passes() {
+        assert_eq!(text(&sample::quiet()), "NO INCIDENTS (no checks)");
+        let errors = Results { troubles: Vec::new(), ..sample::outage() };
+        assert_eq!(text(&errors), "NO INCIDENTS (2.70% error rate; no checks)");
+        assert_eq!(text(&sample::explained()), "DEGRADED (1 incident and data loss; no checks)");
+        let mut backlog = sample::quiet();
+        backlog.figures[0].value *= 2.0;
+        assert_eq!(text(&backlog), "DEGRADED (backlog; no checks)");
+    }
+}

@@ -1,0 +1,157 @@
+//! The tables of workloads, regions and services, failing ones first, and the metrics of components and policies.
+
+use sim_core::figure::MetricValue;
+use sim_core::order::Order;
+use sim_core::results::Results;
+
+use super::table::{Column, Table};
+use super::{BOLD, DIM, GAP, Pen, RED, ROWS_MAX, WIDTH_MIN, cut, indented, wide, wrapped};
+use crate::figures::{self, LOADS, PERCENTILES, Row};
+use crate::words;
+
+/// The most columns that the name of a component or policy takes.
+const OWN_NAME_MAX: usize = 44;
+/// The heading of the column with each subject's most frequent error.
+const MAIN_ERROR: &str = "main error";
+
+/// The request metrics of the subjects of `kind`. Errors that the table cannot show are listed below their row.
+pub(super) fn table(results: &Results, kind: &str, width: usize, pen: Pen) -> Vec<String> {
+    let (rows, omitted) = select(results, kind);
+    let names: Vec<&str> = rows.iter().map(|row| row.subject).collect();
+    // Margins are more useful than a second measure of load.
+    let choices = [columns(&rows, true, 2), columns(&rows, true, 1), columns(&rows, false, 2)];
+    let heading = kind.to_uppercase();
+    let Some(table) = Table::fit(&heading, &names, choices, width) else { return Vec::new() };
+    let mut lines = vec![pen.paint(BOLD, &table.head())];
+    for (at, row) in rows.iter().enumerate() {
+        lines.push(if row.is_failing() { pen.paint(RED, &table.row(at)) } else { table.row(at) });
+        let (label, shown) = if table.has(MAIN_ERROR) { ("other errors", 1) } else { ("errors", 0) };
+        if row.failed.len() > shown {
+            let errors = format!("{label}: {}", row.failed[shown..].iter().map(error).collect::<Vec<_>>().join(", "));
+            lines.extend(indented(&errors, GAP, width).iter().map(|line| pen.paint(DIM, line)));
+        }
+    }
+    let failing = omitted.iter().filter(|row| row.is_failing()).count();
+    for (count, outcome) in [(failing, "also had errors"), (omitted.len() - failing, "had no errors")] {
+        if count > 0 {
+            let text = format!("{} {outcome}", words::plural(count as f64, &format!("other {kind}")));
+            lines.extend(wrapped(&text, width).iter().map(|line| pen.paint(DIM, line)));
+        }
+    }
+    lines
+}
+
+/// The rows to show, in order, and those that are only counted.
+///
+/// Failing subjects come first: those in a chain of causes, root first, then the others by error rate. If there are
+/// too many rows, healthy subjects outside those chains are left out; if all are healthy, the busiest are kept.
+fn select<'a>(results: &'a Results, kind: &str) -> (Vec<Row<'a>>, Vec<Row<'a>>) {
+    let chains = results.troubles.iter().flat_map(|incident| incident.why.chain.iter().rev());
+    let causes: Vec<&str> = chains.filter(|_| kind == "service").map(|cause| cause.at.as_str()).collect();
+    let rank = |row: &Row<'_>| causes.iter().position(|at| *at == row.subject).unwrap_or(causes.len());
+    let is_notable = |row: &Row<'_>| row.is_failing() || rank(row) < causes.len();
+    let mut rows = figures::rows(results, kind);
+    let is_long = rows.len() > ROWS_MAX;
+    // Both sorts are stable, so equal rows keep the scenario's order.
+    if is_long {
+        let requests = |row: &Row<'_>| row.requests.map_or(0.0, |figure| figure.value);
+        rows.order_by(|a, b| requests(b).total_cmp(&requests(a)));
+    }
+    let errors = |row: &Row<'_>| row.error_rate().filter(|rate| *rate > 0.0).unwrap_or(0.0);
+    let key = |row: &Row<'_>| (!row.is_failing(), rank(row));
+    rows.order_by(|a, b| key(a).cmp(&key(b)).then(errors(b).total_cmp(&errors(a))));
+    let notable = rows.iter().filter(|row| is_notable(row)).count();
+    let shown = if is_long && notable > 0 { notable } else { rows.len() };
+    let omitted = rows.split_off(shown.min(ROWS_MAX));
+    (rows, omitted)
+}
+
+/// An error with the number of requests that had it: "timeout (666)".
+fn error((name, count): &(&str, f64)) -> String {
+    format!("{name} ({})", words::count(*count))
+}
+
+/// The columns for which any of `rows` has a value, including the first `loads` of [`LOADS`].
+fn columns(rows: &[Row<'_>], margins: bool, loads: usize) -> Vec<Column> {
+    let figure = |figure: Option<&MetricValue>| {
+        let interval = figures::interval(figure?).filter(|_| margins);
+        figure.map(|figure| words::with_margin(figure.value, interval, &figure.metric.unit))
+    };
+    let count = |figure: Option<&MetricValue>| figure.map(|figure| words::count(figure.value));
+    let column = |heading: &str, importance, cell: &dyn Fn(&Row<'_>) -> Option<String>| {
+        let cells = rows.iter().map(|row| cell(row).unwrap_or_else(|| words::NOTHING.to_owned()));
+        Column::new(heading, importance, cells.collect())
+    };
+    let mut columns = vec![
+        column("requests", 8, &|row| count(row.requests)),
+        column("errors", 9, &|row| row.error_rate().map(words::percent)),
+        column("degraded", 8, &|row| figure(row.degraded)),
+        column("accuracy", 8, &|row| figure(row.accuracy)),
+        column("invalid", 7, &|row| count(row.invalid)),
+    ];
+    for (at, importance) in [6, 1, 7, 2].into_iter().enumerate() {
+        columns.push(column(PERCENTILES[at].1, importance, &|row| figure(row.percentiles[at])));
+    }
+    for (at, importance) in [5, 3].into_iter().take(loads).enumerate() {
+        columns.push(column(LOADS[at].1, importance, &|row| figure(row.loads[at])));
+    }
+    columns.push(column(MAIN_ERROR, 4, &|row| row.failed.first().map(error)).left_aligned());
+    columns.retain(Column::has_values);
+    columns
+}
+
+/// The metrics of up to [`ROWS_MAX`] subjects of a kind whose metrics differ too much to share columns.
+pub(super) fn own_metrics(results: &Results, kind: &str, width: usize, pen: Pen) -> Vec<String> {
+    let mut subjects = figures::told(results, kind);
+    let all = subjects.len();
+    subjects.truncate(ROWS_MAX);
+    let widest = subjects.iter().map(|(name, _)| wide(name)).chain([wide(kind)]).max().unwrap_or(0);
+    let names = (widest.min(OWN_NAME_MAX) + GAP).min(width - WIDTH_MIN / 2);
+    let mut lines = Vec::from_iter((all > 0).then(|| pen.paint(BOLD, &kind.to_uppercase())));
+    for (name, metrics) in &subjects {
+        let text = wrapped(&metrics.join(" · "), width - names);
+        let labels = std::iter::once(cut(name, names - GAP)).chain(std::iter::repeat(String::new()));
+        lines.extend(labels.zip(text).map(|(label, text)| format!("{label:<names$}{text}")));
+    }
+    if all > subjects.len() {
+        lines.push(pen.paint(DIM, &format!("… and {} more", all - subjects.len())));
+    }
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sample;
+
+    /// The first word of every row of the service table, and the lines that count omitted services.
+    fn services(results: &Results) -> (Vec<String>, Vec<String>) {
+        let lines = table(results, "service", 120, Pen { color: false }).into_iter().skip(1);
+        let (counts, rows): (Vec<_>, Vec<_>) =
+            lines.filter(|line| !line.starts_with(' ')).partition(|line| line.contains(" other "));
+        (rows.iter().filter_map(|row| row.split(' ').next()).map(str::to_owned).collect(), counts)
+    }
+
+    #[test]
+    fn many_healthy_services_are_collapsed() {
+        let (rows, counts) = services(&sample::forty(3));
+        assert_eq!(rows, ["s39", "s38", "s37"]);
+        assert_eq!(counts, ["37 other services had no errors"]);
+        let (rows, counts) = services(&sample::forty(0));
+        assert_eq!((rows.len(), rows[0].as_str()), (ROWS_MAX, "s0"));
+        assert_eq!(counts, ["16 other services had no errors"]);
+    }
+
+    #[test]
+    fn no_healthy_service_takes_the_place_of_a_failing_one() {
+        let (rows, counts) = services(&sample::forty(30));
+        assert_eq!(rows, (16..40).rev().map(|at| format!("s{at}")).collect::<Vec<_>>());
+        assert_eq!(counts, ["6 other services also had errors", "10 other services had no errors"]);
+    }
+
+    #[test]
+    fn the_root_cause_comes_first() {
+        assert_eq!(services(&sample::outage()).0, ["shop", "payments", "stock"]);
+        assert_eq!(services(&sample::explained()).0, ["stock", "shop", "payments"]);
+    }
+}
