@@ -1,12 +1,12 @@
-//! Customers' requests as an access log: an object a line, named as people name nginx' variables in JSON.
+//! Writes client requests as an access log: one JSON object per line, with keys named after nginx variables.
 //!
-//! Time zero is the beginning of the year 2000 (UTC), as in [`openmetrics`](crate::openmetrics).
+//! Simulated time starts at 2000-01-01T00:00:00Z, as in [`openmetrics`](crate::openmetrics).
 
 use sim_core::results::AccessLog;
 
 use crate::openmetrics::EPOCH;
 
-/// The log, line by line.
+/// The access log, one line per request.
 pub fn text(log: &AccessLog) -> String {
     let mut text = String::new();
     for request in &log.requests {

@@ -1,11 +1,10 @@
-//! Results as CSV: one tidy table of figures and one file a series.
+//! Writes results as CSV: one table of all metrics, and one file per time series.
 //!
-//! Made for programs: numbers are the shortest decimal that reads back as the same float, what was
-//! not observed is empty, names are quoted where CSV needs it. Nothing is rounded; what people read
-//! is [`crate::terminal`] and [`crate::html`].
+//! These files are for other programs. A number is the shortest decimal that parses back to the same float, and a
+//! missing value is an empty cell. [`crate::terminal`] and [`crate::html`] show rounded values.
 //!
-//! Spreadsheets execute a text that begins like a formula: it gets an apostrophe in front, as OWASP advises
-//! (CSV Injection). Numbers are left alone.
+//! Spreadsheets execute text that starts like a formula, so such a cell is prefixed with an apostrophe, as OWASP
+//! advises (CSV Injection). Numbers are never prefixed.
 
 mod study;
 
@@ -16,7 +15,7 @@ use sim_core::results::{Results, Series};
 
 pub use study::study;
 
-/// The tidy table of figures: `kind,subject,metric,value,low,high,unit`, a row a metric.
+/// All metrics, one per row: `kind,subject,metric,value,low,high,unit`.
 pub fn summary(results: &Results) -> String {
     let mut table = Table::new(["kind", "subject", "metric", "value", "low", "high", "unit"]);
     for figure in &results.figures {
@@ -28,7 +27,7 @@ pub fn summary(results: &Results) -> String {
     table.text()
 }
 
-/// One series: `t_s,<kind>,<columns>`, a row an interval, one subject after the other.
+/// One time series, with a row per interval, grouped by subject: `t_s,<kind>,<columns>`.
 ///
 /// The run itself has no name, so a series of kind "run" has no column for it.
 pub fn series(series: &Series) -> String {
@@ -46,8 +45,8 @@ pub fn series(series: &Series) -> String {
     table.text()
 }
 
-/// Every series as (file name, text). A series is called after its name; where two share it, those
-/// that are not about the run as a whole add their kind: `traffic.csv`, `traffic-by-workload.csv`.
+/// Every series as (file name, text). The file is named after the series. If two series share a name, those that are
+/// not about the whole run add their kind: `traffic.csv`, `traffic-by-workload.csv`.
 pub fn all_series(results: &Results) -> Vec<(String, String)> {
     let shared = |name: &str| results.series.iter().filter(|other| other.name == name).count() > 1;
     let file = |one: &Series| match one.kind != "run" && shared(&one.name) {
@@ -73,7 +72,7 @@ fn number(value: f64) -> String {
     if value.is_nan() { String::new() } else { (value + 0.0).to_string() }
 }
 
-/// `cell` so that no spreadsheet takes it for a formula.
+/// `cell`, prefixed with an apostrophe if a spreadsheet would treat it as a formula.
 fn harmless(cell: &str) -> Cow<'_, str> {
     let like_formula = cell.starts_with(['=', '+', '-', '@', '\t', '\r', '\n', '＝', '＋', '－', '＠']);
     match like_formula && cell.parse::<f64>().is_err() {
@@ -82,7 +81,7 @@ fn harmless(cell: &str) -> Cow<'_, str> {
     }
 }
 
-/// A CSV text in the making. Writing to memory cannot fail, which is why nothing here does.
+/// A CSV writer in memory, which cannot fail.
 struct Table(csv::Writer<Vec<u8>>);
 
 impl Table {

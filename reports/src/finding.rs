@@ -1,4 +1,4 @@
-//! What a search tells of the run that it has found: why in words, and what happened when.
+//! Describes the run that a fault search found: its summary and a timeline of events.
 
 use sim_core::order::Order;
 use sim_core::results::Results;
@@ -6,21 +6,21 @@ use sim_core::results::Results;
 use crate::story::story;
 use crate::words;
 
-/// Of what the system did by itself, a timeline has so many lines; journal.csv has all.
+/// The most reactions of the system that a timeline lists. journal.csv has all of them.
 const REACTIONS_MAX: usize = 12;
 
-/// The sentences that stand on top of the run's report.
+/// The sentences that open the run's report, the most serious finding first.
 pub fn why(results: &Results) -> Vec<String> {
     let story = story(results);
     [story.headline].into_iter().chain(story.details).collect()
 }
 
-/// A figure in its unit.
+/// A value with its unit. An infinite latency means that no request succeeded.
 pub fn quantity(value: f64, unit: &str) -> String {
-    if value.is_infinite() { "never".to_owned() } else { words::quantity(value, unit) }
+    if value.is_infinite() { "n/a (no request succeeded)".to_owned() } else { words::quantity(value, unit) }
 }
 
-/// From the first fault on: faults, what the system did, and when customers were served badly; each with its time.
+/// The faults, the system's reactions to them and the incidents, as pairs of a time and a description, in order.
 pub fn timeline(results: &Results) -> Vec<(String, String)> {
     let journal = results.tables.iter().filter(|table| table.name == "journal").flat_map(|table| &table.rows);
     let mut lines: Vec<(f64, String)> = Vec::new();
@@ -30,22 +30,43 @@ pub fn timeline(results: &Results) -> Vec<(String, String)> {
         let how = if how.is_empty() { String::new() } else { format!(": {how}") };
         reactions += usize::from(what != "strike" && what != "mended");
         let line = match what.as_str() {
-            "strike" => format!("{of} strikes{how}"),
-            "mended" => format!("{of} is over"),
-            _ if reactions <= REACTIONS_MAX => format!("{what} {of}{how}"),
-            _ if reactions == REACTIONS_MAX + 1 => "(what else the system does is in a run's journal.csv)".to_owned(),
+            "strike" => format!("{of} injected{how}"),
+            "mended" => format!("{of} cleared"),
+            _ if reactions <= REACTIONS_MAX => format!("{} {of}{how}", event(what)),
+            _ if reactions == REACTIONS_MAX + 1 => "(journal.csv of a run lists all further events)".to_owned(),
             _ => continue,
         };
         lines.push((at.parse().unwrap_or(0.0), line));
     }
-    for trouble in &results.troubles {
-        let who = &trouble.subject;
-        lines.push((trouble.from_s.unwrap_or(0.0), format!("{who}: served badly from here")));
-        lines.push(match trouble.to_s {
-            Some(to) => (to, format!("{who}: served well again")),
-            None => (results.simulated_seconds, format!("{who}: still served badly when the run ends")),
+    for incident in &results.troubles {
+        let subject = &incident.subject;
+        lines.push((incident.from_s.unwrap_or(0.0), format!("{subject}: incident starts")));
+        lines.push(match incident.to_s {
+            Some(to) => (to, format!("{subject}: incident ends")),
+            None => (results.simulated_seconds, format!("{subject}: not recovered at the end of the run")),
         });
     }
     lines.order_by(|a, b| a.0.total_cmp(&b.0));
     lines.into_iter().map(|(at, line)| (words::clock(at), line)).collect()
+}
+
+/// The displayed name of a value in the journal's `what` column. The event's subject follows it.
+fn event(what: &str) -> &str {
+    match what {
+        "action" => "operator action:",
+        "taken back" => "operator action reverted:",
+        "steady" => "steady state restored:",
+        "broken" => "steady state violated:",
+        "halted" => "experiment halted by",
+        "breaker" => "circuit breaker",
+        "leads" => "new leader",
+        "no leader" => "no leader in",
+        "names renewed" => "DNS records refreshed by the",
+        "names not renewed" => "DNS records not refreshed by the",
+        "promise broken" => "consistency guarantee violated by",
+        "healed" => "recovered",
+        "not healed" => "failed to recover",
+        "not healed yet" => "still recovering",
+        other => other,
+    }
 }

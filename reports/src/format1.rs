@@ -1,6 +1,6 @@
 //! The metrics of the release that wrote format 1.
 //!
-//! Its files omit metrics that were zero or not observed. This list tells those apart from metrics that were added later.
+//! Its files omit metrics that were zero or not observed. This list distinguishes them from metrics added later.
 
 const REQUESTS: &str = "requests ok failed rate ok_share latency.* failed.error failed.queue_full failed.deadline_exceeded \
     failed.timeout failed.refused failed.reset failed.lost failed.no_backend failed.dependency failed.cancelled";

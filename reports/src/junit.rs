@@ -1,9 +1,7 @@
-//! Checks as JUnit XML, which every CI system shows: a suite a scenario, a case a check.
+//! Writes checks as JUnit XML for CI systems: one suite per scenario and one test case per check.
 //!
-//! The format is the one that Jenkins wrote down (junit-10.xsd) and others read. A check that is
-//! inconclusive is a skipped case: it has not failed, and nobody should take it for passed. No times
-//! are given: those of the simulation are none of the tests', and the file shall not differ from run
-//! to run.
+//! The format is that of Jenkins (junit-10.xsd). An inconclusive check is a skipped case, because it neither failed
+//! nor passed. Durations are left out: simulated time is not test time, and the file must be the same on every run.
 
 use std::fmt::Write as _;
 
@@ -12,8 +10,8 @@ use sim_core::results::{Check, Results, Verdict};
 use crate::checks;
 use crate::words;
 
-/// The checks of `results` as an XML document; the first case is that the run came to its end, which
-/// `whole` tells.
+/// The checks of `results` as an XML document. The first test case reports an error unless `whole` is set, which means
+/// that the run was not interrupted.
 pub fn text(results: &Results, whole: bool) -> String {
     let suite = attribute(&results.scenario);
     let (failed, skipped) = (results.checked(Verdict::Fail), results.checked(Verdict::Inconclusive));
@@ -40,7 +38,7 @@ pub fn text(results: &Results, whole: bool) -> String {
     case(&mut xml, &suite, "the run comes to its end", error);
     for check in &results.checks {
         let name = attribute(&format!("{} {}, {}", check.figure, check.demand, check.during));
-        case(&mut xml, &suite, &name, outcome(check));
+        case(&mut xml, &suite, &name, outcome(results, check));
     }
     xml.push_str("  </testsuite>\n</testsuites>\n");
     xml
@@ -55,10 +53,10 @@ fn case(xml: &mut String, suite: &str, name: &str, within: Option<String>) {
     };
 }
 
-/// What is within the element of a check that did not pass.
-fn outcome(check: &Check) -> Option<String> {
-    let because = if check.reason.is_empty() { String::new() } else { format!(": {}", check.reason) };
-    let message = attribute(&format!("found {}, expected {}{because}", checks::found(check, true), check.demand));
+/// The child element of a check that did not pass.
+fn outcome(results: &Results, check: &Check) -> Option<String> {
+    let because = if check.reason.is_empty() { String::new() } else { format!("; {}", check.reason) };
+    let message = attribute(&(checks::describe(results, check, true) + &because));
     match check.verdict {
         Verdict::Pass => None,
         Verdict::Fail => Some(format!("      <failure type=\"check\" message=\"{message}\"/>\n")),
@@ -66,7 +64,7 @@ fn outcome(check: &Check) -> Option<String> {
     }
 }
 
-/// `text` as the value of an attribute in double quotes, without what XML cannot hold.
+/// `text` escaped for a double-quoted attribute, without characters that XML does not allow.
 fn attribute(text: &str) -> String {
     let text = words::printable(text);
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
@@ -91,10 +89,10 @@ mod tests {
             <testcase classname="Black Friday &lt;rehearsal&gt;" name="the run comes to its end"/>
             <testcase classname="Black Friday &lt;rehearsal&gt;" name="crowd.latency.p99 below 250ms, whole run"/>
             <testcase classname="Black Friday &lt;rehearsal&gt;" name="crowd: good within 250ms at least 99.9%, during faults">
-              <failure type="check" message="found 68.2 ± 2.1 %, expected at least 99.9%"/>
+              <failure type="check" message="crowd SLO, during faults: 68.2 ± 2.1% of requests succeeded within 250ms (target: at least 99.9%)"/>
             </testcase>
             <testcase classname="Black Friday &lt;rehearsal&gt;" name="shop.cpu below 60%, whole run">
-              <skipped message="found 59.1 ± 1.3 %, expected below 60%: the interval crosses the limit; more replications narrow it"/>
+              <skipped message="shop.cpu: 59.1 ± 1.3% (target: below 60%); the interval crosses the limit; more replications narrow it"/>
             </testcase>
             <testcase classname="Black Friday &lt;rehearsal&gt;" name="run.failed below 60000, whole run"/>
           </testsuite>

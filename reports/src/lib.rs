@@ -1,10 +1,61 @@
-//! Results as things that people read and show around: CSV, charts, one HTML page, a text for the
-//! terminal.
+//! Turns simulation results into reports: terminal text, HTML, charts, CSV, and formats for CI and monitoring tools.
 //!
-//! Everything here is a pure function of [`Results`](sim_core::results::Results): no files are read
-//! or written, no clock is asked, nothing is printed, and the same results give the same bytes. What
-//! a figure is called decides how it is shown (`latency.p99`, `failed.timeout`, the series
-//! `replicas`), never which model made it: this crate does not know the models.
+//! Every function is a pure function of [`Results`](sim_core::results::Results) (one scenario) or
+//! [`StudyResults`](sim_core::study::StudyResults) (a sweep or comparison). The crate reads no files or clock and
+//! prints nothing, so the same results always produce the same bytes. It does not depend on the models: the name and
+//! unit of a metric (`latency.p99`, `failed.timeout`) decide how it is shown.
+//!
+//! | Output | One scenario | Sweep or comparison |
+//! |---|---|---|
+//! | Terminal text | [`terminal::summary`] | [`terminal::study()`] |
+//! | Self-contained HTML page | [`html::report`] | [`html::study()`] |
+//! | Charts, as SVG or [`png()`] | [`plots`] | [`study_plots`] |
+//! | CSV | [`csv::summary`], [`csv::all_series`] | [`csv::study()`] |
+//! | CI | [`junit::text`], [`markdown::summary`], [`snapshot`] | [`describe_regression`] |
+//! | Telemetry | [`openmetrics`], [`trace`], [`access_log`] | |
+//!
+//! The `parquet` feature adds Parquet export.
+//!
+//! # Example
+//!
+//! Results normally come from the `scenarios` crate. These are built directly, to keep the example self-contained.
+//!
+//! ```
+//! use sim_core::figure::MetricValue;
+//! use sim_core::metric;
+//! use sim_core::results::Results;
+//!
+//! let value = |name, unit, value| MetricValue::new("workload", "users", name, unit, value);
+//! let results = Results {
+//!     scenario: "checkout".to_owned(),
+//!     description: String::new(),
+//!     seed: 1,
+//!     replications: 1,
+//!     digest: 7,
+//!     events: 24_000,
+//!     requests: 6_000,
+//!     simulated_seconds: 60.0,
+//!     warm_up_seconds: 0.0,
+//!     figures: vec![
+//!         value(metric::REQUESTS, "requests", 6_000.0),
+//!         value(metric::OK_SHARE, "%", 100.0),
+//!         value(metric::LATENCY_P99, "ms", 42.0),
+//!     ],
+//!     series: Vec::new(),
+//!     distributions: Vec::new(),
+//!     tables: Vec::new(),
+//!     checks: Vec::new(),
+//!     limit_s: 1.0,
+//!     troubled: 0,
+//!     troubles: Vec::new(),
+//!     scorecard: Vec::new(),
+//! };
+//!
+//! let summary = reports::terminal::summary(&results, 100, false);
+//! assert!(summary.starts_with("checkout: NO INCIDENTS"));
+//! assert!(summary.contains("REQUESTS  6,000 (100 req/s), none failed"));
+//! assert!(reports::csv::summary(&results).contains("workload,users,latency.p99,42,,,ms"));
+//! ```
 
 pub mod access_log;
 mod checks;

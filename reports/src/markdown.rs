@@ -1,18 +1,20 @@
-//! A run as Markdown, as GitHub shows it on the page of a workflow's run.
+//! Formats a run as Markdown for a GitHub Actions job summary.
 
 use std::fmt::Write as _;
 
 use sim_core::figure::MetricValue;
+use sim_core::order::Order;
 use sim_core::results::{Check, Mark, Results, Score, Verdict};
 
 use crate::figures::{self, PERCENTILES, Row};
 use crate::story::{margins, story};
 use crate::{checks, words};
 
-/// Subjects of a kind that the table of figures shows, the first in the scenario's order.
+/// The most subjects of one kind that a table shows.
 const SUBJECTS_MAX: usize = 20;
 
-/// What `results` say: the headline, the checks, and the figures folded away; `command` repeats the run.
+/// The summary of a run: its findings, checks and scorecard, and a collapsed section of metrics. `command` is the
+/// command line that reproduces the run.
 pub fn summary(results: &Results, command: &str) -> String {
     let story = story(results);
     let mut text = format!("## {}\n\n**{}**\n", plain(&results.scenario), plain(&story.headline));
@@ -21,21 +23,21 @@ pub fn summary(results: &Results, command: &str) -> String {
         let _ = write!(text, "{}{}", if text.ends_with("**\n") { "\n- " } else { "- " }, plain(detail) + "\n");
     }
     if !results.checks.is_empty() {
-        text.push_str("\n| | check | expected | during | found |\n|---|---|---|---|---|\n");
-        results.checks.iter().for_each(|check| text.push_str(&row(check)));
+        text.push_str("\n| | Check | Target | Window | Observed |\n|---|---|---|---|---|\n");
+        results.checks.iter().for_each(|check| text.push_str(&row(results, check)));
     }
     if !results.scorecard.is_empty() {
-        text.push_str("\n| | principle | found | try |\n|---|---|---|---|\n");
+        text.push_str("\n| | Principle | Finding | Suggested change |\n|---|---|---|---|\n");
         results.scorecard.iter().for_each(|score| text.push_str(&scored(score)));
     }
-    text.push_str("\n<details><summary>Figures</summary>\n\n");
+    text.push_str("\n<details><summary>Metrics</summary>\n\n");
     for kind in std::iter::once("run").chain(figures::kinds(results)) {
         text.push_str(&table(kind, &figures::rows(results, kind)));
     }
     for kind in figures::TELLING {
         let told = figures::told(results, kind);
         if !told.is_empty() {
-            let _ = writeln!(text, "| {kind} | figures |\n|---|---|");
+            let _ = writeln!(text, "| {kind} | metrics |\n|---|---|");
         }
         for (name, figures) in told.into_iter().take(SUBJECTS_MAX) {
             let _ = writeln!(text, "| {} | {} |", plain(name), plain(&figures.join(" · ")));
@@ -54,19 +56,19 @@ pub fn summary(results: &Results, command: &str) -> String {
     text
 }
 
-fn row(check: &Check) -> String {
+fn row(results: &Results, check: &Check) -> String {
     let sign = match check.verdict {
         Verdict::Pass => "✅",
         Verdict::Fail => "❌",
         Verdict::Inconclusive => "❔",
     };
     let because = if check.reason.is_empty() { String::new() } else { format!(" ({})", check.reason) };
-    let cells = [&check.figure, &check.demand, &check.during].map(|cell| plain(cell));
+    let cells = [&checks::name(check), checks::target(check), &check.during].map(plain);
     format!(
         "| {sign} {} | {} | {} |\n",
-        check.verdict.label(),
+        check.verdict.label().to_uppercase(),
         cells.join(" | "),
-        plain(&(checks::found(check, true) + &because))
+        plain(&(checks::observed(results, check, true) + &because))
     )
 }
 
@@ -77,13 +79,15 @@ fn scored(score: &Score) -> String {
         Mark::Not => "❌",
         Mark::Void | Mark::Unmeasured => "➖",
     };
-    let cells = [&score.principle, &score.finding, &score.advice].map(|cell| plain(cell));
-    format!("| {sign} {} | {} |\n", score.mark.label(), cells.join(" | "))
+    let cells = [&words::capitalised(&score.principle), &score.finding, &score.advice].map(|cell| plain(cell));
+    format!("| {sign} {} | {} |\n", checks::mark(score.mark), cells.join(" | "))
 }
 
-/// Requests, answers and latencies of each subject; nothing if none of them has any.
+/// The requests, error rate and latency of each subject, failing ones first. Empty if no subject has requests.
 fn table(kind: &str, rows: &[Row<'_>]) -> String {
-    let rows: Vec<&Row<'_>> = rows.iter().filter(|row| row.requests.is_some()).take(SUBJECTS_MAX).collect();
+    let mut rows: Vec<&Row<'_>> = rows.iter().filter(|row| row.requests.is_some()).collect();
+    rows.order_by_key(|row| !row.is_failing());
+    rows.truncate(SUBJECTS_MAX);
     if rows.is_empty() {
         return String::new();
     }
@@ -93,17 +97,22 @@ fn table(kind: &str, rows: &[Row<'_>]) -> String {
         })
     };
     let headings: Vec<&str> = PERCENTILES.iter().map(|(_, heading)| *heading).collect();
-    let mut text = format!("| {kind} | requests | ok | {} |\n|---|--:|--:|--:|--:|--:|--:|\n", headings.join(" | "));
+    let mut text =
+        format!("| {kind} | requests | errors | {} |\n|---|--:|--:|--:|--:|--:|--:|\n", headings.join(" | "));
     for row in rows {
         let requests = row.requests.map_or(words::NOTHING.to_owned(), |figure| words::count(figure.value));
-        let ok = row.ok.map_or(words::NOTHING.to_owned(), |ok| format!("{} %", words::percentage(ok)));
+        let errors = row.error_rate().map_or(words::NOTHING.to_owned(), words::percent);
         let percentiles = row.percentiles.map(shown).join(" | ");
-        let _ = writeln!(text, "| {} | {requests} | {ok} | {percentiles} |", plain(row.subject));
+        let _ = writeln!(
+            text,
+            "| {} | {requests} | {errors} | {percentiles} |",
+            plain(if kind == "run" { "total" } else { row.subject })
+        );
     }
     text + "\n"
 }
 
-/// `text` on one line, with nothing that Markdown or HTML would take for its own.
+/// `text` on one line, with Markdown and HTML syntax escaped.
 fn plain(text: &str) -> String {
     let mut plain = String::with_capacity(text.len());
     for letter in words::printable(text).chars() {
@@ -127,37 +136,37 @@ mod tests {
         insta::assert_snapshot!(summary(&sample::checked(), "gameday run x.ron"), @"
         ## Black Friday &lt;rehearsal>
 
-        **1 of 4 checks failed: crowd: good within 250ms (during faults) was 68.2 %, not at least 99.9%.**
+        **1 of 4 checks failed. crowd SLO, during faults: 68.2% of requests succeeded within 250ms (target: at least 99.9%).**
 
-        - In every run, in the first from 0:10:00 to 0:15:00, 30 % of crowd's requests failed; then it was well again. Just before: the fault Crash stock.
-        - 2.70 % of 10,267,055 requests in 5 runs of 29 min failed (81 % timeout, 19 % queue full).
-        - Figures leave out a warm-up of 1 min.
+        - Incident from 0:10:00 to 0:15:00 (5 min), recovered: 30% error rate in workload crowd. Replications: 5 of 5 had an incident; the first of them is described. Preceded by: the fault Crash stock.
+        - 2.70% of 10,267,055 requests in 5 replications of 29 min failed (81% timeout, 19% queue full).
+        - Metrics exclude a warm-up of 1 min.
 
-        | | check | expected | during | found |
+        | | Check | Target | Window | Observed |
         |---|---|---|---|---|
-        | ✅ pass | crowd.latency.p99 | below 250ms | whole run | 217.3 ± 6.5 ms |
-        | ❌ fail | crowd: good within 250ms | at least 99.9% | during faults | 68.2 ± 2.1 % |
-        | ❔ inconclusive | shop.cpu | below 60% | whole run | 59.1 ± 1.3 % (the interval crosses the limit; more replications narrow it) |
-        | ✅ pass | run.failed | below 60000 | whole run | 55,460 requests |
+        | ✅ PASS | crowd.latency.p99 | below 250ms | whole run | 217.3 ± 6.5 ms |
+        | ❌ FAIL | crowd SLO (within 250ms) | at least 99.9% | during faults | 68.2 ± 2.1% |
+        | ❔ INCONCLUSIVE | shop.cpu | below 60% | whole run | 59.1 ± 1.3% (the interval crosses the limit; more replications narrow it) |
+        | ✅ PASS | run.failed | below 60000 | whole run | 55,460 requests |
 
-        <details><summary>Figures</summary>
+        <details><summary>Metrics</summary>
 
-        | run | requests | ok | p50 | p95 | p99 | p99.9 |
+        | run | requests | errors | p50 | p95 | p99 | p99.9 |
         |---|--:|--:|--:|--:|--:|--:|
-        |  | 2,053,411 | 97.30 % | 40.0 ± 1.2 ms | 124.0 ± 3.7 ms | 212.0 ± 6.4 ms | 840 ± 25 ms |
+        | total | 2,053,411 | 2.70% | 40.0 ± 1.2 ms | 124.0 ± 3.7 ms | 212.0 ± 6.4 ms | 840 ± 25 ms |
 
-        | workload | requests | ok | p50 | p95 | p99 | p99.9 |
+        | workload | requests | errors | p50 | p95 | p99 | p99.9 |
         |---|--:|--:|--:|--:|--:|--:|
-        | crowd | 1,853,411 | 97.03 % | 41.0 ± 1.2 ms | 127.1 ± 3.8 ms | 217.3 ± 6.5 ms | 861 ± 26 ms |
-        | partners &amp; friends | 200,000 | 99.77 % | 22.00 ± 0.66 ms | 68.2 ± 2.0 ms | 116.6 ± 3.5 ms | 462 ± 14 ms |
+        | crowd | 1,853,411 | 2.97% | 41.0 ± 1.2 ms | 127.1 ± 3.8 ms | 217.3 ± 6.5 ms | 861 ± 26 ms |
+        | partners &amp; friends | 200,000 | 0.230% | 22.00 ± 0.66 ms | 68.2 ± 2.0 ms | 116.6 ± 3.5 ms | 462 ± 14 ms |
 
-        | service | requests | ok | p50 | p95 | p99 | p99.9 |
+        | service | requests | errors | p50 | p95 | p99 | p99.9 |
         |---|--:|--:|--:|--:|--:|--:|
-        | shop | 2,053,411 | 98.48 % | 39.0 ± 1.2 ms | 120.9 ± 3.6 ms | 206.7 ± 6.2 ms | 819 ± 25 ms |
-        | stock | 15,702,555 | 99.97 % | 5.10 ± 0.15 ms | 15.81 ± 0.47 ms | 27.03 ± 0.81 ms | 107.1 ± 3.2 ms |
-        | payments | 6,673,586 | 99.86 % | 12.00 ± 0.36 ms | 37.2 ± 1.1 ms | 63.6 ± 1.9 ms | 252.0 ± 7.6 ms |
+        | shop | 2,053,411 | 1.52% | 39.0 ± 1.2 ms | 120.9 ± 3.6 ms | 206.7 ± 6.2 ms | 819 ± 25 ms |
+        | stock | 15,702,555 | 0.0260% | 5.10 ± 0.15 ms | 15.81 ± 0.47 ms | 27.03 ± 0.81 ms | 107.1 ± 3.2 ms |
+        | payments | 6,673,586 | 0.144% | 12.00 ± 0.36 ms | 37.2 ± 1.1 ms | 63.6 ± 1.9 ms | 252.0 ± 7.6 ms |
 
-        ± is half of the 95 % confidence interval.
+        ± is the half-width of the 95% confidence interval.
 
         </details>
 

@@ -1,13 +1,11 @@
-//! A run as a monitoring system would have seen it: for promtool, dashboards, one's own alert rules.
+//! Exports a run as Prometheus metrics, for promtool, dashboards and alerting rules.
 //!
-//! [`over_time`] is OpenMetrics, all readings of the first replication with their times, which
-//! `promtool tsdb create-blocks-from openmetrics` turns into blocks of Prometheus' storage; alert
-//! rules can then be tried on a simulated incident. [`at_end`] is Prometheus' text format, the last
-//! reading without a time, as a server would have shown it on `/metrics`.
+//! [`over_time`] writes every timestamped sample of the first replication as OpenMetrics. Load it with
+//! `promtool tsdb create-blocks-from openmetrics` to test alerting rules on a simulated incident. [`at_end`] writes the
+//! last samples in the Prometheus text format, without timestamps, as a `/metrics` endpoint would.
 //!
-//! Counters and histograms rise from the very beginning. Virtual time zero is the beginning of the
-//! year 2000 (UTC), so that the same run gives the same bytes. Source: the OpenMetrics
-//! specification 1.0; left out: exemplars, created timestamps.
+//! Counters and histograms include the warm-up. Simulated time starts at 2000-01-01T00:00:00Z, so the same run always
+//! produces the same bytes. Source: the OpenMetrics specification 1.0. Left out: exemplars and created timestamps.
 
 use std::collections::BTreeSet;
 
@@ -16,35 +14,35 @@ use sim_core::results::{Counters, DEPLOYMENT_BOUNDS_S, Results, Series};
 
 use crate::exposition::{self, Labels, help, histogram, sample};
 
-/// Seconds since 1970 at which virtual time begins.
+/// The Unix time at which simulated time starts, in seconds.
 pub const EPOCH: f64 = 946_684_800.0;
 
-/// All readings, in OpenMetrics.
+/// All samples with their timestamps, in the OpenMetrics format.
 pub fn over_time(results: &Results, counters: &[Counters]) -> String {
     Page::of(results, counters, true) + "# EOF\n"
 }
 
-/// The last reading, in Prometheus' text format.
+/// The last samples, in the Prometheus text format.
 pub fn at_end(results: &Results, counters: &[Counters]) -> String {
     Page::of(results, counters, false)
 }
 
-/// What is counted of subjects of a kind: requests, and how long they took.
+/// The request streams: the kind of subject, the metric's noun, and the HELP texts of its counter and histogram.
 const STREAMS: [(&str, &str, &str, &str); 2] = [
-    ("workload", "requests", "Customers' requests that ended, by outcome.", "How long customers waited for answers."),
-    ("service", "calls", "Calls of services that ended, by outcome.", "How long callers waited for answers."),
+    ("workload", "requests", "Completed client requests, by outcome.", "Latency of successful client requests."),
+    ("service", "calls", "Completed calls to services, by outcome.", "Latency of successful calls to services."),
 ];
 
-/// A release, and what became of it.
+/// A release and its outcome.
 struct Deployment<'a> {
     service: &'a str,
     release: &'a str,
     from_s: f64,
-    /// When it was over, if it ever was, and why it went back, if it did.
+    /// When it finished, in seconds, and the reason if it was rolled back. `None` if it never finished.
     over: Option<(f64, Option<&'a str>)>,
 }
 
-/// All releases, in the order in which they began; one that comes again is another, and one whose place another has taken is none.
+/// All releases in order of their start. A repeated release counts again; a superseded one is left out.
 fn deployments(results: &Results) -> Vec<Deployment<'_>> {
     let mut all: Vec<Deployment<'_>> = Vec::new();
     for [at, service, release, phase, reason] in
@@ -70,7 +68,7 @@ fn deployments(results: &Results) -> Vec<Deployment<'_>> {
 
 struct Page {
     text: String,
-    /// Whether all readings are shown, with their times, or the last without.
+    /// Whether all samples are written with timestamps, or only the last ones without.
     timed: bool,
 }
 
@@ -79,7 +77,7 @@ impl Page {
         let mut page = Page { text: String::new(), timed };
         for (kind, what, about, about_duration) in STREAMS {
             let of_kind = || counters.iter().filter(|one| one.kind == kind);
-            // A family of nothing would be a name that no sample follows.
+            // A metric family without samples is left out.
             if of_kind().next().is_none() {
                 continue;
             }
@@ -103,13 +101,13 @@ impl Page {
     }
 
     fn head(&mut self, name: &str, kind: &str, about: &str) {
-        // OpenMetrics names counters without their ending, the older format with it.
+        // OpenMetrics names a counter family without `_total`; the Prometheus text format includes it.
         let ending = if kind == "counter" && !self.timed { "_total" } else { "" };
         let about = help(about);
         self.text.push_str(&format!("# HELP {name}{ending} {about}\n# TYPE {name}{ending} {kind}\n"));
     }
 
-    /// The readings to show: their places and times.
+    /// The index and timestamp of each sample to write.
     fn readings(&self, t_s: &[f64]) -> Vec<(usize, Option<String>)> {
         let first = if self.timed { 0 } else { t_s.len().saturating_sub(1) };
         let time = |at: usize| self.timed.then(|| format!("{:.3}", EPOCH + t_s[at]));
@@ -136,15 +134,15 @@ impl Page {
         }
     }
 
-    /// Releases that are over at each reading: how long they took, how many came through, and why others went back. Under the
-    /// names that a run's own monitoring gives them, so that the same rules hold for both.
+    /// The duration, promotions and rollbacks of the releases that have finished at each sample. The names are those of
+    /// the simulated monitoring, so the same rules work on both.
     fn deployments(&mut self, all: &[Deployment<'_>], t_s: &[f64]) {
         let services: BTreeSet<&str> = all.iter().map(|one| one.service).collect();
         if services.is_empty() {
             return;
         }
         let readings = self.readings(t_s);
-        // How long those took that were over by then and ended so.
+        // The durations of the releases that had finished by sample `at` with a matching outcome.
         let took = |service: &str, at: usize, ended: &dyn Fn(Option<&str>) -> bool| -> Vec<f64> {
             let of_service = all.iter().filter(|one| one.service == service);
             let over = of_service.filter_map(|one| Some((one.from_s, one.over?)));
@@ -152,7 +150,7 @@ impl Page {
             over.map(|(from_s, (to_s, _))| to_s - from_s).collect()
         };
         let name = "deployment_duration_seconds";
-        self.head(name, "histogram", "How long releases took that are over.");
+        self.head(name, "histogram", "Duration of finished releases.");
         for service in &services {
             for (at, time) in &readings {
                 let took = took(service, *at, &|_| true);
@@ -162,7 +160,7 @@ impl Page {
                 histogram(&mut self.text, name, &[("service", service)], sums, time.as_deref());
             }
         }
-        self.head("deployment_success", "counter", "Releases that came through.");
+        self.head("deployment_success", "counter", "Releases that were promoted.");
         for service in &services {
             for (at, time) in &readings {
                 let count = took(service, *at, &|back| back.is_none()).len() as f64;
@@ -171,7 +169,7 @@ impl Page {
         }
         let back: BTreeSet<(&str, &str)> = all.iter().filter_map(|one| Some((one.service, one.over?.1?))).collect();
         if !back.is_empty() {
-            self.head("rollback", "counter", "Releases that went back.");
+            self.head("rollback", "counter", "Releases that were rolled back.");
         }
         for (service, reason) in back {
             for (at, time) in &readings {
@@ -182,7 +180,8 @@ impl Page {
         }
     }
 
-    /// A column of a series that is a level; rates and latencies are what counters are for.
+    /// Writes a column of a series as a gauge. Rates and latencies are skipped, because counters and histograms cover
+    /// them.
     fn gauge(&mut self, series: &Series, column: usize) {
         let unit = series.columns[column].unit.as_str();
         let (ending, factor) = match unit {
@@ -195,8 +194,9 @@ impl Page {
             return;
         }
         let name = exposition::name(&format!("gameday_{}_{}{ending}", series.name, series.columns[column].name));
-        let of = if unit == "%" { "Share".to_owned() } else { format!("Number of {unit}") };
-        self.head(&name, "gauge", &format!("{of}: {} of {}.", series.columns[column].name, series.name));
+        let unit = if unit == "%" { "ratio" } else { unit };
+        let about = format!("Column {} of the {} time series ({unit}).", series.columns[column].name, series.name);
+        self.head(&name, "gauge", &about);
         for group in &series.groups {
             let label = [(series.kind.as_str(), group.subject.as_str())];
             let labels: Labels<'_> = if series.kind == "run" { &[] } else { &label };
@@ -270,13 +270,13 @@ mod tests {
             (group.t_s, group.values) = (vec![10.0, 20.0], vec![vec![25.0, 50.0], vec![f64::NAN, f64::NAN]]);
         }
         insta::assert_snapshot!(over_time(&results, &counters()), @r#"
-        # HELP gameday_requests Customers' requests that ended, by outcome.
+        # HELP gameday_requests Completed client requests, by outcome.
         # TYPE gameday_requests counter
         gameday_requests_total{workload="a \"crowd\"",outcome="ok"} 0 946684800.000
         gameday_requests_total{workload="a \"crowd\"",outcome="ok"} 4 946684810.500
         gameday_requests_total{workload="a \"crowd\"",outcome="timeout"} 0 946684800.000
         gameday_requests_total{workload="a \"crowd\"",outcome="timeout"} 1 946684810.500
-        # HELP gameday_request_duration_seconds How long customers waited for answers.
+        # HELP gameday_request_duration_seconds Latency of successful client requests.
         # TYPE gameday_request_duration_seconds histogram
         gameday_request_duration_seconds_bucket{workload="a \"crowd\"",le="0.01"} 0 946684800.000
         gameday_request_duration_seconds_bucket{workload="a \"crowd\"",le="1"} 0 946684800.000
@@ -288,13 +288,13 @@ mod tests {
         gameday_request_duration_seconds_bucket{workload="a \"crowd\"",le="+Inf"} 4 946684810.500
         gameday_request_duration_seconds_sum{workload="a \"crowd\""} 5.25 946684810.500
         gameday_request_duration_seconds_count{workload="a \"crowd\""} 4 946684810.500
-        # HELP gameday_calls Calls of services that ended, by outcome.
+        # HELP gameday_calls Completed calls to services, by outcome.
         # TYPE gameday_calls counter
         gameday_calls_total{service="shop",outcome="ok"} 0 946684800.000
         gameday_calls_total{service="shop",outcome="ok"} 4 946684810.500
         gameday_calls_total{service="shop",outcome="timeout"} 0 946684800.000
         gameday_calls_total{service="shop",outcome="timeout"} 1 946684810.500
-        # HELP gameday_call_duration_seconds How long callers waited for answers.
+        # HELP gameday_call_duration_seconds Latency of successful calls to services.
         # TYPE gameday_call_duration_seconds histogram
         gameday_call_duration_seconds_bucket{service="shop",le="0.01"} 0 946684800.000
         gameday_call_duration_seconds_bucket{service="shop",le="1"} 0 946684800.000
@@ -306,7 +306,7 @@ mod tests {
         gameday_call_duration_seconds_bucket{service="shop",le="+Inf"} 4 946684810.500
         gameday_call_duration_seconds_sum{service="shop"} 5.25 946684810.500
         gameday_call_duration_seconds_count{service="shop"} 4 946684810.500
-        # HELP gameday_utilisation_busy_ratio Share: busy of utilisation.
+        # HELP gameday_utilisation_busy_ratio Column busy of the utilisation time series (ratio).
         # TYPE gameday_utilisation_busy_ratio gauge
         gameday_utilisation_busy_ratio{service="shop"} 0.25 946684810.000
         gameday_utilisation_busy_ratio{service="shop"} 0.5 946684820.000
@@ -317,29 +317,29 @@ mod tests {
         # EOF
         "#);
         insta::assert_snapshot!(at_end(&results, &counters()), @r#"
-        # HELP gameday_requests_total Customers' requests that ended, by outcome.
+        # HELP gameday_requests_total Completed client requests, by outcome.
         # TYPE gameday_requests_total counter
         gameday_requests_total{workload="a \"crowd\"",outcome="ok"} 4
         gameday_requests_total{workload="a \"crowd\"",outcome="timeout"} 1
-        # HELP gameday_request_duration_seconds How long customers waited for answers.
+        # HELP gameday_request_duration_seconds Latency of successful client requests.
         # TYPE gameday_request_duration_seconds histogram
         gameday_request_duration_seconds_bucket{workload="a \"crowd\"",le="0.01"} 1
         gameday_request_duration_seconds_bucket{workload="a \"crowd\"",le="1"} 3
         gameday_request_duration_seconds_bucket{workload="a \"crowd\"",le="+Inf"} 4
         gameday_request_duration_seconds_sum{workload="a \"crowd\""} 5.25
         gameday_request_duration_seconds_count{workload="a \"crowd\""} 4
-        # HELP gameday_calls_total Calls of services that ended, by outcome.
+        # HELP gameday_calls_total Completed calls to services, by outcome.
         # TYPE gameday_calls_total counter
         gameday_calls_total{service="shop",outcome="ok"} 4
         gameday_calls_total{service="shop",outcome="timeout"} 1
-        # HELP gameday_call_duration_seconds How long callers waited for answers.
+        # HELP gameday_call_duration_seconds Latency of successful calls to services.
         # TYPE gameday_call_duration_seconds histogram
         gameday_call_duration_seconds_bucket{service="shop",le="0.01"} 1
         gameday_call_duration_seconds_bucket{service="shop",le="1"} 3
         gameday_call_duration_seconds_bucket{service="shop",le="+Inf"} 4
         gameday_call_duration_seconds_sum{service="shop"} 5.25
         gameday_call_duration_seconds_count{service="shop"} 4
-        # HELP gameday_utilisation_busy_ratio Share: busy of utilisation.
+        # HELP gameday_utilisation_busy_ratio Column busy of the utilisation time series (ratio).
         # TYPE gameday_utilisation_busy_ratio gauge
         gameday_utilisation_busy_ratio{service="shop"} 0.5
         gameday_utilisation_busy_ratio{service="stock"} 0.5

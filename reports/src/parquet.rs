@@ -1,9 +1,7 @@
-//! Figures and series as Parquet files, for data frames: typed columns, nulls where nothing was
-//! observed.
+//! Writes metrics and time series as Parquet files, with typed columns and nulls for missing values.
 //!
-//! The same tables as [`crate::csv`]; built with the feature `parquet` alone, since the format's
-//! crate and what it needs take longer to compile than all else here. Uncompressed: the tables are
-//! small, and compressors are yet more crates.
+//! The tables are those of [`crate::csv`]. This module needs the `parquet` feature, because its dependencies are slow
+//! to compile. Files are uncompressed: the tables are small, and compression would add more dependencies.
 
 use std::sync::Arc;
 
@@ -18,15 +16,15 @@ use sim_core::results::{Results, Series};
 
 enum Column {
     Text(Vec<String>),
-    /// Not-a-number is null.
+    /// NaN is written as null.
     Numbers(Vec<f64>),
 }
 
-/// All files, by name: `figures.parquet` and one a series, named as [`crate::csv::all_series`] does.
+/// All files as (name, content): `figures.parquet` and one per series, named as in [`crate::csv::all_series`].
 ///
 /// # Errors
 ///
-/// What the format's writer complains of; it has no reason to.
+/// If the Parquet writer fails, which is not expected when writing to memory.
 pub fn files(results: &Results) -> Result<Vec<(String, Vec<u8>)>, ParquetError> {
     let mut files = vec![("figures.parquet".to_owned(), figures(results)?)];
     for ((name, _), one) in crate::csv::all_series(results).into_iter().zip(&results.series) {
@@ -35,7 +33,7 @@ pub fn files(results: &Results) -> Result<Vec<(String, Vec<u8>)>, ParquetError> 
     Ok(files)
 }
 
-/// The tidy table of figures: kind, subject, metric, value, low, high, unit.
+/// All metrics, one per row: kind, subject, metric, value, low, high, unit.
 fn figures(results: &Results) -> Result<Vec<u8>, ParquetError> {
     let text = |of: fn(&MetricValue) -> &String| {
         Column::Text(results.figures.iter().map(|figure| of(figure).clone()).collect())
@@ -75,7 +73,8 @@ fn file(columns: &[(&str, Column)]) -> Result<Vec<u8>, ParquetError> {
     let mut writer = SerializedFileWriter::new(Vec::new(), schema, properties)?;
     let mut rows = writer.next_row_group()?;
     for (_, column) in columns {
-        let mut target = rows.next_column()?.ok_or_else(|| ParquetError::General("a column too many".to_owned()))?;
+        let mut target =
+            rows.next_column()?.ok_or_else(|| ParquetError::General("more columns than the schema has".to_owned()))?;
         match column {
             Column::Text(cells) => {
                 let cells: Vec<ByteArray> = cells.iter().map(|cell| ByteArray::from(cell.as_str())).collect();

@@ -2,7 +2,7 @@
 //!
 //! The `latency_all.*` metrics rank every request and count a failed one as one hour. When more than 1% of requests
 //! fail, `latency_all.p99` is therefore one hour. That orders configurations correctly, but it is not a latency, and
-//! neither is a mean, difference or ratio computed from it. Reports show [`text`] instead; CSV and JSON keep the number.
+//! neither is a mean, difference or ratio computed from it. Reports show [`text`]; CSV and JSON keep the number.
 //!
 //! A real latency of an hour or more cannot be distinguished from the placeholder.
 

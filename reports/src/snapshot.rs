@@ -1,10 +1,8 @@
-//! Golden summaries: a run's figures as a text to keep beside the scenario, and what has changed
-//! since, figure by figure.
+//! Snapshot testing: stores a run's metrics as text, and reports which of them changed in a later run.
 //!
-//! The text has six significant digits, so that it can be read; two runs of the same version give
-//! the same bytes. [`text`] suits `insta::assert_snapshot!` as it is; `gameday snapshot` keeps it in
-//! files and compares with [`compare`], which knows of tolerances. The digest is stated, but does
-//! not count: figures do.
+//! Values have six significant digits, and two runs of the same version produce the same bytes. [`text`] can be passed
+//! to `insta::assert_snapshot!`. `gameday snapshot` stores it in files and checks it with [`compare`], which accepts a
+//! tolerance. The digest is recorded but not compared.
 
 mod file;
 
@@ -14,14 +12,14 @@ use std::fmt::Write as _;
 use sim_core::figure::Metric;
 use sim_core::results::Results;
 
-use crate::words;
+use crate::{placeholder, words};
 use file::Snapshot;
 pub use file::{check_format, file_text};
 
-/// Kinds of subjects that are left out: there are too many of them for a summary.
+/// The kind of subject that is left out, because there are too many individual replicas.
 const LEFT_OUT: &str = "server";
 
-/// The figures of `results`, grouped by subject, a line each.
+/// The metrics of `results`, one per line, grouped by subject.
 pub fn text(results: &Results) -> String {
     let Results { scenario, seed, replications, simulated_seconds, digest, .. } = results;
     let mut text = format!(
@@ -40,36 +38,36 @@ pub fn text(results: &Results) -> String {
     text
 }
 
-/// Six significant digits, as short as they can be written.
+/// `value` rounded to six significant digits.
 fn six_digits(value: f64) -> f64 {
     format!("{value:.5e}").parse().unwrap_or(value)
 }
 
-/// A figure that is not what it was.
+/// A metric that changed.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Difference {
-    /// Whose, and which; what it was, what it is, by how much it changed.
+    /// The metric's name, its stored value, its current value and the relative change.
     cells: [String; 4],
-    /// Whether that is within the tolerance.
+    /// Whether the change is within the tolerance.
     pub tolerated: bool,
 }
 
-/// Two snapshots side by side.
+/// The result of comparing two snapshots.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Comparison {
-    /// Settings that are not the same, as "seed: 1, was 2": the rest cannot be compared then.
+    /// The run settings that differ, such as "seed: 1, was 2". If there are any, the metrics are not comparable.
     pub settings: Vec<String>,
-    /// What changed, in the order of the golden snapshot, new figures last.
+    /// The metrics that changed, in the order of the stored snapshot, followed by new metrics.
     pub differences: Vec<Difference>,
-    /// Figures that were compared.
+    /// The number of metrics that were compared.
     pub figures: usize,
 }
 
-/// Compares two texts made by [`text`]; figures may differ by the share `tolerance` (0.05 for 5 %).
+/// Compares two texts made by [`text`]. A metric may change by the fraction `tolerance` (0.05 for 5%).
 ///
 /// # Errors
 ///
-/// A line in either that cannot be read.
+/// If either text has a line that cannot be parsed.
 pub fn compare(golden: &str, now: &str, tolerance: f64) -> Result<Comparison, String> {
     compare_across_releases(golden, now, tolerance, &[]).map(|(comparison, _)| comparison)
 }
@@ -80,7 +78,7 @@ pub fn compare(golden: &str, now: &str, tolerance: f64) -> Result<Comparison, St
 ///
 /// # Errors
 ///
-/// A line in either that cannot be read, or a format of a newer release.
+/// If either text has a line that cannot be parsed, or has the format of a newer release.
 pub fn compare_across_releases(
     golden: &str,
     now: &str,
@@ -90,16 +88,26 @@ pub fn compare_across_releases(
     let (golden, now) = (Snapshot::read(golden)?, Snapshot::read(now)?);
     let mut comparison = Comparison { figures: golden.figures.len(), ..Comparison::default() };
     for (name, was) in golden.settings.iter().filter(|(name, _)| **name != "digest") {
-        let is = now.settings.get(name).copied().unwrap_or("not stated");
+        let is = now.settings.get(name).copied().unwrap_or("not recorded");
         if is != *was {
             comparison.settings.push(format!("{name}: {is}, was {was}"));
         }
     }
+    let replications = now.settings.get("replications").and_then(|count| count.parse().ok()).unwrap_or(1);
     let difference = |subject: &str, name: &str, unit: &str, was: Option<f64>, is: Option<f64>| {
         let change = was.zip(is).map(|(was, is)| (is - was) / was.abs());
-        let shown = |value: Option<f64>| value.map_or("none".to_owned(), |value| words::quantity(value, unit));
-        let told = change.filter(|change| change.is_finite()).map(|change| signed(100.0 * change));
-        let cells = [format!("{subject}: {name}"), shown(was), shown(is), told.unwrap_or_default()];
+        let placeholder = |value: Option<f64>| {
+            placeholder::text(name)
+                .filter(|_| value.is_some_and(|mean| placeholder::is_in_mean(name, mean, None, replications)))
+        };
+        let shown = |value: Option<f64>| match (placeholder(value), value) {
+            (Some(text), _) => text.to_owned(),
+            (None, Some(value)) => words::quantity(value, unit),
+            (None, None) => "none".to_owned(),
+        };
+        let is_measured = placeholder(was).or(placeholder(is)).is_none();
+        let relative = change.filter(|change| change.is_finite() && is_measured).map(|change| signed(100.0 * change));
+        let cells = [format!("{subject}: {name}"), shown(was), shown(is), relative.unwrap_or_default()];
         Difference { cells, tolerated: change.is_some_and(|change| change.abs() <= tolerance) }
     };
     let mut rest: BTreeMap<(&str, &str), f64> =
@@ -122,18 +130,19 @@ pub fn compare_across_releases(
 }
 
 impl Comparison {
-    /// Whether nothing differs by more than is tolerated.
+    /// Whether the settings are equal and every change is within the tolerance.
     pub fn holds(&self) -> bool {
         self.settings.is_empty() && self.differences.iter().all(|difference| difference.tolerated)
     }
 
-    /// The differences as a table, a line each, those that are not tolerated marked; empty if there are none.
+    /// The differences as a table, in which `!` marks those beyond the tolerance. Empty if there are none.
     pub fn text(&self) -> String {
         let mut text: String = self.settings.iter().map(|setting| format!("! {setting}\n")).collect();
         if self.differences.is_empty() {
             return text;
         }
-        let header = Difference { cells: ["figure", "golden", "now", "change"].map(str::to_owned), tolerated: true };
+        let header =
+            Difference { cells: ["metric", "snapshot", "current", "change"].map(str::to_owned), tolerated: true };
         let rows = || std::iter::once(&header).chain(&self.differences);
         let width = |column: usize| rows().map(|row| row.cells[column].chars().count()).max().unwrap_or(0);
         let [a, b, c, d] = [0, 1, 2, 3].map(width);
@@ -147,10 +156,10 @@ impl Comparison {
     }
 }
 
-/// "+17.9 %", "−0.50 %".
+/// A signed percentage: "+17.9%", "−0.500%".
 fn signed(percent: f64) -> String {
     let sign = if percent > 0.0 { "+" } else { "" };
-    format!("{sign}{} %", words::figure(percent))
+    format!("{sign}{}%", words::figure(percent))
 }
 
 #[cfg(test)]
@@ -204,12 +213,12 @@ mod tests {
         results.figures[requests].metric.name = "asked".to_owned();
         let comparison = compare(&golden, &text(&results), 0.05).expect("readable");
         assert!(!comparison.holds());
-        insta::assert_snapshot!(comparison.text(), @r"
-          figure                                   golden              now   change
+        insta::assert_snapshot!(comparison.text(), @"
+          metric                                 snapshot          current  change
         ! workload visitors: requests     75,600 requests             none
         ! workload visitors: failed            0 requests      12 requests
-          workload visitors: latency.p50           800 µs           816 µs  +2.00 %
-        ! workload visitors: latency.p99          4.24 ms          3.82 ms  −10.0 %
+          workload visitors: latency.p50           800 µs           816 µs  +2.00%
+        ! workload visitors: latency.p99          4.24 ms          3.82 ms  −10.0%
         ! workload visitors: asked                   none  75,600 requests
         ");
         results.figures = sample::quiet().figures;
@@ -230,5 +239,14 @@ mod tests {
             Err(true)
         );
         assert!(compare("hello\n", "", 0.0).is_err());
+    }
+
+    #[test]
+    fn a_placeholder_has_no_relative_change() {
+        let [was, is] =
+            [5.22, 3_600_000.0].map(|value| format!("replications: 1\n[run]\nlatency_all.p99 {value} ms\n"));
+        let comparison = compare(&was, &is, 0.05).expect("readable");
+        assert!(!comparison.holds());
+        assert_eq!(comparison.differences[0].cells[1..], ["5.22 ms", "n/a (over 1% failed)", ""]);
     }
 }

@@ -1,12 +1,10 @@
-//! Sampled requests in the Chrome trace format, which Perfetto and chrome://tracing open.
+//! Writes sampled requests in the Chrome trace format, which Perfetto and chrome://tracing open.
 //!
-//! A request is a process, a call a slice. Slices of one track have to nest: a call lies on its
-//! caller's track if it can, and on one of its own if another call of the same caller is under way.
-//! Trace and span ids are those of W3C Trace Context, made from the numbers that requests and calls
-//! carry, so the same request has the same ids in every run of the same seed.
+//! Each request is a process and each call is a slice. Slices on one track must nest, so a call is placed on its
+//! caller's track unless another call of the same caller is in progress. Trace and span IDs follow W3C Trace Context.
+//! They are derived from the request and call numbers, so they are the same in every run with the same seed.
 //!
-//! Source: "Trace Event Format" (Chromium), complete events ("ph": "X") and metadata; times are
-//! microseconds.
+//! Source: "Trace Event Format" (Chromium), complete events ("ph": "X") and metadata. Times are in microseconds.
 
 use serde_json::{Value, json};
 use sim_core::order::Order;
@@ -77,11 +75,11 @@ fn micros(nanos: u64) -> f64 {
 
 /// The track of each call, so that those of one track nest.
 fn tracks(calls: &[TracedCall]) -> Vec<usize> {
-    // By track: what lies on it, the last on top.
+    // The open calls of each track, innermost last.
     let mut stacks: Vec<Vec<usize>> = Vec::new();
     let mut tracks = vec![0; calls.len()];
     let mut order: Vec<usize> = (0..calls.len()).collect();
-    // Stable: a caller comes before what it calls at once.
+    // The sort is stable, so a caller comes before a call that starts at the same instant.
     order.order_by_key(|&call| calls[call].from_ns);
     for call in order {
         for stack in &mut stacks {
@@ -128,7 +126,7 @@ mod tests {
         }
     }
 
-    /// A page that asks for three things at once, one of which asks for something twice in a row.
+    /// A page that makes three parallel calls, one of which makes two sequential calls.
     fn fan_out() -> Trace {
         let calls = vec![
             call(1, None, "page/show", 0, 100),

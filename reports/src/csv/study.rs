@@ -1,4 +1,4 @@
-//! Studies as CSV: what was measured where, what differs, who wins, and every single replication.
+//! Writes a study as CSV: the estimates, every replication, the differences and the best configurations.
 
 use sim_core::study::{Comparison, StudyResults};
 
@@ -16,7 +16,7 @@ pub fn study(results: &StudyResults) -> Vec<(String, String)> {
     files.into_iter().map(|(name, text)| (name.to_owned(), text)).collect()
 }
 
-/// `point,<factors or label>,metric,unit,mean,half_width,n,median,median_low,median_high`, a row a figure.
+/// `point,<factors or label>,metric,unit,mean,half_width,n,median,median_low,median_high`, per point and metric.
 fn sweep(results: &StudyResults) -> String {
     let mut table = header(results, "point", "metric,unit,mean,half_width,n,median,median_low,median_high");
     for (index, point) in results.points.iter().enumerate() {
@@ -36,7 +36,7 @@ fn sweep(results: &StudyResults) -> String {
     table.text()
 }
 
-/// `point,<factors or label>,replication,metric,unit,value`, a row a figure of a run.
+/// `point,<factors or label>,replication,metric,unit,value`, one row per replication and metric.
 fn replications(results: &StudyResults) -> String {
     let mut table = header(results, "point", "replication,metric,unit,value");
     for (index, point) in results.points.iter().enumerate() {
@@ -54,7 +54,7 @@ fn replications(results: &StudyResults) -> String {
 const DIFFERENCE: &str =
     "metric,unit,difference,low,high,relative,relative_low,relative_high,p_holm,pairs,gain,verdict";
 
-/// `baseline,point,<factors or label of the point>,` and the difference, a row a comparison.
+/// `baseline,point,<factors or label of the point>,` and the difference, one row per comparison.
 fn differences(results: &StudyResults) -> String {
     let mut table = header(results, "baseline,point", DIFFERENCE);
     for one in &results.comparisons {
@@ -63,14 +63,14 @@ fn differences(results: &StudyResults) -> String {
     table.text()
 }
 
-/// `winner,rival,<factors or label of the rival>,` and the difference, a row a point that did not win.
+/// `winner,rival,<factors or label of the rival>,` and the difference, one row per other point.
 fn winners(results: &StudyResults) -> String {
     let mut table = header(results, "winner,winner_label,rival", DIFFERENCE);
     for winner in &results.winners {
         for one in &winner.comparisons {
             let best = &results.points[winner.best];
-            let who = [winner.best.to_string(), best.label.clone(), one.other.to_string()];
-            table.row(who.into_iter().chain(difference(results, one)));
+            let names = [winner.best.to_string(), best.label.clone(), one.other.to_string()];
+            table.row(names.into_iter().chain(difference(results, one)));
         }
     }
     table.text()
@@ -89,14 +89,14 @@ fn difference(results: &StudyResults, one: &Comparison) -> Vec<String> {
     cells
 }
 
-/// A table with the columns `before`, one a factor or the label, and `after`.
+/// A table with the columns `before`, one per factor (or the label), and `after`.
 fn header(results: &StudyResults, before: &str, after: &str) -> Table {
     let factors = results.factors.iter().map(|factor| factor.name.as_str());
     let label = results.factors.is_empty().then_some("label");
     Table::new(before.split(',').chain(factors).chain(label).chain(after.split(',')))
 }
 
-/// The settings of a point, or its label where nothing has factors.
+/// The settings of a point, or its label if the study has no factors.
 fn settings(results: &StudyResults, point: usize) -> Vec<String> {
     let point = &results.points[point];
     if results.factors.is_empty() {

@@ -1,17 +1,17 @@
-//! What Prometheus' parser of the text format refuses, and on which line.
+//! Validates the Prometheus text exposition format, and reports the first invalid line.
 //!
-//! Source: prometheus/common, `expfmt/text_parse.go`, with its classic rules for names. It reads from
-//! left to right and stops at the first thing that it does not understand; so does this.
+//! Source: prometheus/common, `expfmt/text_parse.go`, with the legacy (non-UTF-8) rules for names. Like that parser,
+//! this one reads from left to right and stops at the first error.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// Why a text is refused.
+/// A parse error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refused {
     /// The line, counted from 1.
     pub line: usize,
-    /// What is wrong there.
+    /// The description of the error.
     pub reason: String,
 }
 
@@ -23,7 +23,7 @@ impl fmt::Display for Refused {
 
 impl std::error::Error for Refused {}
 
-/// What is known of a family of metrics.
+/// The parser's state for one metric family.
 #[derive(Debug, Default)]
 struct Family {
     help: bool,
@@ -40,16 +40,16 @@ enum Kind {
     Histogram,
 }
 
-/// Whether Prometheus' parser accepts `text`.
+/// Checks that the Prometheus parser would accept `text`.
 ///
 /// # Errors
 ///
-/// The first thing that it does not.
+/// The first line that it would reject.
 pub fn check(text: &str) -> Result<(), Refused> {
     let mut families: BTreeMap<String, Family> = BTreeMap::new();
     for (index, line) in text.split_inclusive('\n').enumerate() {
         let refused = |reason: String| Refused { line: index + 1, reason };
-        // A value that a line break cuts short is noticed where it stands.
+        // A value that a line break cuts short is reported on its own line.
         let (line, ended) = line.strip_suffix('\n').map_or((line, false), |line| (line, true));
         statement(line, &mut families).map_err(refused)?;
         if !ended {
@@ -72,7 +72,7 @@ fn statement(line: &str, families: &mut BTreeMap<String, Family>) -> Result<(), 
 
 const BLANKS: [char; 2] = [' ', '\t'];
 
-/// HELP and TYPE mean something, all else is for people.
+/// Parses HELP and TYPE lines. Other comments are ignored.
 fn comment(comment: &str, families: &mut BTreeMap<String, Family>) -> Result<(), String> {
     let (word, rest) = comment.split_once(BLANKS).unwrap_or((comment, ""));
     if word != "HELP" && word != "TYPE" {
@@ -112,7 +112,7 @@ fn comment(comment: &str, families: &mut BTreeMap<String, Family>) -> Result<(),
     Ok(())
 }
 
-/// The name that `text` begins with, and the rest; names of metrics may have colons.
+/// Splits `text` after its leading name. `extra` is a further allowed character: `:` in metric names.
 fn split_name(text: &str, extra: char) -> (&str, &str) {
     let fits = |(at, letter): (usize, char)| {
         letter.is_ascii_alphabetic() || letter == '_' || letter == extra || (at > 0 && letter.is_ascii_digit())
@@ -140,7 +140,7 @@ fn sample(line: &str, families: &mut BTreeMap<String, Family>) -> Result<(), Str
     let value = words.next().unwrap_or_default();
     let value = float(value).ok_or_else(|| format!("expected float as value, got {value:?}"))?;
     if kind == Kind::Histogram && part == Part::Count && (value < 0.0 || value.is_nan()) {
-        return Err(format!("a count is not negative: {value}"));
+        return Err(format!("a histogram count must be at least 0, got {value}"));
     }
     if let Some(timestamp) = words.next()
         && timestamp.parse::<i64>().is_err()
@@ -150,15 +150,15 @@ fn sample(line: &str, families: &mut BTreeMap<String, Family>) -> Result<(), Str
     words.next().map_or(Ok(()), |word| Err(format!("spurious string after timestamp: {word:?}")))
 }
 
-/// What a sample says of its family.
+/// The role of a sample in its family.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Part {
     Value,
-    /// How many there are, in a bucket or at all.
+    /// The count of a bucket, or the total count.
     Count,
 }
 
-/// The family of the sample `name`, which has an ending if it is part of a histogram or summary.
+/// The family of the sample `name`, which has a suffix if it belongs to a histogram or summary.
 fn family_of(name: &str, families: &BTreeMap<String, Family>) -> (String, Part) {
     let endings = [("_count", Part::Count), ("_bucket", Part::Count), ("_sum", Part::Value)];
     for (ending, part) in endings {
@@ -171,7 +171,7 @@ fn family_of(name: &str, families: &BTreeMap<String, Family>) -> (String, Part) 
     (name.to_owned(), Part::Value)
 }
 
-/// Reads labels behind their opening brace; what follows the closing one.
+/// Parses the labels after an opening brace, and returns the text after the closing one.
 fn labels(text: &str, kind: Kind) -> Result<&str, String> {
     let mut seen: Vec<&str> = Vec::new();
     let mut rest = text.trim_start_matches(BLANKS);
@@ -207,7 +207,7 @@ fn labels(text: &str, kind: Kind) -> Result<&str, String> {
     }
 }
 
-/// Resolves escapes up to the closing quote, if there has to be one; what follows it.
+/// Unescapes `text`, up to the closing quote if `quoted` is set. Returns the value and the remaining text.
 fn escapes(text: &str, quoted: bool) -> Result<(String, &str), String> {
     let mut value = String::new();
     let mut letters = text.char_indices();
@@ -219,7 +219,7 @@ fn escapes(text: &str, quoted: bool) -> Result<(String, &str), String> {
                 Some((_, 'n')) => value.push('\n'),
                 Some((_, '"')) if quoted => value.push('"'),
                 Some((_, other)) => return Err(format!("invalid escape sequence '\\{other}'")),
-                None => return Err("an escape without its letter".to_owned()),
+                None => return Err("incomplete escape sequence at the end of the line".to_owned()),
             },
             other => value.push(other),
         }
@@ -227,7 +227,7 @@ fn escapes(text: &str, quoted: bool) -> Result<(String, &str), String> {
     if quoted { Err(format!("label value {value:?} contains unescaped new-line")) } else { Ok((value, "")) }
 }
 
-/// A number as Go reads it, but for hexadecimal ones and underscores, which the format refuses.
+/// Parses a number as Go does, except for hexadecimal numbers and underscores, which the format does not allow.
 fn float(text: &str) -> Option<f64> {
     let signed_nan = text.len() > 3 && text.to_ascii_lowercase().ends_with("nan");
     text.parse().ok().filter(|_| !signed_nan)

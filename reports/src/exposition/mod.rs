@@ -1,8 +1,8 @@
-//! Prometheus' text format, the way its own writer writes it; OpenMetrics differs in a few points.
+//! Writes the Prometheus text exposition format. OpenMetrics differs from it in a few details.
 //!
-//! Source: prometheus/common, `expfmt/text_create.go`: numbers as Go's shortest `%g`, `\\` and line
-//! breaks escaped (and `"` in labels), buckets cumulative and closed by `+Inf`. [`check`] finds what
-//! Prometheus' parser would refuse. Left out: summaries, exemplars, names in UTF-8.
+//! Source: prometheus/common, `expfmt/text_create.go`. Numbers follow Go's shortest `%g`; `\\` and line breaks are
+//! escaped (and `"` in labels); buckets are cumulative and end with `+Inf`. [`check`] validates a text as the
+//! Prometheus parser does. Left out: summaries, exemplars and UTF-8 names.
 
 pub mod check;
 
@@ -23,7 +23,7 @@ pub fn number(value: f64) -> String {
     let scientific = format!("{value:e}");
     let (mantissa, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));
     let exponent: i32 = exponent.parse().unwrap_or(0);
-    // Go's %g turns to exponents from here on.
+    // Outside this range, Go's %g uses an exponent.
     if (-4..6).contains(&exponent) {
         return format!("{value}");
     }
@@ -36,7 +36,7 @@ pub fn help(text: &str) -> String {
     text.replace('\\', "\\\\").replace('\n', "\\n")
 }
 
-/// The value of a label, as it stands between its quotes.
+/// A label value, escaped for use between double quotes.
 pub fn label(text: &str) -> String {
     help(text).replace('"', "\\\"")
 }
@@ -44,7 +44,7 @@ pub fn label(text: &str) -> String {
 /// Labels with their values.
 pub type Labels<'a> = &'a [(&'a str, &'a str)];
 
-/// `name{label="value"} 42`, with a timestamp behind it if there is one; ends with a line break.
+/// Appends the line `name{label="value"} 42`, with the timestamp if there is one.
 pub fn sample(text: &mut String, name: &str, labels: Labels<'_>, value: f64, timestamp: Option<&str>) {
     text.push_str(name);
     for (at, (key, value)) in labels.iter().enumerate() {
@@ -78,7 +78,7 @@ pub fn histogram(
     sample(text, &format!("{name}_count"), labels, count as f64, timestamp);
 }
 
-/// `name` with what no metric may have in its name as underscores.
+/// `text` with underscores in place of characters that a metric name must not contain.
 pub fn name(text: &str) -> String {
     let fits = |letter: char| letter.is_ascii_alphanumeric() || letter == '_' || letter == ':';
     text.chars().map(|letter| if fits(letter) { letter } else { '_' }).collect()

@@ -1,4 +1,4 @@
-//! Snapshot files in every format, and which metrics their writer knew.
+//! Snapshot files in every format, and which metrics the release that wrote them had.
 //!
 //! A metric can be absent because it was zero or not observed (`failed.timeout`), or because the release did not have
 //! it. Its appearance is a regression in the first case and harmless in the second. Format 3 therefore lists the
@@ -13,7 +13,7 @@ use sim_core::results::Results;
 
 use crate::format1;
 
-/// The content of a snapshot file: the format marker, the omitted metrics by kind of subject, and [`text`](super::text).
+/// A snapshot file: the format marker, the omitted metrics by kind of subject, and [`text`](super::text).
 ///
 /// `possible` lists every metric that the scenario can report.
 pub fn file_text(results: &Results, possible: &[Metric]) -> String {
@@ -82,7 +82,7 @@ impl<'a> Snapshot<'a> {
         Ok(snapshot)
     }
 
-    /// Whether the release that wrote this snapshot did not have the metric. In doubt the answer is no.
+    /// Whether the release that wrote this snapshot did not have the metric. False if that is uncertain.
     pub(super) fn predates(&self, section: &str, name: &str, possible: &[Metric]) -> bool {
         let kind = kind_of(section);
         if self.mentioned.contains(&(kind, name)) {
