@@ -1,7 +1,14 @@
-//! What a scenario file can choose from, for `gameday list`; and all that it can say, for editors.
+//! The variants and fields that a scenario file can contain, for `gameday list`, editors and the reference pages.
 //!
-//! Both come from the types that read the file: names and defaults from serde, descriptions from their doc comments.
+//! Names and defaults come from the serde types that read the file, and descriptions from their doc comments.
+//! The study file is the exception: its types are in a crate without schemars, so `catalog/study.json` describes them.
 
+#[doc(hidden)]
+pub mod codes;
+#[doc(hidden)]
+pub mod definitions;
+#[doc(hidden)]
+pub mod search;
 mod types;
 
 use models::balance::Balancer;
@@ -34,10 +41,13 @@ use self::types::Types;
 use crate::bundles;
 use crate::schema::{METRICS, Scenario, Step};
 
-/// Strategies of which one is chosen.
+/// The name of [`OperatorAction`] in the schema.
+const OPERATOR_ACTION: &str = "Deed";
+
+/// An enum whose variants `gameday list` shows under one heading.
 struct Family {
     name: &'static str,
-    /// Where one of it stands in a file: an @ is its place.
+    /// A fragment of a file in which `@` stands for the variant.
     place: &'static str,
     schema: fn() -> Schema,
 }
@@ -84,7 +94,7 @@ fn schema<T: JsonSchema>() -> Schema {
     schema_for!(T)
 }
 
-/// The JSON schema of a scenario file. RON's `Hpa(min: 2)` is `{"Hpa": {"min": 2}}` there, as serde has it.
+/// The JSON schema of a scenario file. It follows serde's JSON form: `Hpa(min: 2)` is `{"Hpa": {"min": 2}}`.
 pub fn file() -> Value {
     let mut schema = schema::<Scenario>().to_value();
     schema["properties"]["format"] = serde_json::json!({
@@ -96,33 +106,46 @@ pub fn file() -> Value {
     schema
 }
 
-/// One thing that a file can choose, or a part of it that has fields.
+/// A schema whose `$defs` hold every type of scenario and study files, including `Scenario` and `Study`.
+fn all_types() -> Value {
+    let mut scenario = file();
+    let mut types = scenario["$defs"].take();
+    types["Scenario"] = scenario;
+    let study: Value = serde_json::from_str(include_str!("catalog/study.json")).expect("study.json is valid JSON");
+    for (name, schema) in study.as_object().into_iter().flatten() {
+        assert!(types.get(name).is_none(), "study.json redefines the scenario type {name}");
+        types[name] = schema.clone();
+    }
+    serde_json::json!({ "$defs": types })
+}
+
+/// A variant or a struct that a file can contain.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Choice {
-    /// What it is one of: a family, or the type of a field.
+    /// The family or type that it belongs to.
     pub family: String,
-    /// The name a file uses.
+    /// The name used in a file.
     pub name: String,
-    /// One line on what it does.
+    /// A short description.
     pub about: String,
-    /// What can be set of it.
+    /// Its fields.
     pub settings: Vec<Setting>,
-    /// It with its defaults, and something for what has none, where it stands in a file.
+    /// A fragment of a file that uses it, with its defaults and placeholders for required fields.
     pub example: String,
 }
 
 /// A field.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Setting {
-    /// Its name; empty if a value in parentheses is all that there is.
+    /// The name of the field; empty for the unnamed value of a variant such as `Timeout("1s")`.
     pub name: String,
-    /// What it is if the file does not say, as a file would say it; `None` if the file has to.
+    /// The default as RON; `None` if the field is required.
     pub default: Option<String>,
-    /// What it means, and what it takes.
+    /// The description and type of the field.
     pub about: String,
 }
 
-/// What the rules of a scenario's monitoring can ask for, each with its labels.
+/// The series that a scenario's Prometheus rules can query, with their labels.
 fn metrics() -> Choice {
     let setting = |(name, labels, about): &(&str, &str, &str)| Setting {
         name: (*name).to_owned(),
@@ -132,17 +155,17 @@ fn metrics() -> Choice {
     Choice {
         family: "monitoring".to_owned(),
         name: "metrics".to_owned(),
-        about: "What Prometheus' rules can ask for, each with its labels.".to_owned(),
+        about: "Series that Prometheus rules can query, with their labels.".to_owned(),
         settings: METRICS.iter().map(setting).collect(),
         example: "monitoring: (rules: [\"alerts.yaml\"])".to_owned(),
     }
 }
 
-/// Everything that has a line in `gameday list`, family by family.
+/// Every entry of `gameday list`, grouped by family.
 pub fn choices() -> Vec<Choice> {
     let of_family = |Family { name, place, schema }: &Family| {
         let schema = schema().to_value();
-        Types(&schema).choices(&schema, name, place)
+        Types::new(&schema).choices(&schema, name, place)
     };
     let others = bundles::KNOWN.iter().map(of_bundle).chain([metrics()]);
     FAMILIES.iter().flat_map(of_family).chain(others).collect()
@@ -159,38 +182,15 @@ fn of_bundle(known: &bundles::Known) -> Choice {
     }
 }
 
-/// All else that has fields or variants: the parts of a file, such as Service, and what is chosen within strategies.
-fn parts() -> Vec<Choice> {
-    let file = file();
-    let types = Types(&file);
-    let mut parts = Vec::from_iter(types.part(&file, "Scenario"));
-    for (name, schema) in file["$defs"].as_object().into_iter().flatten() {
-        // Of types of one name all but the first have a number.
-        let name = name.trim_end_matches(|c: char| c.is_ascii_digit());
-        parts.extend(types.choices(schema, name, "@").into_iter().chain(types.part(schema, name)));
-    }
-    parts
-}
-
-/// What `name` stands for: a choice, all of a family, or what a field of this type can be.
+/// Looks up a variant, a family, a type, a field or an upstream name.
+///
+/// An exact name wins. Otherwise case, `_`, `-` and spaces are ignored.
 ///
 /// # Errors
 ///
-/// All names, if there is no such thing.
+/// All known names, if nothing matches.
 pub fn find(name: &str) -> Result<Vec<Choice>, Vec<String>> {
-    let (choices, parts) = (choices(), parts());
-    let by_name = |one: &&Choice| one.name == name;
-    let by_family = |one: &&Choice| one.family == name;
-    let found: [Vec<&Choice>; 4] = [
-        choices.iter().filter(by_name).collect(),
-        choices.iter().filter(by_family).collect(),
-        parts.iter().filter(by_family).collect(),
-        parts.iter().filter(by_name).collect(),
-    ];
-    match found.iter().find(|found| !found.is_empty()) {
-        Some(found) => Ok(found.iter().copied().cloned().collect()),
-        None => Err(choices.into_iter().chain(parts).map(|one| one.name).collect()),
-    }
+    Ok(search::search(name)?.into_iter().flat_map(|group| group.choices).collect())
 }
 
 #[cfg(test)]
@@ -199,7 +199,7 @@ mod tests {
     use crate::text::{Source, deserialize};
 
     #[test]
-    fn a_choice_says_all_about_itself() {
+    fn a_choice_has_its_fields_and_an_example() {
         let only = |name: &str| find(name).expect(name).remove(0);
         for (name, example) in [
             ("PowerOfChoices", "balancer: PowerOfChoices(choices: 2, sampling: Distinct)"),
@@ -215,12 +215,12 @@ mod tests {
             (found.default, found.about)
         };
         assert_eq!(setting("Timeout", ""), (None, "Takes a duration with a unit, such as \"250ms\".".to_owned()));
-        let choices = "How many are drawn, 1 to 16. Default 2 (Envoy, Finagle, gRPC).";
-        assert_eq!(setting("PowerOfChoices", "choices"), (Some("2".to_owned()), choices.to_owned()));
-        assert_eq!(
-            setting("Service", "groups").1,
-            "Replicas that are not all alike, instead of `replicas`. See Group."
-        );
+        let schema = file();
+        let comment = |of: &str, name: &str| types::about(&schema["$defs"][of]["properties"][name]);
+        let choices = comment("PowerOfChoices", "choices");
+        assert!(choices.contains("16"), "{choices}");
+        assert_eq!(setting("PowerOfChoices", "choices"), (Some("2".to_owned()), choices));
+        assert_eq!(setting("Service", "groups").1, comment("Service", "groups") + " See Group.");
         assert_eq!(setting("SetWeight", "").1, "Takes a whole number.");
         assert_eq!(find("balancer").unwrap().len(), Balancer::LIST.len());
         assert!(find("Distribution").unwrap().iter().any(|one| one.name == "LogNormal"));
@@ -228,7 +228,13 @@ mod tests {
     }
 
     #[test]
-    fn every_example_can_be_read() {
+    fn descriptions_lose_rustdoc_links_but_not_code() {
+        let schema = serde_json::json!({ "description": "See [`A`], [b](crate::B) and\n`[c](d)` or [e]." });
+        assert_eq!(types::about(&schema), "See `A`, b and `[c](d)` or [e].");
+    }
+
+    #[test]
+    fn every_example_parses() {
         for Choice { example, .. } in choices() {
             let field = example.split(':').next().expect("split yields something");
             let (mut service, mut workload, mut rest) = ("", "", "");

@@ -1,29 +1,145 @@
-//! A JSON schema in a file's own words: what can be chosen and set, with defaults and examples in RON.
+//! Reads a JSON schema in the terms of a RON file: variants and fields, with defaults and examples as RON.
 
 use std::slice;
 
 use serde_json::{Map, Value};
 
-use super::{Choice, Setting};
+use super::{Choice, OPERATOR_ACTION, Setting};
 
-/// One of several that a value can be.
-struct Variant<'a> {
-    name: &'a str,
-    about: String,
-    /// What stands in its parentheses.
-    content: Option<&'a Value>,
+/// A variant of an enum.
+pub(super) struct Variant<'a> {
+    pub(super) name: &'a str,
+    pub(super) about: String,
+    /// The schema of the value in its parentheses.
+    pub(super) content: Option<&'a Value>,
 }
 
-/// The doc comment of a type or field, without line breaks and links.
-fn about(schema: &Value) -> String {
-    schema["description"].as_str().unwrap_or_default().replace('\n', " ").replace("[`", "`").replace("`]", "`")
+/// A scalar type that is written with a unit.
+pub(super) struct Quantity {
+    /// The name of the type in the schema.
+    pub(super) key: &'static str,
+    /// The name of the type in the reference documentation.
+    pub(super) label: &'static str,
+    /// The usual units, as Markdown.
+    pub(super) unit: &'static str,
+    /// Completes the sentence "Takes ...".
+    takes: &'static str,
+    /// A valid value, as RON.
+    example: &'static str,
 }
 
-/// A schema whose parts refer to each other.
-pub(super) struct Types<'a>(pub(super) &'a Value);
+const QUANTITIES: &[Quantity] = &[
+    Quantity {
+        key: "Span",
+        label: "duration",
+        unit: "`ms`, `s`, …",
+        takes: "a duration with a unit, such as \"250ms\"",
+        example: "\"250ms\"",
+    },
+    Quantity {
+        key: "Rate",
+        label: "rate",
+        unit: "`/s`, `/min`, …",
+        takes: "a rate with a unit, such as \"40/s\"",
+        example: "\"40/s\"",
+    },
+    Quantity {
+        key: "Ratio",
+        label: "percentage",
+        unit: "`%`",
+        takes: "a percentage, such as \"70%\"",
+        example: "\"70%\"",
+    },
+    Quantity {
+        key: "Bytes",
+        label: "size",
+        unit: "`kB`, `MiB`, …",
+        takes: "a size with a unit, such as \"512MiB\"",
+        example: "\"512MiB\"",
+    },
+    Quantity {
+        key: "Cores",
+        label: "CPU",
+        unit: "cores, `m`",
+        takes: "a number of cores as a string, such as \"2\" or \"500m\"",
+        example: "\"2\"",
+    },
+    Quantity {
+        key: "Amount",
+        label: "count or percentage",
+        unit: "",
+        takes: "a count, such as 3, or a whole percentage, such as \"30%\"",
+        example: "1",
+    },
+    Quantity {
+        key: "Bound",
+        label: "limit",
+        unit: "that of the metric",
+        takes: "a number, or a quantity with its unit, such as \"250ms\" or \"99.9%\"",
+        example: "1",
+    },
+];
+
+/// The doc comment of a type, variant or field, on one line and without rustdoc links.
+pub(super) fn about(schema: &Value) -> String {
+    let text = schema["description"].as_str().unwrap_or_default().split_whitespace().collect::<Vec<_>>().join(" ");
+    let (mut plain, mut rest) = (String::new(), text.as_str());
+    while let Some((before, after)) = rest.split_once('[') {
+        plain.push_str(before);
+        let is_in_code = plain.matches('`').count() % 2 == 1;
+        rest = match after.split_once(']') {
+            Some((label, after)) if !is_in_code && (label.starts_with('`') || after.starts_with('(')) => {
+                plain.push_str(label);
+                after.strip_prefix('(').and_then(|target| target.split_once(')')).map_or(after, |(_, after)| after)
+            }
+            _ => {
+                plain.push('[');
+                after
+            }
+        };
+    }
+    plain + rest
+}
+
+/// The name of a type without the number that schemars appends when several types share a name.
+pub(super) fn base_name(key: &str) -> &str {
+    key.trim_end_matches(|c: char| c.is_ascii_digit())
+}
+
+/// The name in `$defs` of the type that a possibly optional value refers to.
+pub(super) fn referenced(schema: &Value) -> Option<&str> {
+    schema["anyOf"].get(0).unwrap_or(schema)["$ref"].as_str()?.strip_prefix("#/$defs/")
+}
+
+/// The JSON type of a value, ignoring `null`.
+pub(super) fn json_type(schema: &Value) -> Option<&str> {
+    schema["type"].get(0).unwrap_or(&schema["type"]).as_str()
+}
+
+/// Whether a value can be `None`.
+pub(super) fn is_optional(schema: &Value) -> bool {
+    schema["anyOf"][1]["type"] == "null" || schema["type"][1] == "null"
+}
+
+/// A schema with its `$defs`.
+pub(super) struct Types<'a> {
+    root: &'a Value,
+    /// Whether values are written without the fields that have their defaults.
+    is_compact: bool,
+}
 
 impl<'a> Types<'a> {
-    /// What can be chosen where `schema` is wanted; `place` is where that is in a file, with an @ for it.
+    /// A reader that writes values in full.
+    pub(super) fn new(root: &'a Value) -> Types<'a> {
+        Types { root, is_compact: false }
+    }
+
+    /// A reader that writes values in their shortest form: `Leader`, not `Leader(synchronous: …)`.
+    pub(super) fn compact(root: &'a Value) -> Types<'a> {
+        Types { root, is_compact: true }
+    }
+
+    /// The variants of an enum. `place` is a fragment of a file in which `@` stands for the variant.
     pub(super) fn choices(&self, schema: &'a Value, family: &str, place: &str) -> Vec<Choice> {
         let choice = |Variant { name, about, content }: Variant<'a>| Choice {
             family: family.to_owned(),
@@ -35,7 +151,7 @@ impl<'a> Types<'a> {
         self.variants(schema).into_iter().map(choice).collect()
     }
 
-    /// A part of a file, if it is one that has fields.
+    /// The struct that `schema` describes, or `None` if it is not a struct.
     pub(super) fn part(&self, schema: &'a Value, name: &str) -> Option<Choice> {
         let (name, about) = (name.to_owned(), about(schema));
         let part =
@@ -43,17 +159,24 @@ impl<'a> Types<'a> {
         self.fields(schema).is_some().then(part)
     }
 
-    /// What a reference stands for; anything else is itself.
-    fn resolve(&self, schema: &'a Value) -> &'a Value {
-        // A type that may be absent is one of two.
+    /// Follows references and unwraps optional values.
+    pub(super) fn resolve(&self, schema: &'a Value) -> &'a Value {
+        // An optional value is `anyOf` the type and null.
         let schema = schema["anyOf"].get(0).unwrap_or(schema);
-        match schema["$ref"].as_str().and_then(|place| self.0.pointer(place.strip_prefix('#')?)) {
+        match schema["$ref"].as_str().and_then(|place| self.root.pointer(place.strip_prefix('#')?)) {
             Some(meant) => self.resolve(meant),
             None => schema,
         }
     }
 
-    fn variants(&self, schema: &'a Value) -> Vec<Variant<'a>> {
+    /// The quantity type of a value, directly or through a newtype such as `Timeout`.
+    pub(super) fn quantity(&self, schema: &'a Value) -> Option<&'static Quantity> {
+        let key = referenced(schema)?;
+        QUANTITIES.iter().find(|quantity| quantity.key == key).or_else(|| self.quantity(&self.root["$defs"][key]))
+    }
+
+    /// The variants of an enum; empty for any other type.
+    pub(super) fn variants(&self, schema: &'a Value) -> Vec<Variant<'a>> {
         let schema = self.resolve(schema);
         let variants = schema["oneOf"].as_array().map_or(slice::from_ref(schema), Vec::as_slice);
         let named = |variant: &'a Value| -> Vec<(&'a str, Option<&'a Value>)> {
@@ -70,66 +193,78 @@ impl<'a> Types<'a> {
 
     fn settings(&self, content: &'a Value) -> Vec<Setting> {
         match self.fields(content) {
-            Some(fields) => fields.map(|(name, field, needed)| self.setting(name, field, needed)).collect(),
+            Some(fields) => fields.into_iter().map(|(name, field, needed)| self.setting(name, field, needed)).collect(),
             None => vec![self.setting("", content, true)],
         }
     }
 
-    /// Fields, each with its name and whether a file has to give it.
-    fn fields(&self, schema: &'a Value) -> Option<impl Iterator<Item = (&'a str, &'a Value, bool)>> {
+    /// The name and schema of each field of a struct, and whether it is required.
+    pub(super) fn fields(&self, schema: &'a Value) -> Option<Vec<(&'a str, &'a Value, bool)>> {
         let schema = self.resolve(schema);
         let is_needed = |name: &str| schema["required"].as_array().is_some_and(|all| all.iter().any(|one| one == name));
         let is_struct = schema["type"] == "object" && schema["additionalProperties"] == false;
         let fields = schema["properties"].as_object().into_iter().flat_map(Map::iter);
-        is_struct.then(|| fields.map(move |(name, field)| (name.as_str(), field, is_needed(name))))
+        is_struct.then(|| fields.map(move |(name, field)| (name.as_str(), field, is_needed(name))).collect())
+    }
+
+    /// The default of a field that is not required, as RON.
+    pub(super) fn default(&self, field: &'a Value) -> String {
+        if let Some(value) = field.get("default") {
+            return self.value(field, value);
+        }
+        // schemars omits a default that serde skips when it serialises, so it is inferred from the type.
+        let inferred = match json_type(field) {
+            _ if is_optional(field) => "None",
+            Some("array") => "[]",
+            Some("object") => "{}",
+            Some("boolean") => "false",
+            _ => self.variants(field).first().map_or("None", |variant| variant.name),
+        };
+        inferred.to_owned()
     }
 
     fn setting(&self, name: &str, field: &'a Value, needed: bool) -> Setting {
-        let default = (!needed).then(|| match (field.get("default"), field["type"].as_str()) {
-            (Some(value), _) => self.value(field, value),
-            (None, Some("array")) => "[]".to_owned(),
-            (None, _) => "None".to_owned(),
-        });
-        // Where a default is shown, it shows what would do.
+        let default = (!needed).then(|| self.default(field));
+        // A default that is shown also shows the format of the value.
         let is_shown = default.as_ref().is_some_and(|default| !matches!(default.as_str(), "None" | "[]" | "{}"));
         let takes = self.takes(field, is_shown).unwrap_or_default();
         Setting { name: name.to_owned(), default, about: format!("{} {takes}", about(field)).trim().to_owned() }
     }
 
-    /// Where to read on about a value, or what it takes.
+    /// A sentence that names the type of a value.
     fn takes(&self, field: &'a Value, is_shown: bool) -> Option<String> {
         let field = reference(field).unwrap_or(field);
         let meant = self.resolve(field);
         if self.fields(field).is_some() || !self.variants(field).is_empty() {
             let name = match field["$ref"].as_str()? {
-                "#" => self.0["title"].as_str()?,
+                "#" => self.root["title"].as_str()?,
                 place => place.rsplit('/').next()?,
             };
-            return Some(format!("See {}.", name.trim_end_matches(|c: char| c.is_ascii_digit())));
+            return Some(format!("See {}.", if name == OPERATOR_ACTION { "OperatorAction" } else { base_name(name) }));
         }
-        let expected = match meant["type"].as_str() {
-            // Quantities, and only these, are described by an example.
-            _ if about(meant).contains("such as \"") => about(meant),
-            Some("integer") => "a whole number".to_owned(),
-            Some("number") => "a number".to_owned(),
-            Some("string") => "text".to_owned(),
+        let expected = match (self.quantity(field), json_type(meant)) {
+            (Some(quantity), _) => quantity.takes,
+            (_, Some("integer")) => "a whole number",
+            (_, Some("number")) => "a number",
+            (_, Some("string")) => "a string",
             _ => return None,
         };
         (!is_shown).then(|| format!("Takes {expected}."))
     }
 
-    /// `Name(…)` with `value` inside, or with its defaults.
+    /// A variant as RON: with `value` as its content, or with an example.
     fn chosen(&self, name: &str, content: Option<&'a Value>, value: Option<&Value>) -> String {
         let Some(content) = content else { return name.to_owned() };
         let inside = value.map_or_else(|| self.example(content), |value| self.value(content, value));
         let is_bare = self.fields(content).is_some() || content["prefixItems"].is_array();
         match inside.strip_prefix('(') {
+            Some(")") if self.is_compact => name.to_owned(),
             Some(fields) if is_bare => format!("{name}({fields}"),
             _ => format!("{name}({inside})"),
         }
     }
 
-    /// A value as a file has it, which the schema's own JSON does not tell: `{"Hpa": {}}` is `Hpa()`.
+    /// Converts a JSON value to RON, which needs its type: `{"Hpa": {}}` is `Hpa()`, not a map.
     fn value(&self, schema: &'a Value, value: &Value) -> String {
         let list = |of: &[Value], item: &dyn Fn(usize) -> &'a Value| {
             of.iter().enumerate().map(|(index, value)| self.value(item(index), value)).collect::<Vec<_>>().join(", ")
@@ -149,7 +284,10 @@ impl<'a> Types<'a> {
                     let field = |(name, value): (&String, &Value)| {
                         format!("{name}: {}", self.value(&meant["properties"][name], value))
                     };
-                    format!("({})", fields.iter().map(field).collect::<Vec<_>>().join(", "))
+                    let is_shown = |(name, value): &(&String, &Value)| {
+                        !self.is_compact || meant["properties"][*name]["default"] != **value
+                    };
+                    format!("({})", fields.iter().filter(is_shown).map(field).collect::<Vec<_>>().join(", "))
                 }
                 None => {
                     let entry = |(name, value): (&String, &Value)| {
@@ -162,8 +300,8 @@ impl<'a> Types<'a> {
         }
     }
 
-    /// Something that a file could say there: what its author gave as an example, the default, or else what the
-    /// description shows in quotes.
+    /// A valid value as RON: the schema's example, the default, or a placeholder. The placeholder for a string is the
+    /// first quoted text in its description.
     fn example(&self, schema: &'a Value) -> String {
         if let Some(example) = schema["examples"].get(0) {
             return self.value(schema, example);
@@ -175,12 +313,15 @@ impl<'a> Types<'a> {
             let is_said = |field: &Value| {
                 field.get("default").is_some_and(|set| !set.is_null()) || field.get("examples").is_some()
             };
-            let said = fields.filter(|(_, field, needed)| *needed || is_said(field));
+            let said = fields.into_iter().filter(|(_, field, needed)| *needed || is_said(field));
             let said = said.map(|(name, field, _)| format!("{name}: {}", self.example(field)));
             return format!("({})", said.collect::<Vec<_>>().join(", "));
         }
         if let Some(Variant { name, content, .. }) = self.variants(schema).first() {
             return self.chosen(name, *content, None);
+        }
+        if let Some(quantity) = self.quantity(schema) {
+            return quantity.example.to_owned();
         }
         let meant = self.resolve(schema);
         let quoted = [schema, meant].map(|schema| schema["description"].as_str()?.split('"').nth(1));
@@ -200,7 +341,7 @@ impl<'a> Types<'a> {
     }
 }
 
-/// The reference to a type with a name: that of the value, of what may be absent, or of a list's items.
+/// The reference to the named type of a value, of an optional value, or of the items of a list or map.
 fn reference(schema: &Value) -> Option<&Value> {
     let inner = schema["anyOf"].get(0).or(schema.get("items")).or(schema.get("additionalProperties"));
     if schema.get("$ref").is_some() { Some(schema) } else { reference(inner?) }

@@ -1,0 +1,212 @@
+//! Looks up the name that was given to `gameday list`.
+
+use serde_json::Value;
+
+use super::definitions::{self, Definition, Description, Field};
+use super::types::{Types, about, base_name};
+use super::{Choice, OPERATOR_ACTION, Setting, all_types, choices};
+
+/// Names that users know from other tools, with the types that correspond to them.
+const ALIASES: &[(&[&str], &[&str])] = &[
+    (&["pdb", "PodDisruptionBudget"], &["DisruptionBudget"]),
+    (&["affinity"], &["NodeAffinity", "Neighbour"]),
+    (&["podAffinity", "podAntiAffinity", "antiAffinity"], &["Neighbour"]),
+    (&["topologySpreadConstraints"], &["Spread"]),
+    (&["probe", "livenessProbe", "readinessProbe", "startupProbe"], &["Probes", "ProbeSettings"]),
+    (&["HorizontalPodAutoscaler"], &["Hpa"]),
+    (&["KEDA"], &["QueueLength"]),
+    (&["LoadBalancer"], &["Balancer"]),
+    (&["OperatorAction"], &[OPERATOR_ACTION]),
+];
+
+/// The matches within one family or type.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Group {
+    /// The name of the family or type. It differs between types that have the same name.
+    pub title: String,
+    /// The description of the type, if it is an enum.
+    pub about: String,
+    /// The matching variants, or the struct.
+    pub choices: Vec<Choice>,
+}
+
+/// [`super::find`], with the matches grouped by the family or type that they belong to.
+///
+/// # Errors
+///
+/// All known names, if nothing matches.
+pub fn search(name: &str) -> Result<Vec<Group>, Vec<String>> {
+    let schema = all_types();
+    let definitions = definitions::of(&schema);
+    let family = |all: &[Choice]| Group { title: all[0].family.clone(), about: String::new(), choices: all.to_vec() };
+    let families: Vec<Group> = choices().chunk_by(|one, next| one.family == next.family).map(family).collect();
+    let types = types(&schema, &definitions);
+
+    let exact = by_name(&families, &types, &|candidate| candidate == name);
+    if !exact.is_empty() {
+        return Ok(exact);
+    }
+    let wanted = normalised(name);
+    let is_match = |candidate: &str| !wanted.is_empty() && normalised(candidate) == wanted;
+    let mut found = match ALIASES.iter().find(|(aliases, _)| aliases.iter().any(|alias| is_match(alias))) {
+        Some((_, targets)) => select(&types, &|choice| targets.contains(&choice.family.as_str())),
+        None => by_name(&families, &types, &is_match),
+    };
+    for group in by_member(&definitions, &is_match) {
+        let is_listed = |choice: &Choice| found.iter().flat_map(|one| &one.choices).any(|one| one.name == choice.name);
+        if !group.choices.iter().all(is_listed) {
+            found.push(group);
+        }
+    }
+    if !found.is_empty() {
+        return Ok(found);
+    }
+    let all = || families.iter().chain(&types).flat_map(|group| &group.choices);
+    let mut known: Vec<String> = all().flat_map(|choice| [choice.name.clone(), choice.family.clone()]).collect();
+    known.extend(ALIASES.iter().flat_map(|(aliases, _)| *aliases).map(|alias| (*alias).to_owned()));
+    let fields = types.iter().flat_map(|group| &group.choices).flat_map(|choice| &choice.settings);
+    known.extend(fields.map(|field| field.name.clone()).filter(|name| !name.is_empty()));
+    Err(known)
+}
+
+fn normalised(name: &str) -> String {
+    name.replace(['_', '-', ' '], "").to_lowercase()
+}
+
+/// A group for each struct and enum of the schema.
+fn types(schema: &Value, definitions: &[Definition]) -> Vec<Group> {
+    let reader = Types::new(schema);
+    let mut groups = Vec::new();
+    for (key, schema) in schema["$defs"].as_object().into_iter().flatten() {
+        let name = base_name(key);
+        let title = definitions.iter().find(|one| one.key == *key).map_or(name, |one| &one.title).to_owned();
+        groups.push(match reader.part(schema, name) {
+            Some(part) => Group { title, about: String::new(), choices: vec![part] },
+            None => Group { title, about: about(schema), choices: reader.choices(schema, name, "@") },
+        });
+    }
+    groups
+}
+
+/// The groups that have a choice to keep, each with only those choices.
+fn select(groups: &[Group], keep: &dyn Fn(&Choice) -> bool) -> Vec<Group> {
+    let narrowed = |group: &Group| {
+        let choices: Vec<Choice> = group.choices.iter().filter(|choice| keep(choice)).cloned().collect();
+        (!choices.is_empty()).then(|| Group { title: group.title.clone(), about: group.about.clone(), choices })
+    };
+    groups.iter().filter_map(narrowed).collect()
+}
+
+/// The first of these that matches: members of families, whole families, whole types, variants of types.
+fn by_name(families: &[Group], types: &[Group], is_match: &dyn Fn(&str) -> bool) -> Vec<Group> {
+    let mut found = select(families, &|choice| is_match(&choice.name));
+    if !found.is_empty() {
+        // An unrelated struct can have the same name, such as the `Release` of `releases` and the operator action.
+        let names = |choice: &Choice| choice.settings.iter().map(|field| field.name.clone()).collect::<Vec<_>>();
+        let listed: Vec<Vec<String>> = found.iter().flat_map(|group| &group.choices).map(names).collect();
+        let is_other_struct = |one: &Choice| one.example.is_empty() && !listed.contains(&names(one));
+        found.extend(select(types, &|choice| is_match(&choice.name) && is_other_struct(choice)));
+        return found;
+    }
+    let others = [
+        select(families, &|choice| is_match(&choice.family)),
+        select(types, &|choice| is_match(&choice.family)),
+        select(types, &|choice| is_match(&choice.name)),
+    ];
+    others.into_iter().find(|found| !found.is_empty()).unwrap_or_default()
+}
+
+/// Fields that match by their own or their upstream name, and types and variants that match by their upstream name.
+fn by_member(definitions: &[Definition], is_match: &dyn Fn(&str) -> bool) -> Vec<Group> {
+    let mut groups = Vec::new();
+    for definition in definitions {
+        let mut choices = Vec::new();
+        let mut add = |name: &str, description: &Description, is_whole: bool, fields: &[Field]| {
+            let matches = |field: &&Field| is_match(&field.name) || has_upstream_name(&field.description, is_match);
+            let settings: Vec<Setting> = fields.iter().filter(|one| is_whole || matches(one)).map(setting).collect();
+            if is_whole || !settings.is_empty() {
+                let (family, name) = (base_name(&definition.key).to_owned(), name.to_owned());
+                choices.push(Choice { family, name, about: sentence(description), settings, example: String::new() });
+            }
+        };
+        let is_whole = has_upstream_name(&definition.description, is_match);
+        if definition.variants.is_empty() {
+            add(&definition.name, &definition.description, is_whole, &definition.fields);
+        }
+        for variant in &definition.variants {
+            let is_named = [&variant.description, &variant.details].iter().any(|one| has_upstream_name(one, is_match));
+            add(&variant.name, &variant.description, is_whole || is_named, &variant.fields);
+        }
+        if !choices.is_empty() {
+            groups.push(Group { title: definition.title.clone(), about: String::new(), choices });
+        }
+    }
+    groups
+}
+
+/// Whether a code span of the "Upstream:" sentence matches, as a whole or from any dot onwards.
+fn has_upstream_name(description: &Description, is_match: &dyn Fn(&str) -> bool) -> bool {
+    let mut names = description.upstream.split('`').skip(1).step_by(2);
+    names.any(|name| is_match(name) || name.match_indices('.').any(|(at, _)| is_match(&name[at + 1..])))
+}
+
+fn sentence(Description { text, upstream }: &Description) -> String {
+    if upstream.is_empty() { text.clone() } else { format!("{text} Upstream: {upstream}.") }
+}
+
+fn setting(field: &Field) -> Setting {
+    let value: String = field.value.iter().map(|part| part.text.as_str()).collect();
+    let about = format!("{} Type: {value}.", sentence(&field.description));
+    Setting { name: field.name.clone(), default: field.default.clone(), about }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn has(name: &str, choice: &str) -> bool {
+        super::super::find(name).is_ok_and(|found| found.iter().any(|one| one.name == choice))
+    }
+
+    #[test]
+    fn familiar_names_are_found_in_any_case() {
+        for (name, choice) in [
+            ("pdb", "MaxUnavailable"),
+            ("PodDisruptionBudget", "MinAvailable"),
+            ("affinity", "NodeAffinity"),
+            ("affinity", "Neighbour"),
+            ("hpa", "Hpa"),
+            ("circuit-breaker", "CircuitBreaker"),
+            ("Study", "Study"),
+            ("study", "Study"),
+            ("OperatorAction", "Reshard"),
+            ("Deed", "Reshard"),
+            ("pre_stop", "Termination"),
+            ("rule_files", "Monitoring"),
+        ] {
+            assert!(has(name, choice), "{name} does not find {choice}");
+        }
+    }
+
+    #[test]
+    fn every_alias_names_a_type() {
+        let schema = all_types();
+        for target in ALIASES.iter().flat_map(|(_, targets)| *targets) {
+            assert!(schema["$defs"].get(*target).is_some(), "{target}");
+        }
+    }
+
+    #[test]
+    fn types_of_the_same_name_have_different_titles() {
+        let titles: Vec<String> = search("Step").unwrap().into_iter().map(|group| group.title).collect();
+        assert_eq!(titles, ["Step (Threshold.step)", "Step (Canary.steps)", "Step (Service.endpoints)"]);
+    }
+
+    #[test]
+    fn a_variant_does_not_hide_an_unrelated_struct() {
+        let titles = |name: &str| search(name).unwrap().into_iter().map(|group| group.title).collect::<Vec<_>>();
+        assert_eq!(titles("Release"), ["actions", "Release"]);
+        assert_eq!(titles("Hpa"), ["autoscaler"]);
+    }
+}
