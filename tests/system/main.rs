@@ -14,6 +14,7 @@ mod library;
 mod mcp;
 mod programs;
 mod readme;
+mod reference;
 mod relations;
 mod results_folder;
 mod search;
