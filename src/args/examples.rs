@@ -31,7 +31,7 @@ pub(super) const SEARCH: &str = "\
 Examples:
   gameday search resilience-stack --expect 'ok_share > 99%' --budget 2min
   gameday search resilience-stack --expect 'recovers within 1min' --set search.at_most=1
-  gameday search primary-failover --expect 'no acknowledged write lost' --runs 100";
+  gameday search primary-failover --expect 'no lost writes' --runs 100";
 
 pub(super) const DURABILITY: &str = "\
 Examples:

@@ -164,8 +164,8 @@ pub(crate) struct SearchArgs {
     /// Scenario file or built-in name; its `search` section limits the faults to try
     #[arg(value_name = "FILE")]
     pub(crate) file: String,
-    /// Goal to test: "p99 < 250ms", "recovers within 5min", "no duplicate operations", "no lost writes" or
-    /// "read your writes"; repeatable [default: the scenario's `expect`]
+    /// Goal to test: "p99 < 250ms", "recovers within 5min", "no duplicate operations", "no lost writes" or "read your
+    /// writes"; repeatable [default: the scenario's `expect`]
     #[arg(help_heading = GOALS, long, value_name = "GOAL")]
     pub(crate) expect: Vec<String>,
     /// Wall-clock time limit for searching and shrinking [default: 10min, unless --runs is given]

@@ -10,8 +10,8 @@ use std::sync::atomic::AtomicBool;
 
 use anyhow::Context;
 use rayon::ThreadPool;
-use reports::terminal;
-use scenarios::study::{Finished, Plan, Prepared, Replications, Request, Sample, Share, Store, Work, analyse};
+use reports::{Constraint, terminal};
+use scenarios::study::{Finished, Limit, Plan, Prepared, Replications, Request, Sample, Share, Store, Work, analyse};
 use scenarios::text::Diagnostics;
 use serde_json::json;
 use sim_core::study::{Point, StudyResults};
@@ -108,7 +108,7 @@ impl<'a> Session<'a> {
         let is_empty = |point: &&Point| point.estimates.iter().all(|estimate| estimate.mean.is_nan());
         for point in results.points.iter().filter(is_empty) {
             self.console.note(&format!(
-                "`{}` has no metrics: no request succeeded, or the run exceeded the limit on work in flight",
+                "`{}` has no metrics: no request succeeded, or the run exceeded the simulation size limit",
                 point.label
             ));
         }
@@ -168,12 +168,19 @@ pub(crate) fn hand_over(
     Ok(())
 }
 
-/// Prints what a study found.
-pub(crate) fn show(results: &StudyResults, format: Format, console: &Console) -> anyhow::Result<()> {
-    match format {
-        Format::Json => console.result(&format!("{:#}\n", marked(json!(results)))),
-        Format::Human => console.result(&console.fit(|width, color| terminal::study(results, width, color))),
-    }
+/// Prints the results of a study. `limits` are its `--subject-to` constraints.
+pub(crate) fn show(results: &StudyResults, limits: &[Limit], format: Format, console: &Console) -> anyhow::Result<()> {
+    let constraint = |limit: &Limit| {
+        let metric = results.metrics.iter().position(|metric| *metric == limit.metric)?;
+        Some(Constraint::new(&limit.text, metric, limit.value))
+    };
+    let constraints: Vec<Constraint> = limits.iter().filter_map(constraint).collect();
+    console.result(&match format {
+        Format::Json => format!("{:#}\n", marked(json!(results))),
+        Format::Human => {
+            console.fit(|width, color| terminal::study_with_constraints(results, &constraints, width, color))
+        }
+    })
 }
 
 /// `results/` and the study's file name without its ending; a run of the same scenario has a folder of its own.

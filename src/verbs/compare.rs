@@ -48,7 +48,7 @@ pub(crate) fn compare(args: &CompareArgs, console: &Console) -> anyhow::Result<E
     let results = across(&studies, margin).map_err(anyhow::Error::msg)?;
     let is_dropped = |metric: &&Metric| !results.metrics.iter().any(|compared| compared.measures_same(metric));
     warn_not_compared(studies.iter().flat_map(|(_, study)| &study.metrics).filter(is_dropped), console);
-    show(&results, args.study.format, console)?;
+    show(&results, &[], args.study.format, console)?;
     Ok(verdict(args, &results, console))
 }
 
@@ -90,7 +90,7 @@ fn compare_runs(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
         Ended::Missing(missing) => bail!("{missing} runs are missing"),
         Ended::Stopped => return Ok(session.stopped(place.as_ref())),
     };
-    hand_over(&results, &plan, place, console, || show(&results, args.study.format, console))?;
+    hand_over(&results, &plan, place, console, || show(&results, &plan.limits, args.study.format, console))?;
     Ok(verdict(args, &results, console))
 }
 

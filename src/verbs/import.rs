@@ -127,7 +127,7 @@ fn seen_from(folder: &Path, file: &str) -> String {
 /// Writes the scenario, and reports how many placeholders it has.
 fn finish(text: &str, args: &ImportArgs, console: &Console) -> anyhow::Result<()> {
     write(text, args.out.as_deref(), console)?;
-    if let Some(path) = &args.out {
+    if args.out.is_some() {
         match Source::new("", text).guesses().len() {
             0 => {}
             1 => console.note("1 line has a placeholder, marked `// guess`; replace it with a measured value"),

@@ -198,7 +198,7 @@ fn score(
     let scores = threads.install(|| scenarios::scorecard::score(loaded, &run.results, &reporter, stop));
     reporter.finish();
     if scores.is_none() {
-        console.note("no scorecard: its runs were interrupted or exceeded the limit on work in flight");
+        console.note("no scorecard: its runs were interrupted or exceeded the simulation size limit");
     }
     Ok(scores.unwrap_or_default())
 }

@@ -41,7 +41,7 @@ pub(crate) fn sweep(args: &SweepArgs, console: &Console) -> anyhow::Result<Exit>
     };
     match session.run(&prepared, &place.cells, share)? {
         Ended::Results(results) => {
-            let print = || show(&results, args.study.format, console);
+            let print = || show(&results, &prepared.plan.limits, args.study.format, console);
             hand_over(&results, &prepared.plan, Some(place), console, print)?;
             Ok(Exit::Pass)
         }

@@ -56,7 +56,7 @@ pub(crate) fn tune(args: &TuneArgs, console: &Console) -> anyhow::Result<Exit> {
             console.result(&format!("{object:#}\n"))
         }
         Format::Human => {
-            show(&tuned.results, Format::Human, console)?;
+            show(&tuned.results, &prepared.plan.limits, Format::Human, console)?;
             console.result(&answer(&tuned, &prepared.plan, &search))
         }
     })?;

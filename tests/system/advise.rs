@@ -50,7 +50,7 @@ fn a_retry_storm_ends_without_retries() {
     let scratch = Scratch::new("advise-storm", "storm.ron", include_str!("../../scenarios/retry-storm.ron"));
     let (code, text) = scratch.say(&["advise", "storm.ron", "--runs", "200", "-q"]);
     assert!(code == 0 && text.contains("--set 'workloads.clients.policies[0].attempts=1'"), "{text}");
-    assert!(text.contains("The error rate counts failed requests only") && !text.contains("another replica"), "{text}");
+    assert!(text.contains("The error rate counts failed requests only") && !text.contains("elsewhere="), "{text}");
 }
 
 #[test]
@@ -73,8 +73,8 @@ fn own_changes_limits_and_healthy_systems() {
     let (code, text) = scratch.say(&calm);
     assert!(code == 0 && text.contains("there is nothing to fix"), "{text}");
     for (arguments, code, expected) in [
-        (&["advise", "shop.ron", "--goal", "good_share"][..], 3, "no goal"),
-        (&["advise", "shop.ron", "--vary", "services.stock.queue"], 3, "no factor"),
+        (&["advise", "shop.ron", "--goal", "good_share"][..], 3, "invalid goal"),
+        (&["advise", "shop.ron", "--vary", "services.stock.queue"], 3, "invalid parameter"),
         (&["advise", "shop.ron", "--budget", "0s"], 2, "must be greater than 0s"),
     ] {
         let (got, text) = scratch.say(arguments);

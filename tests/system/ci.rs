@@ -68,8 +68,8 @@ fn a_failed_check_has_an_exit_code_of_its_own() {
     let failing = Scratch::new("failing", FAILS);
     let output = failing.run(&["run", "shop.ron"]);
     assert_eq!(output.status.code(), Some(99), "{}", text(&output.stderr));
-    assert!(text(&output.stdout).contains("1 of 3 checks failed: "), "{}", text(&output.stdout));
-    assert!(failing.read("results/shop/report.html").contains("1 of 3 checks failed: "));
+    assert!(text(&output.stdout).contains("FAILED (1 of 3 checks)"), "{}", text(&output.stdout));
+    assert!(failing.read("results/shop/report.html").contains("1 of 3 checks failed. "));
     assert_eq!(failing.code(&["run", "shop.ron", "--no-fail"]), 0);
     let object: serde_json::Value = serde_json::from_str(&failing.read("results/shop/summary.json")).unwrap();
     let verdicts: Vec<_> = (0..3).map(|at| object["checks"][at]["verdict"].as_str().unwrap()).collect();
@@ -85,7 +85,7 @@ fn a_failed_check_has_an_exit_code_of_its_own() {
     let doubtful = Scratch::new("doubtful", IN_DOUBT);
     let output = doubtful.run(&["run", "shop.ron"]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output.stdout));
-    assert!(text(&output.stdout).contains("1 inconclusive"), "{}", text(&output.stdout));
+    assert!(text(&output.stdout).contains("INCONCLUSIVE (1 of 3 checks)"), "{}", text(&output.stdout));
     assert_eq!(Scratch::new("misspelled", "(metric: \"crwd.ok\", above: 1)").code(&["check", "shop.ron"]), 3);
 }
 
@@ -109,10 +109,10 @@ fn junit_and_markdown_tell_the_same() {
     assert_eq!(suite.attribute("name"), Some("A <shop> & its \"crowd\""));
     assert_eq!((suite.attribute("tests"), suite.attribute("failures")), (Some("4"), Some("1")));
     let failed = document.descendants().find(|node| node.has_tag_name("failure")).expect("a failure");
-    assert!(failed.attribute("message").is_some_and(|message| message.ends_with("expected at least 99%")));
+    assert!(failed.attribute("message").is_some_and(|message| message.ends_with("(target: at least 99%)")));
     let markdown = scratch.read("summary.md");
-    assert_eq!(markdown.matches("| ✅ pass |").count(), 2, "{markdown}");
-    assert_eq!(markdown.matches("| ❌ fail |").count(), 1, "{markdown}");
+    assert_eq!(markdown.matches("| ✅ PASS |").count(), 2, "{markdown}");
+    assert_eq!(markdown.matches("| ❌ FAIL |").count(), 1, "{markdown}");
 
     // Another run is added below, as GitHub expects; its XML is the same to the byte.
     assert_eq!(scratch.code(&arguments), 99);

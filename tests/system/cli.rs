@@ -218,7 +218,7 @@ fn what_would_fill_the_machine_ends_with_a_message() {
     let policies = format!("workloads.customers.policies=[{retry}, {retry}, {retry}]");
     let output = scratch.run(&["run", "hello.ron", "--set", "services.shop.down=true", "--set", &policies]);
     assert_eq!(output.status.code(), Some(1), "{}", text(&output.stderr));
-    assert!(text(&output.stderr).contains("too much at once"), "{}", text(&output.stderr));
+    assert!(text(&output.stderr).contains("exceeded its size limit"), "{}", text(&output.stderr));
     assert!(scratch.0.join("results/hello/summary.json").exists());
     assert_eq!(scratch.code(&["run", "hello.ron", "--threads", "1000000"]), 2);
 }
@@ -273,7 +273,7 @@ fn manifests_become_a_scenario_that_runs() {
     assert!(code == 0 && told.contains("rests on 5 figures that nobody has given"), "{told}");
     let run = scratch.run(&["run", "shop.ron", "--duration", "1min", "--set", "workloads.customers.rate=50/s"]);
     let summary = self::text(&run.stdout).split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(summary.contains("It rests on 4 figures that nobody has given."), "{summary}");
+    assert!(summary.contains("4 inputs are placeholders"), "{summary}");
     let guesses = fs::read_to_string(scratch.0.join("results/shop/guesses.csv")).unwrap();
     assert_eq!(guesses.lines().count(), 5, "{guesses}");
 

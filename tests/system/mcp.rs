@@ -82,7 +82,10 @@ fn an_assistant_writes_a_scenario_and_runs_it() {
     assert!(!failed && told.starts_with("shop.ron: ok, 1 warning\n") && told.contains("nobody has given"), "{told}");
     let (told, failed) =
         assistant.call("run", json!({ "file": "shop.ron", "set": ["services.shop.workers=2"], "reps": 2 }));
-    assert!(!failed && told.contains("1 figure") && told.contains("Report  results/shop/report.html"), "{told}");
+    assert!(
+        !failed && told.contains("1 input is a placeholder") && told.contains("Report  results/shop/report.html"),
+        "{told}"
+    );
     assert!(scratch.0.join("shop/results/shop/report.html").exists());
     let (told, failed) = assistant.call("run", json!({ "file": "shop.ron", "set": ["services.shop.worker=2"] }));
     assert!(failed && told.contains("did you mean `workers`?"), "{told}");

@@ -261,7 +261,7 @@ fn a_report_is_the_same_from_any_folder_and_its_command_is_safe() {
     assert!(command.current_dir(scratch.0.join("lib")).output().unwrap().status.success());
     assert_eq!(scratch.files("one"), scratch.files("two"));
     let page = fs::read_to_string(scratch.0.join("one/report.html")).unwrap();
-    let told = page.split_once("aria-label=\"command\"><code>").unwrap().1.split_once("</code>").unwrap().0;
+    let told = page.split_once("aria-label=\"Command\"><code>").unwrap().1.split_once("</code>").unwrap().0;
     let told = told.replace("&quot;", "\"").replace("&#39;", "'").replace("&amp;", "&");
     // A shell reads it as the words that were meant.
     let words = Command::new("sh").args(["-c", &told.replacen("gameday", "printf '%s\\n'", 1)]).output().unwrap();
@@ -290,7 +290,7 @@ fn a_full_disk_costs_the_files_and_not_the_figures() {
     };
     let told = String::from_utf8(output.stderr).unwrap();
     assert!(output.status.code() == Some(1) && told.contains("cannot write"), "{:?} {told}", output.status);
-    assert!(String::from_utf8(output.stdout).unwrap().contains("requests in 2 s"), "the figures are told");
+    assert!(String::from_utf8(output.stdout).unwrap().contains("\nREQUESTS  "), "the summary is printed");
     assert!(!disk.join("x").exists());
 }
 

@@ -39,7 +39,13 @@ fn a_finding_is_the_least_that_breaks_it_and_a_test_of_its_cure() {
     assert_eq!((code, &finding["faults"]), (99, &json!([least])));
     assert_eq!(finding["reduced"], json!(["duration=30s", "services.shop.replicas=2"]));
     let steps = finding["request"].to_string();
-    for step in ["timeout of 250ms", "attempt 2", "money: done on", "money: done AGAIN", "is told: dependency"] {
+    for step in [
+        "timeout of 250ms",
+        "attempt 2",
+        "money: operation applied on",
+        "money: operation applied AGAIN",
+        "receives: dependency",
+    ] {
         assert!(steps.contains(step), "{step}: {steps}");
     }
     let cure = ["--set", "components.money.once=true"];
@@ -114,7 +120,7 @@ fn a_storm_of_retries_outlasts_its_fault() {
         &SHOP.replace(r#"rate: "20/s""#, r#"arrivals: Times(file: "data/times.csv", column: "t_ms")"#),
     );
     let (code, told) = search(&scratch, &[goal, ["--set", "services.bank.workers=3"]].concat());
-    assert!(told["finding"]["timeline"].to_string().contains("still served badly"), "{told:#}");
+    assert!(told["finding"]["timeline"].to_string().contains("not recovered at the end"), "{told:#}");
     scratch.write("data/times.csv", "t_ms\n0\n");
     search(&scratch, &goal);
     assert_eq!((code, repeat(&scratch, &[])), (99, 99), "a later search leaves it its data");
@@ -144,11 +150,11 @@ fn what_cannot_be_searched_is_refused() {
     let scratch = Scratch::new("search-refused", "shop.ron", SHOP);
     let mistakes = [
         ("--expect", "nobody charged twise", "did you mean"),
-        ("--expect", "own writes read", "takes a Database"),
+        ("--expect", "own writes read", "requires a Database"),
         ("--expect", "buyers.ok_shar > 99%", "buyers.ok_share"),
         ("--expect", "p99 < 5%", "does not fit"),
         ("--set", "search.at_most=0", "from 1 to 20"),
-        ("--set", r#"search.faults=["Deploy"]"#, "does not draw Deploy"),
+        ("--set", r#"search.faults=["Deploy"]"#, "cannot inject Deploy"),
         ("--set", r#"search=(faults: ["Crash", "Pause"], targets: ["bank"])"#, "single point of failure"),
     ];
     for (option, value, why) in mistakes {

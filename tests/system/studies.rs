@@ -44,9 +44,9 @@ fn a_killed_sweep_goes_on_and_ends_with_the_same_bytes() {
     let long = ["--goal", "min p99", "--set", "duration=2min", "--out"];
     let (code, text) = scratch.say(&with(&[&long[..], &["whole", "--threads", "1"]].concat()));
     assert_eq!(code, 0, "{text}");
-    assert!(text.contains("wins with p99 latency"), "{text}");
+    assert!(text.contains("the best is balancer=LeastConnections with p99 latency"), "{text}");
     let page = fs::read_to_string(scratch.0.join("whole/report.html")).unwrap();
-    assert!(page.contains(" wins at ") && page.contains("gameday sweep queue.ron --param"), "{page}");
+    assert!(page.contains("Best by ") && page.contains("gameday sweep queue.ron --param"), "{page}");
     assert!(!page.contains("--threads") && scratch.0.join("whole/plots/latency-p99-heat.png").exists());
     let again = with(&[&long[..], &["killed", "--threads", "2"]].concat());
     let mut child = scratch.command(&again).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
@@ -130,7 +130,7 @@ fn a_comparison_has_verdicts_and_an_exit_code() {
     let scratch = with_queue("compare");
     let (code, text) = scratch.say(&["compare", "queue.ron", "--set", "services.web.balancer=LeastConnections"]);
     assert_eq!(code, 0, "{text}");
-    assert!(text.contains("compared with queue") && text.contains("better"), "{text}");
+    assert!(text.contains("Compared with queue") && text.contains("better"), "{text}");
     let worse = ["compare", "queue.ron", "--set", "workloads.crowd.rate=170/s; services.web.queue=500"];
     assert_eq!(scratch.say(&worse).0, 0);
     let (code, text) = scratch.say(&[&worse[..], &["--fail-on-regression", "5%"]].concat());
@@ -144,7 +144,7 @@ fn a_comparison_has_verdicts_and_an_exit_code() {
         assert_eq!(scratch.say(&["run", "queue.ron", "--reps", "3", "--set", &rate, "--out", out]).0, 0);
     }
     let (code, text) = scratch.say(&["compare", "one", "two"]);
-    assert!(code == 0 && text.contains("6 runs") && text.contains("worse"), "{text}");
+    assert!(code == 0 && text.contains("6 replications in total") && text.contains("worse"), "{text}");
     // What studies have found, point by point.
     for (out, rate) in [("base", "150/s"), ("slow", "170/s"), ("same", "150/s")] {
         let rate = format!("workloads.crowd.rate={rate}");
@@ -202,7 +202,7 @@ fn mistakes_are_told_apart() {
     let scratch = with_queue("mistakes");
     for (arguments, code, expected) in [
         (&["sweep", "queue.ron", "--param", "services.web.replica=1,2"][..], 3, "replica"),
-        (&["sweep", "queue.ron", "--param", "services.web.replicas"], 3, "no factor"),
+        (&["sweep", "queue.ron", "--param", "services.web.replicas"], 3, "invalid parameter"),
         (&["sweep", "queue.ron", "--metric", "p98"], 3, "did you mean `p9"),
         (&["sweep", "queue.ron", "--shard", "3/2"], 2, "I/N"),
         (&["sweep", "queue.ron", "--reps", "0"], 2, "at least 1"),

@@ -101,7 +101,7 @@ impl SearchReport<'_> {
         match (self.subject.goals.is_empty(), self.outcome.unjudged) {
             (true, _) => "No faults were tested, because every goal is already violated without them.",
             (_, 0) => "No faults were tested, because the first two runs are baselines. Increase --runs or --budget.",
-            _ => "No faults were tested, because the baseline already exceeds the limit on work in flight.",
+            _ => "No faults were tested, because the baseline already exceeds the simulation size limit.",
         }
     }
 
@@ -117,7 +117,7 @@ impl SearchReport<'_> {
                 "had an unconfirmed violation: it was marginal, occurred on only one seed or also without faults, or \
                  no runs were left to confirm it.",
             ),
-            (unjudged, "could not be evaluated: the run exceeded the limit on work in flight, or a goal had no data."),
+            (unjudged, "could not be evaluated: the run exceeded the simulation size limit, or a goal had no data."),
         ];
         for (count, what) in counts.into_iter().filter(|(count, _)| **count > 0) {
             text += &say(format!("{} {what}", counted(*count, "schedule")));
