@@ -15,7 +15,8 @@ fn texts(group: &Group, found: &mut Vec<(String, resvg::tiny_skia::Rect)>) {
             Node::Group(group) => texts(group, found),
             Node::Text(text) => {
                 let written = text.chunks().iter().map(|chunk| chunk.text()).collect::<String>();
-                found.push((written, text.flattened().abs_bounding_box()));
+                let glyphs = text.flattened().bounding_box().transform(text.abs_transform());
+                found.push((written, glyphs.expect("a text has an area")));
             }
             _ => {}
         }

@@ -167,7 +167,7 @@ fn a_missed_limit_fails_in_a_run_with_a_fault_or_an_incident() {
         (&errors("100%", "500ms"), r#"slo: "users", good: "99.99%""#),
         // An incident without a fault.
         (surge, r#"slo: "users", good: "97%""#),
-        (surge, r#"metric: "users.latency.mean", below: "55ms", during: BeforeFaults"#),
+        (surge, r#"metric: "users.latency.mean", below: "45ms", during: BeforeFaults"#),
     ] {
         let late_fault = r#"faults=[(what: Errors("1%"), when: At("590s"), lasts: "1s")]"#;
         let faults = if expect.contains("BeforeFaults") { late_fault } else { "faults=[]" };
