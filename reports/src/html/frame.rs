@@ -3,7 +3,6 @@
 use std::fmt::Write as _;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use sha2::{Digest as _, Sha256};
 use sim_core::results::Verdict;
 
 use super::escape;
@@ -41,7 +40,7 @@ pub(super) fn begin(page: &mut String, title: &str) {
 
 /// What a content security policy knows `text` by. Browsers read every end of a line as a line feed.
 fn hash(text: &str) -> String {
-    format!("'sha256-{}'", BASE64_STANDARD.encode(Sha256::digest(text.replace("\r\n", "\n"))))
+    format!("'sha256-{}'", BASE64_STANDARD.encode(hmac_sha256::Hash::hash(text.replace("\r\n", "\n").as_bytes())))
 }
 
 /// From the end of the main part.

@@ -4,21 +4,29 @@
 //! browser lack it too, and are refused by their `Origin`, or by their `Host` if they have pointed their name at 127.0.0.1
 //! (DNS rebinding). Left out: TLS and other machines; that is what `ssh -L` is for.
 
+use std::convert::Infallible;
 use std::net::{Ipv4Addr, TcpListener};
 use std::sync::{Arc, mpsc};
+use std::time::Duration;
 
 use anyhow::{Context, anyhow};
-use axum::Router;
-use axum::body::Bytes;
-use axum::extract::{Request, State};
-use axum::http::{HeaderValue, StatusCode, header};
-use axum::middleware::{self, Next};
-use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
+use http_body_util::{BodyExt, Full, Limited};
+use hyper::body::{Bytes, Incoming};
+use hyper::header::{self, HeaderValue};
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper::{Method, StatusCode};
+use hyper_util::rt::TokioIo;
 use reports::html::{CHARTS, FONTS};
 use serde_json::Value;
 use tokio::sync::oneshot;
 
+type Request = hyper::Request<Incoming>;
+type Response = hyper::Response<Full<Bytes>>;
+
+/// The largest request body, in bytes.
+const BODY_MAX: usize = 2 << 20;
+const TEXT: &str = "text/plain; charset=utf-8";
 const SCRIPT: &str = "text/javascript; charset=utf-8";
 const STYLE: &str = "text/css; charset=utf-8";
 const FILES: [(&str, &str, &[u8]); 11] = [
@@ -61,34 +69,68 @@ pub(super) fn start(port: u16) -> anyhow::Result<(String, mpsc::Receiver<Asked>)
     let address = format!("http://{}/{token}/", listener.local_addr()?);
 
     let (sender, requests) = mpsc::channel();
-    let mut router = Router::new().route("/{token}/session", post(ask)).with_state(sender);
-    for (name, kind, content) in FILES {
-        let file = move || async move { ([(header::CONTENT_TYPE, kind)], content) };
-        router = router.route(&format!("/{{token}}/{name}"), get(file));
-    }
-    let router = router.layer(middleware::from_fn_with_state(Arc::<str>::from(token), guard));
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let serve = async move { axum::serve(tokio::net::TcpListener::from_std(listener)?, router).await };
-    std::thread::spawn(move || runtime.block_on(serve));
+    let listener = runtime.block_on(async { tokio::net::TcpListener::from_std(listener) })?;
+    std::thread::spawn(move || runtime.block_on(serve(listener, Arc::new(Site { token, session: sender }))));
     Ok((address, requests))
 }
 
-async fn ask(State(session): State<mpsc::Sender<Asked>>, body: Bytes) -> Result<Response, StatusCode> {
-    let (reply, answer) = oneshot::channel();
-    session.send((body, reply)).or(Err(StatusCode::SERVICE_UNAVAILABLE))?;
-    let answer = answer.await.or(Err(StatusCode::SERVICE_UNAVAILABLE))?;
-    Ok(([(header::CONTENT_TYPE, "application/json")], answer.to_string()).into_response())
+async fn serve(listener: tokio::net::TcpListener, site: Arc<Site>) {
+    loop {
+        let Ok((stream, _)) = listener.accept().await else {
+            // Usually the process is out of file descriptors until a connection closes.
+            tokio::time::sleep(Duration::from_millis(100)).await;
+            continue;
+        };
+        let site = Arc::clone(&site);
+        let service = service_fn(move |request| Arc::clone(&site).respond(request));
+        tokio::spawn(http1::Builder::new().serve_connection(TokioIo::new(stream), service));
+    }
 }
 
-async fn guard(State(token): State<Arc<str>>, request: Request, next: Next) -> Response {
-    let mut response = match is_ours(&request, &token) {
-        true => next.run(request).await,
-        false => (StatusCode::FORBIDDEN, "Open the address that `gameday play` has printed.\n").into_response(),
-    };
-    for (name, value) in HEADERS {
-        response.headers_mut().insert(name, HeaderValue::from_static(value));
+struct Site {
+    token: String,
+    session: mpsc::Sender<Asked>,
+}
+
+impl Site {
+    async fn respond(self: Arc<Site>, request: Request) -> Result<Response, Infallible> {
+        let (status, (kind, body)) = match self.route(request).await {
+            Ok(content) => (StatusCode::OK, content),
+            Err(StatusCode::FORBIDDEN) => {
+                (StatusCode::FORBIDDEN, (TEXT, "Open the address that `gameday play` has printed.\n".into()))
+            }
+            Err(status) => (status, (TEXT, Bytes::new())),
+        };
+        let mut response = Response::new(Full::new(body));
+        *response.status_mut() = status;
+        for (name, value) in HEADERS.into_iter().chain([("content-type", kind)]) {
+            response.headers_mut().insert(name, HeaderValue::from_static(value));
+        }
+        Ok(response)
     }
-    response
+
+    /// The content type and body of the response to `request`.
+    async fn route(&self, request: Request) -> Result<(&'static str, Bytes), StatusCode> {
+        if !is_ours(&request, &self.token) {
+            return Err(StatusCode::FORBIDDEN);
+        }
+        let name = request.uri().path().splitn(3, '/').nth(2).ok_or(StatusCode::NOT_FOUND)?;
+        if name != "session" {
+            let (_, kind, content) = FILES.into_iter().find(|file| file.0 == name).ok_or(StatusCode::NOT_FOUND)?;
+            let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
+            return if is_read { Ok((kind, content.into())) } else { Err(StatusCode::METHOD_NOT_ALLOWED) };
+        }
+        if request.method() != Method::POST {
+            return Err(StatusCode::METHOD_NOT_ALLOWED);
+        }
+        let body = Limited::new(request.into_body(), BODY_MAX).collect().await;
+        let body = body.or(Err(StatusCode::PAYLOAD_TOO_LARGE))?.to_bytes();
+        let (sender, reply) = oneshot::channel();
+        self.session.send((body, sender)).or(Err(StatusCode::SERVICE_UNAVAILABLE))?;
+        let reply = reply.await.or(Err(StatusCode::SERVICE_UNAVAILABLE))?;
+        Ok(("application/json", reply.to_string().into()))
+    }
 }
 
 fn is_ours(request: &Request, token: &str) -> bool {
