@@ -54,7 +54,7 @@ struct Labelled {
 }
 
 pub(crate) fn anomaly(file: &str, folder: &Path) -> Vec<Case> {
-    let File { scores_on_these_files, cases } = match serde_json::from_str(file) {
+    let File { scores_on_these_files, cases } = match crate::json::parse(file) {
         Ok(file) => file,
         Err(error) => return Case::unreadable(error),
     };

@@ -101,7 +101,7 @@ pub(crate) fn each_sayable<C: for<'de> Deserialize<'de>>(
         Some(why) => Case::left_out(name(case), why),
         None => Case::new(name(case), || run(case)),
     };
-    match serde_json::from_str::<File<C>>(file) {
+    match crate::json::parse::<File<C>>(file) {
         Ok(file) => file.cases.iter().map(case).collect(),
         Err(error) => Case::unreadable(error),
     }

@@ -17,7 +17,7 @@ use crate::table::Row;
 
 /// A cache as a scenario file says it.
 pub(crate) fn cache(settings: serde_json::Value) -> Cache {
-    serde_json::from_value(settings).expect("the settings are those of a cache")
+    crate::json::convert(settings).expect("the settings are those of a cache")
 }
 
 /// The lines of a recording, or `None` if it is not there.
@@ -361,7 +361,7 @@ const RUNS: u32 = 50;
 
 /// The family `cold-cache-brooker`.
 pub(crate) fn cold_cache(file: &str) -> Vec<Case> {
-    let file: ColdCaches = match serde_json::from_str(file) {
+    let file: ColdCaches = match crate::json::parse(file) {
         Ok(file) => file,
         Err(error) => return Case::unreadable(error),
     };

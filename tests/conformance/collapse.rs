@@ -80,7 +80,7 @@ fn scenario(run: &str) -> Result<String, String> {
 
 /// The family `collapse-brooker`.
 pub(crate) fn collapse(file: &str) -> Vec<Case> {
-    let recorded: Recorded = match serde_json::from_str(file) {
+    let recorded: Recorded = match crate::json::parse(file) {
         Ok(recorded) => recorded,
         Err(error) => return Case::unreadable(error),
     };

@@ -22,7 +22,7 @@ struct File<T> {
 }
 
 fn cases<T: DeserializeOwned>(file: &str, run: impl Fn(&T) -> Result<(), String>) -> Vec<Case> {
-    match serde_json::from_str::<File<T>>(file) {
+    match crate::json::parse::<File<T>>(file) {
         Ok(File { cases }) => {
             cases.iter().enumerate().map(|(index, case)| Case::new(format!("case {index}"), || run(case))).collect()
         }

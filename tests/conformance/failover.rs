@@ -32,7 +32,7 @@ struct Run {
 
 /// Two cases for each node timeout: when the master is declared failed, and when the next one serves.
 pub(crate) fn redis_failover(file: &str) -> Vec<Case> {
-    let file: File = match serde_json::from_str(file) {
+    let file: File = match crate::json::parse(file) {
         Ok(file) => file,
         Err(error) => return Case::unreadable(error),
     };

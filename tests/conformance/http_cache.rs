@@ -50,7 +50,7 @@ struct Expected {
 
 /// The family `http-cache`.
 pub(crate) fn http_cache(file: &str) -> Vec<Case> {
-    let file: File = match serde_json::from_str(file) {
+    let file: File = match crate::json::parse(file) {
         Ok(file) => file,
         Err(error) => return Case::unreadable(error),
     };
@@ -59,8 +59,8 @@ pub(crate) fn http_cache(file: &str) -> Vec<Case> {
             return Case::left_out(recorded.id, "HTTP caching headers are not modelled");
         }
         Case::new(recorded.id, || {
-            let input = serde_json::from_value(recorded.input).map_err(|error| error.to_string())?;
-            let expected = serde_json::from_value(recorded.expected).map_err(|error| error.to_string())?;
+            let input = crate::json::convert(recorded.input).map_err(|error| error.to_string())?;
+            let expected = crate::json::convert(recorded.expected).map_err(|error| error.to_string())?;
             compare(&input, &expected)
         })
     };

@@ -31,7 +31,7 @@ struct Input {
 
 /// The family `imports`.
 pub(crate) fn imports(file: &str, folder: &Path) -> Vec<Case> {
-    let Cases { cases } = match serde_json::from_str(file) {
+    let Cases { cases } = match crate::json::parse(file) {
         Ok(cases) => cases,
         Err(error) => return Case::unreadable(error),
     };

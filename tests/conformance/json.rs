@@ -1,7 +1,9 @@
 //! Families whose files are a list of cases, each with its kind, its input and what is expected.
 
+use dyn_deserialize::Dynamic;
 use models::pod::Phase;
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::case::Case;
@@ -38,7 +40,7 @@ struct Source {
 
 /// Runs each case of a file through `run`, which is told kind, input and expectation.
 pub(crate) fn cases(file: &str, run: impl Fn(&str, &Value, &Value) -> Result<(), String>) -> Vec<Case> {
-    let file: File = match serde_json::from_str(file) {
+    let file: File = match parse(file) {
         Ok(file) => file,
         Err(error) => return Case::unreadable(error),
     };
@@ -49,9 +51,19 @@ pub(crate) fn cases(file: &str, run: impl Fn(&str, &Value, &Value) -> Result<(),
     file.cases.into_iter().map(case).collect()
 }
 
+/// As `serde_json::from_str`, without compiling the parser again for every type.
+pub(crate) fn parse<T: DeserializeOwned>(text: &str) -> serde_json::Result<T> {
+    serde_json::from_str(text).map(|read: Dynamic<T>| read.value)
+}
+
+/// As `serde_json::from_value`, without compiling the parser again for every type.
+pub(crate) fn convert<T: DeserializeOwned>(value: Value) -> serde_json::Result<T> {
+    serde_json::from_value(value).map(|read: Dynamic<T>| read.value)
+}
+
 /// Reads an input or a part of it as a type of the runner's own.
-pub(crate) fn read<T: serde::de::DeserializeOwned>(value: &Value) -> Result<T, String> {
-    serde_json::from_value(value.clone()).map_err(|error| format!("not as expected: {error}"))
+pub(crate) fn read<T: DeserializeOwned>(value: &Value) -> Result<T, String> {
+    convert(value.clone()).map_err(|error| format!("not as expected: {error}"))
 }
 
 /// Compares what is `expected` (if it is there at all) under `key` with what was found.

@@ -21,7 +21,7 @@ struct Cases<T> {
 
 /// Runs the timeline of each case; `run` says where it differs.
 fn timelines<T: DeserializeOwned>(file: &str, run: impl Fn(&T) -> Result<(), String>) -> Vec<Case> {
-    match serde_json::from_str::<Cases<T>>(file) {
+    match crate::json::parse::<Cases<T>>(file) {
         Ok(Cases { cases }) => {
             let named = cases.iter().enumerate();
             named.map(|(index, case)| Case::new(format!("timeline {index}"), || run(case))).collect()

@@ -21,7 +21,7 @@ struct File {
 }
 
 pub(crate) fn llm_serving(file: &str) -> Vec<Case> {
-    let file: File = match serde_json::from_str(file) {
+    let file: File = match crate::json::parse(file) {
         Ok(file) => file,
         Err(error) => return Case::unreadable(error),
     };

@@ -15,7 +15,7 @@ struct File {
 }
 
 pub(crate) fn pipelines(file: &str) -> Vec<Case> {
-    let file: File = match serde_json::from_str(file) {
+    let file: File = match crate::json::parse(file) {
         Ok(file) => file,
         Err(error) => return Case::unreadable(error),
     };

@@ -93,7 +93,7 @@ fn any_round(period: i64, step: i64, run: impl Fn(i64) -> Result<(), String>) ->
 
 fn pgbouncer(entry: &Entry) -> Result<(), String> {
     let mut settings: PgBouncer =
-        serde_json::from_value(json!({ "to": "postgres" })).map_err(|error| error.to_string())?;
+        crate::json::convert(json!({ "to": "postgres" })).map_err(|error| error.to_string())?;
     let (mut size, mut after) = (0, 5);
     for (key, value) in &entry.input.config {
         let number = value.as_u64().unwrap_or_default();
@@ -139,7 +139,7 @@ fn pgbouncer(entry: &Entry) -> Result<(), String> {
 }
 
 fn hikaricp(entry: &Entry) -> Result<(), String> {
-    let mut settings: Pool = serde_json::from_value(json!({ "to": "database" })).map_err(|error| error.to_string())?;
+    let mut settings: Pool = crate::json::convert(json!({ "to": "database" })).map_err(|error| error.to_string())?;
     let (mut opening, mut housekeeping) = (0, 30_000);
     for (key, value) in &entry.input.config {
         let number = value.as_u64().ok_or_else(|| format!("{key}: {value} is no number"))?;

@@ -99,7 +99,7 @@ struct Segment {
 }
 
 pub(crate) fn prom_rules(file: &str) -> Vec<Case> {
-    let file: File = match serde_json::from_str(file) {
+    let file: File = match crate::json::parse(file) {
         Ok(file) => file,
         Err(error) => return Case::unreadable(error),
     };

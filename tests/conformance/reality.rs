@@ -100,7 +100,7 @@ pub(crate) fn table(results: &str, folder: &Path) -> Result<String, String> {
 }
 
 fn rows(results: &str) -> Result<Vec<Row>, String> {
-    serde_json::from_str(results).map_err(|error| error.to_string())
+    crate::json::parse(results).map_err(|error| error.to_string())
 }
 
 fn seconds(folder: &Path) -> Result<Vec<Line>, String> {

@@ -19,7 +19,7 @@ struct File {
 
 /// Each case by its kind.
 pub(crate) fn replication(file: &str) -> Vec<Case> {
-    let file: File = match serde_json::from_str(file) {
+    let file: File = match crate::json::parse(file) {
         Ok(file) => file,
         Err(error) => return Case::unreadable(error),
     };

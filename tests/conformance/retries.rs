@@ -62,7 +62,7 @@ struct Layer {
 
 /// Layers of which each retries the next, above a bottom that always fails.
 pub(crate) fn layers(file: &str) -> Vec<Plan> {
-    let layers: Layers = match serde_json::from_str(file) {
+    let layers: Layers = match crate::json::parse(file) {
         Ok(layers) => layers,
         Err(error) => return vec![Plan::failed(error)],
     };

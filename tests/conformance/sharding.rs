@@ -25,7 +25,7 @@ pub(crate) fn redis_keyslots(file: &str) -> Vec<Case> {
         key: String,
         slot: u16,
     }
-    let file: File = match serde_json::from_str(file) {
+    let file: File = match crate::json::parse(file) {
         Ok(file) => file,
         Err(error) => return Case::unreadable(error),
     };

@@ -71,7 +71,7 @@ struct Expected {
 }
 
 pub(crate) fn slo_burn(file: &str) -> Vec<Case> {
-    let File { policies, cases } = match serde_json::from_str(file) {
+    let File { policies, cases } = match crate::json::parse(file) {
         Ok(file) => file,
         Err(error) => return Case::unreadable(error),
     };

@@ -112,11 +112,11 @@ mod tests {
     #[test]
     fn counts_and_percentages_are_read_and_written() {
         for (text, amount) in [("3", Amount::Count(3)), ("\"30%\"", Amount::Percent(30)), ("0", Amount::Count(0))] {
-            assert_eq!(ron::from_str(text), Ok(amount));
+            assert_eq!(crate::support::settings::read(text), Ok(amount));
             assert_eq!(ron::to_string(&amount).unwrap(), text);
         }
         for text in ["\"3\"", "\"%\"", "\"2.5%\"", "\"-1%\"", "-1", "1.5", "()"] {
-            assert!(ron::from_str::<Amount>(text).is_err(), "{text}");
+            assert!(crate::support::settings::read::<Amount>(text).is_err(), "{text}");
         }
     }
 

@@ -116,10 +116,10 @@ fn mistakes_are_named_with_their_place() {
 #[test]
 fn settings_read_with_defaults() {
     let settings: NetworkSettings =
-        ron::from_str(r#"(same_zone: Exponential(mean: "1ms"), jitter: "10%", wan: [(between: ("a", "b"), latency: Constant("9ms"))])"#)
+        crate::support::settings::read(r#"(same_zone: Exponential(mean: "1ms"), jitter: "10%", wan: [(between: ("a", "b"), latency: Constant("9ms"))])"#)
             .unwrap();
     assert_eq!(settings.same_zone, Distribution::Exponential { mean: Span::from_millis(1) });
     assert_eq!(settings.same_node, NetworkSettings::default().same_node);
-    assert_eq!(ron::from_str::<Region>("()").unwrap().zones, 3);
-    assert!(ron::from_str::<Region>("(citty: None)").is_err());
+    assert_eq!(crate::support::settings::read::<Region>("()").unwrap().zones, 3);
+    assert!(crate::support::settings::read::<Region>("(citty: None)").is_err());
 }

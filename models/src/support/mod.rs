@@ -2,5 +2,7 @@
 
 pub(crate) mod labelled;
 pub(crate) mod refuse;
+#[cfg(test)]
+pub(crate) mod settings;
 pub mod slots;
 pub(crate) mod table;

@@ -214,7 +214,7 @@ fn a_recording_repeats_as_fast_as_its_rate() {
     surroundings.profile = Some(Profile::Constant(rate(2.0)));
     surroundings.end = Some(Time::ZERO + Span::from_secs(5));
     let text = r#"(file: "a.csv", column: "t_ms", repeat: true)"#;
-    let settings: Times = ron::from_str(text).unwrap();
+    let settings: Times = crate::support::settings::read(text).unwrap();
     assert_eq!(settings.check(&surroundings), Ok(()));
     // Gaps of 100, 0 and 300 ms, and their mean before the first: four in two seconds.
     let got = times(&settings, &surroundings, 9);
@@ -223,7 +223,7 @@ fn a_recording_repeats_as_fast_as_its_rate() {
 }
 
 fn read(text: &str) -> Profile {
-    ron::from_str(text).unwrap()
+    crate::support::settings::read(text).unwrap()
 }
 
 #[test]
@@ -241,13 +241,12 @@ fn profiles_read_as_documented() {
     let steps = read(r#"Steps([("0s", "1000/s"), ("5min", "14000/s"), ("20min", "1000/s")])"#);
     let rates = ["0s", "299s", "5min", "20min", "1d"].map(|time| steps.rate_at(Time::ZERO + span(time)));
     assert_eq!(rates, [1e3, 1e3, 14e3, 1e3, 1e3]);
-    assert_eq!(ron::from_str::<Profile>(&ron::to_string(&profile).unwrap()), Ok(profile));
+    assert_eq!(crate::support::settings::read::<Profile>(&ron::to_string(&profile).unwrap()), Ok(profile));
 }
 
 #[test]
 fn arrivals_read_with_defaults() {
-    let options = ron::Options::default().with_default_extension(ron::extensions::Extensions::UNWRAP_VARIANT_NEWTYPES);
-    let read = |text: &str| options.from_str::<Arrivals>(text).unwrap();
+    let read = |text: &str| crate::support::settings::read::<Arrivals>(text).unwrap();
     assert_eq!(read("Poisson()"), Arrivals::default());
     let (file, column, from) = ("log.csv".to_owned(), "requests".to_owned(), span("7h"));
     let counts = Counts { file, column, scale: percent(100.0), from };

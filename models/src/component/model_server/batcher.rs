@@ -242,7 +242,7 @@ mod tests {
 
     /// Requests come at these milliseconds; tells when each batch begins, and its size.
     fn batches(settings: &str, came: &[u64]) -> Vec<(u64, usize)> {
-        let settings: Batcher = ron::from_str(settings).unwrap();
+        let settings: Batcher = crate::support::settings::read(settings).unwrap();
         assert_eq!(settings.check(), Ok(()));
         let mut server = Batches::new(&settings);
         let (mut now, mut begun) = (Time::ZERO, Vec::new());

@@ -84,13 +84,12 @@ impl<R: Rules> Played<R> {
 }
 
 fn hikari(settings: &str) -> Played<HikariCp> {
-    let settings: Pool = ron::from_str(&format!("#![enable(implicit_some)] (to: \"database\", {settings})")).unwrap();
+    let settings: Pool = crate::support::settings::read(&format!("(to: \"database\", {settings})")).unwrap();
     Played::new(HikariCp::new(&settings, Span::from_secs(30)), settings.max)
 }
 
 fn bouncer(settings: &str) -> Played<Bouncer> {
-    let settings: PgBouncer =
-        ron::from_str(&format!("#![enable(implicit_some)] (to: \"database\", {settings})")).unwrap();
+    let settings: PgBouncer = crate::support::settings::read(&format!("(to: \"database\", {settings})")).unwrap();
     let reserve = settings.reserve.map_or(0, |reserve| reserve.size);
     let mut played = Played::new(Bouncer::new(&settings), settings.max + reserve);
     (1..=9).for_each(|client| _ = played.tell(0, Event::Comes(client)));

@@ -7,7 +7,7 @@ use sim_core::{Draw, Seed, Span, Time};
 use super::{Act, Broker, Overflow, Queue, QueueType, Settings};
 
 fn queue(change: impl FnOnce(&mut Queue)) -> Queue {
-    let mut queue: Queue = ron::from_str(r#"(to: "")"#).expect("all else has a default");
+    let mut queue: Queue = crate::support::settings::read(r#"(to: "")"#).expect("all else has a default");
     change(&mut queue);
     queue
 }
@@ -111,7 +111,7 @@ fn settings_that_would_do_nothing_are_refused() {
         ("max_priority", "max_priority: Some(0)"),
         ("max_priority", "max_priority: Some(3), queue_type: Quorum"),
     ] {
-        let queue: Queue = ron::from_str(&format!(r#"(to: "", {settings})"#)).expect("it can be read");
+        let queue: Queue = crate::support::settings::read(&format!(r#"(to: "", {settings})"#)).expect("it can be read");
         let complaint = queue.check().expect_err(settings);
         assert!(complaint.starts_with(&format!("{field}: ")), "{settings}: {complaint}");
     }

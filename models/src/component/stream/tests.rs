@@ -214,7 +214,8 @@ fn settings_that_make_no_sense_are_refused() {
         ("session_timeout", r#"partitions: 1, session_timeout: "3s""#),
         ("retry_delay", r#"partitions: 1, retry_delay: "0s""#),
     ] {
-        let stream: Stream = ron::from_str(&format!(r#"(to: "", {settings})"#)).expect("it can be read");
+        let stream: Stream =
+            crate::support::settings::read(&format!(r#"(to: "", {settings})"#)).expect("it can be read");
         let complaint = stream.check().expect_err(settings);
         assert!(complaint.starts_with(&format!("{field}: ")), "{settings}: {complaint}");
     }

@@ -183,6 +183,6 @@ fn settings_that_mean_nothing_are_refused() {
     let hasty = LifecycleSettings { monitor_grace_period: Span::from_secs(4), ..usual.clone() };
     assert!(hasty.check().unwrap_err().starts_with("monitor_grace_period: "));
     let read: LifecycleSettings =
-        ron::from_str("(eviction_rate: \"6/min\", unhealthy_zone_threshold: \"55%\")").unwrap();
+        crate::support::settings::read("(eviction_rate: \"6/min\", unhealthy_zone_threshold: \"55%\")").unwrap();
     assert_eq!(read, usual);
 }

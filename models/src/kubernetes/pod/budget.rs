@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     fn status(budget: &str, pods: u32, healthy: u32, scales: &[u32]) -> BudgetStatus {
-        ron::from_str::<DisruptionBudget>(budget).unwrap().status(&Guarded { pods, healthy, scales })
+        crate::support::settings::read::<DisruptionBudget>(budget).unwrap().status(&Guarded { pods, healthy, scales })
     }
 
     #[test]

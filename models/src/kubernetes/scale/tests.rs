@@ -10,10 +10,7 @@ use crate::traffic::CountTrace;
 
 /// Reads as scenario files are read.
 fn ron<T: DeserializeOwned>(text: &str) -> T {
-    use ron::extensions::Extensions;
-    let file =
-        ron::Options::default().with_default_extension(Extensions::IMPLICIT_SOME | Extensions::UNWRAP_VARIANT_NEWTYPES);
-    file.from_str(text).unwrap_or_else(|error| panic!("{text}: {error}"))
+    crate::support::settings::read(text).unwrap_or_else(|error| panic!("{text}: {error}"))
 }
 
 fn pod(used: u64) -> PodReading {

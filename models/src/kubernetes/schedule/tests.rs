@@ -163,10 +163,7 @@ fn settings_are_read_as_a_file_has_them() {
         default_spread: List([]),
         pod_max_backoff: "30s",
     )"#;
-    let options = ron::Options::default()
-        .with_default_extension(ron::extensions::Extensions::UNWRAP_VARIANT_NEWTYPES)
-        .with_default_extension(ron::extensions::Extensions::IMPLICIT_SOME);
-    let settings: SchedulerSettings = options.from_str(text).expect("it is a profile");
+    let settings: SchedulerSettings = crate::support::settings::read(text).expect("it is a profile");
     settings.check().expect("it makes sense");
     assert_eq!((settings.scores.len(), settings.ties), (2, Ties::Name));
 }

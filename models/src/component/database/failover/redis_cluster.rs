@@ -190,7 +190,7 @@ mod tests {
     }
 
     fn redis() -> RedisCluster {
-        ron::from_str("(node_timeout: \"5s\")").expect("the rest has defaults")
+        crate::support::settings::read("(node_timeout: \"5s\")").expect("the rest has defaults")
     }
 
     #[test]

@@ -139,10 +139,10 @@ fn wrong_settings_are_refused() {
     assert_eq!(refused(&Slots { shards: 300, empty: 0 }), "shards: 300 are more than 256");
     let all_empty = Modulo { shards: 2, empty: 2, hashed: true };
     assert_eq!(refused(&all_empty), "empty: of 2 shards one at least has to keep the data");
-    let settings: Ranges = ron::from_str("(shards: 3, split: Stepping(), balance: BySize())").unwrap();
+    let settings: Ranges = crate::support::settings::read("(shards: 3, split: Stepping(), balance: BySize())").unwrap();
     assert_eq!(settings.check(), Ok(()));
     for wrong in ["max_size: \"0B\"", "split: Stepping(flush_size: \"0B\")", "balance: BySize(range_size: \"0B\")"] {
-        let settings: Ranges = ron::from_str(&format!("(shards: 3, {wrong})")).unwrap();
+        let settings: Ranges = crate::support::settings::read(&format!("(shards: 3, {wrong})")).unwrap();
         assert!(settings.check().unwrap_err().starts_with(wrong.split(':').next().unwrap()));
     }
 }

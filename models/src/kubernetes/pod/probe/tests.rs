@@ -84,6 +84,6 @@ fn settings_that_mean_nothing_are_refused() {
         let wrong = settings.check(kind).expect_err(field);
         assert!(wrong.starts_with(&format!("{field}: ")), "{wrong}");
     }
-    let read: ProbeSettings = ron::from_str("(period: \"5s\")").unwrap();
+    let read: ProbeSettings = crate::support::settings::read("(period: \"5s\")").unwrap();
     assert_eq!(read, ProbeSettings { period: Span::from_secs(5), ..usual });
 }

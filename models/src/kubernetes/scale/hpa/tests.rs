@@ -96,10 +96,7 @@ fn behavior_sets_the_pace() {
 }
 
 fn ron<T: serde::de::DeserializeOwned>(text: &str) -> T {
-    use ron::extensions::Extensions;
-    let file =
-        ron::Options::default().with_default_extension(Extensions::IMPLICIT_SOME | Extensions::UNWRAP_VARIANT_NEWTYPES);
-    file.from_str(text).unwrap_or_else(|error| panic!("{text}: {error}"))
+    crate::support::settings::read(text).unwrap_or_else(|error| panic!("{text}: {error}"))
 }
 
 #[test]
