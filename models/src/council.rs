@@ -19,6 +19,7 @@ use std::collections::VecDeque;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
+use sim_core::order::Order;
 use sim_core::sim::Cx;
 use sim_core::{Distribution, Seed, Span, Ticket, Time};
 
@@ -241,7 +242,7 @@ impl Council {
             self.is_up(*id) && target.holds(region, zone)
         };
         let mut fitting: Vec<MemberId> = self.ids().filter(fits).collect();
-        fitting.sort_by_key(|id| self.leader() != Some(*id));
+        fitting.order_by_key(|id| self.leader() != Some(*id));
         fitting
     }
 

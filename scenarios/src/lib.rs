@@ -4,6 +4,9 @@
 //! language ──▶ assemble ──▶ run ──▶ measure ──▶ figures
 //! ```
 
+// This crate is fully optimised because it contains the event loop. Set-up and presentation code in `play`, `scorecard`
+// and `study` is marked `#[inline]`, which moves its code generation to the caller: the unoptimised command line.
+
 use std::io::Read;
 use std::path::Path;
 
@@ -24,6 +27,8 @@ mod telemetry;
 
 pub use language::{DataFiles, Loaded, catalog, inputs, layout, outages, schema, text, validate};
 use text::{Diagnostics, Source};
+
+use sim_core::order::Order;
 
 /// Hashes of all sources that affect simulation results, one per crate.
 #[doc(hidden)]
@@ -128,6 +133,7 @@ pub fn metrics(scenario: &schema::Scenario) -> Vec<sim_core::figure::Metric> {
 }
 
 /// The study files of `folder`, by name, and what each asks; none if it cannot be read.
+#[inline]
 pub fn studies(folder: &Path) -> Vec<(String, String)> {
     let about = |file: &str| study::Request::read(file).map(|request| request.description);
     files(folder, |file| about(file).map_err(|found| found.0[0].message.clone()))
@@ -137,7 +143,7 @@ fn files(folder: &Path, about: impl Fn(&str) -> Result<String, String>) -> Vec<(
     let entries = std::fs::read_dir(folder).into_iter().flatten();
     let mut files: Vec<String> = entries.filter_map(|entry| entry.ok()?.path().to_str().map(str::to_owned)).collect();
     files.retain(|file| file.ends_with(".ron"));
-    files.sort_unstable();
+    files.order_by(Ord::cmp);
     let told = |file: String| {
         let about = about(&file).unwrap_or_else(|mistake| format!("({mistake})"));
         (file, about)

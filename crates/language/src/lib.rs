@@ -38,6 +38,16 @@ pub struct Loaded {
     pub guesses: Vec<Guess>,
 }
 
+impl Loaded {
+    /// Writes everything that determines the result of a replication. Stored runs are named by a hash of this text.
+    #[doc(hidden)]
+    #[inline(never)]
+    pub fn write_identity(&self, out: &mut dyn std::fmt::Write) -> std::fmt::Result {
+        let scenario = Scenario { replications: 1, ..self.scenario.clone() };
+        write!(out, "{}{:?}", scenario.written(), self.inputs)
+    }
+}
+
 /// Reads and checks a scenario; files that it names are relative to `folder`. Whether the figures exist that it
 /// expects something of is known only to who measures.
 ///

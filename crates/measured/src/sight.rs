@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use scenarios::schema::{Scenario, split_reference};
 
+use sim_core::order::Order;
+
 use crate::places;
 use crate::rehearse::Table;
 use crate::seen::{Operation, Seen};
@@ -54,7 +56,7 @@ impl Sight {
         for (place, waited) in &mut sight.outside {
             *waited /= sight.table[place].ended.max(1.0);
         }
-        strange.sort_by(|a, b| b.0.total_cmp(&a.0));
+        strange.order_by(|a, b| b.0.total_cmp(&a.0));
         if !strange.is_empty() {
             let named = listed(strange.iter().map(|(count, name)| format!("{name} ({count:.0})")));
             notes.push(format!("{} has what the scenario has not, and it is left out: {named}", sight.files));

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
+use sim_core::order::Order;
 use sim_core::{Draw, Draws, Span, Time};
 
 use super::tree::Tree;
@@ -150,7 +151,7 @@ impl ByRegion {
             };
             order.clear();
             order.extend((0..backends.len() as u32).map(BackendId));
-            order.sort_by_key(distance);
+            order.order_by_key(distance);
         }
         order
     }

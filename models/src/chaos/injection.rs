@@ -1,5 +1,6 @@
 //! Injections: a fault begins, has its victims, and is healed of exactly what it broke.
 
+use sim_core::order::Order;
 use sim_core::rng::hash_name;
 use sim_core::sim::Cx;
 use sim_core::{Rng, Sampler, Seed, Span, Time};
@@ -75,7 +76,7 @@ impl Injection {
     pub(super) fn drawn(&self) -> Option<Drawn> {
         fn sorted<T: Ord + Clone>(drawn: &[T]) -> Vec<T> {
             let mut drawn = drawn.to_vec();
-            drawn.sort_unstable();
+            drawn.order_by(Ord::cmp);
             drawn
         }
         self.target.is_drawn().then(|| match self.target.component {

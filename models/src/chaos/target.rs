@@ -1,5 +1,6 @@
 //! Targets: which of all pods, nodes and places a fault may hit; each condition leaves fewer.
 
+use sim_core::order::Order;
 use sim_core::rng::hash_words;
 use sim_core::{Draw, Draws, Rng};
 
@@ -104,9 +105,9 @@ impl Target {
         let wanted = share.into_iter().chain(count).min().unwrap_or(of).min(of);
         let lots = candidates.iter().map(|one| injection.branch(identity(*one)).next_u64());
         let mut lots: Vec<(u64, usize)> = lots.zip(0..).collect();
-        lots.sort_unstable();
+        lots.order_by(Ord::cmp);
         lots.truncate(wanted);
-        lots.sort_unstable_by_key(|(_, place)| *place);
+        lots.order_by_key(|(_, place)| *place);
         lots.into_iter().map(|(_, place)| candidates[place]).collect()
     }
 }

@@ -12,6 +12,7 @@
 //!
 //! Left out: how long it takes to copy a large state, and new places. The new member has the name of the old one.
 
+use sim_core::order::Order;
 use sim_core::{Span, Time};
 
 use super::{Council, Trouble};
@@ -52,7 +53,7 @@ impl Council {
             target.holds(region, zone) && self.replacing.iter().all(|other| other.id != *id)
         };
         let mut seats: Vec<MemberId> = self.ids().filter(fits).collect();
-        seats.sort_by_key(|id| (!self.blank.contains(*id), self.is_up(*id), self.leader() == Some(*id)));
+        seats.order_by_key(|id| (!self.blank.contains(*id), self.is_up(*id), self.leader() == Some(*id)));
         seats
     }
 

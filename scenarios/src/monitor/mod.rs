@@ -28,6 +28,7 @@ use monitoring::alertmanager::Notification;
 use monitoring::rules::Alert;
 use monitoring::series::SeriesId;
 use monitoring::watch::Watch;
+use sim_core::order::Order;
 use sim_core::rng::hash_name;
 use sim_core::sim::Observer;
 use sim_core::{Draw, Draws, Seed, Span, Time};
@@ -225,7 +226,7 @@ impl Monitor {
         self.watch.finish(now);
         let left = self.telemetry.map(Telemetry::finish).unwrap_or_default();
         let mut names = self.alerts;
-        names.sort_unstable();
+        names.order_by(Ord::cmp);
         names.dedup();
         let alerts = Alerts {
             names,

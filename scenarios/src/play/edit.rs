@@ -34,6 +34,7 @@ pub enum Change {
 }
 
 impl Change {
+    #[inline]
     pub(super) fn apply(&self, source: &Source) -> Result<Source, Diagnostic> {
         match self {
             Change::Text(text) => Ok(Source::new(source.name(), text)),
@@ -45,6 +46,7 @@ impl Change {
 }
 
 /// The text of a future with one more thing that happens `at` a time.
+#[inline]
 pub(super) fn act(future: &Future, list: List, name: &str, fields: &str, at: Time) -> Result<Source, Diagnostic> {
     // Its chance goes by its name: with that of another it would change what that one has done.
     let taken = Layout::of(&future.loaded.scenario).faults;
@@ -60,6 +62,7 @@ pub(super) fn act(future: &Future, list: List, name: &str, fields: &str, at: Tim
     source.push(list, &entry).or_else(in_new_list).ok_or_else(|| missing(source, list))
 }
 
+#[inline]
 fn missing(source: &Source, path: &str) -> Diagnostic {
     Diagnostic::new(Code::Override, source.name(), format!("`{path}` was not found in the text"))
         .help("make this change in the text itself")

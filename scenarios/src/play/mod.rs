@@ -68,10 +68,12 @@ struct Future {
 }
 
 impl Future {
+    #[inline]
     fn new(name: String, source: Source, loaded: Loaded) -> Future {
         Future { name, source, loaded, reached: Time::ZERO, samples: Vec::new() }
     }
 
+    #[inline]
     fn end(&self) -> Time {
         Time::ZERO + self.loaded.scenario.duration
     }
@@ -97,6 +99,7 @@ impl Session {
     /// # Errors
     ///
     /// As [`load`](crate::load).
+    #[inline]
     pub fn open(path: &str, overrides: &[String]) -> Result<Session, Diagnostics> {
         let (source, folder) = (crate::source(path, overrides)?, crate::folder_of(path).to_owned());
         let loaded = crate::parse(&source, &folder)?;
@@ -106,6 +109,7 @@ impl Session {
     }
 
     /// The scenario of which `run` repeats what is shown, and no other replication.
+    #[inline]
     pub fn text(&self) -> String {
         let Future { source, loaded, .. } = self.future();
         let once = source.set("replications=1").ok().filter(|_| loaded.scenario.replications > 1);
@@ -117,6 +121,7 @@ impl Session {
     /// # Errors
     ///
     /// What keeps it from that.
+    #[inline]
     pub fn check(&self, text: &str) -> Result<Diagnostics, Diagnostics> {
         let source = Source::new(self.future().source.name(), text);
         Ok(crate::warnings_of(&self.load(&source)?, &source))
@@ -127,6 +132,7 @@ impl Session {
     /// # Errors
     ///
     /// What would be wrong with the scenario; the session is as it was then.
+    #[inline]
     pub fn obey(&mut self, command: Command, enough: &dyn Fn() -> bool) -> Result<(), Diagnostics> {
         match command {
             Command::Advance(seconds) => {
@@ -152,16 +158,19 @@ impl Session {
         Ok(())
     }
 
+    #[inline]
     fn future(&self) -> &Future {
         &self.futures[self.shown.future]
     }
 
     /// The moment of the run that is nearest to so many seconds.
+    #[inline]
     fn moment(&self, seconds: f64) -> Time {
         let grains = (seconds / GRAIN.as_secs_f64()).round() as u64;
         Time::from_nanos(grains.saturating_mul(GRAIN.as_nanos())).min(self.future().end())
     }
 
+    #[inline]
     fn load(&self, source: &Source) -> Result<Loaded, Diagnostics> {
         let scenario = language::schema::Scenario::from_source(source)?;
         if let Some(file) = Inputs::files(&scenario).difference(&self.files).next() {
@@ -173,6 +182,7 @@ impl Session {
     }
 
     /// Shows another text: as a `branch` of this name, or else in the place of what is shown.
+    #[inline]
     fn adopt(&mut self, source: Source, branch: Option<String>) -> Result<(), Diagnostics> {
         let loaded = self.load(&source)?;
         if let Some(name) = branch {
@@ -186,6 +196,7 @@ impl Session {
         Ok(())
     }
 
+    #[inline]
     fn switch(&mut self, number: usize) {
         let Some(future) = self.futures.get(number).filter(|_| number != self.shown.future) else { return };
         let kept = self.compared.take().filter(|replay| replay.future == number);
@@ -195,6 +206,7 @@ impl Session {
     }
 
     /// Whether both futures have come as far as the present.
+    #[inline]
     fn catch_up(&mut self, enough: &dyn Fn() -> bool) -> bool {
         self.present = self.present.min(self.future().end());
         if !self.shown.seek(&mut self.futures, self.present, enough) {

@@ -43,6 +43,7 @@ pub(super) struct Replay {
 }
 
 impl Replay {
+    #[inline]
     pub(super) fn new(future: usize, Loaded { scenario, inputs, .. }: &Loaded) -> Replay {
         let (seed, layout) = (Seed::new(scenario.seed).replication(0), Layout::of(scenario));
         // Who watches sees the warm-up too.
@@ -58,6 +59,7 @@ impl Replay {
     }
 
     /// Goes towards a moment, a little at least, until `enough` says so; true if it is there, or can get no further.
+    #[inline]
     pub(super) fn seek(&mut self, futures: &mut [Future], to: Time, enough: &dyn Fn() -> bool) -> bool {
         let future = &mut futures[self.future];
         let nearest = self.checkpoints.iter().rfind(|clone| clone.now() <= to).expect("one is of the beginning");
@@ -67,7 +69,7 @@ impl Replay {
         let (scenario, stop) = (&future.loaded.scenario, AtomicBool::new(false));
         let is_there = loop {
             let next = to.min(self.now() + scenario.step());
-            if !run_watched(&mut self.sim, next, &stop, &|_| stop.store(enough(), Ordering::Relaxed)) {
+            if !self.advance(next, &stop, enough) {
                 break self.sim.is_halted();
             }
             let is_small = || self.sim.pending().max(self.sim.world().calls_in_flight()) <= CLONED_MAX;
@@ -83,6 +85,12 @@ impl Replay {
         future.reached = future.reached.max(self.now());
         future.samples.extend((future.samples.len()..).map_while(|index| self.sample(index)));
         is_there
+    }
+
+    /// Not inline, so that the event loop is optimised with this crate.
+    #[inline(never)]
+    fn advance(&mut self, to: Time, stop: &AtomicBool, enough: &dyn Fn() -> bool) -> bool {
+        run_watched(&mut self.sim, to, stop, &|_| stop.store(enough(), Ordering::Relaxed))
     }
 
     fn sample(&self, index: usize) -> Option<Sample> {

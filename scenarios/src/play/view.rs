@@ -24,6 +24,7 @@ const JOURNAL_MAX: usize = 200;
 impl Session {
     /// What there is to see. `seen` are the "stamps" of an earlier view: a plan or charts that it had are left out.
     /// On the way to the present there is only how much has been "replayed".
+    #[inline]
     pub fn view(&self, seen: &Value) -> Value {
         let (future, present) = (self.future(), self.present.as_secs_f64());
         if self.shown.now() != self.present {
@@ -44,6 +45,7 @@ impl Session {
         })
     }
 
+    #[inline]
     fn plan(&self, layout: &Layout<'_>) -> Value {
         let scenario = layout.scenario;
         json!({
@@ -59,6 +61,7 @@ impl Session {
         })
     }
 
+    #[inline]
     fn moment_shown(&self, layout: &Layout<'_>) -> Value {
         let (sim, scenario) = (&self.shown.sim, layout.scenario);
         let (measure, monitor, pulse) = sim.observer();
@@ -93,10 +96,12 @@ impl Session {
     }
 }
 
+#[inline]
 fn path(map: &str, name: &str) -> String {
     format!("{map}.{}", key(name))
 }
 
+#[inline]
 fn path_of(layout: &Layout<'_>, part: Part) -> String {
     match part {
         Part::Service(id) => path("services", layout.caller(Caller::Service(id))),
@@ -105,6 +110,7 @@ fn path_of(layout: &Layout<'_>, part: Part) -> String {
 }
 
 /// Workloads, services and components.
+#[inline]
 fn parts(layout: &Layout<'_>) -> Value {
     let Scenario { workloads, services, components, .. } = layout.scenario;
     let workloads = workloads.iter().map(|(name, one)| {
@@ -129,6 +135,7 @@ fn parts(layout: &Layout<'_>) -> Value {
 }
 
 /// Where a service calls or uses other parts, in the order of the text.
+#[inline]
 fn steps(name: &str, service: &Service) -> Vec<Value> {
     let mut found = Vec::new();
     for (endpoint, steps) in &service.endpoints {
@@ -147,6 +154,7 @@ fn steps(name: &str, service: &Service) -> Vec<Value> {
 }
 
 /// Faults, actions and releases.
+#[inline]
 fn script(future: &Future, layout: &Layout<'_>) -> Value {
     let (scenario, text) = (layout.scenario, future.source.text());
     let outline = Outline::parse(text).ok();
@@ -162,6 +170,7 @@ fn script(future: &Future, layout: &Layout<'_>) -> Value {
 }
 
 /// Calls by who makes them and who gets them.
+#[inline]
 fn links(layout: &Layout<'_>, sites: &[Calls]) -> BTreeMap<(String, String), Calls> {
     let mut links = BTreeMap::<_, Calls>::new();
     for (site, calls) in layout.sites.iter().zip(sites) {
@@ -177,6 +186,7 @@ fn links(layout: &Layout<'_>, sites: &[Calls]) -> BTreeMap<(String, String), Cal
 }
 
 /// By service and zone a letter a pod, oldest first: that with which its state begins, a capital for versions that were released.
+#[inline]
 fn pods(layout: &Layout<'_>, world: &World) -> Value {
     let mut all: Vec<_> = world.pod_states().collect();
     all.sort_unstable_by_key(|&(set, serial, ..)| (set.0, serial));
@@ -196,6 +206,7 @@ fn pods(layout: &Layout<'_>, world: &World) -> Value {
 }
 
 /// Customers who still wait though their limit is over, by what they have met: without timeouts they are in no other figure.
+#[inline]
 fn overdue(layout: &Layout<'_>, world: &World, now: Time) -> Value {
     let scenario = layout.scenario;
     let limits: Vec<_> = scenario.workloads.keys().map(|name| scenario.limit(name).unwrap_or(LIMIT_DEFAULT)).collect();
@@ -212,6 +223,7 @@ fn overdue(layout: &Layout<'_>, world: &World, now: Time) -> Value {
 }
 
 /// What has struck or was done so far, from when to when.
+#[inline]
 fn strikes(layout: &Layout<'_>, measure: &Measure) -> Value {
     let faults = measure.chaos.injections.iter().map(|one| (one.fault, one.begun, one.ended));
     let all = faults.chain(measure.chaos.deeds.iter().map(|one| (one.action, one.done, one.ended)));

@@ -11,6 +11,7 @@ use super::reading::name;
 type Place<'a> = (String, &'a [CallPolicy]);
 
 /// The first place where `caller` calls `service` with policies that `lack` something.
+#[inline]
 fn place<'a>(
     scenario: &'a Scenario,
     caller: Caller,
@@ -39,6 +40,7 @@ fn place<'a>(
 }
 
 /// A limit on how long calls from `caller` to `service` may take.
+#[inline]
 pub(super) fn timeout(scenario: &Scenario, caller: Caller, service: usize) -> String {
     let lacks = |policies: &[CallPolicy]| {
         !policies.iter().any(|policy| {
@@ -53,6 +55,7 @@ pub(super) fn timeout(scenario: &Scenario, caller: Caller, service: usize) -> St
 }
 
 /// `policy` outside of all else around calls from `caller` to `service`.
+#[inline]
 pub(super) fn outermost(scenario: &Scenario, caller: Caller, service: usize, policy: &str) -> String {
     match place(scenario, caller, service, <[CallPolicy]>::is_empty) {
         Some((path, _)) => set(&format!("{path}.policies=[{policy}]")),
@@ -61,6 +64,7 @@ pub(super) fn outermost(scenario: &Scenario, caller: Caller, service: usize, pol
 }
 
 /// Another setting of the retries of calls to `service`, whoever makes them.
+#[inline]
 pub(super) fn retries(scenario: &Scenario, service: usize, setting: &str) -> String {
     let services = (0..scenario.services.len()).map(|id| Caller::Service(models::service::ServiceId(id as u16)));
     let workloads = scenario.workloads.values().enumerate().filter(|(_, workload)| {
@@ -76,6 +80,7 @@ pub(super) fn retries(scenario: &Scenario, service: usize, setting: &str) -> Str
 }
 
 /// A way to find out that a pod of `service` stands still: a probe that wants an answer, or else what callers see.
+#[inline]
 pub(super) fn health(scenario: &Scenario, service: usize) -> String {
     let (path, settings) = (format!("services.{}", key(name(scenario, service))), &scenario.services[service]);
     let is_alone = |steps: &[Step]| steps.iter().all(|step| step.calls().is_empty() && !matches!(step, Step::Use(_)));
@@ -87,6 +92,7 @@ pub(super) fn health(scenario: &Scenario, service: usize) -> String {
 }
 
 /// An override as it is typed into a shell.
+#[inline]
 pub(super) fn set(change: &str) -> String {
     format!("--set '{}'", change.replace('\'', "'\\''"))
 }

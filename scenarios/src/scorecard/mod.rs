@@ -32,6 +32,7 @@ const OF_SERVICE: u64 = 3;
 const EVENTS: u64 = 1_000_000_000;
 
 /// Tries a system and says what it showed; `None` if `stop` came before the end. `run` is what the scenario gave as it is.
+#[inline]
 pub fn score(loaded: &Loaded, run: &Results, progress: &dyn Progress, stop: &AtomicBool) -> Option<Vec<Score>> {
     progress.planned(1);
     let calm = attempt(&Blow::Nothing, loaded, progress, stop)?;
@@ -45,6 +46,7 @@ pub fn score(loaded: &Loaded, run: &Results, progress: &dyn Progress, stop: &Ato
 }
 
 /// What was seen in one trial; `None` if it makes no sense here, was stopped, or held more at once than a world may.
+#[inline]
 fn attempt(blow: &Blow, loaded: &Loaded, progress: &dyn Progress, stop: &AtomicBool) -> Option<Seen> {
     let seen = blow.variant(loaded).and_then(|(variant, strike)| {
         observe(&variant, &loaded.inputs, blow.watch(&variant, strike), stop).map(watch::Watch::finish)

@@ -56,6 +56,7 @@ const PRINCIPLES: [(&str, Judge); 15] = [
 ];
 
 /// A line for each principle.
+#[inline]
 pub(super) fn scores(trials: &Trials<'_>, run: &Results) -> Vec<Score> {
     let score = |(principle, judge): (&str, Judge)| {
         let Line { mark, finding, advice } = judge(trials, run);
@@ -66,17 +67,20 @@ pub(super) fn scores(trials: &Trials<'_>, run: &Results) -> Vec<Score> {
 }
 
 impl Line {
+    #[inline]
     fn new(mark: Mark, finding: impl Into<String>, advice: impl Into<String>) -> Line {
         Line { mark, finding: finding.into(), advice: advice.into() }
     }
 
     /// There is nothing that the principle could be about.
+    #[inline]
     fn void(why: &str) -> Line {
         Line::new(Mark::Void, why, "")
     }
 }
 
 /// The mark of a figure of which less is better.
+#[inline]
 fn below(value: f64, [kept, in_part]: [f64; 2]) -> Mark {
     match value {
         value if value <= kept => Mark::Kept,
@@ -86,6 +90,7 @@ fn below(value: f64, [kept, in_part]: [f64; 2]) -> Mark {
 }
 
 /// The mark where some of several places keep a principle.
+#[inline]
 fn of_places(kept: usize, all: usize) -> Mark {
     match kept {
         kept if kept == all => Mark::Kept,
@@ -95,6 +100,7 @@ fn of_places(kept: usize, all: usize) -> Mark {
 }
 
 /// "12 %", "0.4 %"; what is not all or nothing is never shown as that.
+#[inline]
 fn percent(share: f64) -> String {
     match share {
         0.0 | 100.0 | 10.0..99.0 => format!("{share:.0} %"),
@@ -105,15 +111,18 @@ fn percent(share: f64) -> String {
 }
 
 /// "one call", "12 calls".
+#[inline]
 fn plural(count: u64, what: &str) -> String {
     if count == 1 { format!("one {what}") } else { format!("{count} {what}s") }
 }
 
 /// Whoever asks a service himself cannot do without it; that is no dependency.
+#[inline]
 fn is_dependency(trials: &Trials<'_>, blow: &Blow, site: usize) -> bool {
     !matches!(blow, Blow::Away(service) | Blow::Frozen(service) if *service == trials.called(site))
 }
 
+#[inline]
 fn single_point(trials: &Trials<'_>, _: &Results) -> Line {
     let is_single = |blow: &Blow, site| match blow {
         Blow::Away(_) => is_dependency(trials, blow, site),
@@ -144,6 +153,7 @@ fn single_point(trials: &Trials<'_>, _: &Results) -> Line {
     )
 }
 
+#[inline]
 fn fail_fast(trials: &Trials<'_>, _: &Results) -> Line {
     let mut worst: Option<(f64, &Blow, usize)> = None;
     for (_, blow, seen) in trials.of(frozen) {
@@ -163,6 +173,7 @@ fn fail_fast(trials: &Trials<'_>, _: &Results) -> Line {
 }
 
 /// How many seconds those wait on average who are served badly while something is wrong.
+#[inline]
 fn mean_wait(seen: &Seen, site: usize) -> f64 {
     let (mut waited, mut badly) = (0.0, 0);
     for calls in [Stretch::Early, Stretch::Late].map(|stretch| seen.of(site, stretch)) {
@@ -173,6 +184,7 @@ fn mean_wait(seen: &Seen, site: usize) -> f64 {
     waited / badly.max(1) as f64
 }
 
+#[inline]
 fn degradation(trials: &Trials<'_>, _: &Results) -> Line {
     let mut worst: Option<(f64, usize, &Blow)> = None;
     for (service, blow, seen) in trials.of(away) {
@@ -194,21 +206,25 @@ fn degradation(trials: &Trials<'_>, _: &Results) -> Line {
     Line::new(below(100.0 - share, [FEW, MOST]), finding, advice)
 }
 
+#[inline]
 fn away(blow: &Blow) -> Option<usize> {
     if let Blow::Away(service) = blow { Some(*service) } else { None }
 }
 
+#[inline]
 fn frozen(blow: &Blow) -> Option<usize> {
     if let Blow::Frozen(service) = blow { Some(*service) } else { None }
 }
 
 /// Services that call `service`, each once.
+#[inline]
 fn callers(trials: &Trials<'_>, service: usize) -> BTreeSet<Caller> {
     let calls = trials.sites.iter().enumerate().filter(|(site, _)| trials.called(*site) == service);
     calls.map(|(_, (caller, _))| *caller).filter(|caller| matches!(caller, Caller::Service(_))).collect()
 }
 
 /// Who calls whom, as in "shop to payment".
+#[inline]
 fn pair(trials: &Trials<'_>, caller: Caller, service: usize) -> String {
     let from = match caller {
         Caller::Service(id) => trials.name(usize::from(id.0)),
@@ -218,6 +234,7 @@ fn pair(trials: &Trials<'_>, caller: Caller, service: usize) -> String {
     format!("{from} to {}", trials.name(service))
 }
 
+#[inline]
 fn breaker(trials: &Trials<'_>, _: &Results) -> Line {
     let mut pairs: Vec<(f64, Caller, usize)> = Vec::new();
     for (service, _, seen) in trials.of(away) {
@@ -245,6 +262,7 @@ fn breaker(trials: &Trials<'_>, _: &Results) -> Line {
     Line::new(of_places(kept, pairs.len()), finding, advice)
 }
 
+#[inline]
 fn bulkhead(trials: &Trials<'_>, _: &Results) -> Line {
     let is_bystander = |blow: &Blow, site| frozen(blow).is_some_and(|service| !trials.needed(site).contains(&service));
     let Some(worst) = trials.worst(Stretch::Late, is_bystander) else {
@@ -262,6 +280,7 @@ fn bulkhead(trials: &Trials<'_>, _: &Results) -> Line {
     Line::new(below(worst.share, [FEW, MOST]), finding, advice.unwrap_or_default())
 }
 
+#[inline]
 fn backoff(trials: &Trials<'_>, _: &Results) -> Line {
     let mut worst: Option<(Mark, String, usize)> = None;
     for (service, _, seen) in trials.of(away).filter(|(.., seen)| seen.gaps.len() > 1) {
@@ -283,6 +302,7 @@ fn backoff(trials: &Trials<'_>, _: &Results) -> Line {
     Line::new(mark, finding, advice::retries(trials.scenario, service, setting))
 }
 
+#[inline]
 fn timeouts(trials: &Trials<'_>, _: &Results) -> Line {
     let (mut all, mut hung) = (BTreeSet::new(), BTreeSet::new());
     for (service, _, seen) in trials.of(frozen) {
@@ -309,6 +329,7 @@ fn timeouts(trials: &Trials<'_>, _: &Results) -> Line {
     Line::new(of_places(all.len() - hung.len(), all.len()), finding, advice::timeout(trials.scenario, caller, service))
 }
 
+#[inline]
 fn health_checks(trials: &Trials<'_>, _: &Results) -> Line {
     let is_one = |blow: &Blow, _| matches!(blow, Blow::OneFrozen(_));
     let Some(late) = trials.worst(Stretch::Late, is_one) else { return Line::void("no service has several pods") };
@@ -326,6 +347,7 @@ fn health_checks(trials: &Trials<'_>, _: &Results) -> Line {
     Line::new(mark, finding, advice::health(trials.scenario, service))
 }
 
+#[inline]
 fn idempotency(trials: &Trials<'_>, _: &Results) -> Line {
     let sum = |of: &dyn Fn(&Seen) -> u64| trials.others.iter().map(|(_, seen)| of(seen)).sum::<u64>();
     let (again, avoided) = (sum(&|seen| seen.done_again), sum(&|seen| seen.avoided));
@@ -361,6 +383,7 @@ fn idempotency(trials: &Trials<'_>, _: &Results) -> Line {
     }
 }
 
+#[inline]
 fn retry_budget(trials: &Trials<'_>, _: &Results) -> Line {
     let customers = |seen: &Seen| trials.customers().map(|site| seen.of(site, Stretch::Late).begun).sum::<u64>();
     let each =
@@ -374,6 +397,7 @@ fn retry_budget(trials: &Trials<'_>, _: &Results) -> Line {
     Line::new(below(times, AMPLIFIED), finding, advice::retries(trials.scenario, service, "budget=Share(\"20%\")"))
 }
 
+#[inline]
 fn fallback(trials: &Trials<'_>, _: &Results) -> Line {
     let (mut covered, mut bare) = (0, Vec::new());
     for (service, blow, seen) in trials.of(away) {
@@ -405,6 +429,7 @@ fn fallback(trials: &Trials<'_>, _: &Results) -> Line {
     Line::new(of_places(covered, all), finding, format!("a Fallback around the calls to {}", trials.name(service)))
 }
 
+#[inline]
 fn chaos(trials: &Trials<'_>, run: &Results) -> Line {
     let strikes = run.entries("faults", ["fault"]).len();
     let is_judged = !run.checks.is_empty() || !trials.scenario.steady_state.is_empty();
@@ -424,6 +449,7 @@ fn chaos(trials: &Trials<'_>, run: &Results) -> Line {
     }
 }
 
+#[inline]
 fn rate_limiting(trials: &Trials<'_>, _: &Results) -> Line {
     let good = |seen: &Seen| trials.customers().map(|site| seen.of(site, Stretch::Late).good).sum::<u64>();
     let flood = trials.of(|blow| (*blow == Blow::Flood).then_some(())).next();
@@ -446,6 +472,7 @@ fn rate_limiting(trials: &Trials<'_>, _: &Results) -> Line {
     Line::new(mark, finding, advice)
 }
 
+#[inline]
 fn observability(trials: &Trials<'_>, _: &Results) -> Line {
     if trials.calm.noticed.is_some() {
         return Line::new(Mark::Unmeasured, "probes or checks fail in calm, too", "");
@@ -472,6 +499,7 @@ fn observability(trials: &Trials<'_>, _: &Results) -> Line {
     Line::new(of_places(told, all), finding, advice::set(&check))
 }
 
+#[inline]
 fn recovery(trials: &Trials<'_>, _: &Results) -> Line {
     let Some(worst) = trials.worst(Stretch::Settled, |blow, _| *blow != Blow::Flood) else {
         return Line::void("nobody asks for anything");

@@ -109,6 +109,7 @@ impl Request {
     /// # Errors
     ///
     /// What is wrong with the scenario as it is, with the goal or its limits.
+    #[inline]
     pub fn advisable(&mut self, own: &[Factor], stop: &AtomicBool) -> Result<Prepared, Diagnostics> {
         self.goal.get_or_insert_with(|| GOAL.to_owned());
         let mut prepared = self.prepare(stop)?;
@@ -136,6 +137,7 @@ impl Request {
     }
 
     /// Adds a change to what is tried, unless it makes no sense or is there already; its point.
+    #[inline]
     fn add(&self, prepared: &mut Prepared, about: String, set: Vec<String>) -> Option<usize> {
         let loaded = crate::load(&self.scenario, &[&self.set[..], &set].concat()).ok()?;
         let fingerprint = Fingerprint::of(&loaded);
@@ -150,6 +152,7 @@ impl Request {
     }
 
     /// Adds every two of these points that set different things; the new points.
+    #[inline]
     fn add_pairs(&self, prepared: &mut Prepared, points: &[usize]) -> Vec<usize> {
         let mut added = Vec::new();
         for (at, one) in points.iter().enumerate() {
@@ -172,6 +175,7 @@ impl Request {
     /// # Errors
     ///
     /// If the store cannot be written.
+    #[inline]
     pub fn advise(
         &self,
         mut prepared: Prepared,
@@ -230,6 +234,7 @@ impl Request {
 }
 
 /// The worst trouble of the first replication, with its causes; cells keep only figures.
+#[inline]
 fn worst(loaded: &Loaded, stop: &AtomicBool) -> Option<Trouble> {
     let once = Scenario { replications: 1, ..loaded.scenario.clone() };
     let run = crate::run::run(&once, &loaded.inputs, &(), stop);
@@ -237,6 +242,7 @@ fn worst(loaded: &Loaded, stop: &AtomicBool) -> Option<Trouble> {
 }
 
 /// All changes: those that somebody asked for, those at the root of a trouble and up its chain to the customers, the rest.
+#[inline]
 fn by_cause(plan: &Plan, trouble: Option<&Trouble>) -> Vec<usize> {
     let causes = trouble
         .iter()
@@ -257,6 +263,7 @@ fn by_cause(plan: &Plan, trouble: Option<&Trouble>) -> Vec<usize> {
 }
 
 /// Chooses what changes are judged by, where nobody has said, from the runs without one.
+#[inline]
 fn judge(plan: &mut Plan, scenario: &Scenario, samples: &[Sample]) -> Standing {
     let served = plan.goal.as_ref().expect("there is the usual one").metric.clone();
     let mean = |metric: &Metric| {
@@ -288,6 +295,7 @@ fn judge(plan: &mut Plan, scenario: &Scenario, samples: &[Sample]) -> Standing {
 }
 
 /// In which time an answer is a good one, if that is the same for all customers.
+#[inline]
 fn patience(scenario: &Scenario) -> Option<Span> {
     let mut limits = scenario.workloads.keys().map(|name| scenario.limit(name).unwrap_or(LIMIT_DEFAULT));
     let first = limits.next()?;
@@ -295,16 +303,19 @@ fn patience(scenario: &Scenario) -> Option<Span> {
 }
 
 /// The path of an override.
+#[inline]
 fn path(set: &str) -> &str {
     set.split_once('=').map_or(set, |(path, _)| path)
 }
 
 /// The share of customers who are answered at all.
+#[inline]
 fn answered() -> Metric {
     Figure::new("run", "", "ok_share", "%", 0.0).higher().metric
 }
 
 /// What the replicas of a service were there for, where their number can change.
+#[inline]
 fn hours_of(service: &str) -> Metric {
     Figure::new("service", service, "replica_hours", "h", 0.0).lower().metric
 }
@@ -316,15 +327,18 @@ struct Trial<'a> {
 }
 
 impl Trial<'_> {
+    #[inline]
     fn spent(&self) -> u64 {
         self.race.samples.iter().map(|samples| samples.len() as u64).sum()
     }
 
+    #[inline]
     fn left(&self) -> u64 {
         self.runs.saturating_sub(self.spent())
     }
 
     /// Runs `points` until each has had so many replications, or as many as can be afforded; whether all have.
+    #[inline]
     fn extend(&mut self, points: &[usize], replications: u32) -> io::Result<bool> {
         let had = |point: &usize| self.race.samples[*point].len() as u32;
         let missing = |each: u32| points.iter().map(|point| u64::from(each.saturating_sub(had(point)))).sum::<u64>();
@@ -333,15 +347,18 @@ impl Trial<'_> {
     }
 
     /// The best first; who was never run is left out.
+    #[inline]
     fn sort(&self, points: &mut Vec<usize>) {
         points.retain(|&point| !self.race.samples[point].is_empty());
         points.order_by(|a, b| self.race.rank(*a).total_cmp(&self.race.rank(*b)).then(a.cmp(b)));
     }
 
+    #[inline]
     fn helps(&self, point: usize) -> bool {
         self.race.violation(point) == 0.0 && self.race.rank(point) < self.race.rank(0)
     }
 
+    #[inline]
     fn metric(&self) -> usize {
         let plan = self.race.work.plan;
         plan.index_of(&plan.goal.as_ref().expect("it has one by now").metric)
@@ -349,6 +366,7 @@ impl Trial<'_> {
 
     /// Runs the `field` `each` so often, then drops the worse half again and again, with half of the runs; who is left,
     /// the best first, and how often each was run.
+    #[inline]
     fn halve(&mut self, mut field: Vec<usize>, mut each: u32) -> io::Result<(Vec<usize>, u32)> {
         // Some runs are kept, since a single one of each decides nothing.
         field.truncate(2 * self.left() as usize / 3);
@@ -363,6 +381,7 @@ impl Trial<'_> {
     }
 
     /// Finds the best of `finalists`, if there are enough runs for that; the probability that it was found.
+    #[inline]
     fn select(&mut self, finalists: &[usize]) -> io::Result<Option<f64>> {
         let helpful: Vec<usize> = finalists.iter().copied().filter(|&point| self.helps(point)).collect();
         // Whoever is told is run as often as the best in the end.
@@ -381,6 +400,7 @@ impl Trial<'_> {
     }
 
     /// What a run at `point` takes: what autoscalers had running, and what the file orders of the rest.
+    #[inline]
     fn server_hours(&self, point: usize) -> f64 {
         let scenario = &self.race.work.scenarios[point].scenario;
         let hours = scenario.duration.saturating_sub(scenario.warm_up).as_secs_f64() / 3_600.0;
@@ -392,11 +412,13 @@ impl Trial<'_> {
     }
 
     /// The most replications that one of `points` has had.
+    #[inline]
     fn most(&self, points: &[usize]) -> u32 {
         points.iter().map(|&point| self.race.samples[point].len() as u32).max().unwrap_or(0)
     }
 
     /// All figures, and what helps: told from the same customers, line by line.
+    #[inline]
     fn tell(&mut self) -> io::Result<(StudyResults, Vec<Cure>)> {
         let all: Vec<usize> = (1..self.race.samples.len()).collect();
         let mut told: Vec<usize> = self.conclude(&all, usize::MAX).1.iter().map(|cure| cure.point).collect();
@@ -412,6 +434,7 @@ impl Trial<'_> {
     }
 
     /// All figures by the first `replications`, and which of `points` have helped.
+    #[inline]
     fn conclude(&self, points: &[usize], replications: usize) -> (StudyResults, Vec<Cure>) {
         let mut plan = self.race.work.plan.clone();
         plan.groups.clear();

@@ -17,6 +17,7 @@ pub struct Goal {
 
 impl Goal {
     /// Reads `min cost` or `max ok_share`.
+    #[inline]
     pub(super) fn parse(text: &str, known: &[Metric]) -> Result<Goal, String> {
         let (way, metric) = text.trim().split_once(' ').unwrap_or(("", ""));
         let least = match way {
@@ -28,6 +29,7 @@ impl Goal {
     }
 
     /// The figure as the goal sees it: more is better.
+    #[inline]
     pub(super) fn worth(&self, value: f64) -> f64 {
         if self.least { -value } else { value }
     }
@@ -48,6 +50,7 @@ pub struct Limit {
 
 impl Limit {
     /// Reads `p99 < 250ms`.
+    #[inline]
     pub(super) fn parse(text: &str, known: &[Metric]) -> Result<Limit, String> {
         let at =
             text.find(['<', '>']).ok_or_else(|| format!("`{text}` is no limit: write for example `p99 < 250ms`"))?;
@@ -58,6 +61,7 @@ impl Limit {
     }
 
     /// How far `value` is beyond the limit, as a share of it; not positive where it is kept.
+    #[inline]
     pub(super) fn excess(&self, value: f64) -> f64 {
         let beyond = if self.below { value - self.value } else { self.value - value };
         beyond / self.value.abs().max(f64::MIN_POSITIVE)

@@ -53,11 +53,9 @@ impl fmt::Display for CellName {
 impl Fingerprint {
     /// The fingerprint of a scenario; how many replications it asks for does not count.
     pub fn of(loaded: &Loaded) -> Fingerprint {
-        let mut scenario = loaded.scenario.clone();
-        scenario.replications = 1;
         let mut hash = Hash(0);
         // Hashing cannot fail.
-        let _ = write!(hash, "{}{:?}", scenario.written(), loaded.inputs);
+        let _ = loaded.write_identity(&mut hash);
         Fingerprint(hash.0)
     }
 }

@@ -31,6 +31,7 @@ enum Term {
 
 impl Constraint {
     /// Reads a constraint on `factors`.
+    #[inline]
     pub(super) fn parse(text: &str, factors: &[Factor]) -> Result<Constraint, String> {
         let Some((at, sign)) = SIGNS.into_iter().find_map(|sign| Some((text.find(sign)?, sign))) else {
             return Err(format!("`{text}` compares nothing: write for example `replicas <= 3 * workers`"));
@@ -44,12 +45,14 @@ impl Constraint {
         Ok(constraint)
     }
 
+    #[inline]
     fn names_a_factor(&self) -> bool {
         let terms = [&self.left, &self.right].into_iter().flat_map(|sum| &sum.0).flat_map(|(_, product)| product);
         terms.into_iter().any(|(_, term)| matches!(term, Term::Factor(_)))
     }
 
     /// Whether it holds of a point; why it cannot be told, where a strategy stands for a number.
+    #[inline]
     pub(super) fn holds(&self, point: &[Level]) -> Result<bool, String> {
         if let (Some(left), Some(right)) = (self.left.word(point), self.right.word(point)) {
             match self.sign {
@@ -73,6 +76,7 @@ impl Constraint {
 }
 
 impl Sum {
+    #[inline]
     fn parse(text: &str, factors: &[Factor]) -> Result<Sum, String> {
         let mut sum = vec![(1.0, Vec::new())];
         let mut operation = Some('*');
@@ -97,6 +101,7 @@ impl Sum {
         }
     }
 
+    #[inline]
     fn amount(&self, point: &[Level]) -> Result<f64, String> {
         let mut sum = 0.0;
         for (sign, product) in &self.0 {
@@ -111,6 +116,7 @@ impl Sum {
     }
 
     /// The name that stands here alone: a word, or a factor's setting that is no quantity.
+    #[inline]
     fn word<'a>(&'a self, point: &'a [Level]) -> Option<&'a str> {
         match &self.0[..] {
             [(_, product)] => match &product[..] {
@@ -124,6 +130,7 @@ impl Sum {
 }
 
 impl Term {
+    #[inline]
     fn parse(word: &str, factors: &[Factor]) -> Result<Term, String> {
         if let Some(number) = magnitude(word) {
             return Ok(Term::Number(number));
@@ -142,6 +149,7 @@ impl Term {
         }
     }
 
+    #[inline]
     fn amount(&self, point: &[Level]) -> Result<f64, String> {
         match self {
             Term::Number(number) => Ok(*number),

@@ -12,6 +12,7 @@ use super::schema::Design;
 use super::sobol::{DIMENSIONS_MAX, sobol};
 
 /// The settings of every point, a level a factor; the path of what is wrong and why, where it cannot be.
+#[inline]
 pub(super) fn points(design: &Design, factors: &[Factor], seed: u64) -> Result<Vec<Vec<Level>>, (String, String)> {
     match *design {
         Design::Full => full(&grids(factors)?),
@@ -34,6 +35,7 @@ pub(super) fn points(design: &Design, factors: &[Factor], seed: u64) -> Result<V
     }
 }
 
+#[inline]
 fn counted(points: u32) -> Result<usize, (String, String)> {
     match points as usize {
         points @ 1..=POINTS_MAX => Ok(points),
@@ -41,10 +43,12 @@ fn counted(points: u32) -> Result<usize, (String, String)> {
     }
 }
 
+#[inline]
 fn at(factors: &[Factor], shares: &[f64]) -> Vec<Level> {
     factors.iter().zip(shares).map(|(factor, share)| factor.at(*share)).collect()
 }
 
+#[inline]
 fn grids(factors: &[Factor]) -> Result<Vec<Vec<Level>>, (String, String)> {
     let grid = |factor: &Factor| {
         factor.grid().ok_or_else(|| {
@@ -56,6 +60,7 @@ fn grids(factors: &[Factor]) -> Result<Vec<Vec<Level>>, (String, String)> {
 }
 
 /// All combinations, the last factor changing fastest.
+#[inline]
 fn full(grids: &[Vec<Level>]) -> Result<Vec<Vec<Level>>, (String, String)> {
     let count = grids.iter().map(Vec::len).try_fold(1_usize, |all, levels| all.checked_mul(levels));
     if count.is_none_or(|count| count > POINTS_MAX) {
@@ -71,6 +76,7 @@ fn full(grids: &[Vec<Level>]) -> Result<Vec<Vec<Level>>, (String, String)> {
     Ok(grids.iter().fold(vec![Vec::new()], extend))
 }
 
+#[inline]
 fn one_at_a_time(grids: &[Vec<Level>]) -> Vec<Vec<Level>> {
     let base: Vec<Level> = grids.iter().map(|levels| levels[0].clone()).collect();
     let mut points = vec![base.clone()];
@@ -85,6 +91,7 @@ fn one_at_a_time(grids: &[Vec<Level>]) -> Vec<Vec<Level>> {
 }
 
 /// One share in each of `points` slices of every dimension, put together at random.
+#[inline]
 fn latin_hypercube(dimensions: usize, points: usize, seed: u64) -> Vec<Vec<f64>> {
     let mut rng = Seed::new(seed).stream("study/latin-hypercube");
     let mut rows = vec![vec![0.0; dimensions]; points];

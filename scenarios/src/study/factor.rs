@@ -33,6 +33,7 @@ pub struct Level {
 }
 
 impl Level {
+    #[inline]
     fn of(path: &str, value: &str) -> Level {
         let label = value.trim().trim_matches('"');
         let label = label.strip_suffix("()").unwrap_or(label);
@@ -40,10 +41,12 @@ impl Level {
     }
 
     /// Its size, for quantities: in seconds, per second, bytes, cores, or as it is.
+    #[inline]
     pub fn magnitude(&self) -> Option<f64> {
         magnitude(&self.label)
     }
 
+    #[inline]
     pub(super) fn data(&self) -> study::Level {
         study::Level { label: self.label.clone(), magnitude: self.magnitude() }
     }
@@ -51,6 +54,7 @@ impl Level {
 
 impl Factor {
     /// The factor of a study file.
+    #[inline]
     pub(super) fn read(path: &str, text: &RawValue) -> Result<Factor, String> {
         let text = text.get_ron().trim();
         let outline = Outline::parse(text).map_err(|error| error.message)?;
@@ -76,6 +80,7 @@ impl Factor {
     /// # Errors
     ///
     /// What is wrong with it, in a sentence.
+    #[inline]
     pub fn parse(argument: &str) -> Result<Factor, String> {
         let (path, values) = argument
             .split_once('=')
@@ -92,6 +97,7 @@ impl Factor {
         Factor::new(path, domain)
     }
 
+    #[inline]
     fn new(path: &str, domain: Domain) -> Result<Factor, String> {
         if let Domain::Levels(levels) = &domain {
             if levels.is_empty() {
@@ -105,6 +111,7 @@ impl Factor {
     }
 
     /// The settings of a grid; `None` for a range without steps.
+    #[inline]
     pub(super) fn grid(&self) -> Option<Vec<Level>> {
         match &self.domain {
             Domain::Levels(levels) => Some(levels.clone()),
@@ -115,6 +122,7 @@ impl Factor {
     }
 
     /// The setting at `share` in [0, 1).
+    #[inline]
     pub(super) fn at(&self, share: f64) -> Level {
         match (self.grid(), &self.domain) {
             (Some(levels), _) => levels[((share * levels.len() as f64) as usize).min(levels.len() - 1)].clone(),
@@ -124,6 +132,7 @@ impl Factor {
     }
 
     /// Whether its settings are quantities.
+    #[inline]
     pub(super) fn is_numeric(&self) -> bool {
         match &self.domain {
             Domain::Levels(levels) => levels.iter().all(|level| level.magnitude().is_some()),
@@ -133,6 +142,7 @@ impl Factor {
 }
 
 /// Gives every factor the shortest end of its path that no other has.
+#[inline]
 pub(super) fn name(factors: &mut [Factor]) {
     let parts = |factor: &Factor| split_outside(&factor.path, '.').into_iter().map(str::to_owned).collect();
     let paths: Vec<Vec<String>> = factors.iter().map(parts).collect();
@@ -147,6 +157,7 @@ pub(super) fn name(factors: &mut [Factor]) {
 }
 
 /// The factor that `name` means: its name or its path.
+#[inline]
 pub(super) fn find(factors: &[Factor], name: &str) -> Result<usize, String> {
     let found = factors.iter().position(|factor| factor.name == name || factor.path == name);
     found.ok_or_else(|| {
@@ -156,6 +167,7 @@ pub(super) fn find(factors: &[Factor], name: &str) -> Result<usize, String> {
 }
 
 /// `text` cut at each `separator` that is not within quotes or brackets.
+#[inline]
 pub fn split_outside(text: &str, separator: char) -> Vec<&str> {
     let (mut pieces, mut begin, mut depth, mut quoted) = (Vec::new(), 0, 0_i32, false);
     for (at, c) in text.char_indices() {

@@ -43,6 +43,7 @@ impl Request {
     /// # Errors
     ///
     /// Everything that is wrong with the study or with the scenario of one of its points.
+    #[inline]
     pub fn prepare(&self, stop: &AtomicBool) -> Result<Prepared, Diagnostics> {
         let (points, scenarios) = self.points()?;
         self.plan(points, scenarios, stop)
@@ -57,15 +58,18 @@ impl Request {
     /// # Panics
     ///
     /// If there are no variants, or not one scenario for each.
+    #[inline]
     pub fn prepare_variants(&self, scenarios: Vec<Loaded>, stop: &AtomicBool) -> Result<Prepared, Diagnostics> {
         assert_eq!(scenarios.len(), self.variants.len(), "every variant has a scenario");
         self.plan(self.variant_labels(), scenarios, stop)
     }
 
+    #[inline]
     fn variant_labels(&self) -> Vec<Labelled> {
         self.variants.iter().map(|variant| (variant.label.clone(), Vec::new())).collect()
     }
 
+    #[inline]
     fn plan(
         &self,
         points: Vec<Labelled>,
@@ -142,6 +146,7 @@ impl Request {
     }
 
     /// Every point's label and settings, and its scenario.
+    #[inline]
     fn points(&self) -> Result<(Vec<Labelled>, Vec<Loaded>), Diagnostics> {
         if !self.variants.is_empty() {
             let load = |variant: &Variant| crate::load(&variant.file, &[&self.set[..], &variant.set].concat());
@@ -163,6 +168,7 @@ impl Request {
         Ok((rows.into_iter().map(|levels| (label(&levels), levels)).collect(), all))
     }
 
+    #[inline]
     fn at(&self, base: &Source, levels: &[Level]) -> Result<Loaded, Diagnostics> {
         let mut settings = levels.iter().flat_map(|level| &level.settings);
         let source = settings.try_fold(base.clone(), |source, text| source.set(text));
@@ -171,6 +177,7 @@ impl Request {
     }
 
     /// The points of which every constraint holds.
+    #[inline]
     fn constrained(&self, rows: Vec<Vec<Level>>) -> Result<Vec<Vec<Level>>, Diagnostics> {
         let mut kept = rows;
         for (index, text) in self.constraints.iter().enumerate() {
@@ -191,6 +198,7 @@ impl Request {
         Ok(kept)
     }
 
+    #[inline]
     fn resolved_metrics(&self, known: &[Metric]) -> Result<Vec<Metric>, Diagnostics> {
         if self.metrics.is_empty() {
             return Ok(known
@@ -210,12 +218,14 @@ impl Request {
         Ok(metrics)
     }
 
+    #[inline]
     fn resolved_goal(&self, known: &[Metric]) -> Result<Option<Goal>, Diagnostics> {
         let Some(text) = &self.goal else { return Ok(None) };
         let goal = Goal::parse(text, known);
         Ok(Some(goal.map_err(|message| self.complain(Code::UnknownReference, "goal", message))?))
     }
 
+    #[inline]
     fn resolved_limits(&self, known: &[Metric]) -> Result<Vec<Limit>, Diagnostics> {
         let limit = |(index, text): (usize, &String)| {
             let path = format!("subject_to[{index}]");
@@ -224,6 +234,7 @@ impl Request {
         self.limits.iter().enumerate().map(limit).collect()
     }
 
+    #[inline]
     fn repeat(&self, metrics: &[Metric], known: &[Metric]) -> Result<Repeat, Diagnostics> {
         let fail = |message: String| self.complain(Code::InvalidValue, "replications", message);
         match &self.replications {
@@ -254,6 +265,7 @@ impl Request {
     }
 
     /// Sets the warm-up of all points; which of them never settle, if it had to be found.
+    #[inline]
     fn warm_up(&self, scenarios: &mut [Loaded], stop: &AtomicBool) -> Result<Vec<usize>, Diagnostics> {
         let (length, unsettled) = match self.warm_up {
             None => return Ok(Vec::new()),
@@ -280,6 +292,7 @@ impl Request {
     }
 
     /// Which points are held against each other, and whether they are compared pair by pair.
+    #[inline]
     fn groups(&self, points: &[Labelled]) -> Result<(Vec<Vec<usize>>, bool), Diagnostics> {
         let whole = vec![(0..points.len()).collect::<Vec<_>>()];
         let compared = match &self.compare {

@@ -8,6 +8,7 @@ use sim_core::{Bytes, Cores, Rate, Ratio, Span};
 
 /// What `text` amounts to: a plain number, or one in seconds, per second, bytes, cores or as a fraction;
 /// `None` for what is no quantity, such as a strategy.
+#[inline]
 pub(crate) fn magnitude(text: &str) -> Option<f64> {
     let text = text.trim().trim_matches('"');
     let number = text.parse::<f64>().ok().filter(|number| number.is_finite());
@@ -41,6 +42,7 @@ enum Unit {
 
 impl Range {
     /// Reads `LOW..HIGH`, `LOW..HIGH:STEPS`, either with ` log` behind it.
+    #[inline]
     pub(crate) fn parse(text: &str) -> Result<Range, String> {
         let form = || format!("`{text}` is no range: write LOW..HIGH or LOW..HIGH:STEPS, such as \"1000/s..5000/s:5\"");
         let (body, log) = match text.trim().strip_suffix("log") {
@@ -67,6 +69,7 @@ impl Range {
         Ok(Range { log, steps, ..range })
     }
 
+    #[inline]
     fn between((low, low_unit): (&str, &str), (high, high_unit): (&str, &str)) -> Option<Range> {
         let plain = |unit| Some((low.parse().ok()?, high.parse().ok()?, unit));
         let is_whole = |number: &str| number.parse::<i64>().is_ok();
@@ -85,6 +88,7 @@ impl Range {
     }
 
     /// The values at even steps, equal ones once; `None` if no steps were given.
+    #[inline]
     pub(crate) fn grid(&self) -> Option<Vec<String>> {
         let steps = self.steps?;
         let mut list: Vec<String> =
@@ -94,6 +98,7 @@ impl Range {
     }
 
     /// The value at `share` in [0, 1) of the range; every whole number gets the same share.
+    #[inline]
     pub(crate) fn at(&self, share: f64) -> String {
         match self.unit {
             Unit::Whole if !self.log => self.write((self.low + share * (self.high - self.low + 1.0)).floor()),
@@ -101,6 +106,7 @@ impl Range {
         }
     }
 
+    #[inline]
     fn between_ends(&self, share: f64) -> String {
         let value = if self.log {
             self.low * libm::pow(self.high / self.low, share)
@@ -122,6 +128,7 @@ impl Range {
         })
     }
 
+    #[inline]
     fn write(&self, value: f64) -> String {
         match &self.unit {
             Unit::Whole => format!("{}", value.round()),
@@ -135,6 +142,7 @@ impl Range {
 pub(crate) const POINTS_MAX: usize = 100_000;
 
 /// The number at the start of `text` and what follows it.
+#[inline]
 fn split(text: &str) -> Option<(&str, &str)> {
     let end = text.find(|c: char| !(c.is_ascii_digit() || matches!(c, '.' | '-' | '+'))).unwrap_or(text.len());
     let (number, unit) = text.split_at(end);

@@ -83,6 +83,7 @@ pub struct Variant {
 
 impl Request {
     /// A study of the scenario file `scenario`, with nothing varied yet.
+    #[inline]
     pub fn of_scenario(scenario: &str) -> Request {
         let stem = Path::new(scenario).file_stem().and_then(|stem| stem.to_str()).unwrap_or("study");
         Request { name: stem.to_owned(), scenario: scenario.to_owned(), margin: MARGIN, ..Request::default() }
@@ -93,6 +94,7 @@ impl Request {
     /// # Errors
     ///
     /// What is wrong with the file, with its place. A scenario is not looked at here.
+    #[inline]
     pub fn read(path: &str) -> Result<Request, Diagnostics> {
         let source = built_in::read(path)?;
         let is_study = Outline::parse(source.text()).is_ok_and(|outline| outline.name() == "Study");
@@ -127,6 +129,7 @@ impl Request {
     }
 
     /// Whether it was read from a study file.
+    #[inline]
     pub fn is_study(&self) -> bool {
         self.source.is_some()
     }
@@ -136,6 +139,7 @@ impl Request {
     /// # Errors
     ///
     /// What is wrong with `argument`, which is `path=a,b,c` or `path=1..5:3`.
+    #[inline]
     pub fn vary(&mut self, argument: &str) -> Result<(), Diagnostics> {
         let factor = Factor::parse(argument).map_err(|message| Diagnostic::new(Code::Override, "--param", message))?;
         self.factors.retain(|known| known.path != factor.path);
@@ -145,17 +149,20 @@ impl Request {
     }
 
     /// The messages for what is wrong with the part of the study at `path`.
+    #[inline]
     pub(super) fn complain(&self, code: Code, path: &str, message: impl Into<String>) -> Diagnostics {
         let problem = Problem::new(code, path, message);
         self.shown(&problem).unwrap_or_else(|| Diagnostic::new(code, "the command line", problem.message)).into()
     }
 
     /// The same as `found`, where it is about a setting of a factor shown where the study says it.
+    #[inline]
     pub(super) fn blame(&self, found: Diagnostics, levels: &[Level]) -> Diagnostics {
         let one = |diagnostic: Diagnostic| self.blamed(&diagnostic, levels).unwrap_or(diagnostic);
         Diagnostics(found.0.into_iter().map(one).collect())
     }
 
+    #[inline]
     fn blamed(&self, found: &Diagnostic, levels: &[Level]) -> Option<Diagnostic> {
         let text = found.shown().filter(|_| &*found.file == "--set")?;
         let factor = self.factors.iter().zip(levels).find(|(_, level)| level.settings.iter().any(|set| set == text));
@@ -173,6 +180,7 @@ impl Request {
     }
 
     /// A problem where the study file says it; what the command line has set stands in no file.
+    #[inline]
     fn shown(&self, problem: &Problem) -> Option<Diagnostic> {
         let source = self.source.as_ref()?;
         let outline = Outline::parse(source.text()).ok()?;

@@ -89,7 +89,7 @@ pub fn tune(work: &Work<'_>, search: &Search) -> io::Result<Option<Tuned>> {
         return Ok(None);
     }
     candidates.retain(|&point| race.violation(point) == 0.0);
-    candidates.sort_unstable();
+    candidates.order_by(Ord::cmp);
     let selected = if candidates.is_empty() { Some((None, Vec::new())) } else { race.select(&candidates, search)? };
     let Some((best, rivals)) = selected else { return Ok(None) };
     let runs = race.samples.iter().map(|samples| samples.len() as u64).sum();

@@ -11,6 +11,7 @@
 //! Source: `HikariPool` and `ConcurrentBag` of HikariCP 6, and recordings of them. Left out: that a thread prefers the
 //! connection that it had last, signs of life to idle connections, and how long it takes to find a silent one dead.
 
+use sim_core::order::Order;
 use sim_core::{Span, Time};
 
 use super::Pool;
@@ -168,7 +169,7 @@ impl HikariCp {
         if self.min < self.max {
             let too_long = |idle: &&Connection| now.since(idle.used) > self.idle_timeout;
             let mut spare: Vec<u32> = self.shelf.idle().iter().filter(too_long).map(|idle| idle.number).collect();
-            spare.sort_unstable();
+            spare.order_by(Ord::cmp);
             let most = self.shelf.idle().len().saturating_sub(self.min);
             spare.into_iter().rev().take(most).for_each(|number| _ = self.shelf.close_idle(number));
         }

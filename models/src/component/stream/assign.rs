@@ -14,6 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use sim_core::order::Order;
+
 /// Who reads what.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Assignor {
@@ -112,11 +114,11 @@ fn sticky_alike(topics: &[u32], members: &[Member]) -> Vec<Vec<Partition>> {
     let mut larger_shares = left.len() % members.len();
     let mut assigned = vec![Vec::new(); members.len()];
     let mut by_turn: Vec<usize> = (0..members.len()).collect();
-    by_turn.sort_by_key(|&index| members[index].turn);
+    by_turn.order_by_key(|&index| members[index].turn);
     for index in by_turn {
         let mut owned: Vec<Partition> =
             members[index].owns.iter().filter(|owned| left.contains(owned)).copied().collect();
-        owned.sort_by_key(|&(topic, number)| (number, topic));
+        owned.order_by_key(|&(topic, number)| (number, topic));
         let keeps_more = owned.len() > least && larger_shares > 0;
         larger_shares -= usize::from(keeps_more);
         owned.truncate(least + usize::from(keeps_more));
@@ -151,7 +153,7 @@ fn sticky_unlike(topics: &[u32], members: &[Member]) -> Vec<Vec<Partition>> {
     let mut counts = vec![0; members.len()];
     let mut by_readers: Vec<Partition> =
         partitions(topics).filter(|partition| readers(partition).count() > 0).collect();
-    by_readers.sort_by_key(|partition| (readers(partition).count(), *partition));
+    by_readers.order_by_key(|partition| (readers(partition).count(), *partition));
     for partition in &by_readers {
         if let Some(owner) = readers(partition).find(|&index| members[index].owns.contains(partition)) {
             owners.insert(*partition, owner);

@@ -3,6 +3,8 @@
 //! By the rules of GitHub Actions, read in its documentation. A job is looked at once all that it needs is through, however
 //! that ended; its condition then decides. A run has failed if a job has, unless that one says `continue_on_error`.
 
+use sim_core::order::Order;
+
 use super::condition::Facts;
 use super::{Condition, Job};
 use crate::support::labelled::labelled;
@@ -66,7 +68,7 @@ impl Graph {
             let needs = nodes[next].needs.clone();
             let mut ancestors: Vec<usize> = needs.iter().flat_map(|need| nodes[*need].ancestors.clone()).collect();
             ancestors.extend(needs);
-            ancestors.sort_unstable();
+            ancestors.order_by(Ord::cmp);
             ancestors.dedup();
             (nodes[next].ancestors, known[next]) = (ancestors, true);
         }

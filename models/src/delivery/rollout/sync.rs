@@ -10,6 +10,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Span;
+use sim_core::order::Order;
 
 use super::SetView;
 use crate::kubernetes::amount::Amount;
@@ -167,7 +168,7 @@ pub fn proportional(sets: &[Scaled], replicas: u32, surge: u32, pods: u32) -> Ve
     let allowed = if replicas > 0 { i64::from(replicas) + i64::from(surge) } else { 0 };
     let change = allowed - sizes.iter().map(|&size| i64::from(size)).sum::<i64>();
     // Larger sets first; among equals the newest when growing, the oldest when shrinking.
-    active.sort_by_key(|&index| {
+    active.order_by_key(|&index| {
         (std::cmp::Reverse(sets[index].size), if change > 0 { index } else { sets.len() - index })
     });
     let mut left = change;

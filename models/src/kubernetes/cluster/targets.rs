@@ -1,5 +1,7 @@
 //! Which pods, nodes and places a fault's target means.
 
+use sim_core::order::Order;
+
 use super::{Cluster, Container};
 use crate::chaos::Target;
 use crate::ids::{PodId, PoolId, ServiceId};
@@ -49,7 +51,7 @@ impl Cluster {
         let pools = self.pools.iter().flat_map(|pool| &pool.places);
         let pools = pools.map(|(Place { region, zone, .. }, _)| (*region, *zone));
         let mut places: Vec<_> = own.chain(pools).filter(|&(region, zone)| target.holds(region, zone)).collect();
-        places.sort_unstable();
+        places.order_by(Ord::cmp);
         places.dedup();
         places
     }

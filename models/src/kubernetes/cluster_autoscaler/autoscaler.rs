@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use sim_core::order::Order;
 use sim_core::{Bytes, Cores, Draw, Rng, Span, Time};
 
 use super::eligibility::{eligible, is_being_deleted};
@@ -186,7 +187,7 @@ impl ClusterAutoscaler {
             .map(|view| (drains(view.node), self.unneeded.since(view.node).is_none(), view.node))
             .collect();
         // Empty ones first, then those that were unneeded before: who waits shall not wait anew.
-        candidates.sort_unstable();
+        candidates.order_by(Ord::cmp);
         let mut removal = Removal::new(view.cluster, &mut self.filters, now);
         let mut unneeded = Vec::new();
         for (drains, _, node) in candidates {

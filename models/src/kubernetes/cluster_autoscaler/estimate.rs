@@ -8,6 +8,7 @@ use crate::kubernetes::schedule::{ClassId, Cluster, FilterChain, NodeSpec, PodKe
 use crate::place::NodeId;
 
 use sim_core::Time;
+use sim_core::order::Order;
 
 /// Pending pods of one class.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,7 +39,7 @@ pub fn estimate(
     let mut packing =
         Packing { fork: cluster.clone(), filters, template, max_nodes, new: Vec::new(), estimate: Estimate::default() };
     let mut groups: Vec<&PodGroup> = groups.iter().collect();
-    groups.sort_by(|one, other| size(cluster, template, other).total_cmp(&size(cluster, template, one)));
+    groups.order_by(|one, other| size(cluster, template, other).total_cmp(&size(cluster, template, one)));
     for group in groups {
         let placed = packing.fill_new_nodes(group);
         packing.add_nodes(group.class, &group.pods[placed..]);

@@ -7,6 +7,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use sim_core::Time;
+use sim_core::order::Order;
 
 use super::estimate::PodGroup;
 use super::settings::ClusterAutoscalerSettings;
@@ -38,7 +39,7 @@ impl Groups {
         if pending.is_empty() {
             return None;
         }
-        pending.sort_by_key(|unplaced| Reverse(priority(unplaced)));
+        pending.order_by_key(|unplaced| Reverse(priority(unplaced)));
         let mut cluster = view.cluster.clone();
         for (index, starting) in view.starting.iter().enumerate() {
             cluster.add_node(&pools[starting.pool.index()].template.named(&format!("starting-{index}")));

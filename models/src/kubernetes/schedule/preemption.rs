@@ -7,6 +7,7 @@
 
 use std::cmp::Reverse;
 
+use sim_core::order::Order;
 use sim_core::{Draw, Time};
 
 use super::class::{ClassId, PodKey};
@@ -103,7 +104,7 @@ impl Scheduler {
             self.cluster.unbind(placed.pod, node);
         }
         let candidate = self.fits_beside_nominated(pod, class, node).is_ok().then(|| {
-            weaker.sort_by_key(|placed| self.importance(placed));
+            weaker.order_by_key(|placed| self.importance(placed));
             self.reprieve(pod, class, node, &weaker)
         });
         let victims = candidate.as_ref().map(|(victims, _)| victims).unwrap_or(&weaker);
@@ -141,7 +142,7 @@ impl Scheduler {
                 violations += u32::from(is_kept);
             }
         }
-        victims.sort_by_key(|placed| self.importance(placed));
+        victims.order_by_key(|placed| self.importance(placed));
         (victims, violations)
     }
 }

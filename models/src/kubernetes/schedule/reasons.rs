@@ -3,6 +3,8 @@
 use std::fmt;
 use std::sync::Arc;
 
+use sim_core::order::Order;
+
 /// Why a node was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Reason {
@@ -132,7 +134,7 @@ impl fmt::Display for Unfit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut parts: Vec<String> =
             self.reasons.iter().map(|(reason, nodes)| format!("{nodes} {}", self.text(*reason))).collect();
-        parts.sort();
+        parts.order_by(Ord::cmp);
         let colon = if parts.is_empty() { "" } else { ": " };
         write!(f, "0/{} nodes are available{colon}{}.", self.nodes, parts.join(", "))
     }

@@ -9,6 +9,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
+use sim_core::order::Order;
 use sim_core::strategy::Lever;
 use sim_core::{Draws, Span, Time};
 
@@ -180,7 +181,7 @@ impl Led {
             self.copies.deliver(env.now);
         }
         let mut all: Vec<_> = members.iter().collect();
-        all.sort_by_key(|(id, _)| (leader == Some(*id)) == sends.is_some());
+        all.order_by_key(|(id, _)| (leader == Some(*id)) == sends.is_some());
         for (id, member) in all {
             let state = match sends {
                 _ if !member.is_up => State::Down,
