@@ -11,37 +11,14 @@ pub mod definitions;
 pub mod search;
 mod types;
 
-use models::balance::Balancer;
-use models::chaos::people::OperatorAction;
-use models::chaos::{Disruption, Schedule};
-use models::cluster_autoscaler::Expander;
-use models::component::Component;
-use models::component::cache::Eviction;
-use models::component::database::failover::Failover;
-use models::component::database::replication::Replication;
-use models::component::database::shards::Sharding;
-use models::policy::concurrency::Estimator;
-use models::policy::limit::Limiter;
-use models::policy::{Budget, CallPolicy};
-use models::rollout::Rollout;
-use models::rollout::bandit::Bandit;
-use models::scale::Autoscaler;
-use models::schedule::{FilterPlugin, ScorePlugin};
-use models::service::Shedding;
-use models::traffic::{Arrivals, Profile};
-use monitoring::anomaly::Detector;
-use monitoring::logs::Shipper;
-use monitoring::sampling::Policy as SamplingPolicy;
-use schemars::{JsonSchema, Schema, schema_for};
 use serde::Serialize;
 use serde_json::Value;
-use sim_core::{Distribution, Keys};
 
 use self::types::Types;
 use crate::bundles;
-use crate::schema::{METRICS, Scenario, Step};
+use crate::schema::METRICS;
 
-/// The name of [`OperatorAction`] in the schema.
+/// The name of `OperatorAction` in the schema.
 const OPERATOR_ACTION: &str = "Deed";
 
 /// An enum whose variants `gameday list` shows under one heading.
@@ -49,54 +26,57 @@ struct Family {
     name: &'static str,
     /// A fragment of a file in which `@` stands for the variant.
     place: &'static str,
-    schema: fn() -> Schema,
+    /// The name of the enum in the schema's `$defs`. Types of the same name are numbered there.
+    key: &'static str,
 }
 
-const fn family<T: JsonSchema>(name: &'static str, place: &'static str) -> Family {
-    Family { name, place, schema: schema::<T> }
+const fn family(key: &'static str, name: &'static str, place: &'static str) -> Family {
+    Family { name, place, key }
 }
 
 const FAMILIES: &[Family] = &[
-    family::<Step>("steps", "endpoints: { \"buy\": [@] }"),
-    family::<Balancer>("balancer", "balancer: @"),
-    family::<CallPolicy>("policies", "policies: [@]"),
-    family::<Limiter>("limits", "policies: [RateLimit(by: @)]"),
-    family::<Estimator>("estimators", "policies: [AdaptiveConcurrency(by: @)]"),
-    family::<Budget>("budgets", "policies: [Retry(budget: @)]"),
-    family::<Shedding>("shedding", "shedding: @"),
-    family::<Component>("components", "components: { \"mine\": @ }"),
-    family::<Eviction>("eviction", "components: { \"mine\": Cache(eviction: @) }"),
-    family::<Sharding>("sharding", "components: { \"mine\": Database(sharding: @) }"),
-    family::<Replication>("replication", "components: { \"mine\": Database(replication: @) }"),
-    family::<Failover>("failover", "components: { \"mine\": Database(replication: Leader(failover: @)) }"),
-    family::<Autoscaler>("autoscaler", "autoscaler: @"),
-    family::<Rollout>("rollout", "rollout: @"),
-    family::<Bandit>("bandits", "rollout: AbTest(bandit: @)"),
-    family::<Expander>("expander", "cluster: (node_autoscaler: (expander: @))"),
-    family::<FilterPlugin>("filters", "cluster: (scheduler: (filters: [@]))"),
-    family::<ScorePlugin>("scores", "cluster: (scheduler: (scores: [(plugin: @, weight: 1)]))"),
-    family::<Profile>("rate", "rate: @"),
-    family::<Arrivals>("arrivals", "arrivals: @"),
-    family::<Keys>("keys", "keys: @"),
-    family::<Disruption>("faults", "faults: [(what: @, when: At(\"5min\"))]"),
-    family::<Schedule>("when", "faults: [(what: Crash, when: @)]"),
-    family::<OperatorAction>("actions", "actions: [(do: @, when: At(\"5min\"))]"),
-    family::<SamplingPolicy>("sampling", "monitoring: (tracing: (tail: (policies: [@])))"),
-    family::<Shipper>("logs", "monitoring: (logs: (by: @))"),
-    family::<Detector>(
+    family("Step3", "steps", "endpoints: { \"buy\": [@] }"),
+    family("Balancer", "balancer", "balancer: @"),
+    family("CallPolicy", "policies", "policies: [@]"),
+    family("Limiter", "limits", "policies: [RateLimit(by: @)]"),
+    family("Estimator", "estimators", "policies: [AdaptiveConcurrency(by: @)]"),
+    family("Budget", "budgets", "policies: [Retry(budget: @)]"),
+    family("Shedding", "shedding", "shedding: @"),
+    family("Component", "components", "components: { \"mine\": @ }"),
+    family("Eviction", "eviction", "components: { \"mine\": Cache(eviction: @) }"),
+    family("Sharding", "sharding", "components: { \"mine\": Database(sharding: @) }"),
+    family("Replication", "replication", "components: { \"mine\": Database(replication: @) }"),
+    family("Failover", "failover", "components: { \"mine\": Database(replication: Leader(failover: @)) }"),
+    family("Autoscaler", "autoscaler", "autoscaler: @"),
+    family("Rollout", "rollout", "rollout: @"),
+    family("Bandit", "bandits", "rollout: AbTest(bandit: @)"),
+    family("Expander", "expander", "cluster: (node_autoscaler: (expander: @))"),
+    family("FilterPlugin", "filters", "cluster: (scheduler: (filters: [@]))"),
+    family("ScorePlugin", "scores", "cluster: (scheduler: (scores: [(plugin: @, weight: 1)]))"),
+    family("Profile", "rate", "rate: @"),
+    family("Arrivals", "arrivals", "arrivals: @"),
+    family("Keys", "keys", "keys: @"),
+    family("Disruption", "faults", "faults: [(what: @, when: At(\"5min\"))]"),
+    family("Schedule", "when", "faults: [(what: Crash, when: @)]"),
+    family(OPERATOR_ACTION, "actions", "actions: [(do: @, when: At(\"5min\"))]"),
+    family("Policy3", "sampling", "monitoring: (tracing: (tail: (policies: [@])))"),
+    family("Shipper", "logs", "monitoring: (logs: (by: @))"),
+    family(
+        "Detector",
         "detectors",
         "monitoring: (anomalies: { \"Odd\": (query: \"sum(rate(http_requests_total[5m]))\", by: @) })",
     ),
-    family::<Distribution>("durations", "endpoints: { \"buy\": [Work(@)] }"),
+    family("Distribution", "durations", "endpoints: { \"buy\": [Work(@)] }"),
 ];
 
-fn schema<T: JsonSchema>() -> Schema {
-    schema_for!(T)
+/// The schema that the types derive. The code that derives it would add 5 MB to the binary, so only a test runs it.
+fn stored_schema() -> Value {
+    serde_json::from_str(include_str!("catalog/schema.json")).expect("schema.json is valid JSON")
 }
 
 /// The JSON schema of a scenario file. It follows serde's JSON form: `Hpa(min: 2)` is `{"Hpa": {"min": 2}}`.
 pub fn file() -> Value {
-    let mut schema = schema::<Scenario>().to_value();
+    let mut schema = stored_schema();
     schema["properties"]["format"] = serde_json::json!({
         "description": "Version of the file format. A release that is too old for the file reports that.",
         "type": "integer",
@@ -163,10 +143,9 @@ fn metrics() -> Choice {
 
 /// Every entry of `gameday list`, grouped by family.
 pub fn choices() -> Vec<Choice> {
-    let of_family = |Family { name, place, schema }: &Family| {
-        let schema = schema().to_value();
-        Types::new(&schema).choices(&schema, name, place)
-    };
+    let schema = stored_schema();
+    let of_family =
+        |Family { name, place, key }: &Family| Types::new(&schema).choices(&schema["$defs"][key], name, place);
     let others = bundles::KNOWN.iter().map(of_bundle).chain([metrics()]);
     FAMILIES.iter().flat_map(of_family).chain(others).collect()
 }
@@ -195,8 +174,30 @@ pub fn find(name: &str) -> Result<Vec<Choice>, Vec<String>> {
 
 #[cfg(test)]
 mod tests {
+    use models::balance::Balancer;
+
     use super::*;
+    use crate::schema::Scenario;
     use crate::text::{Source, deserialize};
+
+    #[test]
+    fn the_stored_schema_is_current() {
+        let derived = schemars::schema_for!(Scenario).to_value();
+        if std::env::var_os("GAMEDAY_UPDATE_SCHEMA").is_some() {
+            let path = concat!(env!("CARGO_MANIFEST_DIR"), "/src/catalog/schema.json");
+            return std::fs::write(path, format!("{derived:#}\n")).unwrap();
+        }
+        let text = |schema: &Value| schema.to_string();
+        assert!(text(&derived) == text(&stored_schema()), "run scripts/update-reference.sh");
+    }
+
+    #[test]
+    fn every_family_has_variants() {
+        let choices = choices();
+        for Family { name, .. } in FAMILIES {
+            assert!(choices.iter().any(|choice| choice.family == *name), "{name}");
+        }
+    }
 
     #[test]
     fn a_choice_has_its_fields_and_an_example() {

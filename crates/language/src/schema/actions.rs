@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use models::chaos::people::OperatorAction;
 use models::chaos::{Named, Schedule, Trigger};
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
 use sim_core::{Distribution, SimDuration};

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use models::chaos::people::Act;
 use models::chaos::{Disruption, Schedule, Settings, Trigger};
 use models::schedule::Labels;
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Distribution, Ratio, SimDuration};
 

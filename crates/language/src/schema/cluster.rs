@@ -11,7 +11,7 @@ use models::pod::probe::ProbeSettings;
 use models::pod::termination::{OnTerm, Termination};
 use models::schedule::defaults::{HOSTNAME_KEY, REGION_KEY, ZONE_KEY};
 use models::schedule::{Labels, NodeAffinity, SchedulerSettings, Taint, Toleration, WhenUnsatisfiable};
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
 use sim_core::{Bytes, Cores, Distribution, SimDuration};

@@ -3,7 +3,8 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use schema_derive::JsonSchema;
+use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize};
 use sim_core::{Ratio, SimDuration};
 
@@ -95,7 +96,7 @@ const EXPECTED: &str = "a number, or a quantity with its unit such as \"250ms\" 
 #[serde(transparent)]
 pub struct Bound(pub String);
 
-impl JsonSchema for Bound {
+impl schemars::JsonSchema for Bound {
     fn schema_name() -> Cow<'static, str> {
         "Bound".into()
     }

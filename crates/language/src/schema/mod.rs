@@ -28,7 +28,7 @@ use models::rollout::Rollout;
 use models::scale::Autoscaler;
 use models::service::{Discipline, Memory, Shedding};
 use models::traffic::{Arrivals, Clients, Profile, Users, Visit};
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sim_core::strategy::CandidateChange;
 use sim_core::{Keys, Ratio, SimDuration};

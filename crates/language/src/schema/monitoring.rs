@@ -5,7 +5,7 @@ use monitoring::anomaly::{Detector, ZScore};
 use monitoring::logs::Logs;
 use monitoring::sampling::Tracing;
 use monitoring::slo::{self, Indicator, Objective};
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
 use sim_core::{Ratio, SimDuration};

@@ -3,7 +3,7 @@
 use indexmap::IndexMap;
 use models::chaos::Schedule;
 use models::pipeline::{Concurrency, Job};
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Scenario, Version};

@@ -4,7 +4,7 @@ use indexmap::IndexMap;
 pub use models::cluster::{Leak, UnderLoad};
 use models::component::Migration;
 use models::rollout::Rollout;
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Distribution, Ratio, SimDuration};
 

@@ -1,6 +1,6 @@
 //! What a scenario file may say of `gameday search`: the bounds within which faults are drawn. A run does nothing with them.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, SimDuration};
 

@@ -2,7 +2,7 @@
 
 use models::outcome::Outcome;
 use models::policy::CallPolicy;
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
 use sim_core::{Distribution, Keys, Ratio, SimDuration};

@@ -3,7 +3,7 @@
 //! Whoever mends may set what an operator sets. The day stays as it was: traffic, faults, what people did, the work that a
 //! request takes. What may change is listed, not what may not, so a field that is added later opens no way around a task.
 
-use schemars::JsonSchema;
+use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sim_core::Ratio;
