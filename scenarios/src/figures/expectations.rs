@@ -45,6 +45,3 @@ fn of_figure(layout: &Layout<'_>, expect: &Expect, path: &str, metric: &str) -> 
         Problem::new(Code::InvalidValue, format!("{path}.below"), message)
     })
 }
-
-#[cfg(test)]
-mod tests;

@@ -28,9 +28,6 @@ mod summary;
 mod tune;
 mod variants;
 
-#[cfg(test)]
-mod tests;
-
 pub use advise::{Advice, INDIFFERENCE, Mitigation, Standing};
 pub use aims::{Goal, Limit};
 pub use analyse::{across, analyse, analyse_with_summaries};

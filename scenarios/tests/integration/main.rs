@@ -1,10 +1,12 @@
 //! Small scenarios whose results are known from theory or by construction.
 
 mod answers;
+mod call_graph;
 mod checks;
 mod components;
 mod databases;
 mod derived;
+mod expectations;
 mod model_servers;
 mod outages;
 mod probes;
@@ -13,6 +15,7 @@ mod recordings;
 mod releases;
 mod requests;
 mod scorecard;
+mod studies;
 mod support;
 mod triggers;
 mod why;

@@ -6,9 +6,8 @@ use std::path::PathBuf;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
+use scenarios::study::*;
 use sim_core::study::{StudyResults, Verdict};
-
-use super::*;
 
 /// A file in a folder of its own.
 fn write(test: &str, name: &str, text: &str) -> PathBuf {

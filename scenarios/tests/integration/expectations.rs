@@ -9,7 +9,7 @@ use language::text::Source;
 const GOOD: &str = include_str!("good.ron");
 
 fn complaints(text: &str) -> Option<String> {
-    let wrong = crate::parse(&Source::new("shop.ron", text), Path::new("."));
+    let wrong = scenarios::parse(&Source::new("shop.ron", text), Path::new("."));
     wrong.err().map(|diagnostics| diagnostics.render(false))
 }
 
