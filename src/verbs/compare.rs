@@ -8,12 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use anyhow::bail;
-use scenarios::study::{MARGIN, Replications, Request, Variant, across, split_outside};
+use scenarios::study::{MARGIN, Replications, Request, Variant, across_metrics, split_outside};
 use scenarios::text::Diagnostics;
 use sim_core::figure::Metric;
 use sim_core::study::{StudyResults, Verdict};
 
-use crate::args::CompareArgs;
+use crate::args::{CompareArgs, StudyArgs};
 use crate::command;
 use crate::console::Console;
 use crate::exit::Exit;
@@ -45,11 +45,30 @@ pub(crate) fn compare(args: &CompareArgs, console: &Console) -> anyhow::Result<E
     let studies = places.iter().map(|path| Ok((path.display().to_string(), sweep::results(path)?)));
     let studies: Vec<(String, StudyResults)> = studies.collect::<anyhow::Result<_>>()?;
     let margin = args.fail_on_regression.map_or(MARGIN, |threshold| threshold.fraction());
-    let results = across(&studies, margin).map_err(anyhow::Error::msg)?;
-    let is_dropped = |metric: &&Metric| !results.metrics.iter().any(|compared| compared.measures_same(metric));
+    let results = across_metrics(&studies, &args.study.metric, margin).map_err(anyhow::Error::msg)?;
+    warn_unused_options(&args.study, console);
+    let is_dropped = |metric: &&Metric| {
+        args.study.metric.is_empty() && !results.metrics.iter().any(|compared| compared.measures_same(metric))
+    };
     warn_not_compared(studies.iter().flat_map(|(_, study)| &study.metrics).filter(is_dropped), console);
     show(&results, &[], args.study.format, console)?;
     Ok(verdict(args, &results, console))
+}
+
+/// Sweep folders are compared as recorded, so the options that plan or store runs do not apply.
+fn warn_unused_options(args: &StudyArgs, console: &Console) {
+    let given = [
+        ("--reps", args.reps.is_some()),
+        ("--ci-width", args.ci_width.is_some()),
+        ("--cap", args.cap.is_some()),
+        ("--warm-up", args.warm_up.is_some()),
+        ("--goal", args.goal.is_some()),
+        ("--subject-to", !args.subject_to.is_empty()),
+        ("--out", args.out.is_some()),
+    ];
+    for (option, _) in given.iter().filter(|(_, is_given)| *is_given) {
+        console.warning(&format!("{option} has no effect, because sweep folders are compared as they were recorded"));
+    }
 }
 
 fn warn_not_compared<'a>(metrics: impl Iterator<Item = &'a Metric>, console: &Console) {

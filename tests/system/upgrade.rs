@@ -219,3 +219,16 @@ fn a_results_folder_runs_without_the_original_data() {
         assert!(scratch.read("stored/snapshots/scenario.snap").contains(digest.as_str().unwrap()), "{name}");
     }
 }
+
+#[test]
+fn a_comparison_of_sweeps_applies_or_reports_every_option() {
+    let scratch = stored("options", 2);
+    let said = scratch.expect(0, "compare sweep sweep --format json --metric availability");
+    let compared: Value = serde_json::from_str(&said).unwrap();
+    assert_eq!(compared["metrics"].as_array().unwrap().len(), 1);
+    assert_eq!(compared["metrics"][0]["name"], "ok_share");
+    assert!(scratch.expect(1, "compare sweep sweep --metric web.cpu").contains("that all of them recorded"));
+    assert!(scratch.expect(0, "compare sweep sweep --reps 9").contains("--reps has no effect"));
+    let said = scratch.expect(0, "sweep shop.ron --param services.web.workers=1,2 --reps 2 --subject-to p99<1us");
+    assert!(said.contains("No configuration meets"), "{said}");
+}

@@ -12,7 +12,7 @@ mod derived;
 mod expectations;
 mod graph;
 mod health;
-mod names;
+pub(crate) mod names;
 mod pipeline;
 mod reading;
 mod release;

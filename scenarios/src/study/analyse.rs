@@ -13,6 +13,7 @@ use super::execute::Sample;
 use super::factor::Level;
 use super::plan::Plan;
 use super::summary::{LEVEL, Summary, unpaired};
+use crate::figures::names::Catalogue;
 use crate::figures::{CHANCE, over_replications};
 
 /// A difference between shares that matters, in points of a hundred.
@@ -54,14 +55,15 @@ pub fn analyse_with_summaries(plan: &Plan, samples: &[Vec<Sample>], summaries: &
     let winners = match goal.or_else(|| judge.usual_goal(&plan.groups)) {
         Some((metric, least)) => {
             let best = |group: &Vec<usize>| judge.winner(metric, least, &keeping(plan, &points, group), group);
-            // Nobody wins over nobody, unless it was asked who does.
+            // A group of one has a winner only if there is a goal.
             plan.groups.iter().filter(|group| goal.is_some() || group.len() > 1).filter_map(best).collect()
         }
         None => Vec::new(),
     };
     // Between groups, such as loads, there is no choice.
     let frontier_metrics = if plan.groups.len() <= 1 { frontier_metrics(plan) } else { Vec::new() };
-    let nobody_wins = plan.goal.is_some() && winners.is_empty();
+    let is_infeasible = |group: &Vec<usize>| keeping(plan, &points, group).is_empty();
+    let is_unmet = winners.is_empty() && (plan.goal.is_some() || plan.groups.iter().all(is_infeasible));
     StudyResults {
         study: plan.name.clone(),
         description: plan.description.clone(),
@@ -72,7 +74,7 @@ pub fn analyse_with_summaries(plan: &Plan, samples: &[Vec<Sample>], summaries: &
         frontier: frontier(&points, &metrics, &frontier_metrics),
         frontier_metrics,
         comparisons,
-        unmet: plan.limits.iter().filter(|_| nobody_wins).map(|limit| limit.text.clone()).collect(),
+        unmet: plan.limits.iter().filter(|_| is_unmet).map(|limit| limit.text.clone()).collect(),
         winners,
         factors,
         metrics,
@@ -101,6 +103,19 @@ fn keeping(plan: &Plan, points: &[Point], group: &[usize]) -> Vec<usize> {
 ///
 /// Why they cannot be compared, in a sentence.
 pub fn across(studies: &[(String, StudyResults)], margin: f64) -> Result<StudyResults, String> {
+    across_metrics(studies, &[], margin)
+}
+
+/// As [`across`], for the metrics called `names`, or for all that the studies share if it is empty.
+///
+/// # Errors
+///
+/// Why they cannot be compared, or a name that not every study recorded.
+pub fn across_metrics(
+    studies: &[(String, StudyResults)],
+    names: &[String],
+    margin: f64,
+) -> Result<StudyResults, String> {
     let (name, base) = studies.first().ok_or_else(|| "there is nothing to compare".to_owned())?;
     for (other, study) in studies {
         if study.seed != base.seed {
@@ -112,6 +127,14 @@ pub fn across(studies: &[(String, StudyResults)], margin: f64) -> Result<StudyRe
         base.metrics.iter().filter(|metric| studies.iter().all(|(_, study)| has(study, metric))).cloned().collect();
     if metrics.is_empty() {
         return Err("the sweeps have no metric in common; run them with the same --metric options".to_owned());
+    }
+    if !names.is_empty() {
+        let has_nodes = metrics.iter().any(|known| known.name == metric::NODE_HOURS);
+        let shared = Catalogue::new(metrics, has_nodes);
+        let missing = |unclear| {
+            format!("sweeps are compared by the metrics that all of them recorded: {}", String::from(unclear))
+        };
+        metrics = names.iter().map(|name| shared.find(name).cloned().map_err(missing)).collect::<Result<_, _>>()?;
     }
     // An earlier release may not have known which direction is better, and could then never show a regression.
     for metric in metrics.iter_mut().filter(|metric| metric.better == Better::Neither) {

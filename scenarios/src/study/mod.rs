@@ -30,7 +30,7 @@ mod variants;
 
 pub use advise::{Advice, INDIFFERENCE, Mitigation, Standing};
 pub use aims::{Goal, Limit};
-pub use analyse::{across, analyse, analyse_with_summaries};
+pub use analyse::{across, across_metrics, analyse, analyse_with_summaries};
 pub use cell::{Cell, CellName, Fingerprint};
 pub use execute::{Finished, Progress, Sample, Share, Work};
 pub use factor::{Factor, Level, split_outside};
