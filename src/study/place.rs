@@ -3,6 +3,7 @@
 //! The plan and the runs are in `cells/`, which several processes can share. The results of an earlier study remain
 //! until the new ones are complete. See docs/guides/distributed-runs.md.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
@@ -39,6 +40,11 @@ impl Place {
             } else if stored.simulator != simulator {
                 console.warning(&format!(
                     "the runs in {} are from another version with different models, so they are simulated again",
+                    path.display()
+                ));
+            } else if has_changed(&stored.plan, plan) {
+                console.warning(&format!(
+                    "the runs in {} do not match the current scenario and its files, so they are simulated again",
                     path.display()
                 ));
             }
@@ -111,4 +117,10 @@ impl Place {
     pub(crate) fn path(&self) -> &Path {
         self.cells.folder.place()
     }
+}
+
+/// Whether `new` simulates something else under one of the labels of `old`.
+fn has_changed(old: &Plan, new: &Plan) -> bool {
+    let old: BTreeMap<_, _> = old.points.iter().map(|point| (&point.label, point.fingerprint)).collect();
+    new.points.iter().any(|point| old.get(&point.label).is_some_and(|old| *old != point.fingerprint))
 }

@@ -232,3 +232,19 @@ fn a_comparison_of_sweeps_applies_or_reports_every_option() {
     let said = scratch.expect(0, "sweep shop.ron --param services.web.workers=1,2 --reps 2 --subject-to p99<1us");
     assert!(said.contains("No configuration meets"), "{said}");
 }
+
+#[test]
+fn shards_of_a_monitored_scenario_merge_and_a_changed_rule_is_reported() {
+    let scratch = stored("monitored", CURRENT);
+    let rule = "groups: [{ name: a, rules: [{ alert: A, expr: 'topk(1, abs(rate(http_requests_total[1m]))) > 1' }] }]";
+    scratch.write("rules.yaml", rule);
+    let monitoring = r#"monitoring: (rules: ["rules.yaml"], slos: { "web": (objective: "99%") },
+        anomalies: { "Odd": (query: "sum(up)", by: MedianMad()) }), services: {"#;
+    scratch.replace("shop.ron", "services: {", monitoring);
+    scratch.expect(0, "sweep study.ron --shard 1/2 --out first");
+    scratch.expect(0, "sweep study.ron --shard 2/2 --out second");
+    scratch.expect(0, "merge first second --out merged");
+    assert!(!scratch.expect(0, "sweep study.ron --out merged").contains("simulated again"));
+    scratch.replace("rules.yaml", "abs(", "ceil(");
+    assert!(scratch.expect(0, "sweep study.ron --out merged").contains("simulated again"));
+}

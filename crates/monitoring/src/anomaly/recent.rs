@@ -5,12 +5,19 @@ use std::collections::VecDeque;
 use super::{Detect, in_deviations};
 
 /// Says nothing before its window is full. What it has just seen is part of the window from then on.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(super) struct Recent {
     length: usize,
     values: VecDeque<f64>,
     /// What is usual in a window, and how much it usually varies.
     usual: fn(Vec<f64>) -> (f64, f64),
+}
+
+// Stored runs are named by a hash of this text, so it must not contain the address of a function.
+impl std::fmt::Debug for Recent {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Recent").field("length", &self.length).field("values", &self.values).finish_non_exhaustive()
+    }
 }
 
 impl Recent {

@@ -8,7 +8,6 @@ use super::binary::Known;
 use super::functions;
 
 /// What is made of the elements of a group.
-#[derive(Debug)]
 pub(super) struct Aggregation {
     pub(super) name: &'static str,
     /// Whether it is told a number first, as `topk(3, metric)` is.
@@ -16,7 +15,13 @@ pub(super) struct Aggregation {
     does: Does,
 }
 
-#[derive(Debug)]
+// Stored runs are named by a hash of this text, so it must not contain the address of a function.
+impl std::fmt::Debug for Aggregation {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.name)
+    }
+}
+
 enum Does {
     /// One value of all, given the number.
     Value(fn(Vec<f64>, f64) -> f64),

@@ -10,7 +10,6 @@ use super::functions::Does::{Each, Over, Own};
 use crate::series::Sample;
 
 /// A function of the language.
-#[derive(Debug)]
 pub(super) struct Function {
     pub(super) name: &'static str,
     /// The kinds of its arguments.
@@ -20,8 +19,15 @@ pub(super) struct Function {
     pub(super) does: Does,
 }
 
+// Stored runs are named by a hash of this text, so it must not contain the address of a function.
+impl std::fmt::Debug for Function {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.name)
+    }
+}
+
 /// What a function does with its vector or range, given the numbers among its arguments.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub(super) enum Does {
     /// Something to each value. Without a vector, the time is the value.
     Each(fn(f64, &[f64]) -> f64),
