@@ -41,6 +41,7 @@ fn runs_are_compared_by_their_recorded_values() {
             let recorded = json(&scratch, &format!("{folder}/summary.json"));
             assert_eq!(compared["points"][point]["estimates"][0]["mean"], recorded["services"]["web"]["mean_ms"]);
         }
+        scratch.expect(4, "compare run slow-run --fail-on-regression 5%");
         let said = scratch.expect(0, "compare run shop.ron --fail-on-regression 10%");
         assert!(
             !said.contains("are not used") && said.contains("recorded them: good_share") == (format == 1),

@@ -11,6 +11,7 @@ use scenarios::study::{
 };
 use scenarios::text::Diagnostics;
 use sim_core::figure::Metric;
+use sim_core::metric::{LATENCY_ALL_P99, LATENCY_P99};
 use sim_core::rng::hash_name;
 
 use crate::args::CompareArgs;
@@ -125,6 +126,17 @@ impl<'a> Recordings<'a> {
             // Two releases may have recorded different values for one scenario, so the content identifies them.
             let content: String = run.cells.iter().map(Piece::text).collect();
             plan.points[*index].fingerprint = Fingerprint(hash_name(&content));
+            // Without a substitute, a regression gate would no longer look at latency at all.
+            for metric in plan.metrics.iter_mut().filter(|metric| !run.has(metric)) {
+                let is_default = self.args.study.metric.is_empty() && self.args.study.goal.is_none();
+                if is_default
+                    && metric.name == LATENCY_ALL_P99
+                    && plan.limits.iter().all(|limit| limit.metric != *metric)
+                {
+                    dropped.push(metric.clone());
+                    metric.name = LATENCY_P99.to_owned();
+                }
+            }
             for metric in plan.metrics.extract_if(.., |metric| !run.has(metric)) {
                 let is_required = !self.args.study.metric.is_empty()
                     || plan.goal.iter().any(|goal| goal.metric == metric)
