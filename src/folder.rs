@@ -205,8 +205,17 @@ pub(crate) fn check(place: &Path, kind: Kind) -> anyhow::Result<()> {
 
 /// Fails if a newer release wrote the results at `place`.
 pub(crate) fn check_format(place: &Path) -> anyhow::Result<()> {
-    let check = |path: PathBuf| ours(&path).map_or(Ok(()), |file| stored::check_marker(&file, &path));
-    check(place.join(MANIFEST)).and_then(|()| check(place.join(PLAN)))
+    if manifest(place).or_else(|| plan(place)).is_none() {
+        return Ok(());
+    }
+    for name in [MANIFEST, PLAN, "summary.json", "study.json", "search.json"] {
+        let path = place.join(name);
+        // A missing or damaged file is reported by the code that needs it.
+        if let Some(file) = fs::read_to_string(&path).ok().and_then(|text| stored::parse_json(&text).ok()) {
+            stored::check_marker(&file, &path)?;
+        }
+    }
+    crate::study::cell_files(place)?.values().try_for_each(|path| stored::check_cell_marker(path))
 }
 
 /// The manifest of the results at `place`, if there are any.

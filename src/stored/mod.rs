@@ -7,6 +7,7 @@ mod simulator;
 pub(crate) mod sweep;
 
 use std::fs;
+use std::io::{BufRead, BufReader};
 use std::path::Path;
 
 use anyhow::Context;
@@ -32,6 +33,17 @@ pub(crate) fn check_marker(object: &Value, path: &Path) -> anyhow::Result<()> {
         format::parse(&marker.to_string()).with_context(|| path.display().to_string())?;
     }
     Ok(())
+}
+
+/// Fails if the cell at `path` has a format that this release cannot read. Reads only its first line.
+pub(crate) fn check_cell_marker(path: &Path) -> anyhow::Result<()> {
+    // Another process may be replacing the folder.
+    let Ok(file) = fs::File::open(path) else { return Ok(()) };
+    let Some(Ok(line)) = BufReader::new(file).lines().next() else { return Ok(()) };
+    match line.strip_prefix("format\t").and_then(|marker| marker.parse::<u32>().ok()) {
+        Some(marker) => format::parse(&marker.to_string()).map(drop).with_context(|| path.display().to_string()),
+        None => Ok(()),
+    }
 }
 
 /// Reads a JSON object that gameday wrote, and checks its marker.

@@ -168,7 +168,14 @@ fn new_results_replace_old_ones_and_have_all_their_files() {
 fn files_of_a_newer_release_are_refused_and_left_alone() {
     let files = stored("cell-name", CURRENT).files("run/cells");
     let cell = format!("run/cells/{}", files[0].0.display());
+    let files = stored("shard-cell-name", CURRENT).files("shard-2/cells");
+    let shard_cell = format!("shard-2/cells/{}", files[0].0.display());
     for (file, marker, code, command) in [
+        (&*shard_cell, "format\t", 1, "merge shard-1 shard-2"),
+        (&shard_cell, "format\t", 1, "sweep study.ron --out shard-2"),
+        ("sweep/study.json", "\"format\": ", 1, "sweep study.ron --out sweep"),
+        ("run/summary.json", "\"format\": ", 1, "compare run slow-run"),
+        ("search/search.json", "\"format\": ", 1, "search shop.ron --out search"),
         ("run/manifest.json", "\"format\": ", 1, "compare run slow-run"),
         ("run/manifest.json", "\"format\": ", 1, "run shop.ron --out run"),
         ("run/scenario.ron", "format: ", 3, "check run/scenario.ron"),
