@@ -29,7 +29,7 @@ pub(crate) fn compare(args: &CompareArgs, console: &Console) -> anyhow::Result<E
     if let Some(search) = places.iter().find(|path| folder::kind(path) == Some(Kind::Search)) {
         bail!("{} contains a search; compare its finding-N.ron files instead", search.display());
     }
-    let folders = args.files.iter().filter(|file| Path::new(file).is_dir() && folder::kind(Path::new(file)).is_none());
+    let folders = args.files.iter().filter(|file| is_folder(file) && folder::kind(Path::new(file)).is_none());
     let manifests = Diagnostics(folders.filter_map(|folder| importable::hint(folder)).collect());
     if !manifests.0.is_empty() {
         console.diagnostics(&manifests);
@@ -53,6 +53,12 @@ pub(crate) fn compare(args: &CompareArgs, console: &Console) -> anyhow::Result<E
     warn_not_compared(studies.iter().flat_map(|(_, study)| &study.metrics).filter(is_dropped), console);
     show(&results, &[], args.study.format, console)?;
     Ok(verdict(args, &results, console))
+}
+
+/// Whether `file` names a folder. One that contains no results does not hide the built-in scenario of its name.
+fn is_folder(file: &str) -> bool {
+    let path = Path::new(file);
+    path.is_dir() && (path.join("scenario.ron").exists() || scenarios::built_in::text(file).is_none())
 }
 
 /// Sweep folders are compared as recorded, so the options that plan or store runs do not apply.
@@ -121,7 +127,7 @@ fn variants(args: &CompareArgs) -> anyhow::Result<Vec<Variant>> {
         // The results folder of a run holds its scenario, and the replications that were run.
         let path = Path::new(file);
         let scenario =
-            if path.is_dir() { path.join("scenario.ron").to_string_lossy().into_owned() } else { file.clone() };
+            if is_folder(file) { path.join("scenario.ron").to_string_lossy().into_owned() } else { file.clone() };
         let label = path.file_stem().map_or(file.clone(), |stem| stem.to_string_lossy().into_owned());
         *known.entry(label.clone()).or_insert(0) += 1;
         variants.push(Variant { label, file: scenario, set: Vec::new() });

@@ -52,6 +52,8 @@ pub(crate) fn new(args: &NewArgs, console: &Console) -> anyhow::Result<Exit> {
         // An existing file is reported by `write`, and no data is written for it.
         Some(path) if path.exists() => {}
         Some(path) => {
+            let folder = path.parent().map_or(Ok(()), std::fs::create_dir_all);
+            folder.with_context(|| format!("cannot write {}", path.display()))?;
             for file in data::extract(&data, path)? {
                 console.note(&format!("wrote {}", file.display()));
             }

@@ -30,6 +30,9 @@ fn a_local_file_wins_and_is_never_overwritten() {
     assert!(scratch.0.join("results/worldcup98/data/WORLDCUP98-NOTICE.txt").exists());
     assert!(scratch.expect(3, "run worldcup89").contains("did you mean worldcup98?"));
 
+    scratch.expect(0, "new retry-storm --out hello/copy.ron");
+    scratch.expect(0, "compare hello --set duration=1min --reps 2");
+
     scratch.write("data/worldcup98.csv", "mine\n");
     assert!(scratch.expect(3, "check worldcup98").contains("data/worldcup98.csv"));
     assert!(scratch.expect(1, "new worldcup98 --out copy.ron").contains("differs"));

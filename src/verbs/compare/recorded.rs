@@ -42,7 +42,7 @@ struct Recording {
 impl<'a> Recordings<'a> {
     pub(super) fn read(args: &'a CompareArgs, console: &'a Console) -> anyhow::Result<Recordings<'a>> {
         let mut folders = BTreeMap::new();
-        for (index, file) in args.files.iter().enumerate().filter(|(_, file)| Path::new(file).is_dir()) {
+        for (index, file) in args.files.iter().enumerate().filter(|(_, file)| super::is_folder(file)) {
             let is_run = folder::kind(Path::new(file)) == Some(Kind::Run);
             let reason = match is_run.then(|| RecordedRun::read(Path::new(file))).transpose()? {
                 None => "it has no readable manifest.json",
