@@ -1,16 +1,14 @@
-//! Every case file against the real models.
+//! Runs every conformance case through the models. See tests/cases/README.md for sources and tolerances.
 //!
-//! Reads all files of the folder that the environment variable GAMEDAY_CASES names (default
-//! tests/cases), takes each one's family from its name less `open-`, `held-` or `own-`, and prints a line a
-//! family, after a line for each case that failed. The last line is the sum; the exit code is 1 if
-//! anything failed, and that includes files that cannot be read and families that nobody knows.
+//! Reads the folder named by `GAMEDAY_CASES` (default tests/cases). A file's family is its name without the prefix
+//! `open-`, `held-` or `own-`. Prints a line per failed case, a line per family and the total. Exits with 1 on any
+//! failure, including an unreadable file or an unknown family.
 //!
-//! A family with data of its own is a folder of that name; the JSON file that is called as the family, or results.json, names the
-//! files in it.
+//! A family with data files is a folder. Its cases are in the JSON file named after the family, or in results.json.
 //!
-//! Statistical families run a seeded sample, unless GAMEDAY_CASES or GAMEDAY_FULL is set.
+//! Statistical families run a seeded sample, unless `GAMEDAY_CASES` or `GAMEDAY_FULL` is set.
 //!
-//! With the argument `reality-table` it prints the table of docs/reality.md instead, from the folder of that family.
+//! With the argument `reality-table`, it prints the results table of docs/validation.md instead.
 
 mod alertmanager;
 mod anomaly;

@@ -1,13 +1,10 @@
-//! Real proxies and servers under load on one machine, and the same systems as scenarios.
+//! Compares recordings of real proxies under load with the equivalent scenarios. See docs/validation.md for the method.
 //!
-//! `results.json` has a row for each system and repetition: what its customers met, the plan by which they came
-//! (every arrival and the work that it brought), and the scenario that describes the system. The scenario is run with
-//! the plan in place of its own traffic, so both have met the very same requests. How the recordings were made, and
-//! what they do not show, is in docs/reality.md.
+//! `results.json` has a row per system and repetition: the measured results, the plan (every arrival and service time)
+//! and the scenario. The plan replaces the scenario's traffic, so both systems receive the same requests.
 //!
-//! While a system can cope, each repetition is held to its own figures. In a storm of retries small things grow, and
-//! repetitions differ among themselves as much as a simulation may from any of them: there their range counts. Where a
-//! scenario leaves something to chance, what was recorded is one of many possible days, and so is each run.
+//! Without overload, each repetition is compared separately. A retry storm amplifies small differences, so it is
+//! compared with the range of all repetitions. The simulated range covers ten seeds.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

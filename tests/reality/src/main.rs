@@ -1,17 +1,17 @@
-//! A small real system: servers to put behind a real proxy, and customers who load it by a plan.
+//! Test servers to run behind a real proxy, and an open-loop load generator. See tests/reality/README.md.
 //!
 //! ```text
 //! reality serve PORT SERVERS WORKERS QUEUE [NUMBER=FACTOR ...]
 //! reality load SYSTEM REPETITION PLAN.csv ADDRESS TIMEOUT_MS ATTEMPTS [BACKOFF_MS]
 //! ```
 //!
-//! A server works on so many requests at once, by sleeping for the time that the request names; others wait in line,
-//! and get a 503 when the line is full. It is what a scenario's `workers` and `queue` say, so what is tested is all
-//! that stands before the server. NUMBER=FACTOR makes one of them that many times as slow.
+//! A worker sleeps for the time that its request specifies. Other requests queue, and get a 503 when the queue is full.
+//! This matches a scenario's `workers` and `queue`, so a recording tests only what is in front of the servers.
+//! NUMBER=FACTOR slows one server by that factor.
 //!
-//! Customers come when the plan says, whether or not the last have their answers, and count from that very instant. All
-//! attempts of a request bring the same work. What they met is printed as a row of results.json; what happened in
-//! each second is added to seconds.csv in the current folder.
+//! Requests are sent at the times in the plan, and latency is measured from those times. All attempts of a request have
+//! the same service time. The results are printed as a row of results.json, and counts per second are appended to
+//! seconds.csv in the current folder.
 
 use std::collections::BTreeMap;
 use std::error::Error;
