@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::rng::Draw;
 use crate::units::Ratio;
 use crate::zipf::Zipf;
+use crate::{SettingsError, forward_check};
 
 /// A distribution of keys over 1 to `keys`.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -71,29 +72,37 @@ impl Keys {
     /// # Errors
     ///
     /// One sentence that names the parameter, what was found and what would do.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), SettingsError> {
         let count = self.count();
         let is_empty = count == 0 && !matches!(self, Keys::New { .. });
         if is_empty || count > KEYS_MAX {
-            return Err(format!("`keys` must be between 1 and {KEYS_MAX}, found {count}"));
+            return Err(SettingsError::new(format_args!("`keys` must be between 1 and {KEYS_MAX}, found {count}")));
         }
         match *self {
-            Keys::Zipf { exponent, .. } if !(0.0..=EXPONENT_MAX).contains(&exponent) => {
-                Err(format!("Zipf: `exponent` must be between 0 and {EXPONENT_MAX}, found {exponent}"))
+            Keys::Zipf { exponent, .. } if !(0.0..=EXPONENT_MAX).contains(&exponent) => Err(SettingsError::at(
+                "Zipf",
+                format_args!("`exponent` must be between 0 and {EXPONENT_MAX}, found {exponent}"),
+            )),
+            Keys::Latest { exponent, .. } if !(0.0..=EXPONENT_MAX).contains(&exponent) => Err(SettingsError::at(
+                "Latest",
+                format_args!("`exponent` must be between 0 and {EXPONENT_MAX}, found {exponent}"),
+            )),
+            Keys::Hot { hot, .. } if hot >= Ratio::ONE => {
+                Err(SettingsError::at("Hot", format_args!("`hot` must be below 100%, found {hot}")))
             }
-            Keys::Latest { exponent, .. } if !(0.0..=EXPONENT_MAX).contains(&exponent) => {
-                Err(format!("Latest: `exponent` must be between 0 and {EXPONENT_MAX}, found {exponent}"))
-            }
-            Keys::Hot { hot, .. } if hot >= Ratio::ONE => Err(format!("Hot: `hot` must be below 100%, found {hot}")),
             Keys::Hot { share, .. } if share > Ratio::ONE => {
-                Err(format!("Hot: `share` must be at most 100%, found {share}"))
+                Err(SettingsError::at("Hot", format_args!("`share` must be at most 100%, found {share}")))
             }
-            Keys::Hot { keys: 1, .. } => Err("Hot: `keys` must be at least 2, one hot and one not".to_owned()),
+            Keys::Hot { keys: 1, .. } => {
+                Err(SettingsError::at("Hot", format_args!("`keys` must be at least 2, one hot and one not")))
+            }
             _ => Ok(()),
         }
     }
 
-    /// Makes ready to draw keys; the parameters have passed [`Keys::check`].
+    forward_check!(pub fn check(&self));
+
+    /// Makes ready to draw keys; the parameters have passed [`Keys::validate`].
     pub fn sampler(&self) -> KeySampler {
         KeySampler(match *self {
             Keys::Uniform { keys } => Kind::Uniform { keys: keys as usize },

@@ -16,7 +16,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, SimDuration, Time};
+use sim_core::{Draw, SettingsError, SimDuration, Time, forward_check};
 
 use super::decay::left_after;
 use super::memory::Memories;
@@ -63,7 +63,7 @@ impl Default for Adaptive {
 }
 
 impl Settings for Adaptive {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         let weights = [
             ("cpu", self.cpu),
             ("memory", self.memory),
@@ -72,12 +72,14 @@ impl Settings for Adaptive {
             ("connections", self.connections),
         ];
         if let Some((name, weight)) = weights.iter().find(|(_, weight)| !weight.is_finite() || *weight < 0.0) {
-            return Err(format!("the weight of {name} must be 0 or more, found {weight}"));
+            return Err(SettingsError::new(format_args!("the weight of {name} must be 0 or more, found {weight}")));
         }
-        refuse!(weights.iter().all(|(_, weight)| *weight == 0.0), "all weights are 0: there is nothing to go by");
+        refuse!(weights.iter().all(|(_, weight)| *weight == 0.0), "", "all weights are 0: there is nothing to go by");
         check_tau(self.tau)?;
         self.choices.map_or(Ok(()), check_choices)
     }
+
+    forward_check!();
 
     fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance> {
         let sample = self.choices.map(|choices| Sample::new(choices, Sampling::Distinct));

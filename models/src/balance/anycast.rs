@@ -10,7 +10,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::SimDuration;
+use sim_core::{SettingsError, SimDuration, forward_check};
 
 use super::directions::Directions;
 use super::geographic::{ByRegion, above_regions};
@@ -34,9 +34,11 @@ impl Default for Anycast {
 }
 
 impl Settings for Anycast {
-    fn check(&self) -> Result<(), String> {
-        self.inner.check()
+    fn validate(&self) -> Result<(), SettingsError> {
+        self.inner.validate()
     }
+
+    forward_check!();
 
     fn regions(&self) -> Vec<&str> {
         self.inner.regions()

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::rng::hash_words;
-use sim_core::{Ratio, Time};
+use sim_core::{Ratio, SettingsError, Time, forward_check};
 
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Settings};
 use crate::support::refuse::refuse;
@@ -43,13 +43,19 @@ impl Default for CacheAware {
 }
 
 impl Settings for CacheAware {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.cache_threshold > Ratio::ONE, "cache_threshold: nobody knows more than the whole text");
-        refuse!(self.shared.is_some_and(|shared| shared > Ratio::ONE), "shared: texts have no more in common than all");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.cache_threshold > Ratio::ONE, "cache_threshold", "nobody knows more than the whole text");
+        refuse!(
+            self.shared.is_some_and(|shared| shared > Ratio::ONE),
+            "shared",
+            "texts have no more in common than all"
+        );
         let fits = self.balance_rel_threshold.is_finite() && self.balance_rel_threshold >= 1.0;
-        refuse!(!fits, "balance_rel_threshold: must be at least 1, found {}", self.balance_rel_threshold);
+        refuse!(!fits, "balance_rel_threshold", "must be at least 1, found {}", self.balance_rel_threshold);
         Ok(())
     }
+
+    forward_check!();
 
     fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance> {
         Box::new(Router::new(CacheAware { shared: self.shared.or(surroundings.shared), ..*self }))

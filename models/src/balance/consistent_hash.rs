@@ -18,9 +18,9 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Time;
 use sim_core::rng::hash_words;
 use sim_core::units::Ratio;
+use sim_core::{SettingsError, Time, forward_check};
 
 use super::hash_table::HashTable;
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Settings, WhenFull};
@@ -86,10 +86,14 @@ impl Default for Table {
 }
 
 impl Settings for ConsistentHash {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         let within = |name: &str, found: u32, max: u32| {
             let good = (1..=max).contains(&found);
-            if good { Ok(()) } else { Err(format!("{name} must be from 1 to {max}, found {found}")) }
+            if good {
+                Ok(())
+            } else {
+                Err(SettingsError::new(format_args!("{name} must be from 1 to {max}, found {found}")))
+            }
         };
         match self.table {
             Table::Ring { points, .. } => within("points", points, 100_000)?,
@@ -97,14 +101,18 @@ impl Settings for ConsistentHash {
             Table::Maglev { size } => {
                 within("size", size, 5_000_011)?;
                 let is_prime = size > 1 && (2..).take_while(|d| d * d <= size).all(|d| size % d != 0);
-                refuse!(!is_prime, "the size of a Maglev table must be prime, found {size}");
+                refuse!(!is_prime, "", "the size of a Maglev table must be prime, found {size}");
             }
         }
         match self.load_bound {
-            Some(bound) if bound < Ratio::ONE => Err(format!("load_bound must be 100% or more, found {bound}")),
+            Some(bound) if bound < Ratio::ONE => {
+                Err(SettingsError::new(format_args!("load_bound must be 100% or more, found {bound}")))
+            }
             _ => Ok(()),
         }
     }
+
+    forward_check!();
 
     fn build(&self, _: &BuildContext) -> Box<dyn Balance> {
         Box::new(Hashing { table: HashTable::new(self.table), load_bound: self.load_bound.map(Ratio::fraction) })

@@ -14,7 +14,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, SimDuration};
+use sim_core::{Ratio, SettingsError, SimDuration, forward_check};
 
 use super::directions::Directions;
 use super::geographic::{ByRegion, above_regions};
@@ -59,13 +59,15 @@ impl Default for GeoDns {
 }
 
 impl Settings for GeoDns {
-    fn check(&self) -> Result<(), String> {
-        self.regions.check()?;
-        refuse!(self.extended > Ratio::ONE, "extended: at most 100%, all of them");
-        refuse!(self.request_interval == SimDuration::ZERO, "request_interval: there is no time between two checks");
-        refuse!(self.failure_threshold == 0, "failure_threshold: it takes at least one check to find out");
-        self.inner.check()
+    fn validate(&self) -> Result<(), SettingsError> {
+        self.regions.validate()?;
+        refuse!(self.extended > Ratio::ONE, "extended", "at most 100%, all of them");
+        refuse!(self.request_interval == SimDuration::ZERO, "request_interval", "there is no time between two checks");
+        refuse!(self.failure_threshold == 0, "failure_threshold", "it takes at least one check to find out");
+        self.inner.validate()
     }
+
+    forward_check!();
 
     fn regions(&self) -> Vec<&str> {
         self.inner.regions().into_iter().chain(self.regions.named()).collect()

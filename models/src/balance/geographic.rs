@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, RequestRng, SimDuration, Time};
+use sim_core::{Draw, RequestRng, SettingsError, SimDuration, Time, forward_check};
 
 use super::tree::Tree;
 use super::{BackendId, Backends, Balance, Balancer, BuildContext, Choice, Follows, RoundRobin, Settings, Split};
@@ -44,10 +44,10 @@ impl Default for Geographic {
 
 impl Regions {
     /// What is wrong with them, if anything is.
-    pub(super) fn check(&self) -> Result<(), String> {
+    pub(super) fn validate(&self) -> Result<(), SettingsError> {
         match self {
             Regions::Weights(weights) if weights.values().all(|&weight| weight == 0) => {
-                Err("all regions weigh 0: no call could go anywhere".to_owned())
+                Err(SettingsError::new(format_args!("all regions weigh 0: no call could go anywhere")))
             }
             _ => Ok(()),
         }
@@ -61,10 +61,12 @@ impl Regions {
 }
 
 impl Settings for Geographic {
-    fn check(&self) -> Result<(), String> {
-        self.regions.check()?;
-        self.inner.check()
+    fn validate(&self) -> Result<(), SettingsError> {
+        self.regions.validate()?;
+        self.inner.validate()
     }
+
+    forward_check!();
 
     fn regions(&self) -> Vec<&str> {
         self.inner.regions().into_iter().chain(self.regions.named()).collect()

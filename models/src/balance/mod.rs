@@ -61,7 +61,7 @@ pub(crate) use shared::cloneable;
 pub use smooth::SmoothWeightedRoundRobin;
 pub use tiers::{Split, Tier, Tiers};
 
-use sim_core::{Ratio, RequestRng, SimDuration, Time, strategies};
+use sim_core::{Ratio, RequestRng, SettingsError, SimDuration, Time, strategies};
 
 use crate::outcome::Outcome;
 use crate::place::RegionId;
@@ -229,6 +229,11 @@ pub trait Settings {
     /// What is wrong with the settings, if anything is: "field: complaint".
     fn check(&self) -> Result<(), String> {
         Ok(())
+    }
+
+    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
+    fn validate(&self) -> Result<(), SettingsError> {
+        crate::support::refuse::from_check(self.check())
     }
 
     /// The names of the regions that they speak of, which must exist.

@@ -7,7 +7,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, SimDuration, Time};
+use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use super::BackendId;
 use crate::outcome::Outcome;
@@ -55,21 +55,24 @@ impl Default for Outliers {
 
 impl Outliers {
     /// Says what is wrong with the settings, if anything.
-    pub fn check(&self) -> Result<(), String> {
-        refuse!(self.interval == SimDuration::ZERO, "interval: at least some time");
-        refuse!(self.ejection == SimDuration::ZERO, "ejection: who is ejected for no time is not ejected");
+    pub fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.interval == SimDuration::ZERO, "interval", "at least some time");
+        refuse!(self.ejection == SimDuration::ZERO, "ejection", "who is ejected for no time is not ejected");
         refuse!(
             self.ejection_max < self.ejection,
-            "ejection_max: {} is less than an ejection, {}",
+            "ejection_max",
+            "{} is less than an ejection, {}",
             self.ejection_max,
             self.ejection
         );
-        refuse!(self.share_max > Ratio::ONE, "share_max: {} is more than all of them", self.share_max);
-        refuse!(self.share_max == Ratio::ZERO, "share_max: at 0% nothing is ever ejected");
-        refuse!(!(self.deviations.is_finite() && self.deviations >= 0.0), "deviations: zero or more");
-        refuse!(self.failures == Some(Ratio::ZERO), "failures: at 0% all are outliers");
+        refuse!(self.share_max > Ratio::ONE, "share_max", "{} is more than all of them", self.share_max);
+        refuse!(self.share_max == Ratio::ZERO, "share_max", "at 0% nothing is ever ejected");
+        refuse!(!(self.deviations.is_finite() && self.deviations >= 0.0), "deviations", "zero or more");
+        refuse!(self.failures == Some(Ratio::ZERO), "failures", "at 0% all are outliers");
         Ok(())
     }
+
+    forward_check!(pub fn check(&self));
 }
 
 /// What is remembered of one backend.

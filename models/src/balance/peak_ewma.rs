@@ -10,7 +10,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SimDuration, Time};
+use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use super::decay::left_after;
 use super::memory::Memories;
@@ -37,15 +37,17 @@ impl Default for PeakEwma {
 }
 
 /// Whether a time to forget in makes sense.
-pub(crate) fn check_tau(tau: SimDuration) -> Result<(), String> {
-    if tau > SimDuration::ZERO { Ok(()) } else { Err("tau must be longer than 0s".to_owned()) }
+pub(crate) fn check_tau(tau: SimDuration) -> Result<(), SettingsError> {
+    if tau > SimDuration::ZERO { Ok(()) } else { Err(SettingsError::new(format_args!("tau must be longer than 0s"))) }
 }
 
 impl Settings for PeakEwma {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         check_tau(self.tau)?;
         check_choices(self.choices)
     }
+
+    forward_check!();
 
     fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance> {
         let sample = Sample::new(self.choices, Sampling::Distinct);

@@ -11,7 +11,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, Time};
+use sim_core::{Draw, SettingsError, Time, forward_check};
 
 use super::deadlines::Deadlines;
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Follows, Settings, WhenFull};
@@ -45,14 +45,20 @@ pub enum Sampling {
 }
 
 /// Whether a number of random choices makes sense.
-pub(crate) fn check_choices(choices: u32) -> Result<(), String> {
-    if (1..=16).contains(&choices) { Ok(()) } else { Err(format!("choices must be from 1 to 16, found {choices}")) }
+pub(crate) fn check_choices(choices: u32) -> Result<(), SettingsError> {
+    if (1..=16).contains(&choices) {
+        Ok(())
+    } else {
+        Err(SettingsError::new(format_args!("choices must be from 1 to 16, found {choices}")))
+    }
 }
 
 impl Settings for PowerOfChoices {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         check_choices(self.choices)
     }
+
+    forward_check!();
 
     fn build(&self, _: &BuildContext) -> Box<dyn Balance> {
         let sample = Sample::new(self.choices, self.sampling);

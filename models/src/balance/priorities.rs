@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, Ratio, Time};
+use sim_core::{Draw, Ratio, SettingsError, Time, forward_check};
 
 use super::tree::Tree;
 use super::{BackendId, Backends, Balance, Balancer, BuildContext, Choice, Follows, RoundRobin, Settings, Split};
@@ -42,15 +42,17 @@ impl Default for Priorities {
 }
 
 impl Settings for Priorities {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.panic > Ratio::ONE, "panic: at most 100%, always");
-        refuse!(!(self.spare.is_finite() && self.spare >= 1.0), "spare: at least 1, no more than its share");
-        refuse!(self.levels.iter().any(Vec::is_empty), "levels: one of them has no region");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.panic > Ratio::ONE, "panic", "at most 100%, always");
+        refuse!(!(self.spare.is_finite() && self.spare >= 1.0), "spare", "at least 1, no more than its share");
+        refuse!(self.levels.iter().any(Vec::is_empty), "levels", "one of them has no region");
         let all: Vec<&String> = self.levels.iter().flatten().collect();
         let twice = all.iter().enumerate().find(|(at, region)| all[..*at].contains(region));
-        refuse!(twice.is_some(), "levels: {} is there twice", twice.map_or("", |(_, region)| region));
-        self.inner.check()
+        refuse!(twice.is_some(), "levels", "{} is there twice", twice.map_or("", |(_, region)| region));
+        self.inner.validate()
     }
+
+    forward_check!();
 
     fn regions(&self) -> Vec<&str> {
         let named = self.levels.iter().flatten().chain(self.weights.keys()).map(String::as_str);

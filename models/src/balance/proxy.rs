@@ -12,7 +12,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, SimDuration};
+use sim_core::{Draw, SettingsError, SimDuration, forward_check};
 
 use crate::support::refuse::refuse;
 
@@ -55,18 +55,21 @@ impl Default for Proxy {
 
 impl Proxy {
     /// Says what is wrong with the settings, if anything.
-    pub fn check(&self) -> Result<(), String> {
-        refuse!(self.maxconn == Some(0), "maxconn: no server would ever get a request");
+    pub fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.maxconn == Some(0), "maxconn", "no server would ever get a request");
         refuse!(
             self.maxconn.is_none() && self.queue_timeout != Proxy::default().queue_timeout,
-            "queue_timeout: nobody waits without maxconn"
+            "queue_timeout",
+            "nobody waits without maxconn"
         );
-        refuse!(self.queue_timeout == SimDuration::ZERO, "queue_timeout: who waits for no time does not wait");
+        refuse!(self.queue_timeout == SimDuration::ZERO, "queue_timeout", "who waits for no time does not wait");
         let Some(Checks { inter, fall, rise }) = self.check else { return Ok(()) };
-        refuse!(inter == SimDuration::ZERO, "check.inter: there is no time between two checks");
-        refuse!(fall == 0 || rise == 0, "check: it takes at least one check to find out");
+        refuse!(inter == SimDuration::ZERO, "check.inter", "there is no time between two checks");
+        refuse!(fall == 0 || rise == 0, "check", "it takes at least one check to find out");
         Ok(())
     }
+
+    forward_check!(pub fn check(&self));
 }
 
 impl Checks {

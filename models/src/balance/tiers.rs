@@ -15,6 +15,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
+use sim_core::{SettingsError, forward_check};
 
 use super::tree::Tree;
 use super::{Balance, Balancer, BuildContext, PowerOfChoices, RoundRobin, Settings};
@@ -69,16 +70,17 @@ impl Default for Tiers {
 }
 
 impl Settings for Tiers {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         let Some((last, above)) = self.0.split_last() else {
-            return Err("there must be at least one tier".to_owned());
+            return Err(SettingsError::new(format_args!("there must be at least one tier")));
         };
         refuse!(
             last.split != Split::Backends || above.iter().any(|tier| tier.split == Split::Backends),
+            "",
             "the last tier, and no other, must split into Backends"
         );
         for (index, tier) in self.0.iter().enumerate() {
-            let which = |error| format!("tier {}: {error}", index + 1);
+            let which = |error: String| SettingsError::new(format_args!("tier {}: {error}", index + 1));
             if let Split::Copies(copies) = tier.split
                 && !(1..=1000).contains(&copies)
             {
@@ -87,10 +89,12 @@ impl Settings for Tiers {
             if tier.balancer.has_tiers() {
                 return Err(which("a tier's balancer cannot have tiers itself; add them to this list".to_owned()));
             }
-            tier.balancer.check().map_err(which)?;
+            tier.balancer.validate().map_err(|error| which(error.into()))?;
         }
         Ok(())
     }
+
+    forward_check!();
 
     fn regions(&self) -> Vec<&str> {
         self.0.iter().flat_map(|tier| tier.balancer.regions()).collect()

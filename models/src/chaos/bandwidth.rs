@@ -6,7 +6,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Bytes, SimDuration};
+use sim_core::{Bytes, SettingsError, SimDuration, forward_check};
 
 use super::links::Disturbance;
 use super::{Disrupt, Hits, Injection, Settings};
@@ -46,11 +46,13 @@ impl Bandwidth {
 }
 
 impl Settings for Bandwidth {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.per_second.count() == 0, "per_second: a link that carries nothing is a Partition");
-        refuse!(self.message.count() == 0, "message: what has no size needs no bandwidth");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.per_second.count() == 0, "per_second", "a link that carries nothing is a Partition");
+        refuse!(self.message.count() == 0, "message", "what has no size needs no bandwidth");
         Ok(())
     }
+
+    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Messages

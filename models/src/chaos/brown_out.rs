@@ -5,8 +5,8 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Ratio;
 use sim_core::sim::Cx;
+use sim_core::{Ratio, SettingsError, forward_check};
 
 use super::{Disrupt, Hits, Injection, Settings, check_factor, check_share};
 use crate::service::Effect;
@@ -29,10 +29,12 @@ impl Default for BrownOut {
 }
 
 impl Settings for BrownOut {
-    fn check(&self) -> Result<(), String> {
-        check_factor(self.slow).map_err(|wrong| format!("slow: {wrong}"))?;
+    fn validate(&self) -> Result<(), SettingsError> {
+        check_factor(self.slow).map_err(|error| error.under("slow"))?;
         check_share("errors", self.errors)
     }
+
+    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Pods

@@ -8,7 +8,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Ratio, SimDuration, Time};
+use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Disrupt, Hits, Injection, Settings};
 use crate::council::MemberFault;
@@ -43,12 +43,14 @@ impl ClockSkew {
 }
 
 impl Settings for ClockSkew {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         match self.offset > SimDuration::ZERO || self.drift > Ratio::ZERO {
             true => Ok(()),
-            false => Err("a clock without offset and drift is right".to_owned()),
+            false => Err(SettingsError::new(format_args!("a clock without offset and drift is right"))),
         }
     }
+
+    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Pods

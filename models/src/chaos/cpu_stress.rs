@@ -6,8 +6,8 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Ratio;
 use sim_core::sim::Cx;
+use sim_core::{Ratio, SettingsError, forward_check};
 
 use super::{Disrupt, Hits, Injection, Settings};
 use crate::service::Effect;
@@ -19,12 +19,16 @@ use crate::world::World;
 pub struct CpuStress(pub Ratio);
 
 impl Settings for CpuStress {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         match self.0 > Ratio::ZERO && self.0 < Ratio::ONE {
             true => Ok(()),
-            false => Err(format!("{} of the cores; it is more than none and less than all", self.0)),
+            false => {
+                Err(SettingsError::new(format_args!("{} of the cores; it is more than none and less than all", self.0)))
+            }
         }
     }
+
+    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Pods

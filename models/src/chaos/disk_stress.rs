@@ -6,6 +6,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
+use sim_core::{SettingsError, forward_check};
 
 use super::{Disrupt, Hits, Injection, Settings, check_factor};
 use crate::council::MemberFault;
@@ -18,9 +19,11 @@ use crate::world::World;
 pub struct DiskStress(pub f64);
 
 impl Settings for DiskStress {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         check_factor(self.0)
     }
+
+    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Pods

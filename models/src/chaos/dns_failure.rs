@@ -5,8 +5,8 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Ratio;
 use sim_core::sim::Cx;
+use sim_core::{Ratio, SettingsError, forward_check};
 
 use super::latency::all;
 use super::links::Disturbance;
@@ -28,9 +28,11 @@ impl Default for DnsFailure {
 }
 
 impl Settings for DnsFailure {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         check_share("share", self.share)
     }
+
+    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Calls

@@ -5,8 +5,8 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Ratio;
 use sim_core::sim::Cx;
+use sim_core::{Ratio, SettingsError, forward_check};
 
 use super::links::Disturbance;
 use super::{Disrupt, Hits, Injection, Settings, check_share};
@@ -18,9 +18,11 @@ use crate::world::World;
 pub struct Duplication(pub Ratio);
 
 impl Settings for Duplication {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         check_share("", self.0)
     }
+
+    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Messages

@@ -5,8 +5,8 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Ratio;
 use sim_core::sim::Cx;
+use sim_core::{Ratio, SettingsError, forward_check};
 
 use super::{Disrupt, Hits, Injection, Settings, check_share};
 use crate::service::Effect;
@@ -18,9 +18,11 @@ use crate::world::World;
 pub struct Errors(pub Ratio);
 
 impl Settings for Errors {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         check_share("", self.0)
     }
+
+    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Pods

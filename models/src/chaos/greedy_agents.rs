@@ -6,7 +6,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Ratio, SimDuration};
+use sim_core::{Ratio, SettingsError, SimDuration, forward_check};
 
 use super::latency::all;
 use super::{Disrupt, Hits, Injection, Settings, check_share};
@@ -35,10 +35,12 @@ impl Default for GreedyAgents {
 }
 
 impl Settings for GreedyAgents {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.every == SimDuration::ZERO, "every: even a greedy program takes a breath");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.every == SimDuration::ZERO, "every", "even a greedy program takes a breath");
         check_share("nodes", self.nodes)
     }
+
+    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Named

@@ -6,7 +6,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Distribution, Ratio, Sampler};
+use sim_core::{Distribution, Ratio, Sampler, SettingsError, forward_check};
 
 use super::links::Disturbance;
 use super::{Build, BuildContext, Disrupt, Hits, Injection, Settings, check_share};
@@ -31,10 +31,12 @@ pub(super) fn all() -> Ratio {
 }
 
 impl Settings for Latency {
-    fn check(&self) -> Result<(), String> {
-        self.delay.check().map_err(|wrong| format!("delay: {wrong}"))?;
+    fn validate(&self) -> Result<(), SettingsError> {
+        self.delay.validate().map_err(|error| error.under("delay"))?;
         check_share("share", self.share)
     }
+
+    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Messages

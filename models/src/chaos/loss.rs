@@ -5,8 +5,8 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Ratio;
 use sim_core::sim::Cx;
+use sim_core::{Ratio, SettingsError, forward_check};
 
 use super::links::Disturbance;
 use super::{Disrupt, Hits, Injection, Settings, check_share};
@@ -24,12 +24,17 @@ pub struct Loss {
 }
 
 impl Settings for Loss {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         match self.share {
-            Ratio::ONE => Err("share: all messages are lost in a Partition, which heals as one does".to_owned()),
+            Ratio::ONE => Err(SettingsError::at(
+                "share",
+                format_args!("all messages are lost in a Partition, which heals as one does"),
+            )),
             share => check_share("share", share),
         }
     }
+
+    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Messages

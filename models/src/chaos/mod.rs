@@ -100,7 +100,7 @@ use std::collections::BTreeSet;
 
 use dyn_clone::DynClone;
 use sim_core::sim::Cx;
-use sim_core::{Distribution, Recordings, Rng, Sampler, SimDuration, strategies};
+use sim_core::{Distribution, Recordings, Rng, Sampler, SettingsError, SimDuration, strategies};
 
 pub use crate::ids::{AlertId, CheckId, FaultId, InjectionId};
 use crate::ids::{ComponentId, ReleaseId, ServiceId, WorkloadId};
@@ -177,6 +177,11 @@ pub trait Settings: Build<dyn Disrupt> {
     /// What is wrong with the settings, if anything is: "field: complaint".
     fn check(&self) -> Result<(), String> {
         Ok(())
+    }
+
+    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
+    fn validate(&self) -> Result<(), SettingsError> {
+        crate::support::refuse::from_check(self.check())
     }
 
     /// What its victims are.
@@ -460,19 +465,20 @@ impl Chaos {
 }
 
 /// A factor that makes things worse.
-fn check_factor(factor: f64) -> Result<(), String> {
+fn check_factor(factor: f64) -> Result<(), SettingsError> {
     match factor.is_finite() && factor > 1.0 {
         true => Ok(()),
-        false => Err(format!("a factor of {factor} makes nothing worse; it is more than 1")),
+        false => Err(SettingsError::new(format_args!("a factor of {factor} makes nothing worse; it is more than 1"))),
     }
 }
 
 /// A share of something that is hit.
-fn check_share(place: &str, share: sim_core::Ratio) -> Result<(), String> {
-    let place = if place.is_empty() { String::new() } else { format!("{place}: ") };
+fn check_share(place: &str, share: sim_core::Ratio) -> Result<(), SettingsError> {
     match share {
-        sim_core::Ratio::ZERO => Err(format!("{place}none of them is hit by 0%")),
-        share if share > sim_core::Ratio::ONE => Err(format!("{place}{share} is more than all of them")),
+        sim_core::Ratio::ZERO => Err(SettingsError::at(place, format_args!("none of them is hit by 0%"))),
+        share if share > sim_core::Ratio::ONE => {
+            Err(SettingsError::at(place, format_args!("{share} is more than all of them")))
+        }
         _ => Ok(()),
     }
 }

@@ -3,7 +3,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Ratio, SimDuration};
+use sim_core::{Ratio, SettingsError, SimDuration, forward_check};
 
 use super::links::Disturbance;
 use super::{Disrupt, Hits, Injection, Settings, check_share};
@@ -24,10 +24,12 @@ pub struct Reordering {
 }
 
 impl Settings for Reordering {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.gap == SimDuration::ZERO, "gap: what is held back for no time is not overtaken");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.gap == SimDuration::ZERO, "gap", "what is held back for no time is not overtaken");
         check_share("share", self.share)
     }
+
+    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Messages

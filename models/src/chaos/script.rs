@@ -6,6 +6,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
+use sim_core::{SettingsError, forward_check};
 
 use super::{Disrupt, Hits, Injection, Settings};
 use crate::service::Effect;
@@ -41,12 +42,14 @@ impl Script {
 }
 
 impl Settings for Script {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         match self.answers.contains(&Answer::Fail) {
             true => Ok(()),
-            false => Err("answers: a script in which nothing fails breaks nothing".to_owned()),
+            false => Err(SettingsError::at("answers", format_args!("a script in which nothing fails breaks nothing"))),
         }
     }
+
+    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Pods

@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, VecDeque};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::metric;
 use sim_core::strategy::CandidateChange;
+use sim_core::{SettingsError, forward_check, metric};
 use sim_core::{SimDuration, Time};
 
 use super::{AccessContext, Admission, BuildContext, ComponentModel, Env, Kind, Reading, Settings, SideEffect, Use};
@@ -41,10 +41,12 @@ const DONE_AGAIN: u8 = 1;
 const AVOIDED: u8 = 2;
 
 impl Settings for Ledger {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.keep == SimDuration::ZERO, "keep: what is remembered for no time is forgotten");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.keep == SimDuration::ZERO, "keep", "what is remembered for no time is forgotten");
         Ok(())
     }
+
+    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let once = || CandidateChange::new("once", true, "keys that say what was done before");

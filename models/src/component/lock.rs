@@ -9,7 +9,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{EventHandle, SimDuration, Time};
+use sim_core::{EventHandle, SettingsError, SimDuration, Time, forward_check};
 
 use super::{AccessContext, Admission, BuildContext, ComponentModel, Env, Kind, Reading, Settings, Use};
 use crate::ids::{ReplicaId, TaskId};
@@ -43,9 +43,15 @@ const WAITING: u8 = 1;
 const GAVE_UP: u8 = 2;
 
 impl Settings for Lock {
-    fn check(&self) -> Result<(), String> {
-        if self.holders == 0 { Err("holders: nobody would ever get in".to_owned()) } else { Ok(()) }
+    fn validate(&self) -> Result<(), SettingsError> {
+        if self.holders == 0 {
+            Err(SettingsError::at("holders", format_args!("nobody would ever get in")))
+        } else {
+            Ok(())
+        }
     }
+
+    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let holders = self.holders.saturating_mul(2);

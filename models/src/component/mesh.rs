@@ -10,7 +10,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{Draw, EventHandle, Rng, SimDuration};
+use sim_core::{Draw, EventHandle, Rng, SettingsError, SimDuration, forward_check};
 
 use super::{AccessContext, Admission, BuildContext, ComponentModel, Env, Kind, ProcessEvent, Reading, Settings, Use};
 use crate::ids::{ReplicaId, ServiceId};
@@ -31,9 +31,15 @@ const PEERS: u8 = 0;
 const OUT_OF_THREADS: u8 = 1;
 
 impl Settings for Mesh {
-    fn check(&self) -> Result<(), String> {
-        if self.threads == 0 { Err("threads: no server could have a peer".to_owned()) } else { Ok(()) }
+    fn validate(&self) -> Result<(), SettingsError> {
+        if self.threads == 0 {
+            Err(SettingsError::at("threads", format_args!("no server could have a peer")))
+        } else {
+            Ok(())
+        }
     }
+
+    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let threads = self.threads.saturating_mul(2);

@@ -35,7 +35,7 @@ mod timer;
 
 use dyn_clone::DynClone;
 use sim_core::strategy::CandidateChange;
-use sim_core::{Ratio, RequestRng, Seed, SimDuration, Time, strategies};
+use sim_core::{Ratio, RequestRng, Seed, SettingsError, SimDuration, Time, strategies};
 
 pub use cache::Cache;
 pub use database::{Database, Migration};
@@ -96,6 +96,11 @@ pub trait Settings {
     /// What is wrong with the settings, if anything is: "field: complaint".
     fn check(&self) -> Result<(), String> {
         Ok(())
+    }
+
+    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
+    fn validate(&self) -> Result<(), SettingsError> {
+        crate::support::refuse::from_check(self.check())
     }
 
     /// What can be done with it. A step that does not say does the first.

@@ -17,7 +17,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
-use sim_core::{Draw, SimDuration, Time};
+use sim_core::{Draw, SettingsError, SimDuration, Time, forward_check};
 
 use crate::support::refuse::refuse;
 
@@ -104,17 +104,20 @@ impl Default for ApiSettings {
 
 impl ApiSettings {
     /// Whether the parameters make sense; the error says which does not, and why.
-    pub fn check(&self) -> Result<(), String> {
-        refuse!(self.servers == 0, "servers: without one nothing is ever decided");
-        refuse!(self.at_once == 0, "at_once: a server that works on no request is no use");
-        refuse!(self.request == SimDuration::ZERO, "request: a request takes some time");
-        refuse!(self.patience == SimDuration::ZERO, "patience: a request waits at least for a moment");
+    pub fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.servers == 0, "servers", "without one nothing is ever decided");
+        refuse!(self.at_once == 0, "at_once", "a server that works on no request is no use");
+        refuse!(self.request == SimDuration::ZERO, "request", "a request takes some time");
+        refuse!(self.patience == SimDuration::ZERO, "patience", "a request waits at least for a moment");
         refuse!(
             self.dns.is_some_and(|dns| dns.ttl == SimDuration::ZERO),
-            "dns.ttl: a name that is not kept would be asked for by each call"
+            "dns.ttl",
+            "a name that is not kept would be asked for by each call"
         );
         Ok(())
     }
+
+    forward_check!(pub fn check(&self));
 
     /// Changes worth trying.
     pub fn levers(&self) -> Vec<CandidateChange> {

@@ -84,7 +84,7 @@ impl Network {
 
     /// The network between `regions`, in the scenario's order, by name; without any it is one region.
     ///
-    /// Panics if the settings do not pass [`NetworkSettings::check`] or a recording is missing.
+    /// Panics if the settings do not pass [`NetworkSettings::validate`] or a recording is missing.
     pub fn new(settings: &NetworkSettings, regions: &[(String, Region)], recordings: &Recordings) -> Network {
         let near = [&settings.same_node, &settings.same_zone, &settings.same_region];
         let mut paths: Vec<Path> = near.iter().map(|latency| Path::new(latency, settings, recordings)).collect();

@@ -8,9 +8,9 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::SimDuration;
 use sim_core::dist::Distribution;
 use sim_core::units::Ratio;
+use sim_core::{SettingsError, SimDuration, forward_check};
 
 use super::City;
 use crate::support::refuse::refuse;
@@ -76,27 +76,30 @@ impl Default for NetworkSettings {
 impl NetworkSettings {
     /// Says what is wrong with the settings or the regions, if anything: the place, then the
     /// complaint. Regions come in the scenario's order, with their names.
-    pub fn check(&self, regions: &[(String, Region)]) -> Result<(), String> {
+    pub fn validate(&self, regions: &[(String, Region)]) -> Result<(), SettingsError> {
         regions.iter().try_for_each(check_region)?;
         let distances =
             [("same_node", &self.same_node), ("same_zone", &self.same_zone), ("same_region", &self.same_region)];
         for (name, latency) in distances {
-            latency.check().map_err(|wrong| format!("network.{name}: {wrong}"))?;
+            latency.validate().map_err(|error| error.under(&format!("network.{name}")))?;
         }
-        refuse!(self.loss > Ratio::ONE, "network.loss: {} is more than everything", self.loss);
+        refuse!(self.loss > Ratio::ONE, "network.loss", "{} is more than everything", self.loss);
         for (index, link) in self.wan.iter().enumerate() {
-            link.check(regions).map_err(|wrong| format!("network.wan[{index}].{wrong}"))?;
+            link.validate(regions).map_err(|error| error.within(&format!("network.wan[{index}]")))?;
         }
         self.check_connected(regions)
     }
 
+    forward_check!(pub fn check(&self, regions: &[(String, Region)]));
+
     /// Every two regions need a latency: from both cities, or from a link.
-    fn check_connected(&self, regions: &[(String, Region)]) -> Result<(), String> {
+    fn check_connected(&self, regions: &[(String, Region)]) -> Result<(), SettingsError> {
         for (index, (name, region)) in regions.iter().enumerate() {
             for (other, other_region) in &regions[..index] {
                 refuse!(
                     self.between(name, other).is_none() && (region.city.is_none() || other_region.city.is_none()),
-                    "regions: how far is {other:?} from {name:?}? Give each a city, or add \
+                    "regions",
+                    "how far is {other:?} from {name:?}? Give each a city, or add \
                      (between: ({other:?}, {name:?}), latency: …) to network.wan"
                 );
             }
@@ -115,20 +118,22 @@ impl NetworkSettings {
 }
 
 impl Link {
-    fn check(&self, regions: &[(String, Region)]) -> Result<(), String> {
+    fn validate(&self, regions: &[(String, Region)]) -> Result<(), SettingsError> {
         let (one, other) = &self.between;
         for name in [one, other] {
-            refuse!(!regions.iter().any(|(known, _)| known == name), "between: unknown region {name:?}");
+            refuse!(!regions.iter().any(|(known, _)| known == name), "between", "unknown region {name:?}");
         }
-        refuse!(one == other, "between: {one:?} twice; see network.same_region");
-        self.latency.check().map_err(|wrong| format!("latency: {wrong}"))
+        refuse!(one == other, "between", "{one:?} twice; see network.same_region");
+        self.latency.validate().map_err(|error| error.under("latency"))
     }
 }
 
-fn check_region((name, region): &(String, Region)) -> Result<(), String> {
-    refuse!(region.zones == 0, "regions.{name}.zones: a region needs at least one zone");
+fn check_region((name, region): &(String, Region)) -> Result<(), SettingsError> {
+    refuse!(region.zones == 0, &format!("regions.{name}.zones"), "a region needs at least one zone");
     match region.city.as_deref() {
-        Some(city) if City::named(city).is_none() => Err(format!("regions.{name}.city: unknown city {city:?}")),
+        Some(city) if City::named(city).is_none() => {
+            Err(SettingsError::at(&format!("regions.{name}.city"), format_args!("unknown city {city:?}")))
+        }
         _ => Ok(()),
     }
 }

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::stats::Histogram;
 use sim_core::strategy::CandidateChange;
-use sim_core::{Ratio, SimDuration, Time};
+use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Admit, CallContext, Policy, Report, Settings, Settle, Wake, check_limit};
 use crate::outcome::Outcome;
@@ -47,16 +47,19 @@ impl Default for AdaptiveTimeout {
 }
 
 impl Settings for AdaptiveTimeout {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.percentile > Ratio::ONE, "percentile: at most 100%, the slowest");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.percentile > Ratio::ONE, "percentile", "at most 100%, the slowest");
         refuse!(
             !(self.times.is_finite() && self.times >= 1.0),
-            "times: less than 1 ends calls that are as fast as most"
+            "times",
+            "less than 1 ends calls that are as fast as most"
         );
-        refuse!(self.calls == 0, "calls: nothing is learnt from none");
-        refuse!(self.min > self.max, "min: {} is more than max, {}", self.min, self.max);
-        check_limit(self.min).map_err(|complaint| format!("min: {complaint}"))
+        refuse!(self.calls == 0, "calls", "nothing is learnt from none");
+        refuse!(self.min > self.max, "min", "{} is more than max, {}", self.min, self.max);
+        check_limit(self.min).map_err(|error| error.under("min"))
     }
+
+    forward_check!();
 
     fn readings(&self) -> &'static [Reading] {
         &[

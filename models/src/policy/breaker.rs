@@ -23,7 +23,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{Ratio, SimDuration, Time};
+use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Admit, CallContext, Effect, Policy, Report, Settings, Settle, Turn};
 use crate::outcome::Outcome;
@@ -79,26 +79,30 @@ impl Default for CircuitBreaker {
 }
 
 impl Settings for CircuitBreaker {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         refuse!(
             matches!(self.window, Window::Calls(0) | Window::Seconds(0) | Window::InARow(0)),
-            "window: no call is ever looked at"
+            "window",
+            "no call is ever looked at"
         );
         let CircuitBreaker { window, wait, trials, .. } = *self;
         refuse!(
             matches!(window, Window::InARow(_))
                 && *self != CircuitBreaker { window, wait, trials, ..Default::default() },
-            "window: who counts failures in a row needs `wait` and `trials` and nothing else"
+            "window",
+            "who counts failures in a row needs `wait` and `trials` and nothing else"
         );
-        refuse!(self.minimum_calls == 0, "minimum_calls: nothing can be said of no calls; at least 1");
-        refuse!(self.failures == Ratio::ZERO, "failures: at 0% it opens though nothing fails");
-        refuse!(self.slow_calls == Ratio::ZERO, "slow_calls: at 0% it opens though nothing is slow");
-        refuse!(self.failures > Ratio::ONE, "failures: {} is more than all of them", self.failures);
-        refuse!(self.slow_calls > Ratio::ONE, "slow_calls: {} is more than all of them", self.slow_calls);
-        refuse!(self.wait == SimDuration::ZERO, "wait: who is left alone for no time is not left alone");
-        refuse!(self.trials == 0, "trials: without any it never closes again");
+        refuse!(self.minimum_calls == 0, "minimum_calls", "nothing can be said of no calls; at least 1");
+        refuse!(self.failures == Ratio::ZERO, "failures", "at 0% it opens though nothing fails");
+        refuse!(self.slow_calls == Ratio::ZERO, "slow_calls", "at 0% it opens though nothing is slow");
+        refuse!(self.failures > Ratio::ONE, "failures", "{} is more than all of them", self.failures);
+        refuse!(self.slow_calls > Ratio::ONE, "slow_calls", "{} is more than all of them", self.slow_calls);
+        refuse!(self.wait == SimDuration::ZERO, "wait", "who is left alone for no time is not left alone");
+        refuse!(self.trials == 0, "trials", "without any it never closes again");
         Ok(())
     }
+
+    forward_check!();
 
     fn is_per_caller(&self) -> bool {
         true

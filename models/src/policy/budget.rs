@@ -7,7 +7,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, SimDuration, Time};
+use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use crate::support::refuse::refuse;
 
@@ -62,21 +62,26 @@ const RESERVE: i64 = 100;
 
 impl Budget {
     /// Whether the settings make sense; the error says what does not.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), SettingsError> {
         let (Budget::Tokens { per_call: share, .. }
         | Budget::Throttle { per_success: share, .. }
         | Budget::Share(share)
         | Budget::AtOnce { share, .. }
         | Budget::Failures(share)) = *self;
-        refuse!(share > Ratio::ONE, "budget: {share} is more than a retry for each call");
+        refuse!(share > Ratio::ONE, "budget", "{share} is more than a retry for each call");
         if let Budget::AtOnce { min: 1.., .. } = self {
             return Ok(());
         }
-        refuse!(share == Ratio::ZERO, "budget: with 0% there are no retries; leave them out instead");
+        refuse!(share == Ratio::ZERO, "budget", "with 0% there are no retries; leave them out instead");
         let (Budget::Tokens { size, .. } | Budget::Throttle { size, .. }) = *self else { return Ok(()) };
-        refuse!(size < 2, "budget: size: {size} is too little for a single retry; at least 2");
+        if size < 2 {
+            let error = SettingsError::at("size", format_args!("{size} is too little for a single retry; at least 2"));
+            return Err(error.under("budget"));
+        }
         Ok(())
     }
+
+    forward_check!(pub fn check(&self));
 
     /// What there is in the beginning.
     pub(super) fn open(self) -> BudgetBalance {

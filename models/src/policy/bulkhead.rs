@@ -10,7 +10,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{SimDuration, Time};
+use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use super::{Admit, CallContext, Effect, Policy, Report, Settings, Settle, Wake};
 use crate::ids::CallId;
@@ -37,12 +37,18 @@ impl Default for Bulkhead {
 }
 
 impl Settings for Bulkhead {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.at_once == 0, "at_once: nobody ever gets through");
-        refuse!(self.wait == Some(SimDuration::ZERO), "wait: who waits for no time does not wait; set the queue to 0");
-        refuse!(self.wait.is_some() && self.queue == 0, "wait: nobody waits without a queue");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.at_once == 0, "at_once", "nobody ever gets through");
+        refuse!(
+            self.wait == Some(SimDuration::ZERO),
+            "wait",
+            "who waits for no time does not wait; set the queue to 0"
+        );
+        refuse!(self.wait.is_some() && self.queue == 0, "wait", "nobody waits without a queue");
         Ok(())
     }
+
+    forward_check!();
 
     fn limits_concurrency(&self) -> bool {
         true

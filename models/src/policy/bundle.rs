@@ -2,6 +2,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
+use sim_core::{SettingsError, forward_check};
 
 use super::{Policy, Settings};
 
@@ -11,9 +12,11 @@ use super::{Policy, Settings};
 pub struct Bundle(pub String);
 
 impl Settings for Bundle {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         Ok(())
     }
+
+    forward_check!();
 
     /// Panics: there is nothing to build but what the name stands for.
     fn build(&self) -> Box<dyn Policy> {

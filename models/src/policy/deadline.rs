@@ -6,7 +6,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
-use sim_core::{SimDuration, Time};
+use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use super::{Admit, CallContext, CallState, Policy, Settings, Settle, Wake, check_limit, other_limits};
 use crate::outcome::Outcome;
@@ -18,9 +18,11 @@ use crate::outcome::Outcome;
 pub struct Deadline(pub SimDuration);
 
 impl Settings for Deadline {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         check_limit(self.0)
     }
+
+    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         other_limits("Deadline", self.0).into()

@@ -10,7 +10,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::stats::Histogram;
-use sim_core::{Ratio, SimDuration, Time};
+use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Admit, CallContext, Policy, Report, Settings, Settle, To, Wake, check_limit};
 use crate::outcome::Outcome;
@@ -43,18 +43,22 @@ const ATTEMPTS_MAX: u16 = 100;
 const LESSON: u64 = 1_000;
 
 impl Settings for Hedge {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         refuse!(
             !(2..=ATTEMPTS_MAX).contains(&self.attempts),
-            "attempts: a hedge makes 2 to {ATTEMPTS_MAX}, the first one included"
+            "attempts",
+            "a hedge makes 2 to {ATTEMPTS_MAX}, the first one included"
         );
         refuse!(
             self.share == Ratio::ZERO || self.share >= Ratio::ONE,
-            "share: {} of the calls cannot be the fast ones",
+            "share",
+            "{} of the calls cannot be the fast ones",
             self.share
         );
         self.after.map_or(Ok(()), check_limit)
     }
+
+    forward_check!();
 
     fn attempts_max(&self) -> u32 {
         self.attempts.into()

@@ -31,7 +31,7 @@ mod timeout;
 
 use dyn_clone::DynClone;
 use sim_core::strategy::CandidateChange;
-use sim_core::{RequestRng, SimDuration, Time, strategies};
+use sim_core::{RequestRng, SettingsError, SimDuration, Time, strategies};
 
 pub use adaptive_timeout::AdaptiveTimeout;
 pub use breaker::{Breaker, CircuitBreaker, State, Window};
@@ -243,6 +243,11 @@ pub trait Settings {
     /// What is wrong with the settings, if anything is: "field: complaint".
     fn check(&self) -> Result<(), String>;
 
+    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
+    fn validate(&self) -> Result<(), SettingsError> {
+        crate::support::refuse::from_check(self.check())
+    }
+
     /// How many times a call goes down from here at most.
     fn attempts_max(&self) -> u32 {
         1
@@ -319,9 +324,9 @@ fn other_limits(name: &str, limit: SimDuration) -> [CandidateChange; 2] {
 }
 
 /// A span after which a call ends.
-fn check_limit(limit: SimDuration) -> Result<(), String> {
+fn check_limit(limit: SimDuration) -> Result<(), SettingsError> {
     match limit {
-        SimDuration::ZERO => Err("a limit of zero ends every call before it begins".to_owned()),
+        SimDuration::ZERO => Err(SettingsError::new(format_args!("a limit of zero ends every call before it begins"))),
         _ => Ok(()),
     }
 }

@@ -10,7 +10,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{Draw, Ratio, SimDuration, Time};
+use sim_core::{Draw, Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use super::budget::{Budget, BudgetBalance};
 use super::{Admit, CallContext, FastPathHint, Policy, Report, Settings, Settle, To};
@@ -145,32 +145,38 @@ impl Retry {
 }
 
 impl Settings for Retry {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.attempts == 0, "attempts: the first one counts too, so it is at least 1");
-        refuse!(self.attempts > ATTEMPTS_MAX, "attempts: {} attempts are more than {ATTEMPTS_MAX}", self.attempts);
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.attempts == 0, "attempts", "the first one counts too, so it is at least 1");
+        refuse!(self.attempts > ATTEMPTS_MAX, "attempts", "{} attempts are more than {ATTEMPTS_MAX}", self.attempts);
         refuse!(
             self.first > self.max,
-            "first: {} is more than max, {}, which would cut it short",
+            "first",
+            "{} is more than max, {}, which would cut it short",
             self.first,
             self.max
         );
-        refuse!(!(self.factor.is_finite() && self.factor >= 0.0), "factor: a wait cannot grow by {}", self.factor);
+        refuse!(!(self.factor.is_finite() && self.factor >= 0.0), "factor", "a wait cannot grow by {}", self.factor);
         refuse!(
             matches!(self.jitter, Jitter::PlusMinus(share) if share > Ratio::ONE),
-            "jitter: more than 100% would make waits negative"
+            "jitter",
+            "more than 100% would make waits negative"
         );
         refuse!(
             self.on.iter().any(|outcome| !outcome.is_failure()),
-            "on: only failures can be retried, neither Ok nor Cancelled"
+            "on",
+            "only failures can be retried, neither Ok nor Cancelled"
         );
         refuse!(
             self.same_server >= self.attempts.max(1),
-            "same_server: {} retries are more than attempts leaves, {}",
+            "same_server",
+            "{} retries are more than attempts leaves, {}",
             self.same_server,
             self.attempts - 1
         );
-        self.budget.map_or(Ok(()), |budget| budget.check())
+        self.budget.map_or(Ok(()), |budget| budget.validate())
     }
+
+    forward_check!();
 
     fn attempts_max(&self) -> u32 {
         self.attempts

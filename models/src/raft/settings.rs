@@ -2,7 +2,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::SimDuration;
+use sim_core::{SettingsError, SimDuration, forward_check};
 
 use super::mutant::Mutant;
 use crate::support::refuse::refuse;
@@ -86,33 +86,38 @@ impl Settings {
         };
     }
 
-    /// What is wrong with the settings, if anything is: "field: complaint".
+    /// What is wrong with the settings, if anything is.
     ///
     /// # Errors
     ///
     /// One sentence about the first thing that is wrong.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), SettingsError> {
         let (shortest, longest) = self.election_timeout;
-        refuse!(shortest > longest, "election_timeout: {shortest} is longer than {longest}");
-        refuse!(self.heartbeat == SimDuration::ZERO, "heartbeat: a leader cannot tell all the time that it leads");
+        refuse!(shortest > longest, "election_timeout", "{shortest} is longer than {longest}");
+        refuse!(self.heartbeat == SimDuration::ZERO, "heartbeat", "a leader cannot tell all the time that it leads");
         refuse!(
             self.heartbeat >= shortest,
-            "heartbeat: every {} is too rare for members who wait {shortest} for one",
+            "heartbeat",
+            "every {} is too rare for members who wait {shortest} for one",
             self.heartbeat
         );
-        refuse!(self.batch == 0, "batch: a message without entries brings nothing forward");
-        refuse!(self.in_flight == 0, "in_flight: without a message under way nothing arrives");
-        refuse!(self.chunk == 0, "chunk: a snapshot in parts of nothing never arrives");
+        refuse!(self.batch == 0, "batch", "a message without entries brings nothing forward");
+        refuse!(self.in_flight == 0, "in_flight", "without a message under way nothing arrives");
+        refuse!(self.chunk == 0, "chunk", "a snapshot in parts of nothing never arrives");
         if let Reads::Lease(lease) = self.reads {
             refuse!(
                 !self.check_quorum,
-                "reads: a lease needs check_quorum, or members vote for another leader meanwhile"
+                "reads",
+                "a lease needs check_quorum, or members vote for another leader meanwhile"
             );
             refuse!(
                 lease >= shortest,
-                "reads: another leader may be elected after {shortest}, before a lease of {lease} ends"
+                "reads",
+                "another leader may be elected after {shortest}, before a lease of {lease} ends"
             );
         }
         Ok(())
     }
+
+    forward_check!(pub fn check(&self));
 }

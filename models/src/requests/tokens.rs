@@ -5,7 +5,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::dist::{Distribution, Recordings, Sampler};
-use sim_core::{RequestRng, SimDuration};
+use sim_core::{RequestRng, SettingsError, SimDuration};
 
 use crate::support::refuse::refuse;
 
@@ -30,10 +30,16 @@ impl Tokens {
     pub const OUTPUT: Tokens = Tokens { mean: 211, cv: 0.77 };
 
     /// What is wrong with it.
-    pub fn check(self) -> Result<(), String> {
-        refuse!(self.mean == 0, "mean: there is at least one token");
-        refuse!(!(0.0..=100.0).contains(&self.cv), "cv: {} is not between 0 and 100", self.cv);
+    pub fn validate(self) -> Result<(), SettingsError> {
+        refuse!(self.mean == 0, "mean", "there is at least one token");
+        refuse!(!(0.0..=100.0).contains(&self.cv), "cv", "{} is not between 0 and 100", self.cv);
         Ok(())
+    }
+
+    /// Calls [`validate`](Self::validate) and returns its error as text.
+    #[inline]
+    pub fn check(self) -> Result<(), String> {
+        self.validate().map_err(String::from)
     }
 
     fn sampler(self) -> Sampler {

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, VecDeque};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::stats::TimeWeighted;
-use sim_core::{Bytes, EventHandle, SimDuration, Time};
+use sim_core::{Bytes, EventHandle, SettingsError, SimDuration, Time, forward_check};
 
 pub(crate) use condition::Condition;
 pub use condition::Effect;
@@ -67,12 +67,17 @@ pub struct Memory {
 
 impl Memory {
     /// Says what is wrong with the settings, if anything.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), SettingsError> {
         if self.limit.count() == 0 || self.base > self.limit {
-            return Err(format!("limit: {} is too little for the base of {}", self.limit, self.base));
+            return Err(SettingsError::at(
+                "limit",
+                format_args!("{} is too little for the base of {}", self.limit, self.base),
+            ));
         }
         Ok(())
     }
+
+    forward_check!(pub fn check(&self));
 
     /// What is in use while so many requests are held.
     pub(crate) fn used(&self, requests: u64) -> Bytes {

@@ -7,7 +7,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SimDuration, Time};
+use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use crate::support::refuse::refuse;
 
@@ -38,16 +38,18 @@ fn interval() -> SimDuration {
 
 impl Shedding {
     /// Says what is wrong with the settings, if anything.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), SettingsError> {
         match *self {
-            Shedding::Waited(span) => refuse!(span == SimDuration::ZERO, "who waited for no time has not waited"),
+            Shedding::Waited(span) => refuse!(span == SimDuration::ZERO, "", "who waited for no time has not waited"),
             Shedding::CoDel { target, interval } => {
-                refuse!(target == SimDuration::ZERO, "target: at least some time");
-                refuse!(target >= interval, "target: {target} is no less than the interval, {interval}");
+                refuse!(target == SimDuration::ZERO, "target", "at least some time");
+                refuse!(target >= interval, "target", "{target} is no less than the interval, {interval}");
             }
         }
         Ok(())
     }
+
+    forward_check!(pub fn check(&self));
 }
 
 /// The shedding of one replica.

@@ -1,12 +1,23 @@
-//! How settings say what is wrong with them: "field: complaint".
+//! Helpers for the `validate` methods of settings.
 
-/// Ends a check with this complaint if the condition holds.
+use sim_core::SettingsError;
+
+/// Returns a [`SettingsError`] from the enclosing function if the condition holds.
+///
+/// The arguments are the condition, the field path (a `&str`, empty for the settings as a whole), and the message in
+/// `format!` syntax: `refuse!(self.max < min, "max", "must be at least {min}")`.
 macro_rules! refuse {
-    ($wrong:expr, $($complaint:tt)+) => {
-        if $wrong {
-            return Err(format!($($complaint)+));
+    ($invalid:expr, $field:expr, $($message:tt)+) => {
+        if $invalid {
+            return Err(sim_core::SettingsError::at($field, format_args!($($message)+)));
         }
     };
 }
 
 pub(crate) use refuse;
+
+/// Converts the result of a `check` method for the default `validate` of a trait. The whole text becomes the message.
+#[inline(never)]
+pub(crate) fn from_check(result: Result<(), String>) -> Result<(), SettingsError> {
+    result.map_err(|message| SettingsError::new(format_args!("{message}")))
+}

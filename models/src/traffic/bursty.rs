@@ -12,7 +12,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::units::Ratio;
 use sim_core::ziggurat::exponential;
-use sim_core::{Draw, Rng, SimDuration, Time};
+use sim_core::{Draw, Rng, SettingsError, SimDuration, Time, forward_check};
 
 use super::curve::Clock;
 use super::{Arrive, BuildContext, Settings, clock};
@@ -107,17 +107,20 @@ impl Arrive for Running {
 }
 
 impl Settings for Bursty {
-    fn check(&self, _: &BuildContext) -> Result<(), String> {
-        refuse!(self.phases.is_empty(), "phases: at least one is needed");
+    fn validate(&self, _: &BuildContext) -> Result<(), SettingsError> {
+        refuse!(self.phases.is_empty(), "phases", "at least one is needed");
         if let Some(index) = self.phases.iter().position(|phase| phase.mean == SimDuration::ZERO) {
-            return Err(format!("phases[{index}].mean: must be longer than 0s"));
+            return Err(SettingsError::at(&format!("phases[{index}].mean"), format_args!("must be longer than 0s")));
         }
         refuse!(
             self.phases.iter().all(|phase| phase.factor == Ratio::ZERO),
-            "phases: one of them must have a factor above 0%"
+            "phases",
+            "one of them must have a factor above 0%"
         );
         Ok(())
     }
+
+    forward_check!(fn check(&self, surroundings: &BuildContext));
 
     fn build(&self, surroundings: &BuildContext) -> Box<dyn Arrive> {
         let scale = self.scale();

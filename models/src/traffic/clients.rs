@@ -4,10 +4,10 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::SimDuration;
 use sim_core::dist::Distribution;
 use sim_core::figure::Better;
 use sim_core::strategy::CandidateChange;
+use sim_core::{SettingsError, SimDuration, forward_check};
 
 use crate::reading::{Kind, Reading};
 use crate::support::refuse::refuse;
@@ -50,8 +50,10 @@ impl Clients {
     }
 
     /// Says what is wrong with the settings, if anything.
-    pub fn check(&self) -> Result<(), String> {
-        refuse!(self.count == 0, "count: there has to be somebody who stays connected");
-        self.wait.check().map_err(|wrong| format!("wait: {wrong}"))
+    pub fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.count == 0, "count", "there has to be somebody who stays connected");
+        self.wait.validate().map_err(|error| error.under("wait"))
     }
+
+    forward_check!(pub fn check(&self));
 }

@@ -17,7 +17,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::units::Ratio;
 use sim_core::ziggurat::exponential;
-use sim_core::{Rng, SimDuration, Time};
+use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
 use super::curve::Slope;
 use super::traces::CountTrace;
@@ -176,17 +176,26 @@ fn exp_minus(x: f64) -> f64 {
 }
 
 impl Settings for Counts {
-    fn check(&self, BuildContext { traces, .. }: &BuildContext) -> Result<(), String> {
+    fn validate(&self, BuildContext { traces, .. }: &BuildContext) -> Result<(), SettingsError> {
         let trace = traces.counts(&self.file, &self.column);
-        let trace = trace.ok_or_else(|| format!("file: {:?} has not been read", self.file))?;
+        let trace =
+            trace.ok_or_else(|| SettingsError::at("file", format_args!("{:?} has not been read", self.file)))?;
         let length = trace.interval * trace.counts.len() as u64;
-        refuse!(self.from >= length, "from: {:?} is only {length} long", self.file);
+        refuse!(self.from >= length, "from", "{:?} is only {length} long", self.file);
         let total = trace.counts.iter().sum::<u64>() as f64 * self.scale.fraction();
-        refuse!(total > REQUESTS_MAX, "scale: {} of {:?} are more requests than can be counted", self.scale, self.file);
+        refuse!(
+            total > REQUESTS_MAX,
+            "scale",
+            "{} of {:?} are more requests than can be counted",
+            self.scale,
+            self.file
+        );
         Ok(())
     }
 
-    /// Panics if the file has not been read, see [`Arrivals::check`](super::Arrivals::check).
+    forward_check!(fn check(&self, surroundings: &BuildContext));
+
+    /// Panics if the file has not been read, see [`Arrivals::validate`](super::Arrivals::validate).
     fn have_own_times(&self) -> bool {
         true
     }

@@ -4,7 +4,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, Rng, SimDuration, Time};
+use sim_core::{Draw, Rng, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Arrive, BuildContext, Settings};
 use crate::support::refuse::refuse;
@@ -30,22 +30,25 @@ pub struct Herd {
 }
 
 impl Settings for Herd {
-    fn check(&self, surroundings: &BuildContext) -> Result<(), String> {
-        refuse!(self.count == 0, "count: nobody comes");
-        refuse!(self.count > COUNT_MAX, "count: {} at once are more than {COUNT_MAX}", self.count);
+    fn validate(&self, surroundings: &BuildContext) -> Result<(), SettingsError> {
+        refuse!(self.count == 0, "count", "nobody comes");
+        refuse!(self.count > COUNT_MAX, "count", "{} at once are more than {COUNT_MAX}", self.count);
         let left = surroundings.end.map(|end| end.since(Time::ZERO + self.at));
-        refuse!(left == Some(SimDuration::ZERO), "at: {} never comes in this run", self.at);
+        refuse!(left == Some(SimDuration::ZERO), "at", "{} never comes in this run", self.at);
         if let (Some(left), Some(every)) = (left, self.every.filter(|every| *every > SimDuration::ZERO)) {
             let times = left.as_nanos() / every.as_nanos();
-            refuse!(times > TIMES_MAX, "every: {every} would be {times} times in this run, more than {TIMES_MAX}");
+            refuse!(times > TIMES_MAX, "every", "{every} would be {times} times in this run, more than {TIMES_MAX}");
         }
-        refuse!(self.every == Some(SimDuration::ZERO), "every: they would come for ever at once");
+        refuse!(self.every == Some(SimDuration::ZERO), "every", "they would come for ever at once");
         refuse!(
             self.every.is_some_and(|every| every < self.within),
-            "within: they come again before all have come; `every` is less"
+            "within",
+            "they come again before all have come; `every` is less"
         );
         Ok(())
     }
+
+    forward_check!(fn check(&self, surroundings: &BuildContext));
 
     fn have_own_times(&self) -> bool {
         true

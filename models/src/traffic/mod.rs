@@ -24,7 +24,7 @@ use dyn_clone::DynClone;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::dist::Distribution;
-use sim_core::{Rng, Time, strategies};
+use sim_core::{Rng, SettingsError, Time, forward_check, strategies};
 
 use crate::support::refuse::refuse;
 
@@ -67,6 +67,11 @@ pub trait Settings {
     /// What is wrong with the settings themselves, if anything is: "field: complaint".
     fn check(&self, _surroundings: &BuildContext) -> Result<(), String> {
         Ok(())
+    }
+
+    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
+    fn validate(&self, surroundings: &BuildContext) -> Result<(), SettingsError> {
+        crate::support::refuse::from_check(self.check(surroundings))
     }
 
     /// Whether they are recorded, rather than drawn at the workload's rate.
@@ -120,17 +125,22 @@ impl Default for Arrivals {
 
 impl Arrivals {
     /// Says what is wrong with the settings in these surroundings, if anything: "rate: complaint" of the workload's.
-    pub fn check(&self, surroundings: &BuildContext) -> Result<(), String> {
+    pub fn validate(&self, surroundings: &BuildContext) -> Result<(), SettingsError> {
         match (self.have_own_times(), &surroundings.profile) {
             (true, None) => {}
             (true, Some(_)) => {
-                return Err(format!("rate: {} says when they come; remove the rate", self.name()));
+                return Err(SettingsError::at(
+                    "rate",
+                    format_args!("{} says when they come; remove the rate", self.name()),
+                ));
             }
-            (false, None) => return Err(format!("rate: {} arrivals need one", self.name())),
-            (false, Some(profile)) => profile.check().map_err(|wrong| format!("rate: {wrong}"))?,
+            (false, None) => return Err(SettingsError::at("rate", format_args!("{} arrivals need one", self.name()))),
+            (false, Some(profile)) => profile.validate().map_err(|error| error.under("rate"))?,
         }
-        (**self).check(surroundings)
+        (**self).validate(surroundings)
     }
+
+    forward_check!(pub fn check(&self, surroundings: &BuildContext));
 }
 
 /// A closed loop: each user sends a request, waits for its end, thinks, and sends the next.
@@ -148,10 +158,12 @@ pub struct Users {
 
 impl Users {
     /// Says what is wrong with the settings, if anything.
-    pub fn check(&self) -> Result<(), String> {
-        refuse!(self.count == 0, "count: a closed loop needs at least one user");
-        self.think.check().map_err(|wrong| format!("think: {wrong}"))
+    pub fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.count == 0, "count", "a closed loop needs at least one user");
+        self.think.validate().map_err(|error| error.under("think"))
     }
+
+    forward_check!(pub fn check(&self));
 }
 
 /// What people do who come: each asks, waits for the answer, thinks, and asks again, until they leave.
@@ -169,13 +181,15 @@ pub struct Visit {
 
 impl Visit {
     /// Says what is wrong with the settings, if anything.
-    pub fn check(&self) -> Result<(), String> {
-        refuse!(!(1.0..=1e6).contains(&self.requests), "requests: from 1 to a million, found {}", self.requests);
-        self.think.check().map_err(|wrong| format!("think: {wrong}"))
+    pub fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(!(1.0..=1e6).contains(&self.requests), "requests", "from 1 to a million, found {}", self.requests);
+        self.think.validate().map_err(|error| error.under("think"))
     }
+
+    forward_check!(pub fn check(&self));
 }
 
-/// The clock of a process that follows the workload's rate; panics if there is none, see [`Arrivals::check`].
+/// The clock of a process that follows the workload's rate; panics if there is none, see [`Arrivals::validate`].
 fn clock(surroundings: &BuildContext) -> curve::Clock {
     let profile = surroundings.profile.as_ref().expect("arrivals at a rate were built without one");
     curve::Clock::new(profile.curve(), surroundings.end.unwrap_or(Time::MAX))

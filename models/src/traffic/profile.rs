@@ -16,7 +16,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::units::{Rate, Ratio};
-use sim_core::{SimDuration, Time};
+use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use super::curve::{Curve, Factor, Knot, Term};
 use crate::support::refuse::refuse;
@@ -150,18 +150,22 @@ impl Profile {
     }
 
     /// Says what is wrong with the settings, if anything: the place, then the complaint.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), SettingsError> {
         match self {
             Profile::Constant(_) => Ok(()),
             Profile::Steps(points) => check_steps(points),
             Profile::Ramp(points) => check_points(points),
             Profile::Spike { at, rise, hold, fall, .. } => check_spike(*at, *rise, *hold, *fall),
             Profile::Wave { amplitude, period, .. } => check_wave(*amplitude, *period),
-            Profile::Shaped { by, .. } => check_each("by", by, Shape::check),
-            Profile::Sum(parts) if parts.is_empty() => Err("a sum needs at least one part".to_owned()),
-            Profile::Sum(parts) => check_each("Sum", parts, Profile::check),
+            Profile::Shaped { by, .. } => check_each("by", by, Shape::validate),
+            Profile::Sum(parts) if parts.is_empty() => {
+                Err(SettingsError::new(format_args!("a sum needs at least one part")))
+            }
+            Profile::Sum(parts) => check_each("Sum", parts, Profile::validate),
         }
     }
+
+    forward_check!(pub fn check(&self));
 
     pub(super) fn curve(&self) -> Curve {
         let mut curve = Curve::default();
@@ -206,7 +210,7 @@ impl Shape {
         if let Shape::Wave { period, .. } = self { Some(*period) } else { None }
     }
 
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         match self {
             Shape::Steps(points) => check_steps(points),
             Shape::Ramp(points) => check_points(points),
@@ -257,41 +261,48 @@ fn wave(amplitude: Ratio, period: SimDuration, peak_at: SimDuration) -> Factor {
     Factor::Wave { amplitude: amplitude.fraction(), period: period.as_nanos(), peak_at: peak_at.as_nanos() }
 }
 
-fn check_each<T>(name: &str, parts: &[T], check: impl Fn(&T) -> Result<(), String>) -> Result<(), String> {
-    parts.iter().enumerate().try_for_each(|(index, part)| {
-        check(part).map_err(|wrong| {
-            // `by[1].period: …`, but `by[1][0]: …`
-            let dot = if wrong.starts_with('[') { "" } else { "." };
-            format!("{name}[{index}]{dot}{wrong}")
-        })
-    })
+fn check_each<T>(
+    name: &str,
+    parts: &[T],
+    check: impl Fn(&T) -> Result<(), SettingsError>,
+) -> Result<(), SettingsError> {
+    parts
+        .iter()
+        .enumerate()
+        .try_for_each(|(index, part)| check(part).map_err(|error| error.within(&format!("{name}[{index}]"))))
 }
 
-fn check_steps<T>(points: &[(SimDuration, T)]) -> Result<(), String> {
+fn check_steps<T>(points: &[(SimDuration, T)]) -> Result<(), SettingsError> {
     check_points(points)?;
     match points[0].0 {
         SimDuration::ZERO => Ok(()),
-        later => Err(format!("[0]: the first step must be at 0s, not at {later}: what comes before it?")),
+        later => Err(SettingsError::at(
+            "[0]",
+            format_args!("the first step must be at 0s, not at {later}: what comes before it?"),
+        )),
     }
 }
 
-fn check_points<T>(points: &[(SimDuration, T)]) -> Result<(), String> {
-    refuse!(points.is_empty(), "[0]: at least one point is needed");
+fn check_points<T>(points: &[(SimDuration, T)]) -> Result<(), SettingsError> {
+    refuse!(points.is_empty(), "[0]", "at least one point is needed");
     let unordered = points.windows(2).position(|pair| pair[1].0 <= pair[0].0);
     unordered.map_or(Ok(()), |index| {
         let (before, after) = (points[index].0, points[index + 1].0);
-        Err(format!("[{}]: {after} must come after the point before it, {before}", index + 1))
+        Err(SettingsError::at(
+            &format!("[{}]", index + 1),
+            format_args!("{after} must come after the point before it, {before}"),
+        ))
     })
 }
 
-fn check_spike(at: SimDuration, rise: SimDuration, hold: SimDuration, fall: SimDuration) -> Result<(), String> {
-    refuse!(rise + hold + fall == SimDuration::ZERO, "hold: a spike that neither rises, holds nor falls is none");
-    refuse!(at + rise + hold + fall == SimDuration::MAX, "at: the spike ends after the end of time");
+fn check_spike(at: SimDuration, rise: SimDuration, hold: SimDuration, fall: SimDuration) -> Result<(), SettingsError> {
+    refuse!(rise + hold + fall == SimDuration::ZERO, "hold", "a spike that neither rises, holds nor falls is none");
+    refuse!(at + rise + hold + fall == SimDuration::MAX, "at", "the spike ends after the end of time");
     Ok(())
 }
 
-fn check_wave(amplitude: Ratio, period: SimDuration) -> Result<(), String> {
-    refuse!(amplitude > Ratio::ONE, "amplitude: {amplitude} is above 100%: the rate would fall below zero");
-    refuse!(period == SimDuration::ZERO, "period: must be longer than 0s");
+fn check_wave(amplitude: Ratio, period: SimDuration) -> Result<(), SettingsError> {
+    refuse!(amplitude > Ratio::ONE, "amplitude", "{amplitude} is above 100%: the rate would fall below zero");
+    refuse!(period == SimDuration::ZERO, "period", "must be longer than 0s");
     Ok(())
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::units::Ratio;
-use sim_core::{Rng, SimDuration, Time};
+use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
 use super::clock;
 use super::curve::Clock;
@@ -109,11 +109,11 @@ fn replayed(recorded: Time, from: Time, speed: f64) -> Time {
 }
 
 impl Settings for Times {
-    fn check(&self, surroundings: &BuildContext) -> Result<(), String> {
+    fn validate(&self, surroundings: &BuildContext) -> Result<(), SettingsError> {
         let traces = &surroundings.traces;
-        refuse!(self.speed == Ratio::ZERO, "speed: must be above 0%");
+        refuse!(self.speed == Ratio::ZERO, "speed", "must be above 0%");
         let trace = traces.times(&self.file, &self.column);
-        let unread = || format!("file: {:?} has not been read", self.file);
+        let unread = || SettingsError::at("file", format_args!("{:?} has not been read", self.file));
         let trace = trace.ok_or_else(unread)?;
         if let Some(work) = &self.work {
             traces.works(&self.file, work).ok_or_else(unread)?;
@@ -122,30 +122,36 @@ impl Settings for Times {
             traces.tokens(&self.file, tokens).ok_or_else(unread)?;
         }
         if self.repeat {
-            refuse!(self.speed != Ratio::ONE, "speed: where it repeats, `rate` says how fast");
+            refuse!(self.speed != Ratio::ONE, "speed", "where it repeats, `rate` says how fast");
             let times = &trace.times[self.first(trace).min(trace.times.len())..];
             refuse!(
                 times.first() == times.last(),
-                "repeat: arrivals at one instant have no gaps that could be repeated"
+                "repeat",
+                "arrivals at one instant have no gaps that could be repeated"
             );
             return Ok(());
         }
         let last = trace.times.last().map_or(SimDuration::ZERO, |last| last.since(Time::ZERO));
-        refuse!(self.from > last, "from: {} is after the last arrival of {:?}, at {last}", self.from, self.file);
+        refuse!(self.from > last, "from", "{} is after the last arrival of {:?}, at {last}", self.from, self.file);
         let first = trace.times[self.first(trace)].since(Time::ZERO);
         if surroundings.end.is_some_and(|end| {
             replayed(trace.times[self.first(trace)], Time::ZERO + self.from, self.speed.fraction()) > end
         }) {
             let whole = SimDuration::from_secs(first.as_nanos() / 1_000_000_000);
-            return Err(format!(
-                "from: the first arrival of {:?} is at {whole}, after the run's end; write `from: \"{whole}\"`",
-                self.file
+            return Err(SettingsError::at(
+                "from",
+                format_args!(
+                    "the first arrival of {:?} is at {whole}, after the run's end; write `from: \"{whole}\"`",
+                    self.file
+                ),
             ));
         }
         Ok(())
     }
 
-    /// Panics if the file has not been read, see [`Arrivals::check`](super::Arrivals::check).
+    forward_check!(fn check(&self, surroundings: &BuildContext));
+
+    /// Panics if the file has not been read, see [`Arrivals::validate`](super::Arrivals::validate).
     fn have_own_times(&self) -> bool {
         !self.repeat
     }

@@ -2,7 +2,7 @@
 //!
 //! Every distribution is given by what an engineer measures (mean, spread, tail) and not by the
 //! parameters of its formula; `cv`, the coefficient of variation, is the standard deviation as a
-//! multiple of the mean. [`Distribution::check`] says what is wrong with one, [`Sampler`] draws
+//! multiple of the mean. [`Distribution::validate`] says what is wrong with one, [`Sampler`] draws
 //! from it, `mean` and `mean_square` are exact.
 //!
 //! Left out: distributions of anything but time, and correlated draws; a traffic model makes those.
@@ -18,6 +18,7 @@ pub use recordings::{Recording, Recordings};
 pub use sampler::{Sampler, beta};
 
 use crate::time::SimDuration;
+use crate::{SettingsError, forward_check};
 
 /// How long something takes, as a distribution.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -122,7 +123,7 @@ impl Distribution {
     /// # Errors
     ///
     /// One sentence that names the distribution, the parameter, what was found and what would do.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), SettingsError> {
         match self {
             Distribution::Constant(_) | Distribution::Normal { .. } => Ok(()),
             Distribution::Uniform { low, high } => self.check_order(*low, *high),
@@ -142,13 +143,16 @@ impl Distribution {
                 self.check_number("alpha", *alpha, fits, "at least 0.01")?;
                 high.map_or(Ok(()), |high| self.check_order(*low, high))
             }
-            Distribution::Empirical { file, .. } if file.is_empty() => {
-                Err("Empirical: `file` is empty; name the CSV file that holds the values".to_owned())
-            }
+            Distribution::Empirical { file, .. } if file.is_empty() => Err(SettingsError::at(
+                "Empirical",
+                format_args!("`file` is empty; name the CSV file that holds the values"),
+            )),
             Distribution::Empirical { .. } => Ok(()),
             Distribution::Mixture(parts) => check_mixture(parts),
         }
     }
+
+    forward_check!(pub fn check(&self));
 
     /// The recordings that this distribution draws from; who builds a [`Sampler`] loads them first.
     pub fn recordings(&self) -> Vec<Recording<'_>> {
@@ -159,44 +163,50 @@ impl Distribution {
         }
     }
 
-    fn check_positive(&self, parameter: &str, span: SimDuration) -> Result<(), String> {
+    fn check_positive(&self, parameter: &str, span: SimDuration) -> Result<(), SettingsError> {
         if span > SimDuration::ZERO {
             return Ok(());
         }
         let name = self.name();
-        Err(format!("{name}: `{parameter}` must be longer than zero; for no time at all write Constant(\"0s\")"))
+        Err(SettingsError::at(
+            name,
+            format_args!("`{parameter}` must be longer than zero; for no time at all write Constant(\"0s\")"),
+        ))
     }
 
-    fn check_order(&self, low: SimDuration, high: SimDuration) -> Result<(), String> {
+    fn check_order(&self, low: SimDuration, high: SimDuration) -> Result<(), SettingsError> {
         if low < high {
             return Ok(());
         }
-        Err(format!("{}: `high` must be longer than `low`, found low {low} and high {high}", self.name()))
+        Err(SettingsError::at(
+            self.name(),
+            format_args!("`high` must be longer than `low`, found low {low} and high {high}"),
+        ))
     }
 
-    fn check_number(&self, parameter: &str, found: f64, fits: bool, expected: &str) -> Result<(), String> {
+    fn check_number(&self, parameter: &str, found: f64, fits: bool, expected: &str) -> Result<(), SettingsError> {
         if fits {
             return Ok(());
         }
-        Err(format!("{}: `{parameter}` must be {expected}, found {found}", self.name()))
+        Err(SettingsError::at(self.name(), format_args!("`{parameter}` must be {expected}, found {found}")))
     }
 }
 
-fn check_mixture(parts: &[(f64, Distribution)]) -> Result<(), String> {
+fn check_mixture(parts: &[(f64, Distribution)]) -> Result<(), SettingsError> {
     if parts.is_empty() {
-        return Err("Mixture: no parts; write at least one (weight, distribution)".to_owned());
+        return Err(SettingsError::at("Mixture", format_args!("no parts; write at least one (weight, distribution)")));
     }
     for (weight, part) in parts {
         if !weight.is_finite() || *weight < 0.0 {
-            return Err(format!("Mixture: a weight must be 0 or more, found {weight}"));
+            return Err(SettingsError::at("Mixture", format_args!("a weight must be 0 or more, found {weight}")));
         }
-        part.check().map_err(|error| format!("Mixture: {error}"))?;
+        part.validate().map_err(|error| error.under("Mixture"))?;
     }
     let total: f64 = parts.iter().map(|(weight, _)| weight).sum();
     if total > 0.0 && total.is_finite() {
         Ok(())
     } else {
-        Err(format!("Mixture: the weights must add up to more than 0, found {total}"))
+        Err(SettingsError::at("Mixture", format_args!("the weights must add up to more than 0, found {total}")))
     }
 }
 

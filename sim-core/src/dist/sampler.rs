@@ -67,7 +67,7 @@ enum Kind {
 }
 
 impl Distribution {
-    /// Makes ready to draw from this distribution, which has passed [`Distribution::check`].
+    /// Makes ready to draw from this distribution, which has passed [`Distribution::validate`].
     ///
     /// # Panics
     ///

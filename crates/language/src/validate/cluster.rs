@@ -47,10 +47,10 @@ impl Check<'_> {
             ControlPlane::Instant | ControlPlane::Delay(_) => {}
         }
         if let Some(api) = &cluster.api {
-            self.model("cluster.api", api.check());
+            self.model("cluster.api", api.validate());
         }
         if let Some(provider) = &cluster.provider {
-            self.model("cluster.provider", provider.check());
+            self.model("cluster.provider", provider.validate());
         }
         self.distribution("cluster.endpoint_lag", &cluster.endpoint_lag);
         let metrics = cluster.metrics;
@@ -68,11 +68,11 @@ impl Check<'_> {
                 self.invalid("cluster.metrics.delay", message);
             }
         }
-        self.model("cluster.crash_loop", cluster.crash_loop.check());
-        self.model("cluster.node_lifecycle", cluster.node_lifecycle.check());
+        self.model("cluster.crash_loop", cluster.crash_loop.validate());
+        self.model("cluster.node_lifecycle", cluster.node_lifecycle.validate());
         self.period("cluster.node_lifecycle.monitor_period", cluster.node_lifecycle.monitor_period);
-        self.model("cluster.scheduler", cluster.scheduler.check());
-        self.model("cluster.node_autoscaler", cluster.node_autoscaler.check());
+        self.model("cluster.scheduler", cluster.scheduler.validate());
+        self.model("cluster.node_autoscaler", cluster.node_autoscaler.validate());
         self.period("cluster.node_autoscaler.scan_interval", cluster.node_autoscaler.scan_interval);
         self.at_most("services", "deployments", self.layout.pods.len(), DEPLOYMENTS_MAX);
     }
@@ -102,7 +102,7 @@ impl Check<'_> {
             false => self.invalid(&at, "disks are not replayed from a recording; write down how long they take"),
         }
         let (at, (_, longest)) = (format!("{path}.raft"), group.raft.election_timeout);
-        self.model(&at, group.raft.check());
+        self.model(&at, group.raft.validate());
         if group.raft.chunk != RaftSettings::default().chunk {
             self.invalid(&format!("{at}.chunk"), "snapshots have no size here; leave this out");
         }
@@ -185,7 +185,7 @@ impl Check<'_> {
     }
 
     fn probe(&mut self, path: &str, service: &Service, kind: ProbeKind, settings: &ProbeSettings) {
-        self.model(path, settings.check(kind));
+        self.model(path, settings.validate(kind));
         self.period(&format!("{path}.period"), settings.period);
         match &settings.endpoint {
             Some(endpoint) => {

@@ -16,7 +16,7 @@ impl Check<'_> {
         self.at_most("components", "components", scenario.components.len(), COMPONENTS_MAX);
         for (name, component) in &scenario.components {
             let path = format!("components.{}", key(name));
-            self.model(&path, component.check());
+            self.model(&path, component.validate());
             if let Some(group) = component.group() {
                 self.raft_group(&format!("{path}.group"), group);
             }

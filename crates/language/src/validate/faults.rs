@@ -71,8 +71,8 @@ impl Check<'_> {
         if let Some(name) = strike.name {
             self.fault_name(&format!("{path}.name"), name);
         }
-        self.model(&format!("{path}.{}", strike.field), strike.what.check());
-        self.model(&format!("{path}.when"), strike.when.check(self.scenario.duration));
+        self.model(&format!("{path}.{}", strike.field), strike.what.validate());
+        self.model(&format!("{path}.when"), strike.when.validate(self.scenario.duration));
         self.often(&format!("{path}.when"), strike.when);
         if let Some(trigger) = strike.when.trigger() {
             self.trigger(&format!("{path}.when.fact"), trigger);

@@ -33,7 +33,7 @@ use models::scale::Autoscaler;
 use monitoring::alertmanager::Matchers;
 use monitoring::promql::Query;
 use sim_core::dist::Distribution;
-use sim_core::{Ratio, SimDuration};
+use sim_core::{Ratio, SettingsError, SimDuration};
 
 use crate::bundles;
 use crate::inputs::Inputs;
@@ -104,18 +104,23 @@ impl Check<'_> {
         self.problems.push(Problem::new(code, path, message).help(help));
     }
 
-    /// Takes in what a model says of its settings: "field: complaint", or only the complaint. What a part
-    /// says of itself may be wrapped in what its whole says of it: "metrics[1]: average: complaint".
-    fn model(&mut self, path: &str, said: Result<(), String>) {
-        let Err(said) = said else { return };
-        let is_path = |place: &str| !place.is_empty() && !place.contains(' ');
-        let (mut path, mut complaint) = (path.to_owned(), said.as_str());
-        while let Some((place, rest)) = complaint.split_once(": ").filter(|(place, _)| is_path(place)) {
-            let dot = if path.is_empty() { "" } else { "." };
-            path = format!("{path}{dot}{place}");
-            complaint = rest;
+    /// Reports the error, if any, from validating the settings at `path`.
+    fn model(&mut self, path: &str, result: Result<(), SettingsError>) {
+        let Err(error) = result else { return };
+        let dot = if path.is_empty() || error.path().is_empty() { "" } else { "." };
+        self.invalid(&format!("{path}{dot}{}", error.path()), error.message());
+    }
+
+    /// Like `model`, for the settings of the `monitoring` crate, which return errors only as "field: message" text.
+    fn monitoring_model(&mut self, path: &str, result: Result<(), String>) {
+        let Err(text) = result else { return };
+        let is_path = |field: &str| !field.is_empty() && !field.contains(' ');
+        let (mut path, mut message) = (path.to_owned(), text.as_str());
+        while let Some((field, rest)) = message.split_once(": ").filter(|(field, _)| is_path(field)) {
+            path = format!("{path}.{field}");
+            message = rest;
         }
-        self.invalid(&path, complaint);
+        self.invalid(&path, message);
     }
 
     fn unknown<'b>(&mut self, path: &str, what: &str, name: &str, known: impl Iterator<Item = &'b str>) {
@@ -207,7 +212,7 @@ impl Check<'_> {
         });
         match nowhere {
             Some((path, city)) => self.unknown(&path, "city", city, City::all().map(City::name)),
-            None => self.model("", network.check(&regions)),
+            None => self.model("", network.validate(&regions)),
         }
         self.recorded("network.same_node", &network.same_node);
         self.recorded("network.same_zone", &network.same_zone);
@@ -236,7 +241,7 @@ impl Check<'_> {
         }
         if let Some(outliers) = &service.outliers {
             let path = format!("{path}.outliers");
-            self.model(&path, outliers.check());
+            self.model(&path, outliers.validate());
             let (most, replicas) = (outliers.share_max, replicas_max(service));
             if most.fraction() * f64::from(replicas) < 1.0 {
                 let message = format!("{most} of {replicas} replicas is less than one: none would ever be left alone");
@@ -252,18 +257,18 @@ impl Check<'_> {
             }
         }
         if let Some(proxy) = service.proxy {
-            self.model(&format!("{path}.proxy"), proxy.check());
+            self.model(&format!("{path}.proxy"), proxy.validate());
         }
         if let Some(shedding) = service.shedding {
-            self.model(&format!("{path}.shedding"), shedding.check());
+            self.model(&format!("{path}.shedding"), shedding.validate());
         }
         self.share(&format!("{path}.error_rate"), service.error_rate);
-        self.model(&format!("{path}.balancer"), service.balancer.check());
+        self.model(&format!("{path}.balancer"), service.balancer.validate());
         for region in service.balancer.regions() {
             self.region(&format!("{path}.balancer"), region);
         }
         if let Some(memory) = &service.memory {
-            self.model(&format!("{path}.memory"), memory.check());
+            self.model(&format!("{path}.memory"), memory.validate());
             self.memory(&format!("{path}.memory.limit"), memory.limit);
         }
         for (index, region) in service.regions.iter().enumerate() {
@@ -345,7 +350,7 @@ impl Check<'_> {
     }
 
     fn distribution(&mut self, path: &str, distribution: &Distribution) {
-        self.model(path, distribution.check());
+        self.model(path, distribution.validate());
         self.recorded(path, distribution);
     }
 
@@ -461,8 +466,11 @@ impl Check<'_> {
 
     fn monitoring(&mut self, settings: &Monitoring) {
         let Monitoring { rules, alertmanager, slos, anomalies, scrape_interval, evaluation_interval, .. } = settings;
-        self.model("monitoring.tracing", settings.tracing.as_ref().map_or(Ok(()), |tracing| tracing.check()));
-        self.model("monitoring.logs", settings.logs.as_ref().map_or(Ok(()), |logs| logs.check()));
+        self.monitoring_model(
+            "monitoring.tracing",
+            settings.tracing.as_ref().map_or(Ok(()), |tracing| tracing.check()),
+        );
+        self.monitoring_model("monitoring.logs", settings.logs.as_ref().map_or(Ok(()), |logs| logs.check()));
         for (name, slo @ Slo { objective, within, period, .. }) in slos {
             let path = format!("monitoring.slos.{}", key(name));
             let named = if slo.service.is_some() { format!("{path}.service") } else { path.clone() };
@@ -487,7 +495,7 @@ impl Check<'_> {
             if let Err(refusal) = Query::parse(&anomaly.query) {
                 self.invalid(&format!("{path}.query"), refusal.to_string());
             }
-            self.model(&format!("{path}.by"), anomaly.by.check());
+            self.monitoring_model(&format!("{path}.by"), anomaly.by.check());
             if !(anomaly.threshold > 0.0 && anomaly.threshold.is_finite()) {
                 self.invalid(&format!("{path}.threshold"), "how many deviations are unusual: more than 0");
             }
@@ -541,7 +549,7 @@ impl Check<'_> {
             self.invalid(&format!("{path}.times"), "zero calls are no call");
         }
         if let Key::Another(keys) = call.key {
-            self.model(&format!("{path}.key"), keys.check());
+            self.model(&format!("{path}.key"), keys.validate());
         }
         self.policies(&format!("{path}.policies"), &call.policies);
     }
@@ -549,7 +557,7 @@ impl Check<'_> {
     fn policies(&mut self, path: &str, policies: &[CallPolicy]) {
         for (index, policy) in policies.iter().enumerate() {
             let path = format!("{path}[{index}]");
-            self.model(&path, policy.check());
+            self.model(&path, policy.validate());
             if let CallPolicy::Bundle(Bundle(name)) = policy
                 && self.scenario.bundle(name).is_none()
             {

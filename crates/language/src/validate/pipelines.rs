@@ -41,7 +41,7 @@ impl Check<'_> {
 
     fn team(&mut self, path: &str, team: &Team) {
         let when = format!("{path}.pushes");
-        self.model(&when, team.pushes.check(self.scenario.duration));
+        self.model(&when, team.pushes.validate(self.scenario.duration));
         self.often(&when, &team.pushes);
         if let Schedule::On(_) | Schedule::Monkey(_) = team.pushes {
             self.invalid(&when, "people push by the clock: At, Times, Every, Random or BusinessHours");
@@ -93,12 +93,12 @@ impl Check<'_> {
             self.invalid(&format!("{path}.runners"), "without a runner no job ever runs");
         }
         if let Some(concurrency) = &pipeline.concurrency {
-            self.model(&format!("{path}.concurrency"), concurrency.check());
+            self.model(&format!("{path}.concurrency"), concurrency.validate());
         }
         let path = format!("{path}.jobs");
         for (name, job) in &pipeline.jobs {
             let path = format!("{path}.{}", key(name));
-            self.model(&path, job.check());
+            self.model(&path, job.validate());
             self.distribution(&format!("{path}.takes"), &job.takes);
             if let Some(approval) = &job.approval {
                 self.distribution(&format!("{path}.approval"), approval);
@@ -110,7 +110,7 @@ impl Check<'_> {
                 self.invalid(&format!("{path}.concurrency"), message);
             }
         }
-        self.model(&path, Graph::new(&pipeline.jobs).map(|_| ()));
+        self.model(&path, Graph::try_new(&pipeline.jobs).map(|_| ()));
         if pipeline.jobs.values().filter(|job| job.deploy).count() != 1 {
             let help = "give the job that goes to production `deploy: true`";
             self.advise(Code::InvalidValue, path, "one job brings the change to production", help);

@@ -15,7 +15,7 @@ impl Check<'_> {
         self.at_most("releases", "releases", scenario.releases.len(), RELEASES_MAX);
         for (name, service) in &scenario.services {
             if let Some(rollout) = &service.rollout {
-                self.model(&format!("services.{name}.rollout"), rollout.check());
+                self.model(&format!("services.{name}.rollout"), rollout.validate());
             }
         }
         for (index, release) in scenario.releases.iter().enumerate() {
@@ -52,7 +52,7 @@ impl Check<'_> {
         }
         self.version(&format!("{path}.version"), release);
         if let Some(rollout) = &release.rollout {
-            self.model(&format!("{path}.rollout"), rollout.check());
+            self.model(&format!("{path}.rollout"), rollout.validate());
         }
     }
 

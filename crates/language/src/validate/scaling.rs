@@ -9,7 +9,7 @@ use crate::text::Code;
 
 impl Check<'_> {
     pub(super) fn autoscaler(&mut self, path: &str, service: &Service, autoscaler: &Autoscaler) {
-        self.model(path, autoscaler.check());
+        self.model(path, autoscaler.validate());
         let Some(limits) = autoscaler.limits() else { return };
         if limits.max > REPLICAS_MAX {
             let message = format!("{} replicas are more than the {REPLICAS_MAX} of a service", limits.max);
@@ -68,7 +68,7 @@ impl Check<'_> {
     fn history(&mut self, path: &str, history: &History) {
         match self.inputs.failure(&history.file, &history.column) {
             Err(error) => self.push(Code::TraceFile, &format!("{path}.file"), error),
-            Ok(()) => self.model(path, history.check(&self.inputs.traces)),
+            Ok(()) => self.model(path, history.validate(&self.inputs.traces)),
         }
     }
 }

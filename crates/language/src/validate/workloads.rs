@@ -32,7 +32,7 @@ impl Check<'_> {
         self.arrivals(path, workload);
         if let Some(visit) = &workload.visit {
             let path = format!("{path}.visit");
-            self.model(&path, visit.check());
+            self.model(&path, visit.validate());
             self.recorded(&format!("{path}.think"), &visit.think);
             if workload.users.is_some() {
                 self.invalid(&path, "users stay for ever; remove one of the two");
@@ -41,7 +41,7 @@ impl Check<'_> {
             }
         }
         if let Some(keys) = &workload.keys {
-            self.model(&format!("{path}.keys"), keys.check());
+            self.model(&format!("{path}.keys"), keys.validate());
         }
         for (field, tokens) in [("prompt", workload.prompt), ("output", workload.output)] {
             let path = format!("{path}.{field}");
@@ -49,7 +49,7 @@ impl Check<'_> {
                 Some(_) if workload.arrivals.bring_tokens() => {
                     self.invalid(&path, "arrivals bring their own `tokens`; remove one of the two");
                 }
-                Some(tokens) => self.model(&path, tokens.check()),
+                Some(tokens) => self.model(&path, tokens.validate()),
                 None => {}
             }
         }
@@ -80,7 +80,7 @@ impl Check<'_> {
                 if workload.rate.is_some() {
                     self.invalid(&format!("{path}.rate"), "users ask at their own pace; remove rate or users");
                 }
-                self.model(&format!("{path}.users"), users.check());
+                self.model(&format!("{path}.users"), users.validate());
                 self.recorded(&format!("{path}.users.think"), &users.think);
             }
             None => self.open_arrivals(path, workload),
@@ -91,7 +91,7 @@ impl Check<'_> {
     fn clients(&mut self, path: &str, workload: &Workload) {
         let Some(clients) = &workload.clients else { return };
         let own = format!("{path}.clients");
-        self.model(&own, clients.check());
+        self.model(&own, clients.validate());
         self.recorded(&format!("{own}.wait"), &clients.wait);
         let said = [
             ("rate", workload.rate.is_some()),
@@ -122,8 +122,8 @@ impl Check<'_> {
         if let Err((setting, error)) = self.inputs.traffic(&workload.arrivals) {
             return self.push(Code::TraceFile, &format!("{path}.arrivals.{setting}"), error);
         }
-        let said = workload.arrivals.check(&self.inputs.surroundings(workload, self.scenario.duration));
-        let about_rate = matches!(&said, Err(text) if text.starts_with("rate: "));
+        let said = workload.arrivals.validate(&self.inputs.surroundings(workload, self.scenario.duration));
+        let about_rate = said.as_ref().is_err_and(|error| error.path().split('.').next() == Some("rate"));
         if about_rate && workload.rate.is_none() {
             self.push(Code::MissingField, path, "a workload needs a `rate`, `users`, or recorded `arrivals`");
         } else if about_rate {

@@ -9,8 +9,8 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Ratio;
 use sim_core::sim::Cx;
+use sim_core::{Ratio, SettingsError, forward_check};
 
 use super::Act;
 use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
@@ -33,10 +33,12 @@ pub struct Load {
 struct Dial(WorkloadId, f64);
 
 impl Settings for Load {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.to.fraction() > 100.0, "to: at most 10000%; for more, give the workload another rate");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.to.fraction() > 100.0, "to", "at most 10000%; for more, give the workload another rate");
         Ok(())
     }
+
+    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Named

@@ -3,8 +3,8 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::SimDuration;
 use sim_core::sim::Cx;
+use sim_core::{SettingsError, SimDuration, forward_check};
 
 use super::Act;
 use crate::chaos::{Disrupt, Hits, Injection, Settings};
@@ -30,10 +30,12 @@ impl Default for Replace {
 }
 
 impl Settings for Replace {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.boot < BOOT_MIN, "boot: no machine runs within {}; at least {BOOT_MIN}", self.boot);
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.boot < BOOT_MIN, "boot", "no machine runs within {}; at least {BOOT_MIN}", self.boot);
         Ok(())
     }
+
+    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Seats

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Draw, Ratio, RequestRng, SimDuration, Time};
+use sim_core::{Draw, Ratio, RequestRng, SettingsError, SimDuration, Time, forward_check};
 
 use super::Act;
 use crate::balance::Balance;
@@ -88,17 +88,19 @@ struct Push {
 }
 
 impl Settings for Set {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.values.is_empty(), "values: nothing changes");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.values.is_empty(), "values", "nothing changes");
         let mut before = Ratio::ZERO;
         for (index, stage) in self.stages.iter().enumerate() {
-            refuse!(*stage <= before, "stages[{index}]: {stage} is not more than {before} before");
-            refuse!(*stage >= Ratio::ONE, "stages[{index}]: the last stage is for all; leave that out");
+            refuse!(*stage <= before, &format!("stages[{index}]"), "{stage} is not more than {before} before");
+            refuse!(*stage >= Ratio::ONE, &format!("stages[{index}]"), "the last stage is for all; leave that out");
             before = *stage;
         }
-        refuse!(!self.stages.is_empty() && self.every == SimDuration::ZERO, "every: stages take time");
+        refuse!(!self.stages.is_empty() && self.every == SimDuration::ZERO, "every", "stages take time");
         Ok(())
     }
+
+    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Named

@@ -5,8 +5,8 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Rate;
 use sim_core::sim::Cx;
+use sim_core::{Rate, SettingsError, forward_check};
 
 use super::Act;
 use crate::chaos::links::Disturbance;
@@ -31,10 +31,12 @@ pub struct Throttle {
 struct Throttled(WorkloadId, TokenBucket);
 
 impl Settings for Throttle {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.to.as_per_second() < 1.0, "to: fewer than one request a second is hardly anybody; at least 1/s");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.to.as_per_second() < 1.0, "to", "fewer than one request a second is hardly anybody; at least 1/s");
         Ok(())
     }
+
+    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Named

@@ -2,7 +2,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rng, SimDuration, Time};
+use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Recur, Settings, happens};
 
@@ -12,9 +12,11 @@ use super::{Recur, Settings, happens};
 pub struct At(pub SimDuration);
 
 impl Settings for At {
-    fn check(&self, duration: SimDuration) -> Result<(), String> {
+    fn validate(&self, duration: SimDuration) -> Result<(), SettingsError> {
         happens("", self.0, duration)
     }
+
+    forward_check!(fn check(&self, duration: SimDuration));
 }
 
 impl Recur for At {

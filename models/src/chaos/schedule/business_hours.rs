@@ -6,7 +6,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rng, SimDuration, Time};
+use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Recur, Settings, exponential};
 use crate::support::refuse::refuse;
@@ -75,19 +75,22 @@ impl BusinessHours {
 }
 
 impl Settings for BusinessHours {
-    fn check(&self, duration: SimDuration) -> Result<(), String> {
-        refuse!(self.mean == SimDuration::ZERO, "mean: no time between two strikes makes them endless");
-        refuse!(self.hour > 23, "hour: a day has no hour {}; it is from 0 to 23", self.hour);
+    fn validate(&self, duration: SimDuration) -> Result<(), SettingsError> {
+        refuse!(self.mean == SimDuration::ZERO, "mean", "no time between two strikes makes them endless");
+        refuse!(self.hour > 23, "hour", "a day has no hour {}; it is from 0 to 23", self.hour);
         refuse!(
             self.opens >= self.closes || self.closes > 24,
-            "closes: work from {} to {} h is none",
+            "closes",
+            "work from {} to {} h is none",
             self.opens,
             self.closes
         );
         let begins = self.at_work(Time::ZERO).0.since(Time::ZERO);
-        refuse!(begins >= duration, "work begins after {begins}, which never happens in a run of {duration}");
+        refuse!(begins >= duration, "", "work begins after {begins}, which never happens in a run of {duration}");
         Ok(())
     }
+
+    forward_check!(fn check(&self, duration: SimDuration));
 
     fn interval(&self) -> Option<SimDuration> {
         Some(self.mean)

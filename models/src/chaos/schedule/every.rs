@@ -2,7 +2,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rng, SimDuration, Time};
+use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Recur, Settings, before, check_window, happens};
 
@@ -27,10 +27,12 @@ impl Every {
 }
 
 impl Settings for Every {
-    fn check(&self, duration: SimDuration) -> Result<(), String> {
+    fn validate(&self, duration: SimDuration) -> Result<(), SettingsError> {
         check_window("interval", self.interval, self.first(), self.until)?;
-        happens("from: ", self.first(), duration)
+        happens("from", self.first(), duration)
     }
+
+    forward_check!(fn check(&self, duration: SimDuration));
 
     fn interval(&self) -> Option<SimDuration> {
         Some(self.interval)

@@ -21,7 +21,7 @@ pub use random::Random;
 pub use times::Times;
 
 use dyn_clone::DynClone;
-use sim_core::{Draw, Rng, SimDuration, Time, strategies};
+use sim_core::{Draw, Rng, SettingsError, SimDuration, Time, strategies};
 
 use super::{Build, BuildContext, Occurrence, Trigger};
 use crate::support::refuse::refuse;
@@ -48,6 +48,11 @@ dyn_clone::clone_trait_object!(Recur);
 pub trait Settings: Build<dyn Recur> {
     /// What is wrong with the settings in a run of this length, if anything is: "field: complaint".
     fn check(&self, duration: SimDuration) -> Result<(), String>;
+
+    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
+    fn validate(&self, duration: SimDuration) -> Result<(), SettingsError> {
+        crate::support::refuse::from_check(self.check(duration))
+    }
 
     /// The mean time from one injection to the next, by the clock.
     fn interval(&self) -> Option<SimDuration> {
@@ -81,10 +86,10 @@ strategies! {
 }
 
 /// Whether there is such a time in a run.
-fn happens(place: &str, at: SimDuration, duration: SimDuration) -> Result<(), String> {
+fn happens(place: &str, at: SimDuration, duration: SimDuration) -> Result<(), SettingsError> {
     match at < duration {
         true => Ok(()),
-        false => Err(format!("{place}{at} never happens in a run of {duration}")),
+        false => Err(SettingsError::at(place, format_args!("{at} never happens in a run of {duration}"))),
     }
 }
 
@@ -104,10 +109,10 @@ fn check_window(
     interval: SimDuration,
     from: SimDuration,
     until: Option<SimDuration>,
-) -> Result<(), String> {
-    refuse!(interval == SimDuration::ZERO, "{place}: no time between two strikes makes them endless");
+) -> Result<(), SettingsError> {
+    refuse!(interval == SimDuration::ZERO, place, "no time between two strikes makes them endless");
     match until {
-        Some(until) if until <= from => Err(format!("until: {until} is not after {from}")),
+        Some(until) if until <= from => Err(SettingsError::at("until", format_args!("{until} is not after {from}"))),
         _ => Ok(()),
     }
 }

@@ -5,7 +5,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rng, SimDuration, Time};
+use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Recur, Settings, before, check_window, happens};
 use crate::support::refuse::refuse;
@@ -33,15 +33,18 @@ impl Monkey {
 }
 
 impl Settings for Monkey {
-    fn check(&self, duration: SimDuration) -> Result<(), String> {
+    fn validate(&self, duration: SimDuration) -> Result<(), SettingsError> {
         refuse!(
             !(self.level > 0.0 && self.level <= 1.0),
-            "level: a chance is above 0 and at most 1, not {}",
+            "level",
+            "a chance is above 0 and at most 1, not {}",
             self.level
         );
         check_window("every", self.every, self.first(), self.until)?;
-        happens("from: ", self.first(), duration)
+        happens("from", self.first(), duration)
     }
+
+    forward_check!(fn check(&self, duration: SimDuration));
 
     fn interval(&self) -> Option<SimDuration> {
         Some(self.every)

@@ -2,7 +2,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rng, SimDuration, Time};
+use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Build, BuildContext, Recur, Settings, happens};
 use crate::chaos::trigger::{Awaited, Occurrence, Trigger};
@@ -26,12 +26,14 @@ fn once() -> u32 {
 }
 
 impl Settings for On {
-    fn check(&self, duration: SimDuration) -> Result<(), String> {
+    fn validate(&self, duration: SimDuration) -> Result<(), SettingsError> {
         match self.times {
-            0 => Err("times: no strike at all breaks nothing".to_owned()),
-            _ => happens("after: ", self.after, duration),
+            0 => Err(SettingsError::at("times", format_args!("no strike at all breaks nothing"))),
+            _ => happens("after", self.after, duration),
         }
     }
+
+    forward_check!(fn check(&self, duration: SimDuration));
 
     fn trigger(&self) -> Option<&Trigger> {
         Some(&self.fact)

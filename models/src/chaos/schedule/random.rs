@@ -2,7 +2,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rng, SimDuration, Time};
+use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Recur, Settings, before, check_window, exponential, happens};
 
@@ -21,10 +21,12 @@ pub struct Random {
 }
 
 impl Settings for Random {
-    fn check(&self, duration: SimDuration) -> Result<(), String> {
+    fn validate(&self, duration: SimDuration) -> Result<(), SettingsError> {
         check_window("mean", self.mean, self.from, self.until)?;
-        happens("from: ", self.from, duration)
+        happens("from", self.from, duration)
     }
+
+    forward_check!(fn check(&self, duration: SimDuration));
 
     fn interval(&self) -> Option<SimDuration> {
         Some(self.mean)

@@ -2,7 +2,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rng, SimDuration, Time};
+use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Recur, Settings, happens};
 use crate::support::refuse::refuse;
@@ -13,13 +13,18 @@ use crate::support::refuse::refuse;
 pub struct Times(pub Vec<SimDuration>);
 
 impl Settings for Times {
-    fn check(&self, duration: SimDuration) -> Result<(), String> {
-        refuse!(self.0.is_empty(), "without a time it never happens");
+    fn validate(&self, duration: SimDuration) -> Result<(), SettingsError> {
+        refuse!(self.0.is_empty(), "", "without a time it never happens");
         if let Some(pair) = self.0.windows(2).find(|pair| pair[0] >= pair[1]) {
-            return Err(format!("{} comes before {}; put the times in order", pair[0], pair[1]));
+            return Err(SettingsError::new(format_args!(
+                "{} comes before {}; put the times in order",
+                pair[0], pair[1]
+            )));
         }
         self.0.iter().try_for_each(|at| happens("", *at, duration))
     }
+
+    forward_check!(fn check(&self, duration: SimDuration));
 }
 
 impl Recur for Times {

@@ -18,9 +18,9 @@ use std::collections::BTreeMap;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::metric;
 use sim_core::strategy::CandidateChange;
 use sim_core::{Bytes, Distribution, Draw, EventHandle, Recordings, RequestRng, Sampler, SimDuration, Time};
+use sim_core::{SettingsError, forward_check, metric};
 
 pub use entries::{Entries, EntryId, EntryState, List};
 pub use evict::{Arc, Clock, Evict, Eviction, Fifo, IncomingEntry, Lfu, Lru, S3Fifo, Sieve, Slru, TwoQ, WTinyLfu};
@@ -169,43 +169,49 @@ impl Cache {
 }
 
 impl Settings for Cache {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.entries == Some(0), "entries: a cache without room keeps nothing");
-        refuse!(self.bytes == Some(Bytes::new(0)), "bytes: a cache without room keeps nothing");
-        refuse!(self.entries.is_some() && self.bytes.is_some(), "bytes: room is counted in `entries` already");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.entries == Some(0), "entries", "a cache without room keeps nothing");
+        refuse!(self.bytes == Some(Bytes::new(0)), "bytes", "a cache without room keeps nothing");
+        refuse!(self.entries.is_some() && self.bytes.is_some(), "bytes", "room is counted in `entries` already");
         refuse!(
             self.bytes.is_none() && self.entry != Size::default(),
-            "entry: sizes matter only where room is counted in `bytes`"
+            "entry",
+            "sizes matter only where room is counted in `bytes`"
         );
-        refuse!(self.entry.mean() == 0, "entry: an entry takes some room");
-        self.entry.distribution().check().map_err(|wrong| format!("entry: {wrong}"))?;
-        self.eviction.check().map_err(|wrong| format!("eviction.{wrong}"))?;
-        refuse!(self.ttl == Some(SimDuration::ZERO), "ttl: an entry that is good for no time is never found");
-        refuse!(self.warm > self.capacity().1, "warm: there is room for {} entries", self.capacity().1);
+        refuse!(self.entry.mean() == 0, "entry", "an entry takes some room");
+        self.entry.distribution().validate().map_err(|error| error.under("entry"))?;
+        self.eviction.validate().map_err(|error| error.within("eviction"))?;
+        refuse!(self.ttl == Some(SimDuration::ZERO), "ttl", "an entry that is good for no time is never found");
+        refuse!(self.warm > self.capacity().1, "warm", "there is room for {} entries", self.capacity().1);
         if self.ttl.is_none() {
             let wrong = "without a `ttl` entries never expire";
-            refuse!(self.expire_after_access, "expire_after_access: {wrong}");
-            refuse!(self.purge_expired, "purge_expired: {wrong}");
-            refuse!(self.stale_while_revalidate > SimDuration::ZERO, "stale_while_revalidate: {wrong}");
-            refuse!(self.stale_if_error > SimDuration::ZERO, "stale_if_error: {wrong}");
+            refuse!(self.expire_after_access, "expire_after_access", "{wrong}");
+            refuse!(self.purge_expired, "purge_expired", "{wrong}");
+            refuse!(self.stale_while_revalidate > SimDuration::ZERO, "stale_while_revalidate", "{wrong}");
+            refuse!(self.stale_if_error > SimDuration::ZERO, "stale_if_error", "{wrong}");
         }
         refuse!(
             self.purge_expired && self.keeps_stale(),
-            "purge_expired: old answers are to be given out, and would be gone"
+            "purge_expired",
+            "old answers are to be given out, and would be gone"
         );
         refuse!(
             !self.background_update && self.stale_while_revalidate == SimDuration::ZERO,
-            "background_update: nothing is fetched in the background without `stale_while_revalidate`"
+            "background_update",
+            "nothing is fetched in the background without `stale_while_revalidate`"
         );
         refuse!(
             self.negative_ttl == Some(SimDuration::ZERO),
-            "negative_ttl: what is remembered for no time is not remembered"
+            "negative_ttl",
+            "what is remembered for no time is not remembered"
         );
         if let Some(Coalesce::Lock { timeout: SimDuration::ZERO }) = self.coalesce {
-            return Err("coalesce.timeout: who waits for no time does not wait".to_owned());
+            return Err(SettingsError::at("coalesce.timeout", format_args!("who waits for no time does not wait")));
         }
         Ok(())
     }
+
+    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let (mut levers, more) = (Vec::new(), self.capacity().0.saturating_mul(10));

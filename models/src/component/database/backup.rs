@@ -16,7 +16,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
-use sim_core::{Draw, Ratio, RequestRng, SimDuration, Time};
+use sim_core::{Draw, Ratio, RequestRng, SettingsError, SimDuration, Time};
 
 use crate::support::refuse::refuse;
 
@@ -84,17 +84,18 @@ impl Backup {
         SimDuration::from_nanos(self.at.as_nanos() % self.every.as_nanos())
     }
 
-    pub(super) fn check(&self) -> Result<(), String> {
+    pub(super) fn validate(&self) -> Result<(), SettingsError> {
         let &Backup { every, at: _, keep, log_every, broken, drill_every, verify: _ } = self;
-        refuse!(every < EVERY_MIN, "every: {every} is more often than anybody makes backups; at least {EVERY_MIN}");
-        refuse!(keep < every, "keep: of backups every {every} none is left after {keep}");
+        refuse!(every < EVERY_MIN, "every", "{every} is more often than anybody makes backups; at least {EVERY_MIN}");
+        refuse!(keep < every, "keep", "of backups every {every} none is left after {keep}");
         refuse!(
             log_every == Some(SimDuration::ZERO),
-            "log_every: the log is saved piece by piece; 1s is nearly at once"
+            "log_every",
+            "the log is saved piece by piece; 1s is nearly at once"
         );
-        refuse!(log_every.is_some_and(|log| log >= every), "log_every: backups are as often, and need no log");
-        refuse!(broken > Ratio::ONE, "broken: {broken} is more than all of them");
-        refuse!(drill_every.is_some_and(|drill| drill < EVERY_MIN), "drill_every: at least {EVERY_MIN}");
+        refuse!(log_every.is_some_and(|log| log >= every), "log_every", "backups are as often, and need no log");
+        refuse!(broken > Ratio::ONE, "broken", "{broken} is more than all of them");
+        refuse!(drill_every.is_some_and(|drill| drill < EVERY_MIN), "drill_every", "at least {EVERY_MIN}");
         Ok(())
     }
 }

@@ -30,9 +30,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::metric;
 use sim_core::strategy::CandidateChange;
 use sim_core::{Bytes, Draw, RequestRng, SimDuration, Time};
+use sim_core::{SettingsError, forward_check, metric};
 
 pub use self::backup::Backup;
 pub use self::forms::Migration;
@@ -153,15 +153,17 @@ const RECORDS: u8 = 2;
 const COPIES: u8 = 3;
 
 impl Settings for Database {
-    fn check(&self) -> Result<(), String> {
-        self.sharding.check().map_err(|wrong| format!("sharding.{wrong}"))?;
-        refuse!(self.records == 0, "records: without any there is nothing to divide");
-        refuse!(self.records > RECORDS_MAX, "records: {} are more than {RECORDS_MAX}", self.records);
-        refuse!(self.copy_rate.count() == 0, "copy_rate: a copy that does not go on is never whole");
-        refuse!(self.iops == Some(0), "iops: a disk that does nothing answers nobody");
-        self.backup.iter().try_for_each(Backup::check).map_err(|wrong| format!("backup.{wrong}"))?;
-        self.replication.check().map_err(|wrong| format!("replication.{wrong}"))
+    fn validate(&self) -> Result<(), SettingsError> {
+        self.sharding.validate().map_err(|error| error.within("sharding"))?;
+        refuse!(self.records == 0, "records", "without any there is nothing to divide");
+        refuse!(self.records > RECORDS_MAX, "records", "{} are more than {RECORDS_MAX}", self.records);
+        refuse!(self.copy_rate.count() == 0, "copy_rate", "a copy that does not go on is never whole");
+        refuse!(self.iops == Some(0), "iops", "a disk that does nothing answers nobody");
+        self.backup.iter().try_for_each(Backup::validate).map_err(|error| error.within("backup"))?;
+        self.replication.validate().map_err(|error| error.within("replication"))
     }
+
+    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let faster = self.iops.map(|iops| iops.saturating_mul(2));

@@ -12,7 +12,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{Ratio, SimDuration, Time};
+use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use super::gpus::{OWN_GPUS, check_guest};
 use super::hardware::{Speed, check_table, look_up};
@@ -69,28 +69,35 @@ impl Batcher {
 }
 
 impl Settings for Batcher {
-    fn check(&self) -> Result<(), String> {
-        check_table(&self.time).map_err(|wrong| format!("time: {wrong}"))?;
+    fn validate(&self) -> Result<(), SettingsError> {
+        check_table(&self.time).map_err(|error| error.under("time"))?;
         let largest = self.largest();
-        refuse!(largest == 0, "max_batch_size: nobody would ever be answered");
+        refuse!(largest == 0, "max_batch_size", "nobody would ever be answered");
         let wrong = self.preferred_batch_size.iter().find(|size| !(1..=largest).contains(*size));
         if let Some(size) = wrong {
-            return Err(format!("preferred_batch_size: {size} is not between 1 and {largest}, the largest batch"));
+            return Err(SettingsError::at(
+                "preferred_batch_size",
+                format_args!("{size} is not between 1 and {largest}, the largest batch"),
+            ));
         }
-        refuse!(self.instances == 0, "instances: nobody would ever be answered");
-        refuse!(self.on.is_some() && self.gpus == 0, "on: it needs no GPU");
-        refuse!(self.on.is_none() && self.memory.is_some(), "memory: {OWN_GPUS}");
+        refuse!(self.instances == 0, "instances", "nobody would ever be answered");
+        refuse!(self.on.is_some() && self.gpus == 0, "on", "it needs no GPU");
+        refuse!(self.on.is_none() && self.memory.is_some(), "memory", "{OWN_GPUS}");
         refuse!(
             self.on.is_some() && self.memory.is_none(),
-            "memory: say what share of the GPUs' memory it takes: `memory: \"10%\"`"
+            "memory",
+            "say what share of the GPUs' memory it takes: `memory: \"10%\"`"
         );
-        refuse!(self.memory.is_some_and(|memory| memory > Ratio::ONE), "memory: more than there is");
+        refuse!(self.memory.is_some_and(|memory| memory > Ratio::ONE), "memory", "more than there is");
         refuse!(
             self.on.is_some() && self.load_time.is_none(),
-            "load_time: say how long it takes to load: `load_time: \"10s\"`"
+            "load_time",
+            "say how long it takes to load: `load_time: \"10s\"`"
         );
         check_guest(self.on(), self.load_time, self.keep_alive)
     }
+
+    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let delay = self.max_queue_delay.max(SimDuration::from_millis(1)) * 2;

@@ -15,7 +15,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{SimDuration, Time};
+use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use super::runners::{Asked, MEMORY, Needs, News, Runners};
 use crate::component::timer::Timer;
@@ -67,10 +67,10 @@ pub(super) fn check_guest(
     on: Option<&str>,
     load_time: Option<SimDuration>,
     keep_alive: Option<SimDuration>,
-) -> Result<(), String> {
-    refuse!(on.is_none() && load_time.is_some(), "load_time: {OWN_GPUS}");
-    refuse!(on.is_none() && keep_alive.is_some(), "keep_alive: {OWN_GPUS}");
-    refuse!(load_time == Some(SimDuration::ZERO), "load_time: it takes some time");
+) -> Result<(), SettingsError> {
+    refuse!(on.is_none() && load_time.is_some(), "load_time", "{OWN_GPUS}");
+    refuse!(on.is_none() && keep_alive.is_some(), "keep_alive", "{OWN_GPUS}");
+    refuse!(load_time == Some(SimDuration::ZERO), "load_time", "it takes some time");
     Ok(())
 }
 
@@ -82,10 +82,12 @@ const LOADED: u8 = 0;
 const LOADS: u8 = 1;
 
 impl Settings for Gpus {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.max_loaded_models == 0, "max_loaded_models: nobody would ever be answered");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.max_loaded_models == 0, "max_loaded_models", "nobody would ever be answered");
         Ok(())
     }
+
+    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let longer = format!("\"{}\"", self.keep_alive * 6);

@@ -15,7 +15,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::SimDuration;
+use sim_core::{SettingsError, SimDuration};
 
 use super::scheduler::Step;
 use crate::support::refuse::refuse;
@@ -159,7 +159,7 @@ impl ModelConfig {
         MODELS.iter().map(|(name, _)| *name)
     }
 
-    pub(super) fn check(&self) -> Result<(), String> {
+    pub(super) fn validate(&self) -> Result<(), SettingsError> {
         let sizes = [
             ("num_hidden_layers", self.num_hidden_layers),
             ("hidden_size", self.hidden_size),
@@ -172,11 +172,11 @@ impl ModelConfig {
             ("bytes_per_weight", self.bytes_per_weight),
         ];
         for (name, size) in sizes {
-            refuse!(size == 0 || size > 1 << 24, "{name}: {size} is no size of a model");
+            refuse!(size == 0 || size > 1 << 24, name, "{size} is no size of a model");
         }
-        refuse!(self.num_key_value_heads > self.num_attention_heads, "num_key_value_heads: more than ask");
-        refuse!(self.num_experts_per_tok > self.num_local_experts, "num_experts_per_tok: more than there are");
-        refuse!(self.max_position_embeddings < 2, "max_position_embeddings: no room for an answer");
+        refuse!(self.num_key_value_heads > self.num_attention_heads, "num_key_value_heads", "more than ask");
+        refuse!(self.num_experts_per_tok > self.num_local_experts, "num_experts_per_tok", "more than there are");
+        refuse!(self.max_position_embeddings < 2, "max_position_embeddings", "no room for an answer");
         Ok(())
     }
 
@@ -235,10 +235,10 @@ pub enum StepTime {
 }
 
 impl StepTime {
-    pub(super) fn check(&self) -> Result<(), String> {
+    pub(super) fn validate(&self) -> Result<(), SettingsError> {
         match self {
             StepTime::Linear { fixed, .. } => {
-                refuse!(*fixed == SimDuration::ZERO, "fixed: a step takes some time");
+                refuse!(*fixed == SimDuration::ZERO, "fixed", "a step takes some time");
                 Ok(())
             }
             StepTime::Table(points) => check_table(points),
@@ -247,11 +247,11 @@ impl StepTime {
 }
 
 /// What is wrong with a table of times.
-pub(super) fn check_table(points: &[(u32, SimDuration)]) -> Result<(), String> {
-    refuse!(points.is_empty(), "without an entry nothing is known");
-    refuse!(points.iter().any(|(_, time)| *time == SimDuration::ZERO), "everything takes some time");
+pub(super) fn check_table(points: &[(u32, SimDuration)]) -> Result<(), SettingsError> {
+    refuse!(points.is_empty(), "", "without an entry nothing is known");
+    refuse!(points.iter().any(|(_, time)| *time == SimDuration::ZERO), "", "everything takes some time");
     let ascend = points.is_sorted_by(|one, next| one.0 < next.0 && one.1 <= next.1);
-    refuse!(!ascend, "more takes longer: write the entries in ascending order");
+    refuse!(!ascend, "", "more takes longer: write the entries in ascending order");
     Ok(())
 }
 

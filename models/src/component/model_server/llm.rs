@@ -4,7 +4,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{Ratio, SimDuration, Time};
+use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use super::engine::{Engine, News};
 use super::gpus::{check_guest, load_time};
@@ -125,48 +125,60 @@ impl Llm {
 }
 
 impl Settings for Llm {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         let Some(model) = self.shape() else {
             let wanted = self.model.to_lowercase();
             let is_near = |name: &&str| wanted.split(['/', '-']).all(|part| name.to_lowercase().contains(part));
             let near: Vec<&str> = ModelConfig::known().filter(is_near).collect();
             let known = if near.is_empty() { ModelConfig::known().collect() } else { near };
             let known = known.join(", ");
-            return Err(format!("model: {:?} is not known; give its `config`, or take one of {known}", self.model));
+            return Err(SettingsError::at(
+                "model",
+                format_args!("{:?} is not known; give its `config`, or take one of {known}", self.model),
+            ));
         };
-        model.check().map_err(|wrong| format!("config.{wrong}"))?;
-        refuse!(!(1..=64).contains(&self.tensor_parallel_size), "tensor_parallel_size: a server has 1 to 64 GPUs");
+        model.validate().map_err(|error| error.within("config"))?;
+        refuse!(!(1..=64).contains(&self.tensor_parallel_size), "tensor_parallel_size", "a server has 1 to 64 GPUs");
         if let Some(time) = &self.step_time {
-            time.check().map_err(|wrong| format!("step_time: {wrong}"))?;
+            time.validate().map_err(|error| error.under("step_time"))?;
         }
-        refuse!(self.gpu_memory_utilization > Ratio::ONE, "gpu_memory_utilization: more than there is");
+        refuse!(self.gpu_memory_utilization > Ratio::ONE, "gpu_memory_utilization", "more than there is");
         refuse!(
             !model.num_attention_heads.is_multiple_of(self.tensor_parallel_size),
-            "tensor_parallel_size: the {} heads of a layer cannot be divided by {}",
+            "tensor_parallel_size",
+            "the {} heads of a layer cannot be divided by {}",
             model.num_attention_heads,
             self.tensor_parallel_size
         );
-        refuse!(self.num_gpu_blocks.is_some_and(|blocks| blocks < 2), "num_gpu_blocks: no room for any request");
+        refuse!(self.num_gpu_blocks.is_some_and(|blocks| blocks < 2), "num_gpu_blocks", "no room for any request");
         let (_, longest, limits) = self.server(model);
         let blocks = limits.blocks;
-        refuse!(blocks > 1 << 24, "num_gpu_blocks: {blocks} are more than any server has");
+        refuse!(blocks > 1 << 24, "num_gpu_blocks", "{blocks} are more than any server has");
         refuse!(
             blocks < 2,
-            "tensor_parallel_size: the weights leave no room on {} {:?}; take more GPUs",
+            "tensor_parallel_size",
+            "the weights leave no room on {} {:?}; take more GPUs",
             self.tensor_parallel_size,
             self.gpu
         );
         let room = (blocks - 1) * BLOCK_SIZE;
-        refuse!(longest < 2, "max_model_len: no room for an answer");
-        refuse!(longest > room, "max_model_len: there is room for {room} tokens in all; write that, or take more GPUs");
-        refuse!(limits.max_num_seqs == 0, "max_num_seqs: nobody would ever be answered");
-        refuse!(limits.max_num_batched_tokens == 0, "max_num_batched_tokens: nobody would ever be answered");
+        refuse!(longest < 2, "max_model_len", "no room for an answer");
+        refuse!(
+            longest > room,
+            "max_model_len",
+            "there is room for {room} tokens in all; write that, or take more GPUs"
+        );
+        refuse!(limits.max_num_seqs == 0, "max_num_seqs", "nobody would ever be answered");
+        refuse!(limits.max_num_batched_tokens == 0, "max_num_batched_tokens", "nobody would ever be answered");
         refuse!(
             !self.enable_chunked_prefill && limits.max_num_batched_tokens < longest,
-            "max_num_batched_tokens: without chunks, a step has to have room for the longest prompt, {longest} tokens"
+            "max_num_batched_tokens",
+            "without chunks, a step has to have room for the longest prompt, {longest} tokens"
         );
         check_guest(self.on(), self.load_time, self.keep_alive)
     }
+
+    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let tokens = self.max_num_batched_tokens.unwrap_or(self.gpu.usual_limits().0);

@@ -22,7 +22,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{SimDuration, Time};
+use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use self::bracket::{Plan, Pools};
 pub use self::hikari::HikariCp;
@@ -239,18 +239,20 @@ impl Pool {
 }
 
 impl Settings for Pool {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         let min = self.least();
         check_max(self.max)?;
-        refuse!(min > self.max, "min: {min} connections are more than there may be, which is {}", self.max);
-        refuse!(self.timeout < TIMEOUT_MIN, "timeout: HikariCP takes no less than {TIMEOUT_MIN}");
-        refuse!(self.lifetime < SimDuration::from_secs(30), "lifetime: HikariCP takes no less than 30s");
+        refuse!(min > self.max, "min", "{min} connections are more than there may be, which is {}", self.max);
+        refuse!(self.timeout < TIMEOUT_MIN, "timeout", "HikariCP takes no less than {TIMEOUT_MIN}");
+        refuse!(self.lifetime < SimDuration::from_secs(30), "lifetime", "HikariCP takes no less than 30s");
         if let Some(idle_timeout) = self.idle_timeout {
-            refuse!(idle_timeout < SimDuration::from_secs(10), "idle_timeout: HikariCP takes no less than 10s");
-            refuse!(min == self.max, "idle_timeout: without a smaller `min` no connection is closed for being idle");
+            refuse!(idle_timeout < SimDuration::from_secs(10), "idle_timeout", "HikariCP takes no less than 10s");
+            refuse!(min == self.max, "idle_timeout", "without a smaller `min` no connection is closed for being idle");
         }
         Ok(())
     }
+
+    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let mut levers = other_sizes(self.max);
@@ -287,14 +289,22 @@ impl Settings for Pool {
 }
 
 impl Settings for PgBouncer {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         check_max(self.max)?;
-        refuse!(self.clients == 0, "clients: nobody would be let in");
-        refuse!(self.min > self.max, "min: {} connections are more than there may be, which is {}", self.min, self.max);
-        refuse!(self.reserve.is_some_and(|reserve| reserve.size == 0), "reserve.size: no connection at all");
-        refuse!(self.lifetime < SimDuration::from_secs(1), "lifetime: PgBouncer takes no less than 1s");
+        refuse!(self.clients == 0, "clients", "nobody would be let in");
+        refuse!(
+            self.min > self.max,
+            "min",
+            "{} connections are more than there may be, which is {}",
+            self.min,
+            self.max
+        );
+        refuse!(self.reserve.is_some_and(|reserve| reserve.size == 0), "reserve.size", "no connection at all");
+        refuse!(self.lifetime < SimDuration::from_secs(1), "lifetime", "PgBouncer takes no less than 1s");
         Ok(())
     }
+
+    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let mut levers = other_sizes(self.max);
@@ -329,9 +339,9 @@ impl Settings for PgBouncer {
 /// More connections than any database bears; a backstop against typing errors.
 const CONNECTIONS_MAX: u32 = 100_000;
 
-fn check_max(max: u32) -> Result<(), String> {
-    refuse!(max == 0, "max: nobody would ever get a connection");
-    refuse!(max > CONNECTIONS_MAX, "max: {max} connections are more than {CONNECTIONS_MAX}");
+fn check_max(max: u32) -> Result<(), SettingsError> {
+    refuse!(max == 0, "max", "nobody would ever get a connection");
+    refuse!(max > CONNECTIONS_MAX, "max", "{max} connections are more than {CONNECTIONS_MAX}");
     Ok(())
 }
 

@@ -15,8 +15,8 @@ use std::collections::BTreeMap;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::metric;
 use sim_core::strategy::CandidateChange;
+use sim_core::{SettingsError, forward_check, metric};
 use sim_core::{SimDuration, Time};
 
 pub use self::broker::{Act, Broker, Why};
@@ -130,33 +130,40 @@ impl Queue {
 }
 
 impl Settings for Queue {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.prefetch == 0, "prefetch: a consumer that has no message at once never gets one");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.prefetch == 0, "prefetch", "a consumer that has no message at once never gets one");
         refuse!(
             self.redelivery_delay == SimDuration::ZERO && self.max_deliveries.is_none(),
-            "redelivery_delay: a message that always fails would be tried for ever at one instant; limit its `max_deliveries`"
+            "redelivery_delay",
+            "a message that always fails would be tried for ever at one instant; limit its `max_deliveries`"
         );
-        refuse!(self.max_deliveries == Some(0), "max_deliveries: no message would ever be delivered");
+        refuse!(self.max_deliveries == Some(0), "max_deliveries", "no message would ever be delivered");
         refuse!(
             self.visibility_timeout == Some(SimDuration::ZERO),
-            "visibility_timeout: each message would be delivered for ever at one instant"
+            "visibility_timeout",
+            "each message would be delivered for ever at one instant"
         );
-        refuse!(self.max_length == Some(0), "max_length: no message could wait");
+        refuse!(self.max_length == Some(0), "max_length", "no message could wait");
         refuse!(
             self.max_length.is_none() && self.overflow == Overflow::RejectPublish,
-            "overflow: without a `max_length` the queue is never full"
+            "overflow",
+            "without a `max_length` the queue is never full"
         );
         refuse!(
             self.message_ttl == Some(SimDuration::ZERO),
-            "message_ttl: a message that is good for no time is never delivered"
+            "message_ttl",
+            "a message that is good for no time is never delivered"
         );
-        refuse!(self.max_priority == Some(0), "max_priority: all would be alike, as they are without it");
+        refuse!(self.max_priority == Some(0), "max_priority", "all would be alike, as they are without it");
         refuse!(
             self.queue_type == QueueType::Quorum && self.max_priority.is_some(),
-            "max_priority: a quorum queue knows no priorities"
+            "max_priority",
+            "a quorum queue knows no priorities"
         );
         Ok(())
     }
+
+    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let prefetch = self.prefetch.saturating_mul(4);

@@ -24,10 +24,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::metric;
 use sim_core::rng::{Draw, RequestRng};
 use sim_core::strategy::CandidateChange;
 use sim_core::{EventHandle, SimDuration, Time};
+use sim_core::{SettingsError, forward_check, metric};
 
 use self::history::{Did, Histories};
 use self::lock::Locks;
@@ -111,11 +111,13 @@ const READINGS: [Reading; 10] = [
 ];
 
 impl Settings for Store {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.timeout < TIMEOUT_MIN, "timeout: nothing is answered in less than {TIMEOUT_MIN}");
-        refuse!(self.lease < LEASE_MIN, "lease: nobody can renew one of less than {LEASE_MIN} in time");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.timeout < TIMEOUT_MIN, "timeout", "nothing is answered in less than {TIMEOUT_MIN}");
+        refuse!(self.lease < LEASE_MIN, "lease", "nobody can renew one of less than {LEASE_MIN} in time");
         Ok(())
     }
+
+    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let more = self.group.members.saturating_add(2);

@@ -21,10 +21,10 @@ use std::collections::{BTreeMap, VecDeque};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::metric;
 use sim_core::rng::hash_words;
 use sim_core::strategy::CandidateChange;
 use sim_core::{EventHandle, SimDuration, Time};
+use sim_core::{SettingsError, forward_check, metric};
 
 use self::assign::Assignor;
 use self::group::{Group, Rules};
@@ -106,27 +106,32 @@ const REBALANCES: u8 = 8;
 const EXPELLED: u8 = 9;
 
 impl Settings for Stream {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.partitions == 0, "partitions: without any, no record has a place");
-        refuse!(self.partitions > PARTITIONS_MAX, "partitions: {} are more than {PARTITIONS_MAX}", self.partitions);
-        refuse!(self.max_poll_records == 0, "max_poll_records: a reader that gets no record does none");
-        refuse!(self.max_poll_interval == SimDuration::ZERO, "max_poll_interval: no reader is as fast as that");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.partitions == 0, "partitions", "without any, no record has a place");
+        refuse!(self.partitions > PARTITIONS_MAX, "partitions", "{} are more than {PARTITIONS_MAX}", self.partitions);
+        refuse!(self.max_poll_records == 0, "max_poll_records", "a reader that gets no record does none");
+        refuse!(self.max_poll_interval == SimDuration::ZERO, "max_poll_interval", "no reader is as fast as that");
         refuse!(
             matches!(self.commit, Commit::Every(SimDuration::ZERO) | Commit::Records(0)),
-            "commit: to save after every record is `Records(1)`"
+            "commit",
+            "to save after every record is `Records(1)`"
         );
-        refuse!(self.heartbeat_interval == SimDuration::ZERO, "heartbeat_interval: readers would do nothing else");
+        refuse!(self.heartbeat_interval == SimDuration::ZERO, "heartbeat_interval", "readers would do nothing else");
         refuse!(
             self.session_timeout <= self.heartbeat_interval,
-            "session_timeout: readers would be missed between two heartbeats, which come every {}",
+            "session_timeout",
+            "readers would be missed between two heartbeats, which come every {}",
             self.heartbeat_interval
         );
         refuse!(
             self.retry_delay == SimDuration::ZERO,
-            "retry_delay: a record that always fails would be tried for ever at one instant"
+            "retry_delay",
+            "a record that always fails would be tried for ever at one instant"
         );
         Ok(())
     }
+
+    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let partitions = self.partitions.saturating_mul(4).min(PARTITIONS_MAX);

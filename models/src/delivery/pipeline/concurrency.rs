@@ -8,6 +8,7 @@ use std::collections::VecDeque;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
+use sim_core::{SettingsError, forward_check};
 
 use crate::support::refuse::refuse;
 
@@ -40,15 +41,18 @@ pub enum Queue {
 }
 
 impl Concurrency {
-    /// What is wrong with it, if anything is: "field: complaint".
-    pub fn check(&self) -> Result<(), String> {
-        refuse!(self.group.is_empty(), "group: a group has a name");
+    /// What is wrong with it, if anything is.
+    pub fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.group.is_empty(), "group", "a group has a name");
         refuse!(
             self.cancel_in_progress && self.queue == Queue::Max,
-            "queue: nobody waits for what is cancelled; leave out `cancel_in_progress` or this"
+            "queue",
+            "nobody waits for what is cancelled; leave out `cancel_in_progress` or this"
         );
         Ok(())
     }
+
+    forward_check!(pub fn check(&self));
 
     /// Whether both are of one group.
     pub fn is_same(&self, other: &Concurrency) -> bool {

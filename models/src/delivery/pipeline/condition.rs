@@ -5,7 +5,6 @@
 //! capitals, and what is of two kinds as numbers. Left out: contexts other than `needs`, and functions that make text.
 
 use super::run::Conclusion;
-use crate::support::refuse::refuse;
 
 /// The condition of a job.
 #[derive(Clone, Debug, PartialEq)]
@@ -89,10 +88,14 @@ impl Condition {
     pub fn parse(text: &str) -> Result<Condition, String> {
         let text = text.trim();
         let inner = text.strip_prefix("${{").and_then(|rest| rest.strip_suffix("}}")).unwrap_or(text);
-        refuse!(inner.matches(['(', '!']).count() > PARTS_MAX, "more than {PARTS_MAX} brackets and negations");
+        if inner.matches(['(', '!']).count() > PARTS_MAX {
+            return Err(format!("more than {PARTS_MAX} brackets and negations"));
+        }
         let mut parser = Parser { rest: inner.trim_start() };
         let expression = parser.binary(0)?;
-        refuse!(!parser.rest.is_empty(), "{:?} is too much here", parser.rest);
+        if !parser.rest.is_empty() {
+            return Err(format!("{:?} is too much here", parser.rest));
+        }
         let is_default = !expression.any(&|part| matches!(part, Expression::Status(_)));
         let success = Expression::Status(Status::Success);
         Ok(Condition(match is_default {
@@ -284,7 +287,9 @@ impl Parser<'_> {
         let is_part = |c: char| c.is_alphanumeric() || "_-.*+".contains(c);
         let end = self.rest.find(|c| !is_part(c)).unwrap_or(self.rest.len());
         let word = self.rest[..end].to_owned();
-        refuse!(word.is_empty(), "a condition is missing {}", if self.rest.is_empty() { "at the end" } else { "here" });
+        if word.is_empty() {
+            return Err(format!("a condition is missing {}", if self.rest.is_empty() { "at the end" } else { "here" }));
+        }
         self.rest = self.rest[end..].trim_start();
         if self.takes("(") { self.function(&word) } else { named(&word) }
     }

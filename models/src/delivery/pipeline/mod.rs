@@ -21,7 +21,7 @@ mod run;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Distribution, Ratio, SimDuration};
+use sim_core::{Distribution, Ratio, SettingsError, SimDuration, forward_check};
 
 pub use concurrency::{Concurrency, Group};
 pub use condition::Condition;
@@ -80,12 +80,14 @@ impl Default for Job {
 }
 
 impl Job {
-    /// What is wrong with it, if anything is: "field: complaint".
-    pub fn check(&self) -> Result<(), String> {
-        refuse!(self.timeout == SimDuration::ZERO, "timeout: nothing is done in no time");
+    /// What is wrong with it, if anything is.
+    pub fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.timeout == SimDuration::ZERO, "timeout", "nothing is done in no time");
         for (field, share) in [("flaky", self.flaky), ("catches", self.catches)] {
-            refuse!(share > Ratio::ONE, "{field}: {share} is more than all");
+            refuse!(share > Ratio::ONE, field, "{share} is more than all");
         }
-        self.concurrency.as_ref().map_or(Ok(()), |how| how.check().map_err(|error| format!("concurrency: {error}")))
+        self.concurrency.as_ref().map_or(Ok(()), |how| how.validate().map_err(|error| error.under("concurrency")))
     }
+
+    forward_check!(pub fn check(&self));
 }

@@ -3,6 +3,8 @@
 //! By the rules of GitHub Actions, read in its documentation. A job is looked at once all that it needs is through, however
 //! that ended; its condition then decides. A run has failed if a job has, unless that one says `continue_on_error`.
 
+use sim_core::SettingsError;
+
 use super::condition::Facts;
 use super::{Condition, Job};
 use crate::support::labelled::labelled;
@@ -40,20 +42,26 @@ impl Graph {
     ///
     /// # Errors
     ///
-    /// "field: complaint", if one needs what is not there, or itself in the end, or has a condition that cannot be understood.
-    pub fn new<'a>(jobs: impl IntoIterator<Item = (&'a String, &'a Job)> + Clone) -> Result<Graph, String> {
+    /// If one needs what is not there, or itself in the end, or has a condition that cannot be understood.
+    pub fn try_new<'a>(jobs: impl IntoIterator<Item = (&'a String, &'a Job)> + Clone) -> Result<Graph, SettingsError> {
         let names: Vec<&String> = jobs.clone().into_iter().map(|(name, _)| name).collect();
         let mut nodes = Vec::new();
         for (name, job) in jobs {
             let number = |need: &String| {
                 let found = names.iter().position(|other| *other == need);
-                found.ok_or_else(|| format!("{name}.needs: there is no job {need:?}"))
+                found.ok_or_else(|| {
+                    SettingsError::at(&format!("{name}.needs"), format_args!("there is no job {need:?}"))
+                })
             };
-            let needs = job.needs.iter().map(number).collect::<Result<Vec<usize>, String>>()?;
+            let needs = job.needs.iter().map(number).collect::<Result<Vec<usize>, SettingsError>>()?;
             let parsed = job.r#if.as_deref().map(Condition::parse).transpose();
-            let condition = parsed.map_err(|error| format!("{name}.if: {error}"))?;
+            let condition =
+                parsed.map_err(|error| SettingsError::at(&format!("{name}.if"), format_args!("{error}")))?;
             if let Some(stranger) = condition.as_ref().and_then(|condition| condition.stranger(&job.needs)) {
-                return Err(format!("{name}.if: {stranger:?} is none of its `needs`"));
+                return Err(SettingsError::at(
+                    &format!("{name}.if"),
+                    format_args!("{stranger:?} is none of its `needs`"),
+                ));
             }
             let (name, continue_on_error) = (name.clone(), job.continue_on_error);
             nodes.push(Node { name, condition, continue_on_error, needs, ancestors: Vec::new() });
@@ -71,9 +79,17 @@ impl Graph {
             (nodes[next].ancestors, known[next]) = (ancestors, true);
         }
         match known.iter().position(|known| !known) {
-            Some(job) => Err(format!("{}.needs: it would wait for itself", nodes[job].name)),
+            Some(job) => {
+                Err(SettingsError::at(&format!("{}.needs", nodes[job].name), format_args!("it would wait for itself")))
+            }
             None => Ok(Graph(nodes)),
         }
+    }
+
+    /// Calls [`Graph::try_new`] and returns its error as text.
+    #[inline]
+    pub fn new<'a>(jobs: impl IntoIterator<Item = (&'a String, &'a Job)> + Clone) -> Result<Graph, String> {
+        Graph::try_new(jobs).map_err(String::from)
     }
 
     /// A run in which nothing has happened.

@@ -29,7 +29,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::stats::experiment::sequential::{Rule, inflation};
 use sim_core::stats::experiment::{Aim, Difference, pooled_z, sample_ratio};
-use sim_core::{Ratio, RequestRng, SimDuration, Time};
+use sim_core::{Ratio, RequestRng, SettingsError, SimDuration, Time, forward_check};
 
 use super::analysis::{Check, Demand, Measured};
 use super::bandit::{Arm, Bandit};
@@ -112,21 +112,23 @@ impl AbTest {
 }
 
 impl Settings for AbTest {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         let within = |share: Ratio| share > Ratio::ZERO && share < Ratio::ONE;
-        refuse!(!(1..100).contains(&self.share), "share: both versions need customers; from 1 to 99");
-        refuse!(!within(self.baseline), "baseline: more than 0%, less than 100%");
-        refuse!(!within(self.effect) || self.effect >= self.baseline, "effect: more than 0%, less than the baseline");
-        refuse!(!(0.5..1.0).contains(&self.confidence.fraction()), "confidence: from 50% to less than 100%");
-        refuse!(!(0.5..1.0).contains(&self.power.fraction()), "power: from 50% to less than 100%");
-        refuse!(self.looks.is_some_and(|looks| !(1..=20).contains(&looks)), "looks: from 1 to 20, or None");
-        refuse!(self.interval < SimDuration::from_secs(1), "interval: looks need time between them, at least 1s");
-        refuse!(self.duration <= self.interval, "duration: it is over before the first look");
+        refuse!(!(1..100).contains(&self.share), "share", "both versions need customers; from 1 to 99");
+        refuse!(!within(self.baseline), "baseline", "more than 0%, less than 100%");
+        refuse!(!within(self.effect) || self.effect >= self.baseline, "effect", "more than 0%, less than the baseline");
+        refuse!(!(0.5..1.0).contains(&self.confidence.fraction()), "confidence", "from 50% to less than 100%");
+        refuse!(!(0.5..1.0).contains(&self.power.fraction()), "power", "from 50% to less than 100%");
+        refuse!(self.looks.is_some_and(|looks| !(1..=20).contains(&looks)), "looks", "from 1 to 20, or None");
+        refuse!(self.interval < SimDuration::from_secs(1), "interval", "looks need time between them, at least 1s");
+        refuse!(self.duration <= self.interval, "duration", "it is over before the first look");
         if let Some(bandit) = &self.bandit {
-            bandit.check().map_err(|complaint| format!("bandit: {complaint}"))?;
+            bandit.validate().map_err(|error| error.under("bandit"))?;
         }
         Check::check_all(&self.checks)
     }
+
+    forward_check!();
 
     fn min_ready(&self) -> SimDuration {
         SimDuration::ZERO

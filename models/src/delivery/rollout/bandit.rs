@@ -10,7 +10,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::dist::beta;
-use sim_core::{Draw, Ratio, RequestRng, strategies};
+use sim_core::{Draw, Ratio, RequestRng, SettingsError, forward_check, strategies};
 
 use crate::support::refuse::refuse;
 
@@ -43,6 +43,11 @@ pub trait Play {
     /// What is wrong with the settings, if anything is: "field: complaint".
     fn check(&self) -> Result<(), String> {
         Ok(())
+    }
+
+    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
+    fn validate(&self) -> Result<(), SettingsError> {
+        crate::support::refuse::from_check(self.check())
     }
 }
 
@@ -104,10 +109,12 @@ impl Play for EpsilonGreedy {
         if draws.chance(self.epsilon.fraction()) { draws.below(arms.len()) } else { first_greatest(arms, Arm::mean) }
     }
 
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.epsilon > Ratio::ONE, "epsilon: there are no more than all customers, 100%");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.epsilon > Ratio::ONE, "epsilon", "there are no more than all customers, 100%");
         Ok(())
     }
+
+    forward_check!();
 }
 
 fn untried(arms: &[Arm]) -> Option<usize> {

@@ -8,7 +8,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SimDuration, Time};
+use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use super::analysis::{Analysis, Demand, Run, Verdict};
 use super::canary::WEIGHT_MAX;
@@ -60,25 +60,29 @@ impl Default for BlueGreen {
 }
 
 impl Settings for BlueGreen {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.preview_replicas == Some(0), "preview_replicas: nothing can be checked without a pod");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.preview_replicas == Some(0), "preview_replicas", "nothing can be checked without a pod");
         refuse!(
             self.mirror && self.before.is_none(),
-            "mirror: without `before` the switch comes at once, and nothing would be copied"
+            "mirror",
+            "without `before` the switch comes at once, and nothing would be copied"
         );
         refuse!(
             self.before.is_some() && !self.mirror,
-            "before: the new set gets no requests before the switch; add `mirror: true`"
+            "before",
+            "the new set gets no requests before the switch; add `mirror: true`"
         );
         sync::check_deadline(self.progress_deadline, self.min_ready)?;
         for (place, analysis) in [("before", &self.before), ("after", &self.after)] {
             if matches!(analysis, Some(Analysis { count: None, consecutive_success_limit: None, .. })) {
-                return Err(format!("{place}: an analysis without `count` never ends"));
+                return Err(SettingsError::at(place, format_args!("an analysis without `count` never ends")));
             }
             Analysis::check_in(place, analysis.as_ref())?;
         }
         Ok(())
     }
+
+    forward_check!();
 
     fn min_ready(&self) -> SimDuration {
         self.min_ready

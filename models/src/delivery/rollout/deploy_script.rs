@@ -7,7 +7,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
-use sim_core::{SimDuration, Time};
+use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use super::{Phase, Plan, Reason, RollOut, Settings, View};
 use crate::support::refuse::refuse;
@@ -34,11 +34,13 @@ impl Default for DeployScript {
 }
 
 impl Settings for DeployScript {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.checks == 0, "checks: who never looks never knows");
-        refuse!(self.interval == SimDuration::ZERO, "interval: nothing becomes healthy in no time");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.checks == 0, "checks", "who never looks never knows");
+        refuse!(self.interval == SimDuration::ZERO, "interval", "nothing becomes healthy in no time");
         Ok(())
     }
+
+    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         super::careful_ways()

@@ -41,7 +41,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::stats::Histogram;
 use sim_core::strategy::CandidateChange;
-use sim_core::{SimDuration, Time, strategies};
+use sim_core::{SettingsError, SimDuration, Time, strategies};
 
 use crate::outcome::Outcome;
 use crate::support::labelled::labelled;
@@ -58,6 +58,11 @@ dyn_clone::clone_trait_object!(RollOut);
 pub trait Settings {
     /// What is wrong with the settings, if anything is: "field: complaint".
     fn check(&self) -> Result<(), String>;
+
+    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
+    fn validate(&self) -> Result<(), SettingsError> {
+        crate::support::refuse::from_check(self.check())
+    }
 
     /// How long a pod must have been ready until it counts as available.
     fn min_ready(&self) -> SimDuration;

@@ -6,7 +6,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
-use sim_core::{SimDuration, Time};
+use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use super::progress::{Progress, forward};
 use super::{Phase, Plan, Reason, RollOut, Settings, View, sync};
@@ -28,9 +28,11 @@ impl Default for Recreate {
 }
 
 impl Settings for Recreate {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         sync::check_deadline(self.progress_deadline, self.min_ready)
     }
+
+    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         super::careful_ways()

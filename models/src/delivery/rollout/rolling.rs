@@ -8,7 +8,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
-use sim_core::{SimDuration, Time};
+use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use super::analysis::{Analysis, Demand, Run, Verdict};
 use super::canary::WEIGHT_MAX;
@@ -82,15 +82,18 @@ impl Rolling {
 }
 
 impl Settings for Rolling {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         refuse!(
             self.analysis.is_some() && !self.undo,
-            "analysis: nobody acts on it; add `undo: true`, or leave it out"
+            "analysis",
+            "nobody acts on it; add `undo: true`, or leave it out"
         );
         sync::check_bounds(self.max_surge, self.max_unavailable)?;
         sync::check_deadline(self.progress_deadline, self.min_ready)?;
         Analysis::check_in("analysis", self.analysis.as_ref())
     }
+
+    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         super::careful_ways()

@@ -9,7 +9,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::SimDuration;
+use sim_core::{SettingsError, SimDuration};
 
 use super::SetView;
 use crate::kubernetes::amount::Amount;
@@ -28,14 +28,16 @@ pub fn fenceposts(max_surge: Amount, max_unavailable: Amount, replicas: u32) -> 
 /// # Errors
 ///
 /// Which of the two is wrong, and why.
-pub(super) fn check_bounds(max_surge: Amount, max_unavailable: Amount) -> Result<(), String> {
+pub(super) fn check_bounds(max_surge: Amount, max_unavailable: Amount) -> Result<(), SettingsError> {
     let is_none = |amount| matches!(amount, Amount::Count(0) | Amount::Percent(0));
     match max_unavailable {
-        Amount::Percent(percent @ 101..) => Err(format!("max_unavailable: {percent}% is more than all of them")),
-        amount if is_none(amount) && is_none(max_surge) => {
-            Err("max_unavailable: with no pod more and no pod less nothing can move; one of the two is above 0"
-                .to_owned())
+        Amount::Percent(percent @ 101..) => {
+            Err(SettingsError::at("max_unavailable", format_args!("{percent}% is more than all of them")))
         }
+        amount if is_none(amount) && is_none(max_surge) => Err(SettingsError::at(
+            "max_unavailable",
+            format_args!("with no pod more and no pod less nothing can move; one of the two is above 0"),
+        )),
         _ => Ok(()),
     }
 }
@@ -45,14 +47,15 @@ pub(super) fn check_bounds(max_surge: Amount, max_unavailable: Amount) -> Result
 /// # Errors
 ///
 /// Why there is none.
-pub(super) fn check_deadline(progress_deadline: SimDuration, min_ready: SimDuration) -> Result<(), String> {
+pub(super) fn check_deadline(progress_deadline: SimDuration, min_ready: SimDuration) -> Result<(), SettingsError> {
     match progress_deadline > min_ready {
         true => Ok(()),
-        false => {
-            let why =
-                format!("{progress_deadline} is over before any pod can count; it is more than min_ready, {min_ready}");
-            Err(format!("progress_deadline: {why}"))
-        }
+        false => Err(SettingsError::at(
+            "progress_deadline",
+            format_args!(
+                "{progress_deadline} is over before any pod can count; it is more than min_ready, {min_ready}"
+            ),
+        )),
     }
 }
 

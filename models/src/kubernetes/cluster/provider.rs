@@ -10,7 +10,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rate, SimDuration, Time};
+use sim_core::{Rate, SettingsError, SimDuration, Time, forward_check};
 
 use super::Pool;
 use crate::support::refuse::refuse;
@@ -33,11 +33,13 @@ impl Default for ProviderSettings {
 
 impl ProviderSettings {
     /// Whether the parameters make sense; the error says which does not, and why.
-    pub fn check(&self) -> Result<(), String> {
-        refuse!(self.launches == Rate::default(), "launches: without any no node ever comes");
-        refuse!(self.burst == 0, "burst: at least one machine can be had at once");
+    pub fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.launches == Rate::default(), "launches", "without any no node ever comes");
+        refuse!(self.burst == 0, "burst", "at least one machine can be had at once");
         Ok(())
     }
+
+    forward_check!(pub fn check(&self));
 }
 
 /// The provider at work.

@@ -4,7 +4,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, SimDuration};
+use sim_core::{Ratio, SettingsError, SimDuration, forward_check};
 
 use super::expander::{Expander, LeastWaste};
 use crate::support::refuse::refuse;
@@ -84,23 +84,33 @@ impl Default for ClusterAutoscalerSettings {
 
 impl ClusterAutoscalerSettings {
     /// Whether the parameters make sense; the error says which does not, and why.
-    pub fn check(&self) -> Result<(), String> {
-        refuse!(self.scan_interval == SimDuration::ZERO, "scan_interval: the autoscaler needs time between its looks");
+    pub fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(
+            self.scan_interval == SimDuration::ZERO,
+            "scan_interval",
+            "the autoscaler needs time between its looks"
+        );
         if self.scale_down_utilization_threshold > Ratio::ONE {
             let threshold = self.scale_down_utilization_threshold;
-            return Err(format!("scale_down_utilization_threshold: {threshold} is more than all of it"));
+            return Err(SettingsError::at(
+                "scale_down_utilization_threshold",
+                format_args!("{threshold} is more than all of it"),
+            ));
         }
         refuse!(
             self.max_total_unready > Ratio::ONE,
-            "max_total_unready: {} is more than all of them",
+            "max_total_unready",
+            "{} is more than all of them",
             self.max_total_unready
         );
         if self.max_scale_down_parallelism == 0 {
-            return Err(
-                "max_scale_down_parallelism: at least one node is removed at a time; scale_down turns removal off"
-                    .to_owned(),
-            );
+            return Err(SettingsError::at(
+                "max_scale_down_parallelism",
+                format_args!("at least one node is removed at a time; scale_down turns removal off"),
+            ));
         }
         Ok(())
     }
+
+    forward_check!(pub fn check(&self));
 }

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rate, Ratio, SimDuration, Time};
+use sim_core::{Rate, Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use super::zone::{Census, Zone};
 use crate::place::{NodeId, ZoneId};
@@ -65,23 +65,28 @@ impl Default for LifecycleSettings {
 
 impl LifecycleSettings {
     /// Tells what is wrong with the settings, if anything is.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), SettingsError> {
         refuse!(
             self.monitor_period == SimDuration::ZERO,
-            "monitor_period: the controller needs time between its looks"
+            "monitor_period",
+            "the controller needs time between its looks"
         );
         refuse!(
             self.monitor_grace_period < self.monitor_period,
-            "monitor_grace_period: {} is less than monitor_period, {}",
+            "monitor_grace_period",
+            "{} is less than monitor_period, {}",
             self.monitor_grace_period,
             self.monitor_period
         );
         refuse!(
             self.unhealthy_zone_threshold > Ratio::ONE,
-            "unhealthy_zone_threshold: no more than 100% of a zone can be down"
+            "unhealthy_zone_threshold",
+            "no more than 100% of a zone can be down"
         );
         Ok(())
     }
+
+    forward_check!(pub fn check(&self));
 }
 
 /// A node as the API server knows it.

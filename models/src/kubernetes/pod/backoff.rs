@@ -6,7 +6,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SimDuration, Time};
+use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use crate::support::refuse::refuse;
 
@@ -102,21 +102,25 @@ impl Default for CrashLoopSettings {
 
 impl CrashLoopSettings {
     /// Tells what is wrong with the settings, if anything is.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), SettingsError> {
         refuse!(
             self.max < CRASH_LOOP_MAX_LOWEST || self.max > CRASH_LOOP_MAX,
-            "max: {} is not between {CRASH_LOOP_MAX_LOWEST} and {CRASH_LOOP_MAX}",
+            "max",
+            "{} is not between {CRASH_LOOP_MAX_LOWEST} and {CRASH_LOOP_MAX}",
             self.max
         );
-        refuse!(self.initial == SimDuration::ZERO, "initial: a wait of zero never grows");
+        refuse!(self.initial == SimDuration::ZERO, "initial", "a wait of zero never grows");
         // Above `max` it is cut to that, as Kubernetes does.
         refuse!(
             self.initial > CRASH_LOOP_MAX,
-            "initial: {} is more than {CRASH_LOOP_MAX}, the longest wait",
+            "initial",
+            "{} is more than {CRASH_LOOP_MAX}, the longest wait",
             self.initial
         );
         Ok(())
     }
+
+    forward_check!(pub fn check(&self));
 }
 
 /// The restarts of one container.

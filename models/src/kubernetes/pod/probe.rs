@@ -13,7 +13,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SimDuration, Time};
+use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use super::{ContainerId, Phase, RestartPolicy};
 use crate::support::refuse::refuse;
@@ -52,17 +52,20 @@ impl Default for ProbeSettings {
 
 impl ProbeSettings {
     /// Tells what is wrong with the settings for such a probe, if anything is.
-    pub fn check(&self, kind: ProbeKind) -> Result<(), String> {
-        refuse!(self.period == SimDuration::ZERO, "period: a probe needs time between its tries");
-        refuse!(self.timeout == SimDuration::ZERO, "timeout: a limit of zero fails every probe before it begins");
-        refuse!(self.success_threshold == 0, "success_threshold: a success takes at least 1");
-        refuse!(self.failure_threshold == 0, "failure_threshold: a failure takes at least 1");
+    pub fn validate(&self, kind: ProbeKind) -> Result<(), SettingsError> {
+        refuse!(self.period == SimDuration::ZERO, "period", "a probe needs time between its tries");
+        refuse!(self.timeout == SimDuration::ZERO, "timeout", "a limit of zero fails every probe before it begins");
+        refuse!(self.success_threshold == 0, "success_threshold", "a success takes at least 1");
+        refuse!(self.failure_threshold == 0, "failure_threshold", "a failure takes at least 1");
         refuse!(
             kind.restarts() && self.success_threshold != 1,
-            "success_threshold: must be 1 for liveness and startup, as Kubernetes demands"
+            "success_threshold",
+            "must be 1 for liveness and startup, as Kubernetes demands"
         );
         Ok(())
     }
+
+    forward_check!(pub fn check(&self, kind: ProbeKind));
 }
 
 /// What a probe is for.

@@ -1,5 +1,7 @@
 //! The least and the most replicas: every strategy's last word.
 
+use sim_core::SettingsError;
+
 use crate::support::refuse::refuse;
 
 /// The least and the most replicas.
@@ -18,10 +20,10 @@ impl Bounds {
     }
 
     /// Whether there can be such a number, and one that is not always zero.
-    pub(super) fn check(self) -> Result<(), String> {
+    pub(super) fn validate(self) -> Result<(), SettingsError> {
         let Bounds { min, max } = self;
-        refuse!(max == 0, "max: at most no replicas is no service");
-        refuse!(min > max, "max: {max} is less than min, {min}");
+        refuse!(max == 0, "max", "at most no replicas is no service");
+        refuse!(min > max, "max", "{max} is less than min, {min}");
         Ok(())
     }
 }

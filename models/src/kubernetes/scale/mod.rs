@@ -27,7 +27,7 @@ pub use unscaled::Unscaled;
 
 use dyn_clone::DynClone;
 use sim_core::strategy::CandidateChange;
-use sim_core::{SimDuration, Time, strategies};
+use sim_core::{SettingsError, SimDuration, Time, strategies};
 
 use crate::traffic::Traces;
 
@@ -59,6 +59,11 @@ pub trait Settings {
     /// What is wrong with the settings, if anything is: "field: complaint".
     fn check(&self) -> Result<(), String> {
         Ok(())
+    }
+
+    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
+    fn validate(&self) -> Result<(), SettingsError> {
+        crate::support::refuse::from_check(self.check())
     }
 
     /// How far and how often it scales; none if it leaves the replicas alone.

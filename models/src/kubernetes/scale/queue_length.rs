@@ -14,7 +14,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SimDuration, Time};
+use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use super::hpa::behavior::Behavior;
 use super::hpa::controller::Controller;
@@ -91,23 +91,27 @@ impl QueueLength {
 }
 
 impl Settings for QueueLength {
-    fn check(&self) -> Result<(), String> {
-        self.bounds().check()?;
+    fn validate(&self) -> Result<(), SettingsError> {
+        self.bounds().validate()?;
         hpa::target("average", self.average)?;
         refuse!(
             !(self.activation.is_finite() && self.activation >= 0.0),
-            "activation: {} is no number of requests",
+            "activation",
+            "{} is no number of requests",
             self.activation
         );
-        refuse!(self.idle && self.min == 0, "idle: with a min of 0 the service is closed without work anyway");
+        refuse!(self.idle && self.min == 0, "idle", "with a min of 0 the service is closed without work anyway");
         refuse!(
             self.polling == SimDuration::ZERO
                 || !self.polling.as_nanos().is_multiple_of(SimDuration::from_secs(1).as_nanos()),
-            "polling: {} is not a whole number of seconds",
+            "polling",
+            "{} is not a whole number of seconds",
             self.polling
         );
-        self.hpa().check()
+        self.hpa().validate()
     }
+
+    forward_check!();
 
     fn limits(&self) -> Option<Limits> {
         Some(Limits { min: if self.idle { 0 } else { self.min }, max: self.max, period: ("polling", self.polling) })

@@ -5,7 +5,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Bytes, Cores, SimDuration, Time};
+use sim_core::{Bytes, Cores, SettingsError, SimDuration, Time};
 
 use crate::kubernetes::pod::{Phase, Resources};
 
@@ -86,9 +86,9 @@ pub enum Signal {
 
 impl Signal {
     /// What is wrong with it, if anything is.
-    pub(super) fn check(&self) -> Result<(), String> {
+    pub(super) fn validate(&self) -> Result<(), SettingsError> {
         match self {
-            Signal::Workload(name) if name.is_empty() => Err("a workload has a name".to_owned()),
+            Signal::Workload(name) if name.is_empty() => Err(SettingsError::new(format_args!("a workload has a name"))),
             _ => Ok(()),
         }
     }

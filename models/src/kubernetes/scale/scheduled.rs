@@ -9,7 +9,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SimDuration, Time};
+use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use super::bounds::min_default;
 use super::hpa::sync_period_default;
@@ -70,24 +70,32 @@ impl Scheduled {
 }
 
 impl Settings for Scheduled {
-    fn check(&self) -> Result<(), String> {
-        Bounds { min: self.min, max: self.max }.check()?;
-        refuse!(self.steps.is_empty() && self.windows.is_empty(), "steps: a schedule needs steps or windows");
+    fn validate(&self) -> Result<(), SettingsError> {
+        Bounds { min: self.min, max: self.max }.validate()?;
+        refuse!(self.steps.is_empty() && self.windows.is_empty(), "steps", "a schedule needs steps or windows");
         if let Some(pair) = self.steps.windows(2).find(|pair| pair[0].0 >= pair[1].0) {
-            return Err(format!("steps: {} does not come after {}", pair[1].0, pair[0].0));
+            return Err(SettingsError::at("steps", format_args!("{} does not come after {}", pair[1].0, pair[0].0)));
         }
         let last = self.steps.last().map(|&(at, _)| at);
         if let (Some(every), Some(last)) = (self.every, last)
             && last >= every
         {
-            return Err(format!("every: the step at {last} never comes in rounds of {every}"));
+            return Err(SettingsError::at(
+                "every",
+                format_args!("the step at {last} never comes in rounds of {every}"),
+            ));
         }
         if let Some(window) = self.windows.iter().find(|window| window.from >= window.until) {
-            return Err(format!("windows: one from {} until {} has no time", window.from, window.until));
+            return Err(SettingsError::at(
+                "windows",
+                format_args!("one from {} until {} has no time", window.from, window.until),
+            ));
         }
-        refuse!(self.period == SimDuration::ZERO, "period: it must be longer than zero");
+        refuse!(self.period == SimDuration::ZERO, "period", "it must be longer than zero");
         Ok(())
     }
+
+    forward_check!();
 
     fn limits(&self) -> Option<Limits> {
         Some(Limits { min: self.min, max: self.max, period: ("period", self.period) })

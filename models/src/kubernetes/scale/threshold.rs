@@ -12,7 +12,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, SimDuration, Time};
+use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use super::bounds::min_default;
 use super::hpa::sync_period_default;
@@ -104,20 +104,23 @@ impl Step {
 }
 
 impl Settings for Threshold {
-    fn check(&self) -> Result<(), String> {
-        Bounds { min: self.min, max: self.max }.check()?;
+    fn validate(&self) -> Result<(), SettingsError> {
+        Bounds { min: self.min, max: self.max }.validate()?;
         let memory = self.memory.map(|memory| ("memory.below", memory.above, memory.below));
         for (field, above, below) in std::iter::once(("below", self.above, self.below)).chain(memory) {
             let below = lower(above, below);
-            refuse!(below >= above, "{field}: {below} is not less than above, {above}");
+            refuse!(below >= above, field, "{below} is not less than above, {above}");
         }
         refuse!(
             matches!(self.step, Step::Pods(0)) || matches!(self.step, Step::Percent(share) if share == Ratio::ZERO),
-            "step: a step of nothing leads nowhere"
+            "step",
+            "a step of nothing leads nowhere"
         );
-        refuse!(self.period == SimDuration::ZERO, "period: it must be longer than zero");
+        refuse!(self.period == SimDuration::ZERO, "period", "it must be longer than zero");
         Ok(())
     }
+
+    forward_check!();
 
     fn limits(&self) -> Option<Limits> {
         Some(Limits { min: self.min, max: self.max, period: ("period", self.period) })

@@ -6,6 +6,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
+use sim_core::{SettingsError, forward_check};
 
 use super::class::ClassId;
 use super::cluster::{Amounts, CPU, Cluster, MEMORY};
@@ -75,17 +76,22 @@ pub struct Insufficient {
 
 impl NodeResourcesFit {
     /// Whether the parameters make sense; the error says which does not, and why.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), SettingsError> {
         let wrong = |resource: &WeightedResource| !(1..=MAX_NODE_SCORE).contains(&resource.weight);
         if let Some(index) = self.resources.iter().position(wrong) {
             let WeightedResource { name, weight } = &self.resources[index];
-            return Err(format!("resources[{index}].weight: the weight of {name} is from 1 to 100, not {weight}"));
+            return Err(SettingsError::at(
+                &format!("resources[{index}].weight"),
+                format_args!("the weight of {name} is from 1 to 100, not {weight}"),
+            ));
         }
         match &self.strategy {
             FitStrategy::RequestedToCapacityRatio(curve) => check_curve(curve),
             _ => Ok(()),
         }
     }
+
+    forward_check!(pub fn check(&self));
 
     /// What is short on a node for a pod of a class.
     pub fn insufficient(cluster: &Cluster, class: ClassId, node: NodeId) -> Vec<Insufficient> {
@@ -109,11 +115,12 @@ impl NodeResourcesFit {
     }
 }
 
-fn check_curve(curve: &[(i64, i64)]) -> Result<(), String> {
+fn check_curve(curve: &[(i64, i64)]) -> Result<(), SettingsError> {
     let within = |&(utilization, score): &(i64, i64)| (0..=100).contains(&utilization) && (0..=10).contains(&score);
     refuse!(
         curve.is_empty() || !curve.iter().all(within) || !curve.is_sorted_by(|one, next| one.0 < next.0),
-        "strategy: the curve is utilizations from 0 to 100, rising, with scores from 0 to 10"
+        "strategy",
+        "the curve is utilizations from 0 to 100, rising, with scores from 0 to 10"
     );
     Ok(())
 }

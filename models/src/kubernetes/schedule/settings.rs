@@ -4,7 +4,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::SimDuration;
+use sim_core::{SettingsError, SimDuration, forward_check};
 
 use super::class::{NodePolicy, SpreadConstraint, WhenUnsatisfiable};
 use super::defaults::{
@@ -155,37 +155,43 @@ fn default_scores() -> Vec<WeightedScore> {
 
 impl SchedulerSettings {
     /// Whether the parameters make sense; the error says which does not, and why.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), SettingsError> {
         for (index, WeightedScore { plugin, weight }) in self.scores.iter().enumerate() {
             refuse!(
                 !(1..=100).contains(weight),
-                "scores[{index}].weight: the weight of {} is from 1 to 100, not {weight}",
+                &format!("scores[{index}].weight"),
+                "the weight of {} is from 1 to 100, not {weight}",
                 plugin.name()
             );
             if let ScorePlugin::NodeResourcesFit(fit) = plugin {
-                fit.check().map_err(|complaint| format!("scores[{index}].plugin.{complaint}"))?;
+                fit.validate().map_err(|error| error.within(&format!("scores[{index}].plugin")))?;
             }
         }
-        refuse!(self.filters.len() > 32, "filters: at most 32");
+        refuse!(self.filters.len() > 32, "filters", "at most 32");
         let percentages = [
             ("percentage_of_nodes_to_score", self.percentage_of_nodes_to_score),
             ("min_candidate_nodes_percentage", self.min_candidate_nodes_percentage),
         ];
         if let Some((name, percentage)) = percentages.into_iter().find(|(_, percentage)| *percentage > 100) {
-            return Err(format!("{name}: a percentage is at most 100, not {percentage}"));
+            return Err(SettingsError::at(name, format_args!("a percentage is at most 100, not {percentage}")));
         }
-        refuse!(self.pod_initial_backoff == SimDuration::ZERO, "pod_initial_backoff: a wait of zero never grows");
+        refuse!(self.pod_initial_backoff == SimDuration::ZERO, "pod_initial_backoff", "a wait of zero never grows");
         if self.pod_initial_backoff > self.pod_max_backoff {
             let (first, most) = (self.pod_initial_backoff, self.pod_max_backoff);
-            return Err(format!("pod_max_backoff: {most} is less than pod_initial_backoff, {first}"));
+            return Err(SettingsError::at(
+                "pod_max_backoff",
+                format_args!("{most} is less than pod_initial_backoff, {first}"),
+            ));
         }
         match &self.default_spread {
             DefaultSpread::List(list) if list.iter().any(|one| one.max_skew == 0) => {
-                Err("default_spread: max_skew is at least 1".to_owned())
+                Err(SettingsError::at("default_spread", format_args!("max_skew is at least 1")))
             }
             _ => Ok(()),
         }
     }
+
+    forward_check!(pub fn check(&self));
 
     /// How many nodes that will do are looked for in a cluster of `nodes`.
     pub fn nodes_to_find(&self, nodes: usize) -> usize {

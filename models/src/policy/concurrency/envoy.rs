@@ -7,7 +7,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::stats::Histogram;
-use sim_core::{Draw, Ratio, RequestRng, SimDuration, Time};
+use sim_core::{Draw, Ratio, RequestRng, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Estimate, EstimateSettings, Sample};
 use crate::support::refuse::refuse;
@@ -50,15 +50,17 @@ impl Default for EnvoyGradient {
 }
 
 impl EstimateSettings for EnvoyGradient {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.interval == SimDuration::ZERO, "interval: at least some time");
-        refuse!(self.measure_every == SimDuration::ZERO, "measure_every: at least some time");
-        refuse!(self.measure_calls == 0, "measure_calls: at least one");
-        refuse!(self.min == 0, "min: nobody would ever get through");
-        refuse!(self.min > self.max, "min: {} is more than max, {}", self.min, self.max);
-        refuse!(self.percentile > Ratio::ONE, "percentile: at most 100%");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.interval == SimDuration::ZERO, "interval", "at least some time");
+        refuse!(self.measure_every == SimDuration::ZERO, "measure_every", "at least some time");
+        refuse!(self.measure_calls == 0, "measure_calls", "at least one");
+        refuse!(self.min == 0, "min", "nobody would ever get through");
+        refuse!(self.min > self.max, "min", "{} is more than max, {}", self.min, self.max);
+        refuse!(self.percentile > Ratio::ONE, "percentile", "at most 100%");
         Ok(())
     }
+
+    forward_check!();
 
     fn build(&self) -> Box<dyn Estimate> {
         Box::new(Controller {

@@ -14,7 +14,7 @@ use dyn_clone::DynClone;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::{RequestRng, SimDuration, Time, strategies};
+use sim_core::{RequestRng, SettingsError, SimDuration, Time, forward_check, strategies};
 
 pub use envoy::EnvoyGradient;
 pub use netflix::{Aimd, Gradient2, Vegas};
@@ -58,6 +58,11 @@ pub trait EstimateSettings {
     /// What is wrong with the settings, if anything is: "field: complaint".
     fn check(&self) -> Result<(), String>;
 
+    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
+    fn validate(&self) -> Result<(), SettingsError> {
+        crate::support::refuse::from_check(self.check())
+    }
+
     /// The running estimator; the settings have been checked.
     fn build(&self) -> Box<dyn Estimate>;
 }
@@ -89,15 +94,18 @@ pub struct AdaptiveConcurrency {
 }
 
 impl Settings for AdaptiveConcurrency {
-    fn check(&self) -> Result<(), String> {
-        self.by.check().map_err(|complaint| format!("by: {complaint}"))?;
-        refuse!(self.window == Some(SimDuration::ZERO), "window: in no time nothing is gathered");
+    fn validate(&self) -> Result<(), SettingsError> {
+        self.by.validate().map_err(|error| error.under("by"))?;
+        refuse!(self.window == Some(SimDuration::ZERO), "window", "in no time nothing is gathered");
         refuse!(
             self.window.is_some() && matches!(self.by, Estimator::EnvoyGradient(_)),
-            "window: Envoy's has its own, `interval`"
+            "window",
+            "Envoy's has its own, `interval`"
         );
         Ok(())
     }
+
+    forward_check!();
 
     fn limits_concurrency(&self) -> bool {
         true

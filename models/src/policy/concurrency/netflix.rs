@@ -2,15 +2,15 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, Ratio, RequestRng, SimDuration, Time};
+use sim_core::{Draw, Ratio, RequestRng, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Estimate, EstimateSettings, Sample};
 use crate::support::refuse::refuse;
 
-fn check_range(first: u32, min: u32, max: u32) -> Result<(), String> {
-    refuse!(min == 0, "min: nobody would ever get through");
-    refuse!(min > max, "min: {min} is more than max, {max}");
-    refuse!(!(min..=max).contains(&first), "first: {first} is not within min and max, {min} to {max}");
+fn check_range(first: u32, min: u32, max: u32) -> Result<(), SettingsError> {
+    refuse!(min == 0, "min", "nobody would ever get through");
+    refuse!(min > max, "min", "{min} is more than max, {max}");
+    refuse!(!(min..=max).contains(&first), "first", "{first} is not within min and max, {min} to {max}");
     Ok(())
 }
 
@@ -37,10 +37,12 @@ impl Default for Aimd {
 }
 
 impl EstimateSettings for Aimd {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.backoff >= Ratio::ONE, "backoff: {} of a limit is no less than before", self.backoff);
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.backoff >= Ratio::ONE, "backoff", "{} of a limit is no less than before", self.backoff);
         check_range(self.first, self.min, self.max)
     }
+
+    forward_check!();
 
     fn build(&self) -> Box<dyn Estimate> {
         Box::new(AimdLimit { settings: *self, limit: self.first })
@@ -97,13 +99,15 @@ impl Default for Gradient2 {
 }
 
 impl EstimateSettings for Gradient2 {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.smoothing == Ratio::ZERO, "smoothing: the limit would never change");
-        refuse!(self.smoothing > Ratio::ONE, "smoothing: a change cannot be made to more than 100%");
-        refuse!(!(self.tolerance.is_finite() && self.tolerance >= 1.0), "tolerance: at least 1, as fast as always");
-        refuse!(self.long_run == 0, "long_run: at least one call");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.smoothing == Ratio::ZERO, "smoothing", "the limit would never change");
+        refuse!(self.smoothing > Ratio::ONE, "smoothing", "a change cannot be made to more than 100%");
+        refuse!(!(self.tolerance.is_finite() && self.tolerance >= 1.0), "tolerance", "at least 1, as fast as always");
+        refuse!(self.long_run == 0, "long_run", "at least one call");
         check_range(self.first, self.min, self.max)
     }
+
+    forward_check!();
 
     fn build(&self) -> Box<dyn Estimate> {
         Box::new(GradientLimit { settings: *self, limit: self.first.into(), long: Mean::default() })
@@ -187,11 +191,13 @@ impl Default for Vegas {
 }
 
 impl EstimateSettings for Vegas {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.smoothing == Ratio::ZERO, "smoothing: the limit would never change");
-        refuse!(self.smoothing > Ratio::ONE, "smoothing: a change cannot be made to more than 100%");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.smoothing == Ratio::ZERO, "smoothing", "the limit would never change");
+        refuse!(self.smoothing > Ratio::ONE, "smoothing", "a change cannot be made to more than 100%");
         check_range(self.first, 1, self.max)
     }
+
+    forward_check!();
 
     fn build(&self) -> Box<dyn Estimate> {
         Box::new(VegasLimit { settings: *self, limit: self.first.into(), fastest: None, calls: 0, jitter: None })

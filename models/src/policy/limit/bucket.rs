@@ -6,7 +6,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
-use sim_core::{Rate, SimDuration, Time};
+use sim_core::{Rate, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Limit, LimitSettings};
 use crate::support::refuse::refuse;
@@ -40,17 +40,19 @@ fn between(rate: Rate) -> SimDuration {
     SimDuration::from_secs(1).scale(1.0 / rate.as_per_second())
 }
 
-fn check(rate: Rate) -> Result<(), String> {
-    refuse!(rate.as_per_second() == 0.0, "rate: nobody ever gets through");
-    refuse!(between(rate) == SimDuration::ZERO, "rate: {rate} is no limit");
+fn check(rate: Rate) -> Result<(), SettingsError> {
+    refuse!(rate.as_per_second() == 0.0, "rate", "nobody ever gets through");
+    refuse!(between(rate) == SimDuration::ZERO, "rate", "{rate} is no limit");
     Ok(())
 }
 
 impl LimitSettings for TokenBucket {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.size == Some(0), "size: a bucket without room holds no token; at least 1");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.size == Some(0), "size", "a bucket without room holds no token; at least 1");
         check(self.rate)
     }
+
+    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         super::other_rates(self.rate)
@@ -64,9 +66,11 @@ impl LimitSettings for TokenBucket {
 }
 
 impl LimitSettings for LeakyBucket {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         check(self.rate)
     }
+
+    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         super::other_rates(self.rate)

@@ -6,7 +6,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
-use sim_core::{SimDuration, Time};
+use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use super::{Limit, LimitSettings};
 use crate::support::refuse::refuse;
@@ -29,11 +29,13 @@ fn patience() -> SimDuration {
 }
 
 impl LimitSettings for Cycles {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.limit == 0, "limit: nobody ever gets through");
-        refuse!(self.period == SimDuration::ZERO, "period: a cycle takes some time");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.limit == 0, "limit", "nobody ever gets through");
+        refuse!(self.period == SimDuration::ZERO, "period", "a cycle takes some time");
         Ok(())
     }
+
+    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         super::other_limits(self.limit, self.period)

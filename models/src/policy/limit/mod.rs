@@ -14,7 +14,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{Rate, SimDuration, Time, strategies};
+use sim_core::{Rate, SettingsError, SimDuration, Time, forward_check, strategies};
 
 pub use bucket::{LeakyBucket, TokenBucket};
 pub use cycles::{Cycles, Permits};
@@ -42,6 +42,11 @@ dyn_clone::clone_trait_object!(Limit);
 pub trait LimitSettings {
     /// What is wrong with the settings, if anything is: "field: complaint".
     fn check(&self) -> Result<(), String>;
+
+    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
+    fn validate(&self) -> Result<(), SettingsError> {
+        crate::support::refuse::from_check(self.check())
+    }
 
     /// Changes worth trying.
     fn levers(&self) -> Vec<CandidateChange> {
@@ -95,9 +100,11 @@ pub struct RateLimit {
 }
 
 impl Settings for RateLimit {
-    fn check(&self) -> Result<(), String> {
-        self.by.check().map_err(|complaint| format!("by: {complaint}"))
+    fn validate(&self) -> Result<(), SettingsError> {
+        self.by.validate().map_err(|error| error.under("by"))
     }
+
+    forward_check!();
 
     fn needs_keys(&self) -> bool {
         self.per_key

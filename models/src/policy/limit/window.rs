@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
-use sim_core::{SimDuration, Time};
+use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use super::{Limit, LimitSettings};
 use crate::support::refuse::refuse;
@@ -34,16 +34,18 @@ pub struct SlidingWindow {
     pub estimated: bool,
 }
 
-fn check(limit: u32, window: SimDuration) -> Result<(), String> {
-    refuse!(limit == 0, "limit: nobody ever gets through");
-    refuse!(window == SimDuration::ZERO, "window: it takes some time");
+fn check(limit: u32, window: SimDuration) -> Result<(), SettingsError> {
+    refuse!(limit == 0, "limit", "nobody ever gets through");
+    refuse!(window == SimDuration::ZERO, "window", "it takes some time");
     Ok(())
 }
 
 impl LimitSettings for FixedWindow {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         check(self.limit, self.window)
     }
+
+    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         super::other_limits(self.limit, self.window)
@@ -56,9 +58,11 @@ impl LimitSettings for FixedWindow {
 }
 
 impl LimitSettings for SlidingWindow {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         check(self.limit, self.window)
     }
+
+    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         super::other_limits(self.limit, self.window)

@@ -18,7 +18,7 @@ mod two_q;
 mod w_tiny_lfu;
 
 use dyn_clone::DynClone;
-use sim_core::{Ratio, strategies};
+use sim_core::{Ratio, SettingsError, strategies};
 
 pub use arc::Arc;
 pub use clock::Clock;
@@ -64,6 +64,11 @@ pub trait Settings {
     /// What is wrong with the settings, if anything is: "field: complaint".
     fn check(&self) -> Result<(), String> {
         Ok(())
+    }
+
+    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
+    fn validate(&self) -> Result<(), SettingsError> {
+        crate::support::refuse::from_check(self.check())
     }
 
     /// The running policy for a cache with this room, which is enough for so many entries; the settings have been checked.

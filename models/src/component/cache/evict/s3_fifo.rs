@@ -7,7 +7,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Ratio;
+use sim_core::{Ratio, SettingsError, forward_check};
 
 use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings, part};
 use crate::support::refuse::refuse;
@@ -36,11 +36,13 @@ const MAIN: List = List::held(1);
 const GONE: List = List::ghosts(0);
 
 impl Settings for S3Fifo {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.small == Ratio::ZERO, "small: what is new needs some room");
-        refuse!(self.small >= Ratio::ONE, "small: the main queue needs some room, below 100%");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.small == Ratio::ZERO, "small", "what is new needs some room");
+        refuse!(self.small >= Ratio::ONE, "small", "the main queue needs some room, below 100%");
         Ok(())
     }
+
+    forward_check!();
 
     fn build(&self, capacity: u64, _: u64) -> Box<dyn Evict> {
         Box::new(Queues {

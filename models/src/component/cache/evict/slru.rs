@@ -8,6 +8,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
+use sim_core::{SettingsError, forward_check};
 
 use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings};
 use crate::support::refuse::refuse;
@@ -27,14 +28,17 @@ impl Default for Slru {
 }
 
 impl Settings for Slru {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         refuse!(
             !(2..=List::COUNT).contains(&self.segments),
-            "segments: between 2 and {}; one alone is what Lru is",
+            "segments",
+            "between 2 and {}; one alone is what Lru is",
             List::COUNT
         );
         Ok(())
     }
+
+    forward_check!();
 
     fn build(&self, capacity: u64, _: u64) -> Box<dyn Evict> {
         let segment = (capacity / u64::from(self.segments)).max(1);

@@ -7,7 +7,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Ratio;
+use sim_core::{Ratio, SettingsError, forward_check};
 
 use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings, part};
 use crate::support::refuse::refuse;
@@ -29,11 +29,13 @@ impl Default for TwoQ {
 }
 
 impl Settings for TwoQ {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.incoming == Ratio::ZERO, "incoming: what is new needs some room");
-        refuse!(self.incoming >= Ratio::ONE, "incoming: the others need some room, below 100%");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.incoming == Ratio::ZERO, "incoming", "what is new needs some room");
+        refuse!(self.incoming >= Ratio::ONE, "incoming", "the others need some room, below 100%");
         Ok(())
     }
+
+    forward_check!();
 
     fn build(&self, capacity: u64, _: u64) -> Box<dyn Evict> {
         let remembered = if self.remembered == Ratio::ZERO { 0 } else { part(capacity, self.remembered) };

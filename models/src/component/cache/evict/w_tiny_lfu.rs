@@ -9,7 +9,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Ratio;
+use sim_core::{Ratio, SettingsError, forward_check};
 
 use super::slru::Segments;
 use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings, part};
@@ -34,11 +34,13 @@ const WINDOW: List = List::held(0);
 const SEGMENTS: [f64; 2] = [0.2, 0.8];
 
 impl Settings for WTinyLfu {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.window == Ratio::ZERO, "window: what is new needs some room");
-        refuse!(self.window >= Ratio::ONE, "window: the others need some room, below 100%");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.window == Ratio::ZERO, "window", "what is new needs some room");
+        refuse!(self.window >= Ratio::ONE, "window", "the others need some room, below 100%");
         Ok(())
     }
+
+    forward_check!();
 
     fn build(&self, capacity: u64, entries: u64) -> Box<dyn Evict> {
         let main = capacity - part(capacity, self.window);

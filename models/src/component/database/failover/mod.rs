@@ -14,7 +14,7 @@ mod raft;
 mod redis_cluster;
 
 use dyn_clone::DynClone;
-use sim_core::{RequestRng, Time, strategies};
+use sim_core::{RequestRng, SettingsError, Time, strategies};
 
 pub use after::After;
 pub use lease::Lease;
@@ -45,6 +45,11 @@ pub trait Settings {
     /// What is wrong with the settings, if anything is: "field: complaint".
     fn check(&self) -> Result<(), String> {
         Ok(())
+    }
+
+    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
+    fn validate(&self) -> Result<(), SettingsError> {
+        crate::support::refuse::from_check(self.check())
     }
 
     /// The store in which the leader holds a lock, by its name.

@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, RequestRng, Seed, SimDuration, Time};
+use sim_core::{Draw, RequestRng, Seed, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Promote, Settings, Verdict, View};
 use crate::raft::Loss;
@@ -30,13 +30,15 @@ const HEARTBEAT_MIN: SimDuration = SimDuration::from_millis(10);
 const MEMBERS: RangeInclusive<usize> = 3..=9;
 
 impl Settings for Raft {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         let (heartbeat, longest) = (self.0.heartbeat, self.0.election_timeout.1);
-        self.0.check()?;
-        refuse!(heartbeat < HEARTBEAT_MIN, "heartbeat: {heartbeat} is less than {HEARTBEAT_MIN}");
-        refuse!(longest >= AGE / 10, "election_timeout: up to {longest} without a leader is no failover");
+        self.0.validate()?;
+        refuse!(heartbeat < HEARTBEAT_MIN, "heartbeat", "{heartbeat} is less than {HEARTBEAT_MIN}");
+        refuse!(longest >= AGE / 10, "election_timeout", "up to {longest} without a leader is no failover");
         Ok(())
     }
+
+    forward_check!();
 
     fn hands_over(&self) -> bool {
         true

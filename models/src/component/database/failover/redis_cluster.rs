@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, RequestRng, SimDuration, Time};
+use sim_core::{Draw, RequestRng, SettingsError, SimDuration, Time, forward_check};
 
 use super::bus::until_failed;
 use super::{Promote, Settings, Verdict, View};
@@ -65,15 +65,19 @@ const RANK: u64 = 1000;
 const BALLOT_MIN: SimDuration = SimDuration::from_secs(2);
 
 impl Settings for RedisCluster {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         match self.node_timeout {
             short if short < SimDuration::from_millis(TICK) => {
-                Err("node_timeout: nodes ping only every 100ms".to_owned())
+                Err(SettingsError::at("node_timeout", format_args!("nodes ping only every 100ms")))
             }
-            long if long > SimDuration::from_secs(600) => Err("node_timeout: at most 10min".to_owned()),
+            long if long > SimDuration::from_secs(600) => {
+                Err(SettingsError::at("node_timeout", format_args!("at most 10min")))
+            }
             _ => Ok(()),
         }
     }
+
+    forward_check!();
 
     fn shards_min(&self) -> u16 {
         3

@@ -9,9 +9,9 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::metric;
 use sim_core::strategy::CandidateChange;
 use sim_core::{RequestRng, SimDuration, Time};
+use sim_core::{SettingsError, forward_check, metric};
 
 use super::super::CopyId;
 use super::super::copies::{Commit, Following, ShardReplicas, State, Synchronous};
@@ -89,13 +89,19 @@ const READINGS: [Reading; COMMON.len() + OF_ROWS.len() + 2 + OF_BACKUPS.len()] =
 };
 
 impl Settings for Leader {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         let waits = self.synchronous != Synchronous::Nobody;
-        refuse!(waits && self.copies_min().0 == 1, "synchronous: to wait for none is `Nobody`");
-        refuse!(!waits && self.commit == Commit::Applied, "commit: there is no `synchronous` copy that could apply it");
-        refuse!(!waits && self.patience.is_some(), "patience: nobody is waited for without `synchronous`");
-        self.failover.check().map_err(|wrong| format!("failover.{wrong}"))
+        refuse!(waits && self.copies_min().0 == 1, "synchronous", "to wait for none is `Nobody`");
+        refuse!(
+            !waits && self.commit == Commit::Applied,
+            "commit",
+            "there is no `synchronous` copy that could apply it"
+        );
+        refuse!(!waits && self.patience.is_some(), "patience", "nobody is waited for without `synchronous`");
+        self.failover.validate().map_err(|error| error.within("failover"))
     }
+
+    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let mut levers = Vec::new();

@@ -5,7 +5,7 @@ mod quorum;
 
 use dyn_clone::DynClone;
 use sim_core::strategy::CandidateChange;
-use sim_core::{RequestRng, SimDuration, Time, strategies};
+use sim_core::{RequestRng, SettingsError, SimDuration, Time, strategies};
 
 pub use leader::{Leader, Reads};
 pub use quorum::Quorum;
@@ -29,6 +29,11 @@ strategies! {
 pub trait Settings {
     /// What is wrong with the settings, if anything is: "field: complaint".
     fn check(&self) -> Result<(), String>;
+
+    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
+    fn validate(&self) -> Result<(), SettingsError> {
+        crate::support::refuse::from_check(self.check())
+    }
 
     /// Changes worth trying.
     fn levers(&self) -> Vec<CandidateChange> {

@@ -6,9 +6,9 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
-use sim_core::metric;
 use sim_core::strategy::CandidateChange;
 use sim_core::{RequestRng, SimDuration, Time};
+use sim_core::{SettingsError, forward_check, metric};
 
 use super::super::CopyId;
 use super::super::members::Members;
@@ -64,11 +64,13 @@ const READINGS: [Reading; COMMON.len() + 3 + OF_BACKUPS.len()] = {
 };
 
 impl Settings for Quorum {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.write == 0, "write: what no copy has was not written");
-        refuse!(self.read == 0, "read: who asks no copy learns nothing");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.write == 0, "write", "what no copy has was not written");
+        refuse!(self.read == 0, "read", "who asks no copy learns nothing");
         Ok(())
     }
+
+    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let merged = || CandidateChange::new("conflicts", "Merge", "conflicting writes merged");

@@ -19,7 +19,7 @@ mod whole;
 
 use dyn_clone::DynClone;
 use sim_core::rng::hash_words;
-use sim_core::{Bytes, RequestRng, Time, strategies};
+use sim_core::{Bytes, RequestRng, SettingsError, Time, strategies};
 
 pub use by_region::ByRegion;
 pub use modulo::Modulo;
@@ -60,6 +60,11 @@ pub trait Settings {
         Ok(())
     }
 
+    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
+    fn validate(&self) -> Result<(), SettingsError> {
+        crate::support::refuse::from_check(self.check())
+    }
+
     /// Whether data move from one shard to another by themselves.
     fn moves(&self) -> bool {
         false
@@ -97,10 +102,10 @@ fn hash(key: u64) -> u64 {
 }
 
 /// Refuses numbers of shards that leave keys without a place.
-fn check_shards(shards: u16, empty: u16) -> Result<(), String> {
-    refuse!(shards == 0, "shards: without any, no key lives anywhere");
-    refuse!(shards > SHARDS_MAX, "shards: {shards} are more than {SHARDS_MAX}");
-    refuse!(empty >= shards, "empty: of {shards} shards one at least has to keep the data");
+fn check_shards(shards: u16, empty: u16) -> Result<(), SettingsError> {
+    refuse!(shards == 0, "shards", "without any, no key lives anywhere");
+    refuse!(shards > SHARDS_MAX, "shards", "{shards} are more than {SHARDS_MAX}");
+    refuse!(empty >= shards, "empty", "of {shards} shards one at least has to keep the data");
     Ok(())
 }
 

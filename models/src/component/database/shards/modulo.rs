@@ -8,7 +8,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Time;
+use sim_core::{SettingsError, Time, forward_check};
 
 use super::table::{Line, Table};
 use super::{Data, Divide, Due, Settings, Shards, check_shards, hash};
@@ -32,9 +32,11 @@ fn yes() -> bool {
 }
 
 impl Settings for Modulo {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         check_shards(self.shards, self.empty)
     }
+
+    forward_check!();
 
     fn shards(&self, _: u16) -> u16 {
         self.shards

@@ -9,7 +9,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Time;
+use sim_core::{SettingsError, Time, forward_check};
 
 use super::table::{Line, Table};
 use super::{Data, Divide, Due, Settings, Shards, check_shards};
@@ -29,9 +29,11 @@ pub struct Slots {
 const SLOTS: u64 = 16_384;
 
 impl Settings for Slots {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         check_shards(self.shards, self.empty)
     }
+
+    forward_check!();
 
     fn moves(&self) -> bool {
         true

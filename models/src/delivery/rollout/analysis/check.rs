@@ -3,7 +3,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, SimDuration};
+use sim_core::{Ratio, SettingsError, SimDuration};
 
 use super::super::{Observed, Reason};
 use super::mann_whitney;
@@ -89,43 +89,44 @@ pub enum Measured {
 
 impl Check {
     /// What is wrong with the first of the checks that cannot be.
-    pub(in crate::delivery::rollout) fn check_all(checks: &[Check]) -> Result<(), String> {
+    pub(in crate::delivery::rollout) fn check_all(checks: &[Check]) -> Result<(), SettingsError> {
         let located = |(index, check): (usize, &Check)| {
-            check.check().map_err(|complaint| format!("checks[{index}]: {complaint}"))
+            check.validate().map_err(|error| error.under(&format!("checks[{index}]")))
         };
         checks.iter().enumerate().try_for_each(located)
     }
 
-    fn check(&self) -> Result<(), String> {
-        let wrong = |text: &str| Err(text.to_owned());
+    fn validate(&self) -> Result<(), SettingsError> {
         match self {
             Check::ErrorRate(ErrorRate { max: None, above_stable: None }) => {
-                wrong("an error rate needs `max` or `above_stable`")
+                Err(SettingsError::new(format_args!("an error rate needs `max` or `above_stable`")))
             }
             Check::ErrorRate(ErrorRate { max, above_stable }) => {
                 let bounds = [("max", max), ("above_stable", above_stable)];
                 let beyond = bounds
                     .into_iter()
                     .find_map(|(name, share)| Some((name, (*share)?)).filter(|(_, share)| *share > Ratio::ONE));
-                beyond.map_or(Ok(()), |(name, share)| wrong(&format!("{name}: {share} is more than all of them")))
+                beyond.map_or(Ok(()), |(name, share)| {
+                    Err(SettingsError::at(name, format_args!("{share} is more than all of them")))
+                })
             }
             Check::Accuracy(Accuracy { min: None, below_stable: None }) => {
-                wrong("an accuracy needs `min` or `below_stable`")
+                Err(SettingsError::new(format_args!("an accuracy needs `min` or `below_stable`")))
             }
             Check::Accuracy(Accuracy { min: Some(min), .. }) if *min > Ratio::ONE => {
-                wrong(&format!("min: {min} is more than all of them"))
+                Err(SettingsError::at("min", format_args!("{min} is more than all of them")))
             }
             Check::Latency(LatencyCheck { max: None, times_stable: None, .. }) => {
-                wrong("a latency needs `max` or `times_stable`")
+                Err(SettingsError::new(format_args!("a latency needs `max` or `times_stable`")))
             }
             Check::Latency(settings) if !(0.0..1.0).contains(&settings.percentile.fraction()) => {
-                wrong("percentile: more than 0%, less than 100%")
+                Err(SettingsError::at("percentile", format_args!("more than 0%, less than 100%")))
             }
             Check::Latency(LatencyCheck { times_stable: Some(times), .. }) if !(times.is_finite() && *times > 0.0) => {
-                wrong("times_stable: more than 0")
+                Err(SettingsError::at("times_stable", format_args!("more than 0")))
             }
             Check::MannWhitney(settings) if !(0.5..1.0).contains(&settings.confidence.fraction()) => {
-                wrong("confidence: from 50% to less than 100%")
+                Err(SettingsError::at("confidence", format_args!("from 50% to less than 100%")))
             }
             _ => Ok(()),
         }

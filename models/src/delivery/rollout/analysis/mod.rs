@@ -19,7 +19,7 @@ pub use limits::{CONSECUTIVE_ERROR_LIMIT, Counters, Limits, Status, verdict};
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SimDuration, Time};
+use sim_core::{SettingsError, SimDuration, Time};
 
 use super::{Observed, Reason, View};
 use crate::support::refuse::refuse;
@@ -60,20 +60,22 @@ impl Default for Analysis {
 
 impl Analysis {
     /// Whether an analysis makes sense, if there is one; it is found at this place of the settings.
-    pub(super) fn check_in(place: &str, analysis: Option<&Analysis>) -> Result<(), String> {
-        analysis.map_or(Ok(()), Analysis::check).map_err(|complaint| format!("{place}: {complaint}"))
+    pub(super) fn check_in(place: &str, analysis: Option<&Analysis>) -> Result<(), SettingsError> {
+        analysis.map_or(Ok(()), Analysis::validate).map_err(|error| error.under(place))
     }
 
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.checks.is_empty(), "checks: an analysis needs something to look at");
-        refuse!(self.interval == SimDuration::ZERO, "interval: measurements need time between them");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.checks.is_empty(), "checks", "an analysis needs something to look at");
+        refuse!(self.interval == SimDuration::ZERO, "interval", "measurements need time between them");
         refuse!(
             self.count == Some(0) || self.consecutive_success_limit == Some(0),
-            "count: without a measurement there is no verdict"
+            "count",
+            "without a measurement there is no verdict"
         );
         refuse!(
             self.failure_limit < -1,
-            "failure_limit: {} is no number of failures; -1 is any number",
+            "failure_limit",
+            "{} is no number of failures; -1 is any number",
             self.failure_limit
         );
         // As Argo Rollouts has it. There is no limit to what can fail where there is no count.
@@ -82,7 +84,10 @@ impl Analysis {
         if let Some(count) = self.count
             && let Some((name, limit)) = limits.into_iter().find(|(_, limit): &(_, i64)| *limit > i64::from(count))
         {
-            return Err(format!("{name}: {limit} is more than the measurements that are taken, {count}"));
+            return Err(SettingsError::at(
+                name,
+                format_args!("{limit} is more than the measurements that are taken, {count}"),
+            ));
         }
         Check::check_all(&self.checks)
     }

@@ -12,7 +12,7 @@ mod stepping;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::SimDuration;
+use sim_core::{SettingsError, SimDuration, forward_check};
 use stepping::Stepping;
 
 use super::analysis::{Analysis, Demand};
@@ -99,9 +99,9 @@ pub enum CanaryScale {
 }
 
 impl Settings for Canary {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         for (index, step) in self.steps.iter().enumerate() {
-            let wrong = |text: String| Err(format!("steps: step {}: {text}", index + 1));
+            let wrong = |text: String| Err(SettingsError::at("steps", format_args!("step {}: {text}", index + 1)));
             match step {
                 Step::SetWeight(weight) | Step::SetCanaryScale(CanaryScale::Weight(weight)) if *weight > WEIGHT_MAX => {
                     return wrong(format!("{weight} is more than all of the traffic, {WEIGHT_MAX}"));
@@ -116,7 +116,7 @@ impl Settings for Canary {
                 _ => {}
             }
         }
-        refuse!(self.dynamic_stable_scale && !self.router, "dynamic_stable_scale: it needs a router");
+        refuse!(self.dynamic_stable_scale && !self.router, "dynamic_stable_scale", "it needs a router");
         match self.router {
             false => sync::check_bounds(self.max_surge, self.max_unavailable)?,
             true => self.check_unbounded()?,
@@ -124,6 +124,8 @@ impl Settings for Canary {
         sync::check_deadline(self.progress_deadline, self.min_ready)?;
         Analysis::check_in("analysis", self.analysis.as_ref())
     }
+
+    forward_check!();
 
     fn min_ready(&self) -> SimDuration {
         self.min_ready
@@ -170,14 +172,14 @@ impl Settings for Canary {
 
 impl Canary {
     /// With a router there are as many pods as the traffic needs, whatever the bounds.
-    fn check_unbounded(&self) -> Result<(), String> {
+    fn check_unbounded(&self) -> Result<(), SettingsError> {
         let default = Canary::default();
         let name = match self {
             _ if self.max_surge != default.max_surge => "max_surge",
             _ if self.max_unavailable != default.max_unavailable => "max_unavailable",
             _ => return Ok(()),
         };
-        Err(format!("{name}: with a router it bounds nothing; remove it, or add `router: false`"))
+        Err(SettingsError::at(name, format_args!("with a router it bounds nothing; remove it, or add `router: false`")))
     }
 
     fn weights(&self) -> Vec<u32> {

@@ -10,7 +10,7 @@ pub mod ladder;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, SimDuration, Time};
+use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use self::ladder::{Ladder, StepWeights, TOTAL_WEIGHT};
 use super::analysis::{Check, Demand, Measured};
@@ -87,43 +87,51 @@ impl Progressive {
 }
 
 impl Settings for Progressive {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         let weights = self.step_weight.iter().chain(&self.step_weights).chain(&self.max_weight);
         let weights = weights.chain([&self.step_weight_promotion]);
         if let Some(weight) = weights.copied().find(|weight| *weight > TOTAL_WEIGHT) {
-            return Err(format!("{weight} is more than all of the traffic, {TOTAL_WEIGHT}"));
+            return Err(SettingsError::new(format_args!("{weight} is more than all of the traffic, {TOTAL_WEIGHT}")));
         }
         refuse!(
             self.interval < INTERVAL_MIN,
-            "interval: {} is shorter than Flagger's least, {INTERVAL_MIN}",
+            "interval",
+            "{} is shorter than Flagger's least, {INTERVAL_MIN}",
             self.interval
         );
         refuse!(
             self.step_weights.windows(2).any(|pair| pair[0] >= pair[1]) || self.step_weights.first() == Some(&0),
-            "step_weights: each is more than the one before"
+            "step_weights",
+            "each is more than the one before"
         );
         refuse!(
             self.step_weight.is_some() && !self.step_weights.is_empty(),
-            "step_weights: step_weight says how it rises already; remove one of the two"
+            "step_weights",
+            "step_weight says how it rises already; remove one of the two"
         );
-        refuse!(self.step_weight == Some(0), "step_weight: with a step of nothing it never gets anywhere");
-        refuse!(self.matching.is_some() && self.iterations == 0, "matching: a comparison needs `iterations`");
+        refuse!(self.step_weight == Some(0), "step_weight", "with a step of nothing it never gets anywhere");
+        refuse!(self.matching.is_some() && self.iterations == 0, "matching", "a comparison needs `iterations`");
         refuse!(
             self.iterations > 0 && self.matching.is_none() && !self.mirror,
-            "iterations: the new version gets no requests; add `matching` or `mirror: true`"
+            "iterations",
+            "the new version gets no requests; add `matching` or `mirror: true`"
         );
-        refuse!(self.threshold == 0, "threshold: it would go back before anything failed; at least 1");
+        refuse!(self.threshold == 0, "threshold", "it would go back before anything failed; at least 1");
         refuse!(
             self.progress_deadline == SimDuration::ZERO,
-            "progress_deadline: without any time for progress it goes back at once"
+            "progress_deadline",
+            "without any time for progress it goes back at once"
         );
         refuse!(
             self.matching.is_some_and(|share| share > Ratio::ONE),
-            "matching: there are no more than all users, 100%"
+            "matching",
+            "there are no more than all users, 100%"
         );
-        refuse!(self.checks.is_empty(), "checks: without any, a step follows another whatever happens; add one");
+        refuse!(self.checks.is_empty(), "checks", "without any, a step follows another whatever happens; add one");
         Check::check_all(&self.checks)
     }
+
+    forward_check!();
 
     fn min_ready(&self) -> SimDuration {
         SimDuration::ZERO

@@ -5,7 +5,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, SimDuration};
+use sim_core::{Ratio, SettingsError, SimDuration};
 
 use super::history::Windows;
 use crate::support::refuse::refuse;
@@ -102,15 +102,16 @@ impl Policy {
         }
     }
 
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         let (low, high) = (POLICY_PERIOD_MIN, POLICY_PERIOD_MAX);
         let nothing = match *self {
             Policy::Pods { value, .. } => value == 0,
             Policy::Percent { value, .. } => value == Ratio::ZERO,
         };
-        refuse!(nothing, "a policy that allows nothing; say select: Disabled");
+        refuse!(nothing, "", "a policy that allows nothing; say select: Disabled");
         refuse!(
             self.period() < low || self.period() > high,
+            "",
             "a period of {} is not between {low} and {high}",
             self.period()
         );
@@ -119,16 +120,16 @@ impl Policy {
 }
 
 impl ScalingRules {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         let max = STABILIZATION_WINDOW_MAX;
         if let Some(window) = self.window.filter(|&window| window > max) {
-            return Err(format!("window: {window} is more than {max}"));
+            return Err(SettingsError::at("window", format_args!("{window} is more than {max}")));
         }
         let policies = self.policies.as_deref();
-        refuse!(policies.is_some_and(<[Policy]>::is_empty), "policies: at least one, or leave them out");
+        refuse!(policies.is_some_and(<[Policy]>::is_empty), "policies", "at least one, or leave them out");
         let mut policies = policies.unwrap_or_default().iter().enumerate();
         policies.try_for_each(|(index, policy)| {
-            policy.check().map_err(|complaint| format!("policies[{index}]: {complaint}"))
+            policy.validate().map_err(|error| error.under(&format!("policies[{index}]")))
         })
     }
 
@@ -143,10 +144,10 @@ impl ScalingRules {
 }
 
 impl Behavior {
-    pub(super) fn check(&self) -> Result<(), String> {
+    pub(super) fn validate(&self) -> Result<(), SettingsError> {
         for (name, rules) in [("scale_up", &self.scale_up), ("scale_down", &self.scale_down)] {
-            let checked = rules.as_ref().map_or(Ok(()), ScalingRules::check);
-            checked.map_err(|complaint| format!("behavior.{name}.{complaint}"))?;
+            let checked = rules.as_ref().map_or(Ok(()), ScalingRules::validate);
+            checked.map_err(|error| error.within(&format!("behavior.{name}")))?;
         }
         Ok(())
     }

@@ -2,7 +2,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Bytes, Cores, Rate, Ratio};
+use sim_core::{Bytes, Cores, Rate, Ratio, SettingsError};
 
 use super::measure::{Measure, PodMetric, Resource, Shared, SharedKind};
 use crate::kubernetes::scale::Signal;
@@ -71,7 +71,7 @@ impl Metric {
     }
 
     /// In the controller's units, with what it names added to `signals`; the error says what is wrong with it.
-    pub(super) fn measure(&self, signals: &mut Vec<Signal>) -> Result<Measure, String> {
+    pub(super) fn measure(&self, signals: &mut Vec<Signal>) -> Result<Measure, SettingsError> {
         match self {
             Metric::Cpu { utilization, average } => {
                 resource(Resource::Cpu, *utilization, average.map(|cores| cores.as_milli() as f64 / 1e3))
@@ -92,27 +92,32 @@ impl Metric {
 }
 
 /// The target percentage that a share comes to.
-pub(super) fn whole_percent(share: Ratio) -> Result<i32, String> {
+pub(super) fn whole_percent(share: Ratio) -> Result<i32, SettingsError> {
     let percent = share.fraction() * 100.0;
     let whole = percent.round();
     refuse!(
         whole < 1.0 || (percent - whole).abs() > 1e-9 || whole > f64::from(i32::MAX),
-        "utilization: {share} is not a whole percentage of at least 1%"
+        "utilization",
+        "{share} is not a whole percentage of at least 1%"
     );
     Ok(whole as i32)
 }
 
 /// A target in thousandths.
-pub(in crate::kubernetes::scale) fn target(field: &str, value: f64) -> Result<i64, String> {
+pub(in crate::kubernetes::scale) fn target(field: &str, value: f64) -> Result<i64, SettingsError> {
     let milli = (value * 1e3).round();
-    if milli >= 1.0 { Ok(milli as i64) } else { Err(format!("{field}: a target of {value} is not above zero")) }
+    if milli >= 1.0 {
+        Ok(milli as i64)
+    } else {
+        Err(SettingsError::at(field, format_args!("a target of {value} is not above zero")))
+    }
 }
 
-fn resource(resource: Resource, utilization: Option<Ratio>, average: Option<f64>) -> Result<Measure, String> {
+fn resource(resource: Resource, utilization: Option<Ratio>, average: Option<f64>) -> Result<Measure, SettingsError> {
     match (utilization, average) {
         (Some(share), None) => Ok(Measure::Utilization(resource, whole_percent(share)?)),
         (None, Some(average)) => Ok(Measure::PerPod(PodMetric::Usage(resource), target("average", average)?)),
-        _ => Err("either utilization or average".to_owned()),
+        _ => Err(SettingsError::new(format_args!("either utilization or average"))),
     }
 }
 
@@ -122,13 +127,13 @@ fn shared(
     signal: &Signal,
     value: Option<f64>,
     average: Option<f64>,
-) -> Result<Measure, String> {
-    signal.check().map_err(|complaint| format!("signal: {complaint}"))?;
+) -> Result<Measure, SettingsError> {
+    signal.validate().map_err(|error| error.under("signal"))?;
     let shared = Shared { kind, signal: signals.len() };
     signals.push(signal.clone());
     match (value, average) {
         (Some(value), None) => Ok(Measure::Value(shared, target("value", value)?)),
         (None, Some(average)) => Ok(Measure::PerReplica(shared, target("average", average)?)),
-        _ => Err("either value or average".to_owned()),
+        _ => Err(SettingsError::new(format_args!("either value or average"))),
     }
 }

@@ -32,7 +32,7 @@ pub(super) use metric::target;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
-use sim_core::{Ratio, SimDuration};
+use sim_core::{Ratio, SettingsError, SimDuration, forward_check};
 
 use self::behavior::{Behavior, ScalingRules};
 use self::calculator::{Calculator, Tolerances};
@@ -126,17 +126,17 @@ impl Hpa {
     }
 
     /// The metrics in the controller's units, the short ones first, and their signals.
-    fn measures(&self) -> Result<(Vec<Measure>, Vec<Signal>), String> {
+    fn measures(&self) -> Result<(Vec<Measure>, Vec<Signal>), SettingsError> {
         let mut measures = Vec::new();
         let mut signals = Vec::new();
         for (field, resource, share) in [("cpu", Resource::Cpu, self.cpu), ("memory", Resource::Memory, self.memory)] {
             let Some(share) = share else { continue };
-            let percent = metric::whole_percent(share).map_err(|complaint| format!("{field}: {complaint}"))?;
+            let percent = metric::whole_percent(share).map_err(|error| error.under(field))?;
             measures.push(Measure::Utilization(resource, percent));
         }
         for (index, metric) in self.metrics.iter().enumerate() {
             let measure = metric.measure(&mut signals);
-            measures.push(measure.map_err(|complaint| format!("metrics[{index}]: {complaint}"))?);
+            measures.push(measure.map_err(|error| error.under(&format!("metrics[{index}]")))?);
         }
         if measures.is_empty() {
             measures.push(Measure::Utilization(Resource::Cpu, CPU_UTILIZATION));
@@ -172,16 +172,19 @@ impl Hpa {
 }
 
 impl Settings for Hpa {
-    fn check(&self) -> Result<(), String> {
-        Bounds { min: self.min, max: self.max }.check()?;
+    fn validate(&self) -> Result<(), SettingsError> {
+        Bounds { min: self.min, max: self.max }.validate()?;
         self.measures()?;
         refuse!(
             self.min == 0 && !self.metrics.iter().any(Metric::is_shared),
-            "min: from 0 only an Object or External metric can lead back"
+            "min",
+            "from 0 only an Object or External metric can lead back"
         );
-        refuse!(self.sync_period == SimDuration::ZERO, "sync_period: it must be longer than zero");
-        self.behavior.as_ref().map_or(Ok(()), Behavior::check)
+        refuse!(self.sync_period == SimDuration::ZERO, "sync_period", "it must be longer than zero");
+        self.behavior.as_ref().map_or(Ok(()), Behavior::validate)
     }
+
+    forward_check!();
 
     fn limits(&self) -> Option<Limits> {
         Some(Limits { min: self.min, max: self.max, period: ("sync_period", self.sync_period) })

@@ -2,7 +2,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, SimDuration};
+use sim_core::{Ratio, SettingsError, SimDuration, forward_check};
 
 use crate::traffic::{CountTrace, Traces, counts};
 
@@ -26,15 +26,20 @@ pub struct History {
 
 impl History {
     /// Whether the recording has been read and reaches so far.
-    pub fn check(&self, traces: &Traces) -> Result<(), String> {
+    pub fn validate(&self, traces: &Traces) -> Result<(), SettingsError> {
         let trace = traces.counts(&self.file, &self.column);
-        let trace = trace.ok_or_else(|| format!("file: {:?} has not been read", self.file))?;
+        let trace =
+            trace.ok_or_else(|| SettingsError::at("file", format_args!("{:?} has not been read", self.file)))?;
         let length = length(trace);
         match self.until {
-            Some(until) if until > length => Err(format!("until: {:?} is only {length} long", self.file)),
+            Some(until) if until > length => {
+                Err(SettingsError::at("until", format_args!("{:?} is only {length} long", self.file)))
+            }
             _ => Ok(()),
         }
     }
+
+    forward_check!(pub fn check(&self, traces: &Traces));
 
     /// The load in requests a second, in steps of which the last one ends as the run begins; oldest
     /// first. Panics if the recording has not been read.

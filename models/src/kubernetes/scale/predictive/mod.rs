@@ -19,7 +19,7 @@ use std::collections::VecDeque;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rate, Ratio, SimDuration, Time};
+use sim_core::{Rate, Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use self::holt_winters::{HoltWinters, Smoothing};
 use super::bounds::min_default;
@@ -114,28 +114,32 @@ impl Predictive {
 }
 
 impl Settings for Predictive {
-    fn check(&self) -> Result<(), String> {
-        Bounds { min: self.min, max: self.max }.check()?;
-        self.load.check().map_err(|complaint| format!("load: {complaint}"))?;
-        refuse!(self.per_replica.as_per_second() <= 0.0, "per_replica: a replica that carries nothing is no use");
-        refuse!(self.period == SimDuration::ZERO, "period: it must be longer than zero");
-        refuse!(self.step < self.period, "step: {} is less than period, {}", self.step, self.period);
+    fn validate(&self) -> Result<(), SettingsError> {
+        Bounds { min: self.min, max: self.max }.validate()?;
+        self.load.validate().map_err(|error| error.under("load"))?;
+        refuse!(self.per_replica.as_per_second() <= 0.0, "per_replica", "a replica that carries nothing is no use");
+        refuse!(self.period == SimDuration::ZERO, "period", "it must be longer than zero");
+        refuse!(self.step < self.period, "step", "{} is less than period, {}", self.step, self.period);
         refuse!(
             self.season < self.step || !self.season.as_nanos().is_multiple_of(self.step.as_nanos()),
-            "season: {} is not a multiple of step, {}",
+            "season",
+            "{} is not a multiple of step, {}",
             self.season,
             self.step
         );
         refuse!(
             self.season.as_nanos() / self.step.as_nanos() > SEASON_STEPS_MAX,
-            "season: {} has more than {SEASON_STEPS_MAX} steps",
+            "season",
+            "{} has more than {SEASON_STEPS_MAX} steps",
             self.season
         );
         for (field, share) in [("level", self.level), ("trend", self.trend), ("seasonality", self.seasonality)] {
-            refuse!(share > Ratio::ONE, "{field}: {share} is more than 100%");
+            refuse!(share > Ratio::ONE, field, "{share} is more than 100%");
         }
         Ok(())
     }
+
+    forward_check!();
 
     fn limits(&self) -> Option<Limits> {
         Some(Limits { min: self.min, max: self.max, period: ("period", self.period) })
@@ -146,7 +150,7 @@ impl Settings for Predictive {
         std::iter::once(("load".to_owned(), Need::Signal(self.load.clone()))).chain(history).collect()
     }
 
-    /// Panics if the recording has not been read, see [`History::check`].
+    /// Panics if the recording has not been read, see [`History::validate`].
     fn build(&self, surroundings: &ScaleSurroundings) -> Box<dyn Scale> {
         let mut forecaster = self.forecaster();
         let history = self.history.as_ref().map(|history| history.steps(&surroundings.traces, self.step));

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Bytes, Rate, RequestRng, Time};
+use sim_core::{Bytes, Rate, RequestRng, SettingsError, Time, forward_check};
 
 use self::balance::{Load, migration};
 use self::load::Decider;
@@ -97,21 +97,24 @@ fn flush_size() -> Bytes {
 }
 
 impl Settings for Ranges {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         check_shards(self.shards, self.empty)?;
-        refuse!(self.max_size.count() == 0, "max_size: ranges without room have no records");
+        refuse!(self.max_size.count() == 0, "max_size", "ranges without room have no records");
         if let Split::IncreasingToUpperBound { flush_size } | Split::Stepping { flush_size } = self.split {
-            refuse!(flush_size.count() == 0, "split: with a flush_size of 0 ranges would be split for ever");
+            refuse!(flush_size.count() == 0, "split", "with a flush_size of 0 ranges would be split for ever");
         }
         if let Balance::BySize { range_size } = self.balance {
-            refuse!(range_size.count() == 0, "balance: with a range_size of 0 nothing would move, for ever");
+            refuse!(range_size.count() == 0, "balance", "with a range_size of 0 nothing would move, for ever");
         }
         refuse!(
             self.load_qps_threshold.is_some_and(|rate| rate.as_per_second() == 0.0),
-            "load_qps_threshold: ranges would be split for nothing; leave it out if load shall not split them"
+            "load_qps_threshold",
+            "ranges would be split for nothing; leave it out if load shall not split them"
         );
         Ok(())
     }
+
+    forward_check!();
 
     fn moves(&self) -> bool {
         true
