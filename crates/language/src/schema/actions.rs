@@ -1,4 +1,4 @@
-//! What a scenario file may say of people who act.
+//! Schema of `actions`: operator actions, such as scaling a service or changing settings during a run.
 
 use std::collections::BTreeMap;
 
@@ -12,27 +12,28 @@ use sim_core::{Distribution, SimDuration};
 use super::{Scenario, Target};
 use crate::text::Source;
 
-/// Something that people do.
+/// An operator action: a manual intervention during the run, such as scaling a service or changing a setting.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Action {
-    /// What it is called in results. Default what it does, and to what.
+    /// Name of the action in results. If omitted, the name is built from the action and its target.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// What.
+    /// The action to perform.
     #[serde(rename = "do")]
     pub deed: OperatorAction,
-    /// Where, for what is done to nodes, pods or members. Default everywhere.
+    /// The nodes, pods or consensus group members that the action applies to. If omitted, it applies to all of them.
     #[serde(default)]
     pub target: Target,
-    /// When there is a reason to.
+    /// The time or event that prompts the action, such as an alert firing.
     pub when: Schedule,
-    /// How long people take from then on, to notice and to decide. Default no time.
+    /// Operator response time: the delay between `when` and the action, for detection and decision. Default: 0s.
     #[serde(default = "at_once")]
     pub takes: Distribution,
-    /// After how long it is taken back. Default never.
+    /// Time after which the action is reverted. If omitted, it is never reverted.
     pub lasts: Option<SimDuration>,
-    /// What ends it before that, if it happens; what is so already when people are ready keeps them from it. Default nothing.
+    /// Condition that reverts the action before `lasts` elapses. If the condition already holds when the operator is
+    /// ready, the action is skipped. Default: none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub until: Option<Trigger>,
 }
@@ -42,10 +43,13 @@ fn at_once() -> Distribution {
 }
 
 impl Action {
-    /// Changes worth trying: what people do is theirs to say, but they may be quicker.
+    /// Candidate changes. The action itself is kept; only the operator's response time changes.
     pub(super) fn levers(&self) -> Vec<CandidateChange> {
         let is_quick = matches!(self.takes, Distribution::Constant(takes) if takes <= SimDuration::from_secs(60));
-        (!is_quick).then(|| CandidateChange::new("takes", "1min", "people who need 1min")).into_iter().collect()
+        (!is_quick)
+            .then(|| CandidateChange::new("takes", "1min", "cut the operator response time to 1min"))
+            .into_iter()
+            .collect()
     }
 
     /// What it is called: "Scale shop to 1000", unless it has a name of its own.

@@ -1,4 +1,4 @@
-//! What a scenario file may say of chaos: faults, their targets, and the steady state.
+//! Schema of `faults` and `steady_state`: fault injection, target selection and steady-state checks.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -12,26 +12,28 @@ use sim_core::{Distribution, Ratio, SimDuration};
 
 use super::Scenario;
 
-/// Something that breaks.
+/// A fault to inject: its type, target, schedule and duration.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Fault {
-    /// What it is called in results, and by other faults that wait for it. Default what it does, and where.
+    /// Name of the fault in results and in triggers that refer to it. If omitted, the name is built from the fault type
+    /// and its target.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// What.
+    /// The type of fault and its settings.
     pub what: Disruption,
-    /// Where. Default everywhere.
+    /// The pods, nodes or traffic that the fault affects. If omitted, it affects all of them.
     #[serde(default)]
     pub target: Target,
-    /// Where the messages come from that are hit on their way to the target. Default everywhere.
+    /// For network faults, the source of the affected traffic; `target` is its destination. If omitted, traffic from
+    /// every source is affected.
     #[serde(default)]
     pub from: Target,
-    /// When.
+    /// When the fault is injected: at fixed times, periodically, at random or on an event.
     pub when: Schedule,
-    /// After how long each strike is healed. Default never.
+    /// Duration of each injection, after which the fault is cleared. If omitted, it is never cleared.
     pub lasts: Option<SimDuration>,
-    /// What heals it before that, if it happens. Default nothing.
+    /// Condition that clears the fault before `lasts` elapses. Default: none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Trigger>,
 }
@@ -55,30 +57,30 @@ impl Fault {
     }
 }
 
-/// What faults and actions have in common: something happens at its time to its targets.
+/// The fields that faults and operator actions share.
 #[derive(Clone)]
 pub struct InjectionSpec<'a> {
-    /// Where it stands: `faults[0]`.
+    /// The path in the scenario file, such as `faults[0]`.
     pub path: String,
-    /// The field that says what happens.
+    /// The field that holds the type: `what` for a fault, `do` for an action.
     pub field: &'static str,
-    /// What that is called in files.
+    /// The name of the type in scenario files.
     pub kind: &'static str,
-    /// What happens.
+    /// The settings of the fault or action.
     pub what: &'a dyn Settings,
-    /// What people do, if it is people, and how long they take.
+    /// The action and the operator's response time; `None` for a fault.
     pub people: Option<(&'a dyn Act, &'a Distribution)>,
-    /// The name that the file gives it.
+    /// The name given in the file, if any.
     pub name: Option<&'a str>,
-    /// Where.
+    /// The target selector.
     pub target: &'a Target,
-    /// Where the messages come from that are hit.
+    /// The source of the affected network traffic.
     pub from: &'a Target,
-    /// When.
+    /// The injection schedule.
     pub when: &'a Schedule,
-    /// After how long it is over.
+    /// The duration of each injection.
     pub lasts: Option<SimDuration>,
-    /// What ends it before that.
+    /// The condition that ends an injection early.
     pub until: Option<&'a Trigger>,
 }
 
@@ -135,34 +137,38 @@ impl Scenario {
     }
 }
 
-/// Which of all pods, nodes and customers; each condition leaves fewer.
+/// Selects the pods, nodes or traffic that a fault or operator action affects. All given conditions must match; an
+/// empty target selects everything.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Target {
-    /// Pods of this service, and the nodes that they are on.
+    /// Selects the pods of this service and the nodes that they run on. Default: any service.
     pub service: Option<String>,
-    /// Pods with all these labels: those of `pod.labels`, and `app`, the name of their service.
+    /// Label selector: selects pods that have all these labels. A pod has the labels in `pod.labels`, and `app` set to
+    /// its service's name. Default: any labels.
     pub labels: Labels,
-    /// Pods of this version: the service's present one, or one of `releases`.
+    /// Selects the pods of this version: the service's initial version, or one from `releases`. Default: any version.
     pub version: Option<String>,
-    /// The pod with this number, as healing.csv names it: "shop-3" is the shop's 3.
+    /// Selects one pod by its number in healing.csv: 3 for "shop-3". Default: any pod.
     pub pod: Option<u32>,
-    /// Customers of this workload; for what happens to messages.
+    /// Selects the clients of this workload, for network faults. Default: any workload.
     pub workload: Option<String>,
-    /// Members that keep this component: it is lost, cut off or made slow by them, the leader first.
+    /// Selects the consensus group members that host this component, leader first, to crash, partition or slow down the
+    /// component. Default: no component.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub component: Option<String>,
-    /// In this region.
+    /// Restricts the selection to this region. Default: any region.
     pub region: Option<String>,
-    /// In this zone of the region, or of the only one; counted from 0.
+    /// Restricts the selection to this availability zone of `region`, or of the only region. Zones are numbered from 0.
+    /// Default: any zone.
     pub zone: Option<u16>,
-    /// On nodes of this pool.
+    /// Restricts the selection to this node pool. Default: any pool.
     pub pool: Option<String>,
-    /// The node with this number, as healing.csv names it.
+    /// Selects one node by its number in healing.csv. Default: any node.
     pub node: Option<u32>,
-    /// So many of those, drawn at random.
+    /// Number of matching targets to pick at random (the blast radius). Default: all of them.
     pub count: Option<u32>,
-    /// This share of those, rounded up, drawn at random.
+    /// Percentage of matching targets to pick at random, rounded up. Default: all of them.
     pub percent: Option<Ratio>,
 }
 
@@ -194,26 +200,27 @@ impl Target {
     }
 }
 
-/// What shall be so whatever breaks: of a workload's requests, or of a service's replicas.
+/// A steady-state hypothesis: a condition that is checked throughout the run. It sets either a minimum success rate for
+/// a workload, or a minimum number of ready replicas for a service.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct SteadyState {
-    /// Requests of this workload.
+    /// The workload whose requests are checked. Set either this and `good`, or `service` and `ready`.
     pub workload: Option<String>,
-    /// The share of them, of those that ended within the window, that is answered.
+    /// Minimum percentage of good requests among those that completed within `window`. Used with `workload`.
     pub good: Option<Ratio>,
-    /// The most time that a good answer takes. Default any.
+    /// Latency threshold: a good request succeeds within this time. If omitted, every successful request is good.
     pub within: Option<SimDuration>,
-    /// How far back it looks. Default 10s.
+    /// Length of the sliding window over which `good` is measured. Default: 10s.
     pub window: Option<SimDuration>,
-    /// Replicas of this service.
+    /// The service whose replicas are checked. Set either this and `ready`, or `workload` and `good`.
     pub service: Option<String>,
-    /// How many of them are ready at least.
+    /// Minimum number of ready replicas. Used with `service`.
     pub ready: Option<u32>,
 }
 
 impl SteadyState {
-    /// How far back it looks.
+    /// The length of the sliding window.
     pub fn window(&self) -> SimDuration {
         self.window.unwrap_or(SimDuration::from_secs(10))
     }

@@ -1,4 +1,4 @@
-//! What a scenario file may say of its cluster: nodes, pods, probes, controllers.
+//! Schema of the Kubernetes cluster: control plane, node pools, pod scheduling and probes.
 
 use models::api::ApiSettings;
 use models::cluster::{MetricsSettings, ProviderSettings};
@@ -18,28 +18,32 @@ use sim_core::{Bytes, Cores, Distribution, SimDuration};
 
 use super::one;
 
-/// How the cluster as a whole works.
+/// Cluster-wide Kubernetes settings: control plane, scheduler, node lifecycle and cluster autoscaler.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Cluster {
-    /// From a controller's decision to its effect. Default Instant.
+    /// Control plane model, which sets the delay between a controller's decision and its effect. Default: Instant.
     pub control_plane: ControlPlane,
-    /// The API that decisions, kubelets and name servers have to get through before. Default one that bears everything.
+    /// Capacity of the API server, which controllers, kubelets and DNS servers depend on. If omitted, its capacity is
+    /// unlimited.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub api: Option<ApiSettings>,
-    /// From a pod's change of readiness until balancers know of it. Default 1s.
+    /// Endpoint propagation delay: the time from a change in a pod's readiness until load balancers see it. Default:
+    /// 1s.
     pub endpoint_lag: Distribution,
-    /// How autoscalers learn what pods use. Default each 15s, shown at once.
+    /// The metrics pipeline (metrics-server) from which autoscalers read pod resource usage. Default: sampled every
+    /// 15s, with no delay.
     pub metrics: MetricsSettings,
-    /// How containers that end are started again. Default Kubernetes'.
+    /// Restart backoff for containers that exit (CrashLoopBackOff). Default: the Kubernetes defaults.
     pub crash_loop: CrashLoopSettings,
-    /// When nodes that are not heard of are given up. Default Kubernetes'.
+    /// Node failure detection: when an unresponsive node is marked NotReady and its pods are evicted. Default: the
+    /// Kubernetes defaults.
     pub node_lifecycle: LifecycleSettings,
-    /// How pools with bounds grow and shrink. Default the cluster autoscaler's.
+    /// Cluster Autoscaler settings for the node pools that have `scale`. Default: the Cluster Autoscaler defaults.
     pub node_autoscaler: ClusterAutoscalerSettings,
-    /// How pods find their node, where nodes are declared. Default kube-scheduler's profile.
+    /// How pods are assigned to nodes. Applies only if `nodes` is set. Default: the default profile of kube-scheduler.
     pub scheduler: SchedulerSettings,
-    /// How fast the provider hands out new nodes. Default as fast as they are asked for.
+    /// Limit on how fast the cloud provider supplies new nodes. If omitted, there is no limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub provider: Option<ProviderSettings>,
 }
@@ -63,76 +67,88 @@ impl Default for Cluster {
 impl Cluster {
     /// Changes worth trying where there are nodes.
     pub(super) fn levers(&self) -> Vec<CandidateChange> {
-        let soon = CandidateChange::new("node_lifecycle.toleration", "30s", "pods of lost nodes replaced after 30s");
+        let soon = CandidateChange::new("node_lifecycle.toleration", "30s", "replace the pods of lost nodes after 30s");
         vec![soon]
     }
 }
 
-/// How soon decisions take effect.
+/// Control plane model: how long a controller's decision takes to have an effect.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum ControlPlane {
-    /// At once.
+    /// Decisions take effect immediately.
     Instant,
-    /// After this span.
+    /// Decisions take effect after this fixed delay.
     Delay(SimDuration),
-    /// Once most of its members have them on disk; without a leader nothing is scheduled, scaled or rolled back.
+    /// Decisions take effect once a majority of a Raft group has written them to disk, as with etcd. Without a leader,
+    /// nothing is scheduled, scaled or rolled back.
     Raft(RaftGroup),
 }
 
-/// What each pod of a service is like.
+/// The pod template of a service: resource requests and limits, scheduling constraints, startup and termination.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Pod {
-    /// Processor it requests of its node; the base of its utilisation. Default what it can use.
+    /// CPU request, in cores. Used for scheduling and as the base of CPU utilisation. Default: the cores that a replica
+    /// can use, given its workers and `cpu_limit`. Upstream: Kubernetes `resources.requests.cpu`.
     pub cpu: Option<Cores>,
-    /// Processor it gets at most. Default what it can use.
+    /// CPU limit, in cores. If omitted, a replica can use all its cores. Upstream: Kubernetes `resources.limits.cpu`.
     pub cpu_limit: Option<Cores>,
-    /// Memory it requests of its node. Default the limit of the service's memory, if there is one.
+    /// Memory request, in bytes with a unit. Default: the service's `memory.limit`, if set. Upstream: Kubernetes
+    /// `resources.requests.memory`.
     pub memory: Option<Bytes>,
-    /// Who goes first, and who makes room, when nodes are full; higher is first. Default 0.
+    /// Pod priority (PriorityClass). When nodes are full, pods with a higher value are scheduled first and preempt pods
+    /// with a lower one. Default: 0. Upstream: Kubernetes `spec.priority`.
     pub priority: i32,
-    /// What selectors find it by, besides `app`, the name of its service. Default nothing.
+    /// Pod labels for selectors. Every pod also has `app` set to its service's name. Default: none. Upstream:
+    /// Kubernetes `metadata.labels`.
     pub labels: Labels,
-    /// The nodes it may, and would rather, run on. Default any.
+    /// Node selector and node affinity: the nodes that the pod requires or prefers. Default: any node. Upstream:
+    /// Kubernetes `spec.affinity.nodeAffinity`.
     pub nodes: NodeAffinity,
-    /// The taints of nodes that it puts up with. Default none.
+    /// Tolerations for node taints. Default: none. Upstream: Kubernetes `spec.tolerations`.
     pub tolerations: Vec<Toleration>,
-    /// How evenly the pods of its service are spread. Default softly over nodes (skew 3) and zones (5).
+    /// Topology spread constraints: how evenly the service's pods are spread over nodes, availability zones or regions.
+    /// Default: soft constraints with a maximum skew of 3 over nodes and 5 over zones. Upstream: Kubernetes
+    /// `spec.topologySpreadConstraints`.
     pub spread: Vec<Spread>,
-    /// The pods it wants near. Default none.
+    /// Pod affinity: the pods to share a node, zone or region with. Default: none. Upstream: Kubernetes
+    /// `spec.affinity.podAffinity`.
     pub near: Vec<Neighbour>,
-    /// The pods it wants far. Default none.
+    /// Pod anti-affinity: the pods not to share a node, zone or region with. Default: none. Upstream: Kubernetes
+    /// `spec.affinity.podAntiAffinity`.
     pub apart: Vec<Neighbour>,
-    /// From being sent to a node until its image is there. Default no time.
+    /// Image pull time: from assignment to a node until the image is available. Default: 0s.
     pub pull: Option<Distribution>,
-    /// From its container's start until it listens. Default no time.
+    /// Startup time: from container start until the process accepts connections. Default: 0s.
     pub startup: Option<Distribution>,
-    /// Whether that keeps its processors busy, as class loading and just-in-time compilation do. Default false.
+    /// Whether startup keeps the pod's CPU busy, as class loading and JIT compilation do. Default: false.
     pub startup_busy: bool,
-    /// Services that its program has to reach when its start-up is over; if not, it exits, and is started again with
-    /// back-off. Default none.
+    /// Startup dependencies: services that must be reachable when startup finishes. Otherwise the process exits and is
+    /// restarted with backoff (CrashLoopBackOff). Default: none.
     pub needs: Vec<String>,
-    /// Whether it is not started before these are there, as with an init container that waits. Default false.
+    /// Whether the container waits to start until the services in `needs` are available, as with a waiting init
+    /// container. Default: false.
     pub waits: bool,
-    /// How it ends. Default 30s of grace, no hook before, and it finishes what it has begun.
+    /// Graceful shutdown: termination grace period, preStop hook and SIGTERM handling. Default: a 30s grace period, no
+    /// preStop hook, and in-flight requests are drained.
     pub termination: Termination,
 }
 
-/// What places have in common.
+/// The topology domain (topology key) of a spread constraint or an affinity rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Scope {
-    /// The same node.
+    /// A node. Upstream: Kubernetes `kubernetes.io/hostname`.
     Node,
-    /// The same zone.
+    /// An availability zone. Upstream: Kubernetes `topology.kubernetes.io/zone`.
     Zone,
-    /// The same region.
+    /// A region. Upstream: Kubernetes `topology.kubernetes.io/region`.
     Region,
 }
 
 impl Scope {
-    /// The label of nodes that tells.
+    /// The node label that identifies the domain.
     pub fn key(self) -> &'static str {
         match self {
             Scope::Node => HOSTNAME_KEY,
@@ -142,44 +158,43 @@ impl Scope {
     }
 }
 
-/// How evenly pods are spread.
+/// A topology spread constraint: limits how unevenly a service's pods are spread over nodes, availability zones or
+/// regions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Spread {
-    /// Over what.
+    /// The topology domain to spread pods over: Node, Zone or Region. Upstream: Kubernetes `topologyKey`.
     pub over: Scope,
-    /// By how many pods the fullest may exceed the emptiest. Default 1.
+    /// Maximum difference in pod count between the most and the least populated domain. Default: 1. Upstream:
+    /// Kubernetes `maxSkew`.
     #[serde(default = "one::<u32>")]
     pub max_skew: u32,
-    /// What happens to a pod that would break this. Default DoNotSchedule.
+    /// What the scheduler does with a pod that would violate the constraint. Default: DoNotSchedule. Upstream:
+    /// Kubernetes `whenUnsatisfiable`.
     #[serde(default)]
     pub otherwise: WhenUnsatisfiable,
 }
 
-/// Pods that a pod wants near or far.
+/// A pod affinity or pod anti-affinity rule.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Neighbour {
-    /// Those with all these labels.
+    /// The rule applies to pods that have all these labels. Upstream: Kubernetes `labelSelector.matchLabels`.
     pub labels: Labels,
-    /// What near means.
+    /// The topology domain in which pods count as co-located: Node, Zone or Region. Upstream: Kubernetes `topologyKey`.
     pub on: Scope,
-    /// How much it matters, against other wishes, from 1 to 100. Default it must be.
+    /// Weight of a preferred (soft) rule, from 1 to 100. If omitted, the rule is required (hard). Upstream: Kubernetes
+    /// `preferredDuringSchedulingIgnoredDuringExecution[].weight`.
     pub weight: Option<i64>,
 }
 
 impl Pod {
     /// Changes worth trying.
     pub(super) fn levers(&self) -> Vec<CandidateChange> {
-        let hook =
-            || CandidateChange::new("termination.pre_stop", "6s", "6s more for balancers to notice that a server ends");
+        let hook = || CandidateChange::new("termination.pre_stop", "6s", "add a 6s preStop hook");
         let mut levers = Vec::from_iter((self.termination.pre_stop == SimDuration::ZERO).then(hook));
         if self.termination.on_term != OnTerm::Drain {
-            levers.push(CandidateChange::new(
-                "termination.on_term",
-                "Drain",
-                "servers that finish their work before they end",
-            ));
+            levers.push(CandidateChange::new("termination.on_term", "Drain", "drain in-flight requests on SIGTERM"));
         }
         levers
     }
@@ -191,17 +206,21 @@ impl Pod {
     }
 }
 
-/// What the kubelet asks the pods of a service.
+/// The health checks that the kubelet runs on a service's pods: startup, liveness and readiness probes.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Probes {
-    /// Has it come up? Until then the others wait; if it never does, it is restarted.
+    /// Startup probe. The other probes wait until it succeeds; if it keeps failing, the container is restarted.
+    /// Default: none. Upstream: Kubernetes `startupProbe`.
     pub startup: Option<ProbeSettings>,
-    /// Is it alive? If not, it is restarted.
+    /// Liveness probe. The container is restarted when the probe fails. Default: none. Upstream: Kubernetes
+    /// `livenessProbe`.
     pub liveness: Option<ProbeSettings>,
-    /// May it have traffic? If not, it gets none.
+    /// Readiness probe. The pod receives no traffic while the probe fails. Default: none. Upstream: Kubernetes
+    /// `readinessProbe`.
     pub readiness: Option<ProbeSettings>,
-    /// Like readiness, by a sample call down its dependencies.
+    /// Deep health check: a readiness probe that sends a sample request through the service's dependencies. Default:
+    /// none.
     pub deep: Option<ProbeSettings>,
 }
 
@@ -210,79 +229,82 @@ impl Probes {
     pub(super) fn levers(&self) -> Vec<CandidateChange> {
         let mut levers = Vec::new();
         if let Some(liveness) = &self.liveness {
-            levers.push(CandidateChange::new("liveness", "None", "no liveness probe"));
+            levers.push(CandidateChange::new("liveness", "None", "remove the liveness probe"));
             let failures = liveness.failure_threshold.saturating_mul(10);
-            let patient = format!("a liveness probe that may fail {failures} times");
+            let patient = format!("raise the liveness failure threshold to {failures}");
             levers.push(CandidateChange::new("liveness.failure_threshold", failures, patient));
         }
         if self.readiness.is_none() {
-            levers.push(CandidateChange::new("readiness", "(period: \"5s\")", "a readiness probe"));
+            levers.push(CandidateChange::new("readiness", "(period: \"5s\")", "add a readiness probe"));
         }
         levers
     }
 }
 
-/// Nodes that are alike.
+/// A node pool: a group of identical nodes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NodePool {
-    /// How many there are when the run begins.
+    /// Number of nodes at the start of the run.
     pub count: u32,
-    /// Processor of each, for pods.
+    /// Allocatable CPU per node, in cores. Upstream: Kubernetes `status.allocatable.cpu`.
     pub cpu: Cores,
-    /// Memory of each, for pods.
+    /// Allocatable memory per node, in bytes with a unit. Upstream: Kubernetes `status.allocatable.memory`.
     pub memory: Bytes,
-    /// GPUs of each, for the models of its pods. Default none.
+    /// Number of GPUs per node, for pods that serve models. Default: 0.
     #[serde(default)]
     pub gpus: u32,
-    /// Pods that each takes at most. Default 110.
+    /// Maximum number of pods per node. Default: 110. Upstream: Kubernetes `maxPods`.
     #[serde(default = "default_pods")]
     pub pods: u32,
-    /// The regions they are in, spread evenly over these and their zones. Default all.
+    /// The regions of the pool. Nodes are spread evenly over them and their availability zones. Default: all regions.
     #[serde(default)]
     pub regions: Vec<String>,
-    /// What can be asked for in their selectors, besides region, zone and hostname. Default nothing.
+    /// Node labels for node selectors and node affinity, in addition to the region, zone and hostname labels. Default:
+    /// none. Upstream: Kubernetes `metadata.labels`.
     #[serde(default)]
     pub labels: Labels,
-    /// What keeps pods off that do not tolerate it. Default nothing.
+    /// Node taints, which keep off pods without a matching toleration. Default: none. Upstream: Kubernetes
+    /// `spec.taints`.
     #[serde(default)]
     pub taints: Vec<Taint>,
-    /// What a node costs an hour. Default nothing.
+    /// On-demand cost per node-hour, in dollars. Default: 0.
     #[serde(default)]
     pub price: f64,
-    /// Nodes that are paid for all the time, whether they are there or not. Default none.
+    /// Reserved instances: nodes that are billed for the whole run, whether or not they are running. Default: none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reserved: Option<Reserved>,
-    /// The most nodes of it that the provider has. Default as many as anybody wants.
+    /// Maximum number of nodes that the cloud provider can supply for this pool (quota or stock). Default: unlimited.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub capacity: Option<u32>,
-    /// The fewest and the most nodes that the cluster autoscaler keeps. Default it leaves the pool alone.
+    /// Minimum and maximum pool size for the Cluster Autoscaler. If omitted, the pool is not autoscaled.
     pub scale: Option<PoolScale>,
-    /// From asking for a node until it is ready. Default 60s.
+    /// Node provisioning time: from the request for a node until it is ready. Default: 60s.
     #[serde(default = "default_provision")]
     pub provision: Distribution,
-    /// Whether the provider wants nodes back, and when. Default never.
+    /// Makes the nodes spot (preemptible) instances, which the provider reclaims. If omitted, nodes are never
+    /// reclaimed.
     pub spot: Option<Spot>,
 }
 
-/// Nodes that are paid for in advance.
+/// Reserved instances of a node pool, which are billed whether or not they are running.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Reserved {
-    /// How many; more than these cost the pool's `price`.
+    /// Number of reserved nodes. Additional nodes cost the pool's `price`.
     pub count: u32,
-    /// What each costs an hour.
+    /// Cost per reserved node-hour, in dollars.
     pub price: f64,
 }
 
-/// Bounds of a pool.
+/// The size limits of an autoscaled node pool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PoolScale {
-    /// The fewest nodes. Default 0.
+    /// Minimum number of nodes. Default: 0.
     #[serde(default)]
     pub min: u32,
-    /// The most nodes.
+    /// Maximum number of nodes.
     pub max: u32,
 }
 
@@ -290,17 +312,17 @@ impl PoolScale {
     /// Changes worth trying, also where the pool may have no nodes so far.
     pub(super) fn levers(&self) -> Vec<CandidateChange> {
         let most = self.max.saturating_mul(2).max(10);
-        vec![CandidateChange::new("max", most, format!("up to {most} nodes"))]
+        vec![CandidateChange::new("max", most, format!("allow up to {most} nodes"))]
     }
 }
 
-/// How long spot nodes stay.
+/// Interruption settings of spot (preemptible) nodes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Spot {
-    /// How long each node is there before it is wanted back.
+    /// Time that each node runs before the provider reclaims it.
     pub lifetime: Distribution,
-    /// How long before it goes it is known. Default 2min.
+    /// Interruption notice: the time between the warning and the loss of the node. Default: 2min.
     #[serde(default = "default_notice")]
     pub notice: SimDuration,
 }

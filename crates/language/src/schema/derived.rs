@@ -1,4 +1,4 @@
-//! What follows from what a scenario says: defaults that depend on other fields, and what several readers ask.
+//! Values derived from a scenario: defaults that depend on other fields, and queries that several crates share.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! What a scenario file may expect of its own run: thresholds on figures, service level objectives.
+//! Schema of `expect`: metric thresholds and service level objectives (SLOs) that a run is checked against.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -9,28 +9,32 @@ use sim_core::{Ratio, SimDuration};
 
 use super::Scenario;
 
-/// Something that should hold: either a figure within bounds, or a service level objective.
+/// A check on the run's results: either a threshold on a metric, or a service level objective (SLO).
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Expect {
-    /// The figure, as subject and name: "crowd.latency.p99", "run.ok_share", "cluster.cost".
+    /// The metric to check, written as subject and name, such as "crowd.latency.p99", "run.ok_share" or "cluster.cost".
+    /// Set either this or `slo`.
     pub metric: Option<String>,
-    /// What the figure stays below, in a unit that fits it. Default anything.
+    /// Upper threshold: the metric must stay below this value. Write it with a unit that suits the metric, such as
+    /// "250ms" or "1%". Default: no upper threshold.
     pub below: Option<Bound>,
-    /// What the figure stays above, in a unit that fits it. Default anything.
+    /// Lower threshold: the metric must stay above this value. Write it with a unit that suits the metric, such as
+    /// "99.9%" or "100/s". Default: no lower threshold.
     pub above: Option<Bound>,
-    /// Instead of `metric`: the workload whose requests are to be answered well.
+    /// The workload that the SLO applies to. Set either this or `metric`.
     pub slo: Option<String>,
-    /// The share of them that has to be good.
+    /// SLO target: the minimum percentage of good requests, such as "99.9%". Required with `slo`.
     pub good: Option<Ratio>,
-    /// How soon a good answer comes. Default any time.
+    /// Latency threshold of the SLO: a good request succeeds within this time. If omitted, every successful request is
+    /// good (an availability SLO).
     pub within: Option<SimDuration>,
-    /// Which part of the run is looked at. Default Whole.
+    /// The part of the run that the check covers. Default: Whole.
     pub during: During,
 }
 
-/// How soon a good answer comes where the file does not say: for a second people stay with what they are doing
-/// (Nielsen, Usability Engineering, 1993).
+/// The latency threshold of a good request if the scenario sets none. One second is the limit for a user's flow of
+/// thought to stay uninterrupted (Nielsen, Usability Engineering, 1993).
 pub const LIMIT_DEFAULT: SimDuration = SimDuration::from_secs(1);
 
 impl Scenario {
@@ -49,22 +53,22 @@ impl Scenario {
     }
 }
 
-/// A part of the run, in steps of its series. The warm-up belongs to none.
+/// The part of the run that a check covers, in whole sampling intervals. The warm-up is always excluded.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum During {
-    /// All of it.
+    /// The whole run.
     #[default]
     Whole,
-    /// Until the first fault strikes.
+    /// From the start until the first fault is injected.
     BeforeFaults,
-    /// While any fault is active; one that strikes and is over counts with the step in which it struck.
+    /// While any fault is active. An instantaneous fault counts for the sampling interval in which it was injected.
     Faults,
-    /// Since the last fault was over.
+    /// From the end of the last fault until the end of the run.
     AfterFaults,
-    /// From so long after the last fault was over: by then all shall be good again.
+    /// From this long after the end of the last fault until the end of the run. Use it to check recovery time.
     Recovered(SimDuration),
-    /// From one time to another.
+    /// From the first time to the second, both measured from the start of the run.
     Between(SimDuration, SimDuration),
 }
 
@@ -90,7 +94,7 @@ impl fmt::Display for During {
 
 const EXPECTED: &str = "a number, or a quantity with its unit such as \"250ms\" or \"99.9%\"";
 
-/// A threshold as the file writes it: what it means depends on the unit of its figure.
+/// A threshold as written in the file. Its meaning depends on the unit of the metric.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(transparent)]
 pub struct Bound(pub String);
@@ -131,14 +135,15 @@ impl<'de> Deserialize<'de> for Bound {
 }
 
 impl Bound {
-    /// The threshold in `unit`, that of its figure: durations may be in any unit of time.
+    /// Converts the threshold to `unit`, the unit of its metric. A duration may use any unit of time.
     ///
     /// # Errors
     ///
-    /// What would have been right.
+    /// A message with an example of a valid threshold.
     pub fn in_unit(&self, unit: &str) -> Result<f64, String> {
         let text = self.0.trim();
-        let wrong = |example: &str| format!("{text:?} does not fit a figure in {unit}: write {example}");
+        let wrong =
+            |example: &str| format!("{text:?} is not a valid threshold for a metric in {unit}: write {example}");
         let seconds = || text.parse::<SimDuration>().map(SimDuration::as_secs_f64);
         match unit {
             "ms" => seconds().map(|seconds| seconds * 1e3).map_err(|_| wrong("a duration such as \"250ms\"")),
@@ -150,7 +155,7 @@ impl Bound {
             "%" => text
                 .parse::<Ratio>()
                 .map(|share| share.fraction() * 100.0)
-                .map_err(|_| wrong("a share such as \"99.9%\"")),
+                .map_err(|_| wrong("a percentage such as \"99.9%\"")),
             "1/s" => text
                 .parse::<sim_core::Rate>()
                 .map(|rate| rate.as_per_second())

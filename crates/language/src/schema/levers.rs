@@ -1,4 +1,7 @@
-//! The walk that gathers what is worth trying: each part of a scenario offers its own, nothing is listed here.
+//! Collects the candidate changes that `gameday advise` evaluates.
+//!
+//! Each part of a scenario proposes its own changes. This module adds the full path, and names the service, call or
+//! component that each one applies to.
 
 use models::rollout::Rollout;
 use models::traffic::Clients;
@@ -10,25 +13,24 @@ use super::{LIMIT_DEFAULT, Monitoring, Scenario, split_reference, walk};
 use crate::text::key;
 
 impl Scenario {
-    /// Every change worth trying, with its path from the top of the file, and in words where it is made. Whether the
-    /// scenario makes sense with it is for the reader to tell.
+    /// Returns every candidate change, with its full path and an imperative description. The changed scenario is not
+    /// validated.
     pub fn levers(&self) -> Vec<CandidateChange> {
         let mut all = Vec::new();
-        let mut offer = |path: &str, whose: &str, levers: Vec<CandidateChange>| {
-            all.extend(
-                levers
-                    .into_iter()
-                    .map(|lever| lever.below(path))
-                    .map(|lever| CandidateChange { about: format!("{} {whose}", lever.about), ..lever }),
-            );
+        // `scope` completes each description, and is empty if the description already names its subject.
+        let mut offer = |path: &str, scope: &str, levers: Vec<CandidateChange>| {
+            all.extend(levers.into_iter().map(|lever| {
+                let about = format!("{} {scope}", lever.about).trim_end().to_owned();
+                CandidateChange { about, ..lever.below(path) }
+            }));
         };
         self.levers_of_services(&mut offer);
         for (name, component) in &self.components {
-            offer(&format!("components.{}", key(name)), &format!("at {name}"), component.levers());
+            offer(&format!("components.{}", key(name)), &format!("for {name}"), component.levers());
         }
         for (name, workload) in &self.workloads {
             let to = workload.to.as_deref().map_or("", |to| split_reference(to).0);
-            // Who gives up before an answer is late is sacrificed to the others.
+            // A shorter timeout would fail requests that could still meet the latency threshold.
             let within = self.limit(name).unwrap_or(LIMIT_DEFAULT).max(LIMIT_DEFAULT);
             let mut levers = self.useful(around(&workload.policies, within), to);
             levers.extend(workload.clients.iter().flat_map(Clients::levers).map(|lever| lever.below("clients")));
@@ -43,7 +45,7 @@ impl Scenario {
         for (index, action) in self.actions.iter().enumerate() {
             offer(&format!("actions[{index}]"), &format!("for {}", action.title()), action.levers());
         }
-        offer("monitoring", "in monitoring", self.monitoring.iter().flat_map(Monitoring::levers).collect());
+        offer("monitoring", "in the trace collector", self.monitoring.iter().flat_map(Monitoring::levers).collect());
         all
     }
 
@@ -51,8 +53,8 @@ impl Scenario {
         for (name, service) in &self.services {
             let path = format!("services.{}", key(name));
             let below = |field: &str| format!("{path}.{field}");
-            let at = format!("at {name}");
-            offer(&path, &at, self.useful(service.levers(), name));
+            let at = format!("for {name}");
+            offer(&path, "", self.useful(service.levers(name), name));
             offer(&below("autoscaler"), &at, service.autoscaler.levers());
             if let Some((limits, (from, until))) = service.autoscaler.limits().zip(self.rush()) {
                 offer(&below("autoscaler"), &at, vec![limits.in_time(from, until)]);
@@ -71,7 +73,7 @@ impl Scenario {
                 walk(&below(&format!("endpoints.{}", key(endpoint))), steps, &mut |path, step| {
                     for (index, call) in step.calls().iter().enumerate() {
                         let to = split_reference(&call.to).0;
-                        let whose = format!("from {name} to {to}");
+                        let whose = format!("on calls from {name} to {to}");
                         let levers =
                             [around(&call.policies, LIMIT_DEFAULT), more_around(&call.policies, service.workers)]
                                 .concat();
@@ -83,24 +85,24 @@ impl Scenario {
     }
 
     fn levers_of_cluster(&self, offer: &mut impl FnMut(&str, &str, Vec<CandidateChange>)) {
-        // Of two zones one has a majority of whatever is spread over them.
+        // With two zones, one of them holds the majority of any quorum.
         for (name, _) in self.regions.iter().filter(|(_, region)| region.zones < 3) {
             offer(
                 &format!("regions.{}", key(name)),
                 &format!("in {name}"),
-                vec![CandidateChange::new("zones", 3, "3 zones")],
+                vec![CandidateChange::new("zones", 3, "use 3 availability zones")],
             );
         }
         for (name, pool) in &self.nodes {
             let levers = pool.scale.iter().flat_map(|scale| scale.levers()).collect();
-            offer(&format!("nodes.{}.scale", key(name)), &format!("in {name}"), levers);
+            offer(&format!("nodes.{}.scale", key(name)), &format!("in pool {name}"), levers);
         }
         if !self.nodes.is_empty() {
-            offer("cluster", "elsewhere", self.cluster().levers());
+            offer("cluster", "", self.cluster().levers());
         }
         if let Some(api) = self.api() {
-            offer("cluster.api", "in front of the control plane", api.levers());
-            offer("cluster.api.dns", "by name servers", api.dns.iter().flat_map(|dns| dns.levers()).collect());
+            offer("cluster.api", "in the control plane", api.levers());
+            offer("cluster.api.dns", "in cluster DNS", api.dns.iter().flat_map(|dns| dns.levers()).collect());
         }
     }
 

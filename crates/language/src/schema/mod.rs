@@ -1,7 +1,7 @@
-//! What a scenario file may say: every field, its default and its unit.
+//! The scenario file's schema: every field, with its unit and default.
 //!
-//! This is the one place where defaults stand; `gameday explain` prints them resolved. Names are
-//! given once and nested where they belong; maps keep the file's order.
+//! The doc comments on these types are the descriptions in `gameday list`, in the JSON schema and in `docs/reference/`.
+//! `gameday explain` prints a scenario with all defaults resolved. Maps keep the order of the file.
 
 mod actions;
 mod chaos;
@@ -45,79 +45,85 @@ pub use search::Search;
 pub use steps::{Call, Key, Short, Step, Usage, Way, walk};
 pub use task::Task;
 
-/// A system, its traffic and how long to watch it.
+/// A scenario: the system to simulate, its traffic, the faults to inject and the checks to apply.
 #[derive(Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Scenario {
-    /// What it is called in reports.
+    /// Name of the scenario in reports.
     pub name: String,
-    /// What to look at; may be empty.
+    /// Free text that describes the scenario and what to look for in its results. Default: empty.
     #[serde(default)]
     pub description: String,
-    /// How much virtual time one replication covers.
+    /// Simulated time per replication.
     pub duration: SimDuration,
-    /// Time at the start that no figure includes, while the system fills up. Default none.
+    /// Warm-up period at the start of the run, which is excluded from all metrics. Default: 0s.
     #[serde(default)]
     pub warm_up: SimDuration,
-    /// The root of all chance. Default 1.
+    /// Random seed. The same scenario and seed give identical results. Default: 1.
     #[serde(default = "one::<u64>")]
     pub seed: u64,
-    /// Independent runs, each with its own chance. Default 1.
+    /// Number of replications: independent runs, each with its own random numbers. Default: 1.
     #[serde(default = "one::<u32>")]
     pub replications: u32,
-    /// Step of all series, and how often gauges are read. Default about 1/300 of the duration, rounded.
+    /// Sampling interval of all time series and gauges. Default: the shortest round interval that gives at most 360
+    /// samples, up to 1h.
     pub sample_every: Option<SimDuration>,
-    /// Where things can be. Default one nameless region, with no distances at all.
+    /// Regions and their availability zones, by name. If omitted, there is one unnamed region with no network latency.
     #[serde(default)]
     pub regions: IndexMap<String, Region>,
-    /// How long messages take. Default no time at all without regions, otherwise by distance.
+    /// Network model, including the latency between nodes, availability zones and regions. Default: no latency without
+    /// `regions`, otherwise latency by distance.
     pub network: Option<NetworkSettings>,
-    /// How the cluster works that runs it all. Default as Kubernetes does.
+    /// Cluster-wide settings: control plane, scheduler, node lifecycle and cluster autoscaler. Default: the Kubernetes
+    /// defaults.
     pub cluster: Option<Cluster>,
-    /// The machines that pods run on, pool by pool. Default each pod has one of its own.
+    /// Node pools that pods are scheduled on, by name. If omitted, each pod has a dedicated node.
     #[serde(default)]
     pub nodes: IndexMap<String, NodePool>,
-    /// What serves.
+    /// The services of the system, by name.
     pub services: IndexMap<String, Service>,
-    /// What requests use besides services, by name: caches, queues, locks. Default nothing.
+    /// Components that requests use in addition to services, such as caches, queues and locks, by name. Default: none.
     #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
     pub components: IndexMap<String, Component>,
-    /// Policies that go together, by a name of their own: `Bundle("payments")` puts them around a call.
+    /// Reusable lists of call policies, by name. `Bundle("payments")` applies one to a call. Default: none.
     #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
     pub bundles: IndexMap<String, Vec<CallPolicy>>,
-    /// Who asks.
+    /// Traffic sources, by name.
     pub workloads: IndexMap<String, Workload>,
-    /// What breaks. Default nothing.
+    /// Faults to inject (chaos experiments). Default: none.
     #[serde(default)]
     pub faults: Vec<Fault>,
-    /// What people do about it, or make worse. Default nothing.
+    /// Operator actions: manual interventions during the run. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub actions: Vec<Action>,
-    /// What should hold. Default nothing.
+    /// Checks that the run must pass: metric thresholds and SLOs. Default: none.
     #[serde(default)]
     pub expect: Vec<Expect>,
-    /// What is released meanwhile. Default nothing.
+    /// Releases (deployments) of new service versions during the run. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub releases: Vec<Release>,
-    /// How changes get from teams to production, by name. Default nobody pushes.
+    /// CI/CD pipelines that deliver changes to production, by name. Default: none.
     #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
     pub pipelines: IndexMap<String, Pipeline>,
-    /// What shall be so whatever breaks, by name. Default nothing is checked.
+    /// Steady-state hypotheses that are checked throughout the run, by name. Default: none.
     #[serde(default)]
     pub steady_state: IndexMap<String, SteadyState>,
-    /// Whether all faults are healed, and none comes, once a check breaks while one is active. Default false.
+    /// Abort condition: if a `steady_state` check fails while a fault is active, all faults are cleared and no more are
+    /// injected. Default: false.
     #[serde(default)]
     pub guard: bool,
-    /// Who notices what breaks, and who is called. Default nobody.
+    /// Monitoring and alerting: Prometheus rules, Alertmanager, SLO alerts, tracing and logs. If omitted, monitoring is
+    /// not simulated.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub monitoring: Option<Monitoring>,
-    /// Whether a run also tries the system by fifteen principles of resilience, each by what it does to customers. Default false.
+    /// Whether `gameday run` also produces a resilience scorecard, which tests the system against 15 principles by
+    /// their effect on requests. Default: false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub scorecard: bool,
-    /// The bounds within which `gameday search` draws faults. Default three at most, each for two minutes at most.
+    /// Limits on the faults that `gameday search` generates. Default: at most 3 faults, each lasting at most 2min.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub search: Option<Search>,
-    /// What it takes to have mended it, if it is a famous outage or a copy of one. Default it is no task.
+    /// Success criteria for fixing a built-in outage or a copy of one, checked by `gameday run --task`. Default: none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub task: Option<Task>,
 }
@@ -156,70 +162,81 @@ fn one<T: From<u8>>() -> T {
     T::from(1)
 }
 
-/// A service: replicas of one program behind a balancer.
+/// A service: replicas of one application behind a load balancer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Service {
-    /// How many replicas, all alike, spread evenly over `regions` and their zones. Default 1.
+    /// Number of identical replicas, spread evenly over `regions` and their availability zones. Default: 1. Upstream:
+    /// Kubernetes `spec.replicas`.
     pub replicas: Option<u32>,
-    /// The regions it runs in. Default all.
+    /// The regions that the service runs in. Default: all regions.
     pub regions: Vec<String>,
-    /// Replicas that are not all alike, instead of `replicas`.
+    /// Groups of replicas with different settings, instead of `replicas`.
     pub groups: Vec<Group>,
-    /// Requests a replica serves at once; `None` for no limit. Default 4.
+    /// Concurrency limit: the number of requests that each replica processes at once, or `None` for no limit. Default:
+    /// 4.
     pub workers: Option<u32>,
-    /// Requests that may wait for a worker of a replica; more are refused. Default 1000.
+    /// Maximum number of requests that wait for a worker, per replica. Further requests are rejected. Default: 1000.
     pub queue: u32,
-    /// In which order they are served. Default Fifo.
+    /// Queueing discipline: the order in which a replica processes requests. Default: Fifo.
     pub discipline: Discipline,
-    /// What a server turns away to be in time for the others: `Waited("1s")`, `CoDel()`. Default nothing.
+    /// Load shedding: which requests an overloaded replica rejects to keep latency low, such as `Waited("1s")` or
+    /// `CoDel()`. Default: none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shedding: Option<Shedding>,
-    /// When those whom a server turns away are told to come back (Retry-After); retries keep to it. Default it is not said.
+    /// Delay that a replica advertises when it rejects a request. Retry policies honour it. If omitted, no delay is
+    /// advertised. Upstream: HTTP `Retry-After`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub retry_after: Option<SimDuration>,
-    /// Added to a request's work for each request already in service on the replica. Default none.
+    /// Contention: CPU time added to a request for each request already in progress on the replica. Default: 0s.
     pub contention: SimDuration,
-    /// Connections that a replica can have, of clients who stay and of requests in hand (files, threads); more are refused.
-    /// Default any number.
+    /// Connection limit per replica (file descriptors or threads), counting persistent clients and requests in
+    /// progress. Further connections are refused. Default: unlimited.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub connections: Option<u32>,
-    /// The memory of a replica, which balancers can look at. Default unknown: it reads 0 %.
+    /// Memory usage and memory limit of each replica. Load balancers can use the resulting utilisation. If omitted,
+    /// memory is not modelled and utilisation is 0%.
     pub memory: Option<Memory>,
-    /// The share of answers that are errors. Default 0%.
+    /// Baseline error rate: the percentage of responses that are errors. Default: 0%.
     pub error_rate: Ratio,
-    /// Whether all replicas refuse connections. Default false.
+    /// Whether all replicas refuse connections. Default: false.
     pub down: bool,
-    /// What each replica asks of its machine, how it starts and ends.
+    /// Pod template: resource requests and limits, scheduling constraints, startup and termination. If omitted, all its
+    /// fields have their defaults. Upstream: Kubernetes `spec.template`.
     pub pod: Pod,
-    /// What each replica is asked while it runs. Default nothing: who runs is taken to be ready.
+    /// Startup, liveness and readiness probes. If omitted, every running replica is ready.
     pub probes: Probes,
-    /// How the number of replicas follows the load; with groups, each group's. Default None.
+    /// Autoscaler that adjusts the number of replicas to the load, such as a HorizontalPodAutoscaler (HPA). With
+    /// `groups`, each group is scaled separately. Default: None.
     #[serde(serialize_with = "plain_none")]
     pub autoscaler: Autoscaler,
-    /// How many replicas may be missing on purpose, when nodes are emptied. Default any number.
+    /// PodDisruptionBudget (PDB): how many replicas may be unavailable during a node drain. If omitted, there is no
+    /// limit. Upstream: Kubernetes `PodDisruptionBudget`.
     pub budget: Option<DisruptionBudget>,
-    /// How calls are spread over the replicas. Default RoundRobin.
+    /// Load balancer algorithm that distributes calls over the replicas. Default: RoundRobin.
     pub balancer: Balancer,
-    /// What the proxy in front of the replicas does besides choosing one, as HAProxy: a line of its own for those that take only so
-    /// many requests, and health checks. Default nothing.
+    /// Reverse proxy in front of the replicas, modelled on HAProxy: a concurrency limit per replica with a queue in the
+    /// proxy, and active health checks. Default: none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub proxy: Option<Proxy>,
-    /// When a failing backend is left alone for a while. Default never.
+    /// Passive health checks: the load balancer temporarily ejects a replica after failed calls. If omitted, they are
+    /// disabled. Upstream: nginx `max_fails`.
     pub health: Option<PassiveHealth>,
-    /// When a backend that does far worse than the others is, as Envoy has it. Default never.
+    /// Outlier detection: the load balancer temporarily ejects replicas that perform far worse than the rest. If
+    /// omitted, it is disabled. Upstream: Envoy `outlier_detection`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outliers: Option<Outliers>,
-    /// What it does with the trace that a request belongs to, where the monitoring has traces. Default HandsOn.
+    /// Trace context propagation. Applies only if `monitoring.tracing` is set. Default: HandsOn.
     #[serde(skip_serializing_if = "Propagation::hands_on")]
     pub tracing: Propagation,
-    /// What the version that is there from the beginning is called. Default v1.
+    /// Name of the version that runs at the start. Default: v1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
-    /// How it goes from one version to the next. Default Rolling.
+    /// Deployment strategy for new versions, such as a rolling update, canary or blue-green. Default: Rolling.
+    /// Upstream: Kubernetes `spec.strategy`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rollout: Option<Rollout>,
-    /// What can be called, and the steps each takes.
+    /// The endpoints of the service, by name, each with the steps that it runs per request.
     pub endpoints: IndexMap<String, Vec<Step>>,
 }
 
@@ -256,48 +273,49 @@ impl Default for Service {
 }
 
 impl Service {
-    /// Changes worth trying of what is no strategy.
-    fn levers(&self) -> Vec<CandidateChange> {
+    /// Candidate changes to the plain fields of the service called `name`. Strategies propose their own.
+    fn levers(&self, name: &str) -> Vec<CandidateChange> {
         let mut levers = Vec::new();
         if self.workers.is_none() {
-            levers.push(CandidateChange::new("workers", 100, "at most 100 requests at once"));
+            let about = format!("limit {name} to 100 concurrent requests per replica");
+            levers.push(CandidateChange::new("workers", 100, about));
         } else {
-            // A line longer than its customers' patience serves them all too late.
+            // In a queue that takes longer than the callers' timeout, every request completes too late.
             let shorter = [20, 100].into_iter().filter(|queue| *queue < self.queue);
-            levers.extend(shorter.map(|queue| CandidateChange::new("queue", queue, format!("a queue of {queue}"))));
+            let limit = |queue| CandidateChange::new("queue", queue, format!("limit the queue of {name} to {queue}"));
+            levers.extend(shorter.map(limit));
             if self.discipline == Discipline::Fifo {
-                levers.push(CandidateChange::new("discipline", "Lifo", "newest first"));
+                let about = format!("make the queue of {name} LIFO (newest request first)");
+                levers.push(CandidateChange::new("discipline", "Lifo", about));
             }
             if self.shedding.is_none() {
-                levers.push(CandidateChange::new(
-                    "shedding",
-                    "CoDel()",
-                    "turning some away when there is always a line",
-                ));
+                levers.push(CandidateChange::new("shedding", "CoDel()", format!("add CoDel load shedding to {name}")));
             }
         }
         if let Some(maxconn) = self.proxy.and_then(|proxy| proxy.maxconn) {
             let more = maxconn.saturating_mul(2);
-            levers.push(CandidateChange::new("proxy.maxconn", more, format!("{more} requests at once to each server")));
+            let about = format!("raise the proxy limit of {name} to {more} concurrent requests per replica");
+            levers.push(CandidateChange::new("proxy.maxconn", more, about));
         }
-        let health = match &self.health {
-            None => CandidateChange::new("health", "(max_fails: 3)", "failing servers left alone for 10s"),
-            Some(_) => CandidateChange::new("health", "None", "failing servers not left alone"),
+        let (health, about) = match &self.health {
+            None => ("(max_fails: 3)", format!("eject failing replicas of {name} for 10s")),
+            Some(_) => ("None", format!("stop ejecting failing replicas of {name}")),
         };
-        levers.push(health.of_choice());
+        levers.push(CandidateChange::new("health", health, about).of_choice());
         if self.autoscaler.limits().is_none() {
-            let more = |replicas: u32| replicas.saturating_add(replicas.div_ceil(2));
-            let lever = |path: &str, replicas| {
-                CandidateChange::new(path, more(replicas), format!("{} servers", more(replicas)))
+            let scale = |path: &str, subject: &str, replicas: u32| {
+                let more = replicas.saturating_add(replicas.div_ceil(2));
+                CandidateChange::new(path, more, format!("scale {subject} to {more} replicas"))
             };
-            levers.extend(self.replicas.map(|replicas| lever("replicas", replicas)));
-            let groups = self.groups.iter().enumerate();
-            levers.extend(groups.map(|(at, group)| lever(&format!("groups[{at}].replicas"), group.replicas)));
-            // It goes by the processor that pods request.
+            levers.extend(self.replicas.map(|replicas| scale("replicas", name, replicas)));
+            levers.extend(self.groups.iter().enumerate().map(|(at, group)| {
+                scale(&format!("groups[{at}].replicas"), &format!("group {at} of {name}"), group.replicas)
+            }));
+            // The HPA target is relative to the CPU request.
             levers.extend(self.replicas.filter(|_| self.pod.cpu.is_some()).map(|replicas| {
                 let most = replicas.saturating_mul(2);
                 let scaled = format!("Hpa(min: {replicas}, max: {most}, cpu: \"70%\")");
-                CandidateChange::new("autoscaler", scaled, format!("an autoscaler, up to {most} servers"))
+                CandidateChange::new("autoscaler", scaled, format!("autoscale {name} up to {most} replicas"))
             }));
         }
         levers
@@ -321,66 +339,72 @@ fn some<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Autoscaler>
     Autoscaler::deserialize(deserializer).map(Some)
 }
 
-/// Replicas of a service that are alike.
+/// A group of identical replicas within a service.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Group {
-    /// How many.
+    /// Number of replicas in the group.
     pub replicas: u32,
-    /// The region they run in. Default spread over the service's regions.
+    /// The region that the group runs in. If omitted, its replicas are spread over the service's regions.
     pub region: Option<String>,
-    /// Share of the traffic of each, relative to others, for balancers that weigh. Default 1.
+    /// Relative traffic weight of each replica, for weighted load balancers. Default: 1.
     #[serde(default = "one::<u32>")]
     pub weight: u32,
-    /// How much work each does in a unit of time. Default 1.0.
+    /// Relative CPU speed of each replica: at 2.0, work takes half the time. Default: 1.0.
     #[serde(default = "one::<f64>")]
     pub speed: f64,
-    /// The share of answers that are errors. Default the service's.
+    /// Baseline error rate of the group: the percentage of responses that are errors. Default: the service's
+    /// `error_rate`.
     pub error_rate: Option<Ratio>,
-    /// Whether they refuse connections. Default false.
+    /// Whether the group's replicas refuse connections. Default: false.
     #[serde(default)]
     pub down: bool,
-    /// How their number follows the load. Default as the service says.
+    /// Autoscaler of the group, or `None` to keep its size fixed. Default: the service's `autoscaler`.
     #[serde(default, deserialize_with = "some", serialize_with = "plain_none_of_some")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub autoscaler: Option<Autoscaler>,
 }
 
-/// A stream of customers' requests.
+/// A workload: a source of client traffic.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Workload {
-    /// The region the customers are in. Default the first.
+    /// The region that the clients are in. Default: the first region.
     pub from: Option<String>,
-    /// Customers in several regions, by weight, instead of `from`.
+    /// Client regions with their relative weights, instead of `from`.
     pub origins: IndexMap<String, f64>,
-    /// The endpoint they call, "service/endpoint".
+    /// The endpoint that clients call, as "service/endpoint". Set either this or `mix`.
     pub to: Option<String>,
-    /// Several endpoints, by weight, instead of `to`.
+    /// Traffic mix: several endpoints with their relative weights, instead of `to`.
     pub mix: IndexMap<String, f64>,
-    /// How many requests arrive, over time.
+    /// Arrival rate of an open workload: constant, such as "100/s", or a load profile over time. Not needed with
+    /// `users`, `clients` or recorded arrivals.
     pub rate: Option<Profile>,
-    /// How arrivals scatter around the rate, or where they are recorded. Default Poisson.
+    /// Arrival process: how requests are distributed in time around `rate`, or a recording to replay. Default: Poisson.
     pub arrivals: Arrivals,
-    /// A fixed number of users who wait for their answers, instead of `rate`.
+    /// Closed workload, instead of `rate`: a fixed number of virtual users, each of which waits for a response before
+    /// its next request.
     pub users: Option<Users>,
-    /// Clients who stay connected, instead of `rate`: they call `to` when they have no connection, and it is held by who answers.
+    /// Clients with persistent connections, instead of `rate`. A disconnected client calls `to`, and the replica that
+    /// responds holds the connection.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clients: Option<Clients>,
-    /// What those do who come at that rate: how often they ask before they leave, waiting for each answer. Default once.
+    /// User sessions: each arrival sends several requests in sequence and waits for each response. If omitted, each
+    /// arrival is one request.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub visit: Option<Visit>,
-    /// The keys that requests carry. Default each its own.
+    /// Distribution of request keys, such as cache keys or shard keys. If omitted, every request has a unique key.
     pub keys: Option<Keys>,
-    /// How long prompts are, for language models. Default (mean: 1155, cv: 0.96), as people chatted in Azure in 2023.
+    /// Prompt length in tokens, for LLM services. Default: (mean: 1155, cv: 0.96), from Azure's 2023 conversation
+    /// trace.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub prompt: Option<Tokens>,
-    /// How long the answers to them are. Default (mean: 211, cv: 0.77), likewise.
+    /// Output length in tokens, for LLM services. Default: (mean: 211, cv: 0.77), from Azure's 2023 conversation trace.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub output: Option<Tokens>,
-    /// Which go first where the discipline is Priority; higher is first. Default 0.
+    /// Request priority at services whose `discipline` is Priority. Higher values are processed first. Default: 0.
     pub priority: u8,
-    /// What surrounds each request, outermost first. Default nothing.
+    /// Client-side call policies for each request, such as timeouts and retries, outermost first. Default: none.
     pub policies: Vec<CallPolicy>,
 }
 

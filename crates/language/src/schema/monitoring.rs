@@ -1,4 +1,5 @@
-//! What a scenario file may say of what watches the system, and whom it calls.
+//! Schema of `monitoring`: Prometheus rules, Alertmanager, SLO alerts and anomaly detection. Also lists the series that
+//! rules can query.
 
 use indexmap::IndexMap;
 use monitoring::anomaly::{Detector, ZScore};
@@ -10,70 +11,72 @@ use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
 use sim_core::{Ratio, SimDuration};
 
-/// What watches the system: Prometheus and Alertmanager, by their own files.
+/// Monitoring and alerting: simulated Prometheus and Alertmanager, configured with their own file formats.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Monitoring {
-    /// Files of Prometheus' rules.
+    /// Paths of Prometheus rule files with alerting and recording rules, relative to the scenario. Default: none.
+    /// Upstream: Prometheus `rule_files`.
     pub rules: Vec<String>,
-    /// Alertmanager's file. Default one receiver, on-call, is told of all alerts, those of the same name together.
+    /// Path of the Alertmanager configuration file, relative to the scenario. If omitted, all alerts go to one
+    /// receiver, `on-call`, grouped by alert name.
     pub alertmanager: Option<String>,
-    /// Alerts of which nobody is told for a time, though they ring. Default none.
+    /// Alertmanager silences. A silenced alert still fires, but sends no notification. Default: none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub silences: Vec<Silence>,
-    /// How much of a service's requests shall go well, or how soon: alerts say how fast the rest is used up. Each is called as its
-    /// service, or names it. Default none.
+    /// Availability and latency SLOs that generate error budget burn-rate alerts, by name. Default: none.
     pub slos: IndexMap<String, Slo>,
-    /// Queries whose values are watched for what is unusual, each with the name of its alert. Default none.
+    /// Anomaly detectors on PromQL queries, by the name of the alert that each one fires. Default: none.
     pub anomalies: IndexMap<String, Anomaly>,
-    /// How often metrics are scraped. Default 15s.
+    /// Time between scrapes. Default: 15s. Upstream: Prometheus `global.scrape_interval`.
     pub scrape_interval: SimDuration,
-    /// How long after a scrape rules see what it has found. Default 0s.
+    /// Ingestion delay: the time from a scrape until rules can see its samples. Default: 0s.
     pub scrape_delay: SimDuration,
-    /// The share of scrapes that get lost by chance, each as if its target were down. Default 0%.
+    /// Percentage of scrapes that fail at random, as if the target were down. Default: 0%.
     pub scrapes_lost: Ratio,
-    /// How often rules are looked at that do not say so themselves. Default 15s.
+    /// Time between rule evaluations, for groups that set no interval. Default: 15s. Upstream: Prometheus
+    /// `global.evaluation_interval`.
     pub evaluation_interval: SimDuration,
-    /// Which requests leave a trace. Default none.
+    /// Distributed tracing, with head and tail sampling. If omitted, no traces are sampled.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tracing: Option<Tracing>,
-    /// What services write into their logs, and how that travels. Default nothing.
+    /// Log volume and log shipping. If omitted, logs are not simulated.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub logs: Option<Logs>,
 }
 
 impl Monitoring {
-    /// Changes worth trying. Customers notice none of them: they are for a goal that somebody names.
+    /// Candidate changes. They do not affect requests, so they matter only for a goal on a monitoring metric.
     pub(super) fn levers(&self) -> Vec<CandidateChange> {
         let tails = self.tracing.iter().filter_map(|tracing| tracing.tail.as_ref());
-        let room =
-            |traces| CandidateChange::new("tracing.tail.num_traces", traces, format!("room for {traces} traces"));
+        let room = |traces| CandidateChange::new("tracing.tail.num_traces", traces, format!("buffer {traces} traces"));
         tails.map(|tail| room(tail.num_traces.saturating_mul(2))).collect()
     }
 }
 
-/// A silence in Alertmanager, as for maintenance.
+/// An Alertmanager silence, such as a maintenance window.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Silence {
-    /// Which alerts, as Alertmanager writes it: `"alertname=InstanceDown, job=~shop|stock"`.
+    /// The alerts to silence, in Alertmanager's matcher syntax: `"alertname=InstanceDown, job=~shop|stock"`. Upstream:
+    /// Alertmanager `matchers`.
     pub matchers: String,
-    /// When it begins. Default 0s.
+    /// Start of the silence, measured from the start of the run. Default: 0s.
     #[serde(default)]
     pub at: SimDuration,
-    /// How long it lasts.
+    /// Duration of the silence.
     pub lasts: SimDuration,
 }
 
-/// What a service does with the trace that a request belongs to.
+/// Trace context propagation: how a service takes part in distributed traces.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Propagation {
-    /// It adds its own call to the trace, and tells those that it calls of it.
+    /// The service records its span and propagates the trace context to the services that it calls.
     #[default]
     HandsOn,
-    /// It adds its own call, and tells nobody: where it calls others, new traces begin.
+    /// The service records its span but drops the trace context, so its outgoing calls start new traces.
     Drops,
-    /// It knows nothing of traces: there is nothing of it, and new ones begin behind it.
+    /// The service is not instrumented: it records no span, and its outgoing calls start new traces.
     Ignores,
 }
 
@@ -83,34 +86,34 @@ impl Propagation {
     }
 }
 
-/// An objective of a service, as Prometheus would judge it.
+/// A service level objective (SLO) that generates Prometheus burn-rate alerts.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Slo {
-    /// Whose requests. Default the service that the objective is called as.
+    /// The service that the SLO applies to. Default: the service with the same name as the SLO.
     #[serde(default)]
     pub service: Option<String>,
-    /// The share of requests that shall go well.
+    /// SLO target: the minimum percentage of good requests, such as "99.9%".
     pub objective: Ratio,
-    /// How soon an answer has to come: then the objective is about answers that are late, and not about failures. One of the bounds
-    /// by which latencies are counted, 1ms to 2min. Default none.
+    /// Latency threshold. If set, the SLO counts slow responses instead of errors. Must be a bucket bound of the
+    /// latency histogram, from 1ms to 2min. If omitted, the SLO is on the error rate.
     #[serde(default)]
     pub within: Option<SimDuration>,
-    /// Over how long. Default 30d.
+    /// SLO window over which the error budget is calculated. Default: 30d.
     #[serde(default = "thirty_days")]
     pub period: SimDuration,
-    /// Whose rules say how fast the rest may be used up. Default Workbook.
+    /// The set of burn-rate alert rules to generate. Default: Workbook.
     #[serde(default)]
     pub alerts: BurnRates,
 }
 
-/// Rules on how fast an error budget burns.
+/// A set of alert rules on the burn rate of an error budget.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum BurnRates {
-    /// Those of Google's SRE workbook, which Sloth writes too.
+    /// The multiwindow, multi-burn-rate alerts of Google's SRE Workbook, which Sloth also generates.
     #[default]
     Workbook,
-    /// Pyrra's, which wait on top of their windows.
+    /// Pyrra's burn-rate alerts, which add a `for` delay to their windows.
     Pyrra,
 }
 
@@ -147,19 +150,19 @@ impl Slo {
     }
 }
 
-/// A query that is watched for what is unusual.
+/// An anomaly detection alert on a PromQL query.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Anomaly {
-    /// What is watched, in PromQL.
+    /// The PromQL query to monitor.
     pub query: String,
-    /// What counts as usual. Default ZScore().
+    /// The anomaly detection algorithm. Default: ZScore().
     #[serde(default = "z_score")]
     pub by: Detector,
-    /// At how many usual deviations it gives alarm. Default 5.
+    /// Alert threshold: the distance from the baseline, in multiples of the typical deviation. Default: 5.
     #[serde(default = "five")]
     pub threshold: f64,
-    /// How long it says nothing more then: what is unusual stays so for a while. Default 1h.
+    /// Cooldown: the time after an alert during which the detector does not fire again. Default: 1h.
     #[serde(default = "hour")]
     pub silence: SimDuration,
 }
@@ -201,30 +204,30 @@ impl Default for Monitoring {
 pub const BOUNDS_MILLIS: [u64; 16] =
     [1, 2, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000, 30_000, 60_000, 120_000];
 
-/// What there is to see: the names, their labels, and what they say.
+/// The series that rules can query: name, labels and description.
 pub const METRICS: [(&str, &str, &str); 16] = [
-    ("up", "job, instance", "whether a pod could be scraped"),
+    ("up", "job, instance", "1 if the pod was scraped successfully, otherwise 0"),
     (
         "http_requests_total",
         "job, instance, handler, code",
-        "calls that ended, without `instance` if no pod answered; `status` says the same as `code`",
+        "completed calls; `instance` is absent if no pod responded, and `status` is an alias of `code`",
     ),
-    ("http_request_duration_seconds_bucket", "job, instance, handler, le", "answers by how long they took"),
-    ("http_request_duration_seconds_sum", "job, instance, handler", "how long all answers took"),
-    ("http_request_duration_seconds_count", "job, instance, handler", "answers"),
-    ("container_cpu_usage_seconds_total", "job, instance", "processor time"),
-    ("kube_deployment_spec_replicas", "deployment", "pods that there shall be"),
-    ("kube_deployment_status_replicas", "deployment", "pods that there are"),
-    ("kube_deployment_status_replicas_available", "deployment", "pods that are ready"),
-    ("kube_deployment_status_replicas_unavailable", "deployment", "pods that are not, or are not there"),
-    ("deployment_duration_seconds_bucket", "service, le", "releases that are over by how long they took"),
-    ("deployment_duration_seconds_sum", "service", "how long all of them took"),
-    ("deployment_duration_seconds_count", "service", "releases that are over"),
-    ("deployment_success_total", "service", "those of them that came through"),
-    ("rollback_total", "service, reason", "those that went back"),
+    ("http_request_duration_seconds_bucket", "job, instance, handler, le", "histogram of response latency, in seconds"),
+    ("http_request_duration_seconds_sum", "job, instance, handler", "total latency of all responses, in seconds"),
+    ("http_request_duration_seconds_count", "job, instance, handler", "number of responses"),
+    ("container_cpu_usage_seconds_total", "job, instance", "CPU time used, in seconds"),
+    ("kube_deployment_spec_replicas", "deployment", "desired number of replicas"),
+    ("kube_deployment_status_replicas", "deployment", "current number of replicas"),
+    ("kube_deployment_status_replicas_available", "deployment", "number of ready replicas"),
+    ("kube_deployment_status_replicas_unavailable", "deployment", "number of replicas that are missing or not ready"),
+    ("deployment_duration_seconds_bucket", "service, le", "histogram of the duration of finished releases, in seconds"),
+    ("deployment_duration_seconds_sum", "service", "total duration of finished releases, in seconds"),
+    ("deployment_duration_seconds_count", "service", "number of finished releases"),
+    ("deployment_success_total", "service", "number of successful releases"),
+    ("rollback_total", "service, reason", "number of releases that were rolled back"),
     (
         "component_reading",
         "component, reading",
-        "what a queue, pool or cache says of itself: a level, or a count since the beginning",
+        "a metric of a queue, pool or cache: a gauge, or a counter since the start of the run",
     ),
 ];

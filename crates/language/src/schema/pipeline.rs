@@ -1,4 +1,4 @@
-//! What a scenario file may say of delivery: who pushes what, and the jobs on its way to production.
+//! Schema of `pipelines`: CI/CD pipelines, the teams that push changes and the jobs that deliver them.
 
 use indexmap::IndexMap;
 use models::chaos::Schedule;
@@ -8,29 +8,31 @@ use serde::{Deserialize, Serialize};
 
 use super::{Scenario, Version};
 
-/// A pipeline, by the rules of GitHub Actions: each push begins a run of its jobs.
+/// A CI/CD pipeline, modelled on GitHub Actions. Each push starts a run of its jobs.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Pipeline {
-    /// Who pushes, by name.
+    /// The teams that push changes, by name.
     pub teams: IndexMap<String, Team>,
-    /// The jobs of a run, by name.
+    /// The jobs of each pipeline run, by name. Upstream: GitHub Actions `jobs`.
     pub jobs: IndexMap<String, Job>,
-    /// What a run must not be in progress beside. Default nothing.
+    /// Concurrency group that keeps pipeline runs from overlapping. If omitted, runs may overlap. Upstream: GitHub
+    /// Actions `concurrency`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub concurrency: Option<Concurrency>,
-    /// How many jobs can run at once. Default any number.
+    /// Number of runners: the maximum number of jobs that run at once. Default: unlimited.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub runners: Option<u32>,
 }
 
-/// People who push to the branch that goes to production.
+/// A team that pushes changes to the production branch.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Team {
-    /// When, by the clock: `Random(mean: "2h")`, `BusinessHours(mean: "2h")`.
+    /// Time-based schedule of the team's pushes, such as `Random(mean: "2h")` or `BusinessHours(mean: "2h")`.
     pub pushes: Schedule,
-    /// What, by weight: names of `releases` that have no time of their own. Each may come again and again.
+    /// The changes that the team pushes, with their relative weights. Each key names an entry of `releases` that has no
+    /// `when`, and can be pushed repeatedly.
     pub changes: IndexMap<String, f64>,
 }
 

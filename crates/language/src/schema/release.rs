@@ -1,4 +1,4 @@
-//! What a scenario file may say of releases: which service, when, and what the new version is like.
+//! Schema of `releases`: when a service is deployed, and how the new version behaves.
 
 use indexmap::IndexMap;
 pub use models::cluster::{Leak, UnderLoad};
@@ -10,58 +10,61 @@ use sim_core::{Distribution, Ratio, SimDuration};
 
 use super::{Scenario, Service, one};
 
-/// When something happens.
+/// The start time of a release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum When {
-    /// So long after the beginning.
+    /// At this time, measured from the start of the run.
     At(SimDuration),
 }
 
-/// A new version of a service.
+/// A release: the deployment of a new version of a service.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Release {
-    /// Of which service.
+    /// The service to deploy.
     pub service: String,
-    /// When it is begun. Default when a fault does it, `Deploy("shop v2")`, or a pipeline.
+    /// When the rollout starts. If omitted, a pipeline or a fault such as `Deploy("shop v2")` starts it.
     pub when: Option<When>,
-    /// What is new.
+    /// The new version and how it behaves.
     pub version: Version,
-    /// How it goes from the old version to this one. Default as the service says.
+    /// Deployment strategy for this release, such as a rolling update, canary or blue-green. Default: the service's
+    /// `rollout`.
     pub rollout: Option<Rollout>,
-    /// An answer later than this harms who asked. Default only failures do.
+    /// Latency threshold above which a request counts as harmed by the release. If omitted, only failed requests count.
     pub slow: Option<SimDuration>,
 }
 
-/// A version, as far as it differs from the one that the service describes. A name alone goes back to the version
-/// that had it, as `kubectl rollout undo` does.
+/// A version of a service, described by its differences from the service's definition. A name with no other fields
+/// rolls back to the earlier version of that name, as `kubectl rollout undo` does.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Version {
-    /// What it is called.
+    /// Name of the version, such as "v2".
     pub name: String,
-    /// How many times as long its work takes. Default 1.0.
+    /// Multiplier on the version's CPU time: at 2.0, work takes twice as long. Default: 1.0.
     #[serde(default = "one::<f64>")]
     pub latency: f64,
-    /// The share of its answers that are errors, more than the service's. Default 0%.
+    /// Additional error rate: the percentage of responses that are errors, on top of the service's `error_rate`.
+    /// Default: 0%.
     #[serde(default)]
     pub error_rate: Ratio,
-    /// Memory that it never gives back, until its container starts again. Default nothing.
+    /// Memory leak. Leaked memory is freed only when the container restarts. Default: none.
     pub leak: Option<Leak>,
-    /// From its container's start until the program crashes. Default never.
+    /// Time from container start until the process crashes. If omitted, it does not crash.
     pub crash_after: Option<Distribution>,
-    /// From its container's start until it listens. Default as the service says.
+    /// Startup time: from container start until the process accepts connections. Default: the service's `pod.startup`.
     pub startup: Option<Distribution>,
-    /// What is wrong only under load. Default nothing.
+    /// A regression that appears only under load. Default: none.
     pub under_load: Option<UnderLoad>,
-    /// The share of keys for which all answers are errors. Default 0%.
+    /// Percentage of request keys for which every request fails. Default: 0%.
     #[serde(default)]
     pub bad_keys: Ratio,
-    /// Endpoints of the service that it answers with others: `{ "ask": "ask-v2" }`, so with another model, or other steps. Default none.
+    /// Endpoint replacements. With `{ "ask": "ask-v2" }`, this version handles calls to `ask` with the steps of
+    /// `ask-v2`, for example to use another model. Default: none.
     #[serde(default)]
     pub endpoints: IndexMap<String, String>,
-    /// How it changes the form of a database, before its pods start. Default not at all.
+    /// Database schema migration that runs before the version's pods start. Default: none.
     pub migration: Option<Migration>,
 }
 

@@ -1,28 +1,31 @@
-//! What a scenario file may say of `gameday search`: the bounds within which faults are drawn. A run does nothing with them.
+//! Schema of `search`: limits on the faults that `gameday search` generates. `gameday run` ignores them.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, SimDuration};
 
-/// What a search may do to the system.
+/// Limits on the faults that `gameday search` generates.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Search {
-    /// The kinds of faults, such as "Crash" and "Latency". Default all that a search knows and that find something to hit.
+    /// The fault types to try, such as "Crash" and "Latency". Default: every supported type that has a target in the
+    /// scenario.
     pub faults: Vec<String>,
-    /// The services and components that may be hit. Default all, and zones, regions and the control plane.
+    /// The services and components to inject faults into. Default: all of them, plus availability zones, regions and
+    /// the control plane.
     pub targets: Vec<String>,
-    /// How many faults a run has at most. Default 3.
+    /// Maximum number of faults per run. Default: 3.
     pub at_most: u32,
-    /// From when faults strike, and when all are over. Default from a tenth to three quarters of what is measured.
+    /// Time window for faults: the earliest injection, and the time by which all faults have ended. Default: from 10%
+    /// to 75% of the measured period.
     pub between: Option<(SimDuration, SimDuration)>,
-    /// How long a fault lasts at most. Default 2min.
+    /// Maximum duration of a fault. Default: 2min.
     pub lasts: SimDuration,
-    /// The largest share that a fault takes: of pods, answers, messages or cores. Default 50%.
+    /// Maximum percentage of pods, responses, messages or cores that a fault affects. Default: 50%.
     pub share: Ratio,
-    /// How many times as long work takes at most. Default 10.
+    /// Maximum factor by which a fault slows down work. Default: 10.
     pub slowdown: u32,
-    /// The most that is added to a message's time. Default 1s.
+    /// Maximum network latency that a fault adds to a message. Default: 1s.
     pub delay: SimDuration,
 }
 

@@ -1,4 +1,4 @@
-//! What endpoints do: steps, one after the other, and the calls that they make.
+//! Schema of endpoint steps: CPU work, waits, calls, branches and component operations.
 
 use models::outcome::Outcome;
 use models::policy::CallPolicy;
@@ -10,116 +10,121 @@ use sim_core::{Distribution, Keys, Ratio, SimDuration};
 use super::one;
 use crate::text;
 
-/// What an endpoint does, one after the other.
+/// One step of an endpoint. A request runs the endpoint's steps in order.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Step {
-    /// Uses the processor for so long.
+    /// Uses the CPU for this duration (service time).
     Work(Distribution),
-    /// Uses the processor for as long as its customer's request did when it was recorded; see `work` of Times.
+    /// Uses the CPU for the duration recorded with the client's request. See `work` in the `Times` arrival process.
     RecordedWork,
-    /// Waits for so long without using the processor.
+    /// Waits for this duration without using the CPU, as for I/O.
     Sleep(Distribution),
-    /// Calls another endpoint and waits for it; fails if it fails.
+    /// Calls another endpoint and waits for the response. The step fails if the call fails.
     Call(Call),
-    /// Calls several at once and needs them all.
+    /// Fan-out: makes several calls in parallel. All of them must succeed.
     All(Vec<Call>),
-    /// Calls several at once and needs one.
+    /// Makes several calls in parallel. One of them must succeed.
     Any(Vec<Call>),
-    /// Calls several at once and needs some.
+    /// Makes several calls in parallel. At least `need` of them must succeed.
     Quorum {
-        /// How many must succeed.
+        /// Number of calls that must succeed.
         need: u16,
-        /// Which are called.
+        /// The calls to make.
         of: Vec<Call>,
     },
-    /// Calls one after the other until one answers. An answer of any but the first is degraded: less than was asked for.
+    /// Tries calls in order until one succeeds. A response from any call but the first counts as degraded.
     Fallback {
-        /// Which, the best first: a service, its replica, a cache.
+        /// The calls to try, in order of preference: for example a service, its replica, then a cache.
         of: Vec<Call>,
-        /// Whether there is something to say even if none answers: what was stored the last time, or a default. Default false.
+        /// Whether to return a stale or default response if every call fails. Default: false.
         #[serde(default)]
         or_default: bool,
     },
-    /// Asks several models at once and answers what most of them say; who fails has no vote. There are two answers, one of them right: where
-    /// wrong answers differ, a vote is worth more.
+    /// Ensemble: calls several models in parallel and returns the majority prediction. Failed calls do not vote.
+    /// Predictions are binary (right or wrong), so this understates the benefit of voting when wrong predictions
+    /// differ.
     Vote {
-        /// Who is asked.
+        /// The models to call.
         of: Vec<Call>,
-        /// After how many answers the votes are counted, though others are still to come. Default all.
+        /// Number of responses after which the votes are counted, without waiting for the rest. Default: all responses.
         enough: Option<u16>,
-        /// What the vote of each weighs, in the same order. Default all the same.
+        /// Weight of each vote, in the order of `of`. Default: equal weights.
         #[serde(default)]
         weights: Vec<f64>,
-        /// Whether their scores are averaged (soft voting): who is sure counts for more. Default false.
+        /// Soft voting: averages the models' scores, so that confident models count for more. Default: false.
         #[serde(default)]
         average: bool,
     },
-    /// Asks one model after the other until an answer seems right; that of the last counts as it is.
+    /// Model cascade: calls models in order until a prediction is accepted. The last model's prediction is always
+    /// accepted.
     Cascade {
-        /// Who is asked, the cheapest first.
+        /// The models to call, cheapest first.
         of: Vec<Call>,
-        /// The share of wrong answers that are doubted, so that the next model is asked too.
+        /// Percentage of wrong predictions that are detected and escalated to the next model.
         caught: Ratio,
-        /// The share of right answers that are doubted. Default 0%.
+        /// Percentage of correct predictions that are escalated unnecessarily. Default: 0%.
         #[serde(default)]
         false_alarms: Ratio,
     },
-    /// Answers a question, rightly or wrongly. All models find the same questions hard.
+    /// Makes a model prediction, which is either correct or wrong. A request has the same difficulty for all models.
     Predict {
-        /// The share of questions that it answers rightly.
+        /// Percentage of predictions that are correct.
         accuracy: Ratio,
-        /// How far it errs where others err: from 0%, for its own reasons alone, to 100%, on the same questions as any that is as good.
-        /// Default 43%, as a middling and a strong language model in an examination (MMLU).
+        /// Correlation of this model's errors with those of other models: from 0% (independent) to 100% (equally
+        /// accurate models fail on the same requests). Default: 43%, measured between a mid-range and a strong LLM on
+        /// the MMLU benchmark.
         #[serde(default = "correlation")]
         correlation: Ratio,
     },
-    /// Goes one of several ways.
+    /// Takes one of several branches at random, by weight.
     Branch(Vec<Way>),
-    /// Goes one of several ways, easy questions the first ones and hard questions the last.
+    /// Routes by difficulty: easy requests take the first branches and hard requests the last.
     ByDifficulty {
-        /// The ways; their weights say how many questions each gets.
+        /// The branches, from easiest to hardest. Their weights set the proportion of requests that each receives.
         ways: Vec<Way>,
-        /// How often it is wrong about how hard a question is, and sends it anywhere. Default 0%.
+        /// Percentage of requests whose difficulty is misjudged, and which take a random branch. Default: 0%.
         #[serde(default)]
         mistakes: Ratio,
     },
-    /// Goes the first way for which the prompt is short enough, else the last. Long questions are no harder than short ones.
+    /// Routes by prompt length: takes the first branch whose token limit the prompt is under, or else the last. Length
+    /// is independent of difficulty.
     ByLength(Vec<Short>),
-    /// Ends here with this answer: Ok, Degraded, Invalid (the request was wrong) or Error.
+    /// Ends the request with this outcome: Ok, Degraded, Invalid (a client error) or Error.
     Answer(Outcome),
-    /// Uses one of `components`, which says whether the steps inside are done.
+    /// Performs an operation on one of `components`, such as a cache read. The component decides whether the nested
+    /// steps run.
     Use(Usage),
 }
 
-/// A call of another endpoint.
+/// A call to another endpoint.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Call {
-    /// "service/endpoint".
+    /// The endpoint to call, as "service/endpoint".
     pub to: String,
-    /// How many such calls are made at once. Default 1.
+    /// Number of copies of the call to make in parallel (fan-out). Default: 1.
     #[serde(default = "one::<u16>")]
     pub times: u16,
-    /// What it asks for: `Another(Uniform(keys: 1000))`, or `EachShard`, which makes a call to each at once. Default Own: what the request
-    /// asks for that it is part of.
+    /// The key that the call requests, such as `Another(Uniform(keys: 1000))`, or `EachShard` to call every shard in
+    /// parallel. Default: Own, the key of the parent request.
     #[serde(default, skip_serializing_if = "Key::is_own")]
     pub key: Key,
-    /// What surrounds each, outermost first. Default nothing.
+    /// Call policies, such as timeouts, retries and circuit breakers, outermost first. Default: none.
     #[serde(default)]
     pub policies: Vec<CallPolicy>,
 }
 
-/// What a call asks for.
+/// The key that a call requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Key {
-    /// What the request asks for that it is part of.
+    /// The key of the parent request.
     #[default]
     Own,
-    /// A key of its own.
+    /// A new key, drawn from this distribution.
     Another(Keys),
-    /// Something that may be on any shard of the called service's data: all are asked.
+    /// Scatter-gather: calls every shard of the target service's data in parallel.
     EachShard,
 }
 
@@ -129,14 +134,14 @@ impl Key {
     }
 }
 
-/// Changes worth trying around a call, or a customer's request, whose answer is good `within` a time.
+/// Candidate changes to the policies of a call or workload whose latency threshold is `within`.
 pub(super) fn around(policies: &[CallPolicy], within: SimDuration) -> Vec<CandidateChange> {
     let again = || {
         let elsewhere =
-            CandidateChange::new("policies", "[Retry(attempts: 2, elsewhere: true)]", "one retry, by another server");
+            CandidateChange::new("policies", "[Retry(attempts: 2, elsewhere: true)]", "retry once on another replica");
         let patient =
-            CandidateChange::new("policies", format!("[Timeout(\"{within}\")]"), format!("giving up after {within}"));
-        [elsewhere.of_choice(), CandidateChange::new("policies", "[Retry(attempts: 2)]", "one retry"), patient]
+            CandidateChange::new("policies", format!("[Timeout(\"{within}\")]"), format!("add a timeout of {within}"));
+        [elsewhere.of_choice(), CandidateChange::new("policies", "[Retry(attempts: 2)]", "retry once"), patient]
     };
     let own = policies
         .iter()
@@ -145,57 +150,59 @@ pub(super) fn around(policies: &[CallPolicy], within: SimDuration) -> Vec<Candid
     policies.is_empty().then(again).into_iter().flatten().chain(own).collect()
 }
 
-/// Layers worth trying outside of the `policies` of a call, by a server with so many `workers`, where none is of their kind.
+/// Candidate changes that wrap a call's `policies` in a policy that it lacks. `workers` is the caller's worker count.
 pub(super) fn more_around(policies: &[CallPolicy], workers: Option<u32>) -> Vec<CandidateChange> {
     let inner: String = policies.iter().map(|policy| format!(", {}", text::inline(policy))).collect();
     let with = |layer: &str, about: &str| CandidateChange::new("policies", format!("[{layer}{inner}]"), about);
     let lacks = |kind: fn(&CallPolicy) -> bool| !policies.iter().any(kind);
     let mut levers = Vec::new();
     if lacks(|policy| matches!(policy, CallPolicy::CircuitBreaker(_))) {
-        levers.push(with("CircuitBreaker(wait: \"10s\")", "a circuit breaker"));
+        levers.push(with("CircuitBreaker(wait: \"10s\")", "add a circuit breaker"));
     }
     let is_unlimited = lacks(|policy| matches!(policy, CallPolicy::Bulkhead(_) | CallPolicy::AdaptiveConcurrency(_)));
     // Three quarters of the workers are left for all else.
     if let Some(most) = workers.map(|workers| workers / 4).filter(|most| is_unlimited && *most > 0) {
-        levers.push(with(&format!("Bulkhead(at_once: {most})"), &format!("at most {most} calls at once")));
+        levers.push(with(&format!("Bulkhead(at_once: {most})"), &format!("limit concurrency to {most}")));
     }
     if lacks(|policy| matches!(policy, CallPolicy::Hedge(_) | CallPolicy::Retry(_))) {
-        levers.push(with("Hedge()", "slow calls sent to a second server").of_choice());
+        levers.push(with("Hedge()", "hedge slow requests").of_choice());
     }
     levers
 }
 
-/// A use of a component.
+/// An operation on a component.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Usage {
-    /// Which component.
+    /// Name of the component in `components`.
     pub of: String,
-    /// What is done with it. Default the first thing that can be: a cache is read, a message published, a lock held.
+    /// The operation to perform. Default: the component's first operation, such as reading a cache, publishing a
+    /// message or holding a lock.
     pub to: Option<String>,
-    /// The steps inside: they fetch what a cache does not have, or are done while a lock is held.
+    /// Nested steps, which run for example on a cache miss or while a lock is held. Default: none.
     #[serde(default)]
     pub steps: Vec<Step>,
 }
 
-/// One way of a branch.
+/// One weighted branch of a `Branch` or `ByDifficulty` step.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Way {
-    /// How often it is taken, relative to the others.
+    /// Weight of the branch, relative to the other branches.
     pub weight: f64,
-    /// Its steps; may be empty.
+    /// The steps of the branch. Default: none.
     #[serde(default)]
     pub steps: Vec<Step>,
 }
 
-/// One way for prompts, by their length.
+/// One branch of a `ByLength` step.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Short {
-    /// It is taken by prompts of fewer tokens. A token is about four characters. Default by all that are left.
+    /// The branch takes prompts with fewer tokens than this. A token is about four characters. If omitted, it takes all
+    /// remaining prompts.
     pub under: Option<u32>,
-    /// Its steps; may be empty.
+    /// The steps of the branch. Default: none.
     #[serde(default)]
     pub steps: Vec<Step>,
 }

@@ -1,7 +1,7 @@
-//! An outage as a task, and which changes count as mending it.
+//! Schema of `task`: the success criteria for fixing a built-in outage, and the changes that count as a fix.
 //!
-//! Whoever mends may set what an operator sets. The day stays as it was: traffic, faults, what people did, the work that a
-//! request takes. What may change is listed, not what may not, so a field that is added later opens no way around a task.
+//! A fix may change what an operator can configure. Traffic, faults, operator actions and the work per request must
+//! stay the same. The permitted fields are an allowlist, so a field added later cannot be used to bypass a task.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,15 +11,15 @@ use sim_core::Ratio;
 use super::{Scenario, Service};
 use crate::text::key;
 
-/// What it takes to have mended a famous outage; `gameday run --task` judges it.
+/// Success criteria for fixing a built-in outage, checked by `gameday run --task`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Task {
-    /// The outage, by its name in `gameday list`: a copy is held against that one.
+    /// Name of the built-in outage, as shown by `gameday list`. The scenario is compared with that original.
     pub of: String,
-    /// The share of all requests that has to be answered well and in time.
+    /// Minimum percentage of good requests: those that succeed within the latency threshold.
     pub good: Ratio,
-    /// How many servers all services together may have, on average over the run.
+    /// Maximum total number of replicas across all services, averaged over the run.
     pub servers: u32,
 }
 
@@ -43,7 +43,7 @@ const OPEN: &[(&[&str], &[&str])] = &[
 ];
 
 impl Scenario {
-    /// The first thing in which it differs from `outage` and that does not count as mending, in words.
+    /// Describes the first difference from `outage` that is not a permitted fix, if there is one.
     pub fn unfair_change(&self, outage: &Scenario) -> Option<String> {
         let value = |scenario: &Scenario| {
             let filled = Scenario { cluster: Some(scenario.cluster().into_owned()), ..scenario.clone() };
@@ -54,7 +54,7 @@ impl Scenario {
         }
         let cores = |service: &Service| service.cores().unwrap_or(f64::INFINITY);
         let larger = outage.services.iter().find(|(name, was)| cores(&self.services[*name]) > cores(was));
-        larger.map(|(name, _)| format!("giving each server of {name} more cores"))
+        larger.map(|(name, _)| format!("giving each replica of {name} more cores"))
     }
 }
 
