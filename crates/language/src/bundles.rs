@@ -1,4 +1,4 @@
-//! Stacks of policies that well-known programs come with, under their names.
+//! Built-in policy bundles: the default resilience policies of .NET, Resilience4j and Envoy.
 
 use models::policy::{Bundle, CallPolicy};
 
@@ -19,7 +19,7 @@ pub struct Known {
 pub const KNOWN: &[Known] = &[
     Known {
         name: "dotnet",
-        about: "What .NET puts around an HTTP client that asks for resilience (AddStandardResilienceHandler):",
+        about: "The standard resilience handler of .NET HTTP clients (AddStandardResilienceHandler):",
         policies: r#"[
             Bulkhead(at_once: 1000), Timeout("30s"), Retry(attempts: 4, first: "2s", max: "30s", jitter: PlusMinus("50%")),
             CircuitBreaker(window: Seconds(30), failures: "10%", wait: "5s", trials: 1), Timeout("10s"),
@@ -27,7 +27,7 @@ pub const KNOWN: &[Known] = &[
     },
     Known {
         name: "resilience4j",
-        about: "Its defaults, in the order in which its annotations work:",
+        about: "The Resilience4j defaults, in the order in which its annotations apply:",
         policies: r#"[
             Retry(
                 attempts: 3, first: "500ms", factor: 1.0, jitter: None, retry_after: false,
@@ -38,7 +38,7 @@ pub const KNOWN: &[Known] = &[
     },
     Known {
         name: "envoy",
-        about: "A route of Envoy with retries: one more try, and three of them at once for all calls to a service:",
+        about: "An Envoy route with retries: one retry per call, and at most three concurrent retries per service:",
         policies: r#"[
             Timeout("15s"), Retry(attempts: 2, first: "25ms", max: "250ms", retry_after: false, budget: AtOnce(share: "0%", min: 3)),
         ]"#,

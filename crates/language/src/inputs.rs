@@ -1,4 +1,4 @@
-//! The files that a scenario names: read once, before the first replication, shared by all.
+//! Loads the data files that a scenario refers to. Each is read once, and shared by all replications.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -130,7 +130,7 @@ impl Inputs {
     pub fn changed(&self, values: &[String]) -> Result<&Scenario, &str> {
         match self.changed.get(values) {
             Some(changed) => changed.as_ref().map_err(String::as_str),
-            None => Err("nobody gives it these values"),
+            None => Err("no action or fault sets these values"),
         }
     }
 
@@ -165,8 +165,13 @@ impl Inputs {
                 return;
             }
             let found = trace::read_text(folder, file).and_then(|(text, is_open)| {
-                parse(&text)
-                    .map_err(|wrong| if is_open { wrong } else { format!("{file}: it is not what it should be") })
+                parse(&text).map_err(|wrong| {
+                    if is_open {
+                        wrong
+                    } else {
+                        format!("{file}: invalid content (details are hidden for files outside the scenario's folder)")
+                    }
+                })
             });
             self.keep(file, "", found);
         };

@@ -1,7 +1,7 @@
-//! Which number everything that a scenario names has in its world.
+//! Maps the names in a scenario to the numeric IDs of the simulation.
 //!
-//! Names are resolved here and nowhere else: who builds the world adds its parts in this order, who measures or
-//! reports finds their names by number.
+//! Names are resolved only here. The simulation is assembled in this order, and metrics and reports use the layout to
+//! turn IDs back into names.
 
 use models::chaos::BuildContext;
 use models::cluster::{PoolId, ReplicaSetId};

@@ -1,11 +1,34 @@
-//! The scenario file: its text, what it may say, and whether that makes sense.
+//! Parses and validates gameday scenario files.
 //!
 //! ```text
 //! text ──▶ schema ──▶ validate ──▶ layout
 //! ```
 //!
-//! A crate of its own because readers of a large schema take minutes to compile: who changes how a run is
-//! measured does not wait for them.
+//! - [`parse`] turns a [`Source`] into a validated scenario, or into diagnostics with locations.
+//! - [`schema`] defines every field of a scenario, and [`catalog`] describes them for `gameday list`.
+//! - [`text`] reads RON, applies `--set` overrides and renders diagnostics.
+//! - [`layout`] maps names to the IDs that the simulation uses.
+//!
+//! The `scenarios` crate runs the result. This is a separate crate because the schema's deserializers are slow to
+//! compile. The file format is documented in `docs/reference/`.
+//!
+//! # Example
+//!
+//! ```
+//! use std::path::Path;
+//!
+//! use language::text::Source;
+//!
+//! let text = r#"Scenario(
+//!     name: "Shop",
+//!     duration: "1min",
+//!     services: { "shop": (endpoints: { "buy": [Work("5ms")] }) },
+//!     workloads: { "users": (to: "shop/buy", rate: "100/s") },
+//! )"#;
+//! let source = Source::new("shop.ron", text).set("services.shop.replicas=3").unwrap();
+//! let loaded = language::parse(&source, Path::new(".")).unwrap();
+//! assert_eq!(loaded.scenario.services["shop"].replica_count(), 3);
+//! ```
 
 use std::path::Path;
 
@@ -25,25 +48,25 @@ use inputs::Inputs;
 use schema::{Fault, Scenario};
 use text::{Diagnostic, Diagnostics, Guess, Source};
 
-/// A scenario that has been read, checked and can be run.
+/// A validated scenario that is ready to run.
 #[derive(Clone, Debug)]
 pub struct Loaded {
-    /// What the file says, defaults filled in.
+    /// The scenario, with defaults filled in.
     pub scenario: Scenario,
-    /// The files that it names.
+    /// The data files that the scenario refers to.
     pub inputs: Inputs,
-    /// The file itself, with what was set on the command line.
+    /// The text of the scenario file, with overrides applied.
     pub text: String,
-    /// What in it nobody has given.
+    /// The placeholder values, marked `// guess` in the file.
     pub guesses: Vec<Guess>,
 }
 
-/// Reads and checks a scenario; files that it names are relative to `folder`. Whether the figures exist that it
-/// expects something of is known only to who measures.
+/// Parses and validates a scenario. Paths of data files are relative to `folder`. The metric names in `expect` are not
+/// checked here, because the `scenarios` crate defines them.
 ///
 /// # Errors
 ///
-/// Everything that is wrong with it, each with its place; unless the text itself cannot be read, which is one.
+/// The first syntax or type error, or else every validation error, each with its location.
 pub fn parse(source: &Source, folder: &Path) -> Result<Loaded, Diagnostics> {
     check(Scenario::from_source(source)?, source, DataFiles::in_folder(folder))
 }
@@ -63,11 +86,11 @@ pub fn check(mut scenario: Scenario, source: &Source, files: DataFiles<'_>) -> R
     Ok(Loaded { scenario, inputs, text: source.text().to_owned(), guesses: source.guesses() })
 }
 
-/// What a scenario says that it is about.
+/// Returns the `description` field of a scenario.
 ///
 /// # Errors
 ///
-/// The first thing that keeps it from being read.
+/// The first syntax or type error.
 pub fn description(source: &Source) -> Result<String, Diagnostic> {
     Scenario::from_source(source).map(|scenario| scenario.description)
 }
@@ -97,12 +120,12 @@ impl Scenario {
         text::deserialize(source)
     }
 
-    /// It as a file, with all its defaults.
+    /// Serialises the scenario to RON, including all defaults.
     pub fn written(&self) -> String {
         text::write("Scenario", self)
     }
 
-    /// It as a file, with a comment at what `source`, from which it was read, leaves to its default.
+    /// Serialises the scenario to RON, and marks each value that `source` omits with `// default`.
     pub fn explained(&self, source: &Source) -> String {
         text::write_explained("Scenario", self, source)
     }

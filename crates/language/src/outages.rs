@@ -1,4 +1,4 @@
-//! The famous outages of `scenarios/outages/`, built into the program so that their names do for files in any folder.
+//! The outage scenarios in `scenarios/outages/`, embedded in the binary so that they can be run by name.
 
 macro_rules! files {
     ($($name:literal),* $(,)?) => { &[$(($name, include_str!(concat!(env!("OUTAGES_FOLDER"), $name, ".ron")))),*] };

@@ -1,10 +1,10 @@
-//! Recorded traffic, read from CSV files with a header.
+//! Reads recorded traffic and durations from CSV files with a header row.
 //!
-//! A column of times carries its unit at the end of its name: `t_s`, `t_ms`, `t_us` or `t_ns`.
-//! Every mistake is answered with the file and its line, for these files are often made by a script
-//! in a hurry. Compressed files are not read, nor is anything but regular files: a pipe or a device may
-//! never end. A scenario may be a stranger's, and its messages stand in the log of a CI system: of files
-//! outside of the scenario's folder they quote nothing.
+//! The name of a time column ends in its unit: `t_s`, `t_ms`, `t_us` or `t_ns`. Errors give the file and line.
+//! Compressed files are not supported. Pipes and devices are rejected, because they may never end.
+//!
+//! A scenario may be untrusted and its diagnostics may appear in CI logs, so errors never quote a file outside the
+//! scenario's folder.
 
 use std::io::{self, Read, Take};
 
@@ -41,20 +41,25 @@ pub(crate) fn read_counts(folder: DataFiles<'_>, file: &str, column: &str) -> Re
             let length = begin.since(last);
             let expected = *interval.get_or_insert(length);
             if length != expected || length == SimDuration::ZERO {
-                return Err(rows.wrong(format!("the interval before it is {length} long; the first is {expected}")));
+                return Err(rows.wrong(format!(
+                    "intervals must be equal and non-zero: the previous one is {length}, the first is {expected}"
+                )));
             }
         }
         last = Some(begin);
         let requests = rows.count(count)?;
         total = total.saturating_add(requests);
         if total > REQUESTS_MAX {
-            return Err(rows.wrong(format!("too many requests: {total} up to here, 2^53 at most")));
+            return Err(rows.wrong(format!("too many requests: {total} so far, the limit is 2^53")));
         }
         counts.push(requests);
     }
     let interval = interval.ok_or_else(|| {
-        let found = if counts.is_empty() { "nothing but its header" } else { "a single interval" };
-        rows.wrong_at(None, format!("the file holds {found}; at least two intervals are needed, to know their length"))
+        let found = if counts.is_empty() { "only a header" } else { "a single interval" };
+        rows.wrong_at(
+            None,
+            format!("the file contains {found}; at least two intervals are required to determine their length"),
+        )
     })?;
     if interval * counts.len() as u64 == SimDuration::MAX {
         return Err(rows.wrong_at(None, "the trace is longer than 584 years"));
@@ -103,7 +108,7 @@ fn read_column(folder: DataFiles<'_>, file: &str, column: Option<&str>, sorted: 
         times.push(time);
     }
     if times.is_empty() {
-        return Err(rows.wrong_at(None, "the file holds nothing but its header"));
+        return Err(rows.wrong_at(None, "the file contains only a header"));
     }
     Ok(times)
 }
@@ -113,7 +118,7 @@ fn unit(column: &str) -> Option<u64> {
 }
 
 fn too_large() -> String {
-    format!("a recording has at most {} MiB; this file has more", SIZE_MAX >> 20)
+    format!("the file exceeds the limit of {} MiB for a recording", SIZE_MAX >> 20)
 }
 
 /// A complaint about a line of `file`, counted from 1 with the header, or about the file as a whole.
@@ -129,7 +134,7 @@ pub(crate) fn read_text(folder: DataFiles<'_>, file: &str) -> Result<(String, bo
     let mut text = String::new();
     opened.take(TEXT_MAX).read_to_string(&mut text).map_err(unreadable)?;
     if text.len() as u64 == TEXT_MAX {
-        return Err(wrong(&file, None, &format!("more than {} MiB", TEXT_MAX >> 20)));
+        return Err(wrong(&file, None, &format!("the file exceeds the limit of {} MiB", TEXT_MAX >> 20)));
     }
     Ok((text, may_quote))
 }
@@ -189,7 +194,7 @@ impl Rows {
         let column = &self.header[index];
         unit(column).ok_or_else(|| {
             let column = self.quote(column);
-            let message = format!("column {column:?} does not say its unit: its name must end in _s, _ms, _us or _ns");
+            let message = format!("column {column:?} has no unit: its name must end in _s, _ms, _us or _ns");
             self.wrong_at(Some(1), message)
         })
     }
@@ -275,9 +280,9 @@ fn open(folder: DataFiles<'_>, file: &str) -> Result<Box<dyn Read>, String> {
 fn explain(file: &str, cause: &csv::Error) -> String {
     let message = match cause.kind() {
         ErrorKind::Io(cause) => format!("cannot be read: {cause}"),
-        ErrorKind::Utf8 { .. } => "not text in UTF-8".to_owned(),
+        ErrorKind::Utf8 { .. } => "not valid UTF-8".to_owned(),
         ErrorKind::UnequalLengths { expected_len, len, .. } => {
-            format!("{len} columns, where the header has {expected_len}")
+            format!("found {len} columns, but the header has {expected_len}")
         }
         _ => cause.to_string(),
     };
@@ -326,8 +331,8 @@ mod tests {
     fn every_mistake_in_counts_names_its_line() {
         for (name, content, expected) in [
             ("empty", &b""[..], ": the file is empty"),
-            ("header", b"t_s,requests\n", ": the file holds nothing but its header; at least"),
-            ("single", b"t_s,requests\n0,1\n", ": the file holds a single interval; at least two"),
+            ("header", b"t_s,requests\n", ": the file contains only a header; at least"),
+            ("single", b"t_s,requests\n0,1\n", ": the file contains a single interval; at least two"),
             (
                 "no-time",
                 b"time,requests\n0,1\n",
@@ -337,9 +342,9 @@ mod tests {
             (
                 "unequal",
                 b"t_s,requests\n0,1\n60,1\n180,1\n",
-                ":4: the interval before it is 2min long; the first is 1min",
+                ":4: intervals must be equal and non-zero: the previous one is 2min, the first is 1min",
             ),
-            ("same", b"t_s,requests\n60,1\n60,1\n", ":3: the interval before it is 0s long"),
+            ("same", b"t_s,requests\n60,1\n60,1\n", ":3: intervals must be equal and non-zero: the previous one is 0s"),
             ("unsorted", b"t_s,requests\n60,1\n0,1\n", ":3: not sorted: 0s comes after 1min"),
             ("negative", b"t_s,requests\n0,1\n60,-4\n", ":3: the count -4 is negative"),
             ("text", b"t_s,requests\n0,many\n", ":2: \"many\" in column \"requests\" is not a number"),
@@ -348,8 +353,8 @@ mod tests {
             ("large", b"t_s,requests\n0,1e300\n", ":2: the count 1e300 is too large"),
             ("late", b"t_s,requests\n18446744074,1\n", ":2: 18446744074 is too large: over 584 years"),
             ("total", b"t_s,requests\n0,9007199254740992\n1,1\n", ":3: too many requests"),
-            ("short", b"t_s,requests\n0,1\n60\n", ":3: 1 columns, where the header has 2"),
-            ("binary", b"t_s,requests\n0,1\n60,\xff\n", ":3: not text in UTF-8"),
+            ("short", b"t_s,requests\n0,1\n60\n", ":3: found 1 columns, but the header has 2"),
+            ("binary", b"t_s,requests\n0,1\n60,\xff\n", ":3: not valid UTF-8"),
         ] {
             let got = complaint(read(name, content, |folder, file| read_counts(folder, file, "requests")));
             assert!(got.starts_with(expected), "{name}: {got}");
@@ -387,8 +392,8 @@ mod tests {
     #[test]
     fn every_mistake_in_times_names_its_line() {
         for (name, content, column, expected) in [
-            ("none", &b"t_s\n"[..], "t_s", ": the file holds nothing but its header"),
-            ("unitless", b"time\n1\n", "time", ":1: column \"time\" does not say its unit"),
+            ("none", &b"t_s\n"[..], "t_s", ": the file contains only a header"),
+            ("unitless", b"time\n1\n", "time", ":1: column \"time\" has no unit"),
             ("before", b"t_s\n1\n0.5\n", "t_s", ":3: not sorted: 500ms comes after 1s"),
             ("minus", b"t_s\n-1\n", "t_s", ":2: the time -1 is negative"),
             ("far", b"t_s\n1e12\n", "t_s", ":2: 1e12 is too large"),

@@ -1,59 +1,60 @@
-//! The codes of all diagnostics: stable, so that scripts can tell one mistake from another.
+//! Diagnostic codes. They are stable across releases, so scripts can rely on them.
 
 use std::fmt;
 
 use serde::{Serialize, Serializer};
 
-/// What kind of mistake a [`Diagnostic`](super::Diagnostic) is about; messages show the first as `E001`, warnings as `W018`.
+/// The kind of a [`Diagnostic`](super::Diagnostic). Errors are displayed as `E001`, warnings as `W018`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Code {
-    /// A field that its struct does not have.
+    /// A field name is unknown.
     UnknownField = 1,
-    /// A variant that its enum does not have.
+    /// A variant name is unknown, such as a misspelt fault or load balancer.
     UnknownVariant = 2,
-    /// A field without a default is absent.
+    /// A required field is missing.
     MissingField = 3,
-    /// A value of another type than expected: text for a number, a list for a map.
+    /// A value has the wrong type, such as a string instead of a number, or a list instead of a map.
     WrongType = 4,
-    /// A quantity without a unit, or with one that does not fit.
+    /// A quantity has a missing or invalid unit.
     Unit = 5,
-    /// A field or key is given twice.
+    /// A field or map key appears twice.
     Duplicate = 6,
-    /// A value of the right type that makes no sense: zero replicas, all weights zero.
+    /// A value has the right type but is not allowed, such as zero replicas or weights that are all zero.
     InvalidValue = 7,
-    /// A name that stands for nothing: an unknown service, region or endpoint.
+    /// A name refers to something that is not defined, such as a service, region or endpoint.
     UnknownReference = 8,
-    /// Calls that lead back to where they began.
+    /// Calls between endpoints form a cycle.
     Cycle = 9,
-    /// Text that is not RON: an unclosed bracket, a missing comma.
+    /// The file is not valid RON, for example because of an unclosed bracket or a missing comma.
     Syntax = 10,
-    /// Brackets nested deeper than any scenario needs.
+    /// Brackets are nested more than 64 levels deep.
     Nesting = 11,
-    /// A file that cannot be read: missing, a folder, no permission.
+    /// A file cannot be read: it is missing, is a folder, or permission is denied.
     Io = 12,
-    /// A file that is not UTF-8 text.
+    /// A file is not valid UTF-8.
     Encoding = 13,
-    /// A file too large to be a scenario.
+    /// A scenario file is larger than 4 MiB.
     Size = 14,
-    /// A file with nothing in it, or only comments.
+    /// A file is empty or contains only comments.
     Empty = 15,
-    /// A trace file that is missing, unsorted, or holds values that make no sense.
+    /// A data file, such as a traffic recording or a rule file, is missing, unsorted or invalid.
     TraceFile = 16,
-    /// A `--set path=value` that fits nothing in the file.
+    /// A `--set path=value` override is malformed, or its path does not exist.
     Override = 17,
-    /// A service that is asked for more than it can do: a warning, since that may be what is rehearsed.
+    /// The load on a service exceeds its capacity. This is a warning, because the overload may be intended.
     Overload = 18,
-    /// Services that need one another to start: a warning, since they run until all are lost at once.
+    /// Services have a circular startup dependency. This is a warning, because they keep running until all of them are
+    /// down at once.
     StartOrder = 19,
-    /// Figures that nobody has given: a warning, since a run counts them too.
+    /// The scenario contains placeholder values marked `// guess`. This is a warning; the run uses them as written.
     Guess = 20,
-    /// A rule that asks for what nothing here measures, or what nobody follows of Alertmanager's file: a warning, since all else
-    /// goes on.
+    /// A rule queries a metric that is not simulated, or the Alertmanager configuration uses an unsupported setting.
+    /// This is a warning; the rest of the monitoring still works.
     Unmeasured = 21,
 }
 
 impl Code {
-    /// Whether it is only a warning: the file can be run.
+    /// Whether the code is a warning, which does not prevent a run.
     pub fn is_warning(self) -> bool {
         matches!(self, Code::Overload | Code::StartOrder | Code::Guess | Code::Unmeasured)
     }

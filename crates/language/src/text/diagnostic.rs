@@ -1,4 +1,4 @@
-//! What is wrong with a scenario, where, and what would be right: for people and for machines.
+//! Diagnostics: errors and warnings with a location and a suggested fix, rendered for terminals or as JSON.
 
 use std::fmt;
 use std::ops::Range;

@@ -1,6 +1,6 @@
-//! Parts added to a text and taken out of it as a person would: comments and all other bytes stay.
+//! Adds values to a RON text and removes them, preserving comments and formatting.
 //!
-//! Whether the result makes sense is for the reader to tell. To replace a value is [`Source::set`].
+//! The result is not validated. To replace a value, use [`Source::set`].
 
 use super::outline::{Body, Kind, Outline};
 use super::path::Path;

@@ -1,8 +1,7 @@
-//! What the typed reader's failure means in the user's terms: what was expected, what was found,
-//! where, and what to write instead.
+//! Turns deserializer errors into diagnostics: what was expected, what was found, where, and how to fix it.
 //!
-//! The reader's own messages say neither what they found ("Expected integer") nor always where (a
-//! missing field is reported at the closing parenthesis). The path and the outline know both.
+//! The `ron` crate's messages omit the value found ("Expected integer") and can be imprecise about the location: a
+//! missing field is reported at the closing parenthesis. The path and the outline supply both.
 
 use ron::Error;
 
@@ -11,6 +10,7 @@ use super::diagnostic::Problem;
 use super::outline::{Body, Hit, Kind, Outline, is_identifier, is_number};
 use super::parse::{Failure, Variants};
 use super::path::{Path, Segment, quoted};
+use super::quantity::is_quantity;
 use super::repair::{CONSTANT, Repair, Repairs, is_no_name};
 use super::suggest::{closest, is_there_such};
 
@@ -78,7 +78,9 @@ impl Scene<'_> {
                 let mut mistake = self.mistake(Code::UnknownField, message);
                 mistake.span = key.or(mistake.span);
                 match outer {
-                    Some(name) if expected.is_empty() => mistake.help(format!("it has no settings: write {name}()")),
+                    Some(name) if expected.is_empty() => {
+                        mistake.help(format!("`{name}` has no settings: write {name}()"))
+                    }
                     _ => mistake.help(is_there_such(found, expected.iter().copied())),
                 }
             }
@@ -86,12 +88,12 @@ impl Scene<'_> {
                 .mistake(Code::MissingField, format!("missing field `{field}`{}", of_type(outer.as_deref())))
                 .help(format!("add `{field}: …`")),
             Error::DuplicateStructField { field, outer } => {
-                let message = format!("field `{field}`{} is given twice", of_type(outer.as_deref()));
+                let message = format!("duplicate field `{field}`{}", of_type(outer.as_deref()));
                 self.mistake(Code::Duplicate, message)
             }
             Error::ExpectedDifferentStructName { expected, found } => self
                 .mistake(Code::WrongType, format!("expected `{expected}(…)`, found `{found}`"))
-                .help(format!("write {expected}(…), or leave the name out")),
+                .help(format!("write {expected}(…), or omit the name")),
             _ => return None,
         })
     }
@@ -153,8 +155,9 @@ impl Scene<'_> {
             Error::ExpectedDifferentLength { expected, found } => {
                 self.mistake(Code::WrongType, format!("expected {expected}, found {found} values"))
             }
-            Error::IntegerOutOfBounds => self
-                .mistake(Code::InvalidValue, format!("{} is out of range here", self.outline.describe(self.hit.node))),
+            Error::IntegerOutOfBounds => {
+                self.mistake(Code::InvalidValue, format!("{} is out of range", self.outline.describe(self.hit.node)))
+            }
             error if is_no_name(error) => self.not_a_name(),
             error => match expectation(error) {
                 Some(expected) => self.at_reader().unexpected(&expected),
@@ -185,8 +188,7 @@ impl Scene<'_> {
         }
         let raw = self.raw();
         let found = self.outline.describe(self.hit.node);
-        // The expectations of quantities, and only these, end with an example in quotes.
-        let quantity = expected.contains("such as \"");
+        let quantity = is_quantity(expected);
         let code = if quantity { Code::Unit } else { Code::WrongType };
         let mut mistake = self.mistake(code, format!("expected {expected}, found {found}"));
         mistake.help = match &self.hit.node.kind {
@@ -205,7 +207,7 @@ impl Scene<'_> {
         let (path, hit) = self.outline.at(self.failure.at);
         if let Some(key) = hit.key.clone().filter(|key| key.contains(&self.failure.at)) {
             let raw = self.outline.text[key.clone()].trim_matches('"');
-            let mut mistake = self.mistake(Code::Syntax, "a field's name stands without quotes");
+            let mut mistake = self.mistake(Code::Syntax, "field names must not be quoted");
             (mistake.span, mistake.path) = (Some(key), path.to_string());
             return if is_identifier(raw) { mistake.help(format!("write `{raw}: …`")) } else { mistake };
         }
@@ -226,15 +228,15 @@ impl Scene<'_> {
                 self.unexpected(if is_number(self.raw()) { "a whole number" } else { "a number" })
             }
             Error::ExpectedStructLikeEnd | Error::ExpectedArrayEnd => {
-                self.mistake(Code::WrongType, format!("one value too many: {found}"))
+                self.mistake(Code::WrongType, format!("unexpected extra value: {found}"))
             }
-            error => self.mistake(Code::Syntax, format!("{} (here: {found})", lower_first(&error.to_string()))),
+            error => self.mistake(Code::Syntax, format!("{} (found {found})", lower_first(&error.to_string()))),
         }
     }
 }
 
 /// How an expected string is called; known to the quoting help.
-const TEXT: &str = "text in quotes";
+const TEXT: &str = "a quoted string";
 
 /// How an expected number is called; known to the help about shares.
 const NUMBER: &str = "a number";
@@ -259,7 +261,7 @@ fn expectation(error: &Error) -> Option<String> {
         Error::ExpectedOption => "a value or None".to_owned(),
         Error::ExpectedStructLike => "parentheses (…)".to_owned(),
         Error::ExpectedNamedStructLike("") => "parentheses (…)".to_owned(),
-        Error::ExpectedNamedStructLike(name) => format!("`{name}`, fields in parentheses (…)"),
+        Error::ExpectedNamedStructLike(name) => format!("the fields of `{name}` in parentheses (…)"),
         _ => return None,
     })
 }
@@ -267,10 +269,10 @@ fn expectation(error: &Error) -> Option<String> {
 /// What to write instead of brackets of the wrong kind.
 fn brackets_help(expected: &str, body: &Body) -> Option<String> {
     let help = match (expected, body) {
-        (_, Body::Map(_)) if expected.ends_with("(…)") => "fields stand in parentheses: (field: value, …)",
-        ("a map {…}", Body::Struct(_)) => "a map stands in braces, its keys in quotes: { \"key\": value, … }",
-        ("a map {…}", _) => "a map stands in braces: { \"key\": value, … }",
-        ("a list […]", _) => "a list stands in brackets: [value, …]",
+        (_, Body::Map(_)) if expected.ends_with("(…)") => "write fields in parentheses: (field: value, …)",
+        ("a map {…}", Body::Struct(_)) => "write a map in braces, with quoted keys: { \"key\": value, … }",
+        ("a map {…}", _) => "write a map in braces: { \"key\": value, … }",
+        ("a list […]", _) => "write a list in square brackets: [value, …]",
         _ => return None,
     };
     Some(help.to_owned())
@@ -311,7 +313,7 @@ fn unit_help(number: &str, expected: &str) -> String {
     let example = expected.split('"').nth(1).unwrap_or_default();
     let unit = example.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.');
     match number.parse::<f64>() {
-        Ok(number) if number < 0.0 => "less than nothing makes no sense here".to_owned(),
+        Ok(number) if number < 0.0 => "the value must not be negative".to_owned(),
         // A share was meant: 0.7 is 70 %.
         Ok(share) if unit == "%" && share <= 1.0 => format!("write \"{}%\"", (share * 1e12).round() / 1e10),
         _ if unit.is_empty() => format!("write \"{number}\""),

@@ -1,42 +1,41 @@
-//! Figures that nobody has given.
+//! Finds placeholder values, which are marked by a trailing `// guess` comment.
 //!
-//! Whoever writes a scenario from manifests, or from memory, has to put something where nothing is known. A line that
-//! ends in the comment `// guess` says so, and runs say how many there are: their figures rest on them. Who puts in a
-//! figure takes the mark away; one that `--set` replaces no longer counts.
+//! Importers and users mark inputs that have not been measured, and a run reports how many remain. A placeholder stops
+//! counting when its mark is removed or when `--set` overrides it.
 
 use super::codes::Code;
 use super::diagnostic::Problem;
 use super::outline::{Kind, Outline};
 use super::source::Source;
 
-/// What a line ends in that holds a figure that nobody has given.
+/// The comment that ends a line with a placeholder value.
 pub const GUESS: &str = "// guess";
 
-/// A line on which something stands that nobody has given.
+/// A line with a placeholder value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Guess {
-    /// Its number, from 1.
+    /// The line number, from 1.
     pub line: usize,
-    /// What stands there, without the mark.
+    /// The content of the line, without the mark.
     pub text: String,
 }
 
 impl Source {
-    /// What nobody has given, in the order of the text.
+    /// Returns the placeholders, in file order.
     pub fn guesses(&self) -> Vec<Guess> {
         self.marked()
             .map(|(line, start, text)| Guess { line, text: self.text()[start..start + text].to_owned() })
             .collect()
     }
 
-    /// A warning about what nobody has given, if there is any; at the first of it.
+    /// Returns a warning located at the first placeholder, if there are any.
     pub fn guessed(&self) -> Option<Problem> {
         let (_, start, len) = self.marked().next()?;
         let message = match self.marked().count() {
-            1 => "rests on a figure that nobody has given".to_owned(),
-            count => format!("rests on {count} figures that nobody has given"),
+            1 => "1 input is a placeholder".to_owned(),
+            count => format!("{count} inputs are placeholders"),
         };
-        let help = "put in your own where lines end in `// guess`, and take the mark away";
+        let help = "replace the values marked `// guess` with measured ones, and remove the marks";
         Some(Problem { span: Some(start..start + len), ..Problem::new(Code::Guess, "", message) }.help(help))
     }
 
@@ -85,7 +84,7 @@ Scenario(
         assert_eq!(told, [(7, "rate: \"10/s\",".to_owned()), (10, "Work(\"2ms\"),".to_owned())]);
         let given = source.set("rate=250/s").unwrap();
         assert_eq!(given.guesses().len(), 1);
-        assert!(given.guessed().unwrap().message.contains("a figure"));
+        assert!(given.guessed().unwrap().message.contains("1 input is a placeholder"));
         assert_eq!(given.set("steps=[]").unwrap().guessed(), None);
         // What is added takes nothing away.
         let line = Source::new("shop.ron", "Scenario(name: \"x\", rate: \"10/s\") // guess");

@@ -1,8 +1,8 @@
-//! The scenario file as text: read, overridden, parsed, and every mistake in it explained.
+//! Reads, overrides and parses RON text, and reports errors in it.
 //!
-//! [`Source`] holds the text, [`parse`] reads a typed value from it, [`Outline`] knows where each
-//! value stands, [`Source::set`] overrides one, and a [`Diagnostic`] shows what is wrong with the
-//! line, a caret and a suggestion. Nothing here knows the scenario's schema.
+//! [`Source`] holds the text and [`Source::set`] overrides a value. [`parse`] deserializes a typed value. [`Outline`]
+//! locates each value, so that a [`Diagnostic`] can show the line, a caret and a suggested fix. Parsing is generic over
+//! the target type.
 
 mod codes;
 mod diagnostic;
@@ -13,6 +13,7 @@ mod marker;
 mod outline;
 mod parse;
 mod path;
+mod quantity;
 mod repair;
 mod scan;
 mod set;

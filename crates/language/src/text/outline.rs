@@ -1,8 +1,8 @@
-//! The shape of a RON text: which bytes hold which value.
+//! The outline of a RON text: the byte range of every value, by path.
 //!
-//! A typed reader forgets where values stood. The outline remembers, for every path, its bytes: a
-//! message about `services.shop.replicas` can then point at it, and an override can replace it.
-//! It knows no types: numbers, identifiers and unquoted quantities are all words.
+//! Deserialization discards locations. The outline keeps them, so that a diagnostic can point at
+//! `services.shop.replicas` and an override can replace it. It is untyped: numbers, identifiers and unquoted quantities
+//! are all words.
 
 use std::ops::Range;
 

@@ -1,4 +1,4 @@
-//! Text to typed values: the ron reader, with the paths of serde_path_to_error and our repairs.
+//! Deserializes RON text with the `ron` crate, tracking error paths and expanding shorthands.
 
 use std::cell::Cell;
 

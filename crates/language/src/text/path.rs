@@ -1,8 +1,8 @@
-//! Where a value stands in a scenario file: `services.shop.endpoints.buy[0].policies[1]`.
+//! Paths to values in a scenario file, such as `services.shop.endpoints.buy[0].policies[1]`.
 //!
-//! Dots lead to struct fields and map keys, `[i]` to elements of lists and tuples. Enum variants
-//! are transparent: the fields of `balancer: PowerOfChoices(choices: 2)` are at `balancer.choices`.
-//! A key with odd characters is quoted: `services."a.b".replicas`.
+//! A dot selects a struct field or map key, and `[i]` selects an element of a list or tuple. Enum variants are
+//! transparent: the field of `balancer: PowerOfChoices(choices: 2)` is at `balancer.choices`. Keys with special
+//! characters are quoted: `services."a.b".replicas`.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -64,8 +64,8 @@ impl Path {
         while at < text.len() {
             let fail = |message| (at, message);
             if let Some(rest) = text[at..].strip_prefix('[') {
-                let (index, _) = rest.split_once(']').ok_or(fail("this `[` is never closed"))?;
-                let number = index.trim().parse().map_err(|_| fail("an index is a whole number"))?;
+                let (index, _) = rest.split_once(']').ok_or(fail("unclosed `[`"))?;
+                let number = index.trim().parse().map_err(|_| fail("an index must be a whole number"))?;
                 segments.push((at, Segment::Index(number)));
                 at += index.len() + 2;
                 continue;
@@ -99,7 +99,7 @@ fn leading_key(text: &str, offset: usize) -> Result<(String, usize), Unreadable>
                 }
             }
         }
-        return Err((offset, "this quote is never closed"));
+        return Err((offset, "unclosed quote"));
     }
     let len = text.find(['.', '[', ']', '"']).unwrap_or(text.len());
     if len == 0 {

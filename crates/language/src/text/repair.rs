@@ -1,17 +1,13 @@
-//! Two shorthands that RON lacks, as repairs of the text where its typed reader stumbles.
+//! Expands shorthands that RON lacks, by repairing the text where deserialization fails.
 //!
-//! - A bare variant name means the variant with its defaults: `LeastConnections` for
-//!   `LeastConnections()`.
-//! - A bare string or number where an enum is expected means its variant `Constant`: `"20ms"` for
-//!   `Constant("20ms")`.
+//! - A bare variant name uses the variant's defaults: `LeastConnections` means `LeastConnections()`.
+//! - A bare string or number in place of an enum selects `Constant`: `"20ms"` means `Constant("20ms")`.
+//! - In an override, strings and quantities need no quotes, because shells remove them:
+//!   `--set workloads.crowd.from=europe`, `--set services.shop.pod.cpu=1`.
 //!
-//! And one for overrides: a bare word or number where a string or a quantity is expected is that, since
-//! shells eat quotes: `--set workloads.crowd.from=europe`, `--set services.shop.pod.cpu=1`.
-//!
-//! Only the reader knows where an enum is expected; so it is run, and where it fails on such a
-//! value the text is repaired and read again. All values of the same type (same path but for map
-//! keys and list indices) are repaired together: the number of readings is bounded by the schema,
-//! not by the file.
+//! Only the deserializer knows which type is expected, so the text is parsed, repaired at the failure and parsed again.
+//! All values whose paths differ only in map keys and list indices are repaired together. The number of passes is
+//! therefore bounded by the schema, not by the size of the file.
 
 use std::collections::BTreeMap;
 
@@ -20,6 +16,7 @@ use ron::Error;
 use super::outline::{Body, Kind, Node, Outline, is_identifier};
 use super::parse::Failure;
 use super::path::Segment;
+use super::quantity::is_quantity;
 use super::source::Source;
 
 /// The variant that a bare value stands for.
@@ -78,8 +75,7 @@ impl<'a> Repairs<'a> {
             Error::ExpectedStructLike if failure.at >= hit.node.span.end => Repair::Defaults,
             error if at_value && is_no_name(error) => Repair::Constant,
             Error::ExpectedString if at_value => Repair::Quotes,
-            // A quantity, whose expectations alone end with an example in quotes.
-            Error::InvalidValueForType { expected, .. } if expected.contains("such as \"") => Repair::Quotes,
+            Error::InvalidValueForType { expected, .. } if is_quantity(expected) => Repair::Quotes,
             _ => return false,
         };
         if !rest.is_empty() || !repair.fits(hit.node, self.source) || self.of(hit.node).is_some() {

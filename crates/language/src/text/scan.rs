@@ -1,8 +1,8 @@
-//! Reads the outline of a RON text: brackets, strings, comments, words; one pass, no types.
+//! Scans RON text into an untyped outline of brackets, strings, comments and words, in one pass.
 //!
-//! Grammar: <https://github.com/ron-rs/ron/blob/master/docs/grammar.md>. Words are read more
-//! generously than RON's (`70%`, `us-east` and `1000/s` are words), so that the typed reader can say
-//! what belongs there. Escapes within strings are left to it, too.
+//! Grammar: <https://github.com/ron-rs/ron/blob/master/docs/grammar.md>. The scanner accepts more words than RON does
+//! (`70%`, `us-east`, `1000/s`), so that the deserializer can report the expected type. String escapes are also left to
+//! the deserializer.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -25,7 +25,7 @@ pub(crate) fn document(text: &str) -> Result<Node, Problem> {
     let mut scanner = Scanner { text, at: 0, open: Vec::new() };
     scanner.blank()?;
     while scanner.rest().starts_with('#') {
-        let len = scanner.rest().find(']').ok_or_else(|| scanner.error_here("this attribute is never closed"))?;
+        let len = scanner.rest().find(']').ok_or_else(|| scanner.error_here("unclosed attribute"))?;
         scanner.at += len + 1;
         scanner.blank()?;
     }
@@ -33,8 +33,8 @@ pub(crate) fn document(text: &str) -> Result<Node, Problem> {
     scanner.blank()?;
     match scanner.peek() {
         None => Ok(root),
-        Some(c @ (')' | ']' | '}')) => Err(scanner.error_here(format!("nothing is open that this `{c}` could close"))),
-        Some(_) => Err(scanner.error_here("the text goes on after its value")),
+        Some(c @ (')' | ']' | '}')) => Err(scanner.error_here(format!("unmatched closing `{c}`"))),
+        Some(_) => Err(scanner.error_here("unexpected text after the end of the value")),
     }
 }
 
@@ -99,7 +99,7 @@ impl<'a> Scanner<'a> {
             } else {
                 match rest.chars().next() {
                     Some(c) => self.at += c.len_utf8(),
-                    None => return Err(wrong(start..start + 2, "this comment is never closed")),
+                    None => return Err(wrong(start..start + 2, "unclosed block comment")),
                 }
             }
         }
@@ -135,7 +135,7 @@ impl<'a> Scanner<'a> {
                 _ => escaped = false,
             }
         }
-        Err(wrong(start..start + open, "this string is never closed").help("it needs a second `\"`"))
+        Err(wrong(start..start + open, "unclosed string").help("add a closing `\"`"))
     }
 
     fn raw_string_at(&self, skip: usize) -> bool {
@@ -151,8 +151,8 @@ impl<'a> Scanner<'a> {
         match body[hashes + 1..].find(&end) {
             Some(len) => self.at += skip + hashes + 1 + len + end.len(),
             None => {
-                let error = wrong(start..start + skip + hashes + 1, "this raw string is never closed");
-                return Err(error.help(format!("it ends with `{end}`")));
+                let error = wrong(start..start + skip + hashes + 1, "unclosed raw string");
+                return Err(error.help(format!("close it with `{end}`")));
             }
         }
         Ok(Kind::Text)
@@ -164,7 +164,7 @@ impl<'a> Scanner<'a> {
         let first = body[escaped..].chars().next().map_or(0, char::len_utf8);
         match body[escaped + first..].find('\'') {
             Some(len) if len <= "u{10ffff}".len() => self.at += open + escaped + first + len + 1,
-            _ => return Err(self.error_here("this character is never closed").help("text stands in double quotes")),
+            _ => return Err(self.error_here("unclosed character literal").help("write strings in double quotes")),
         }
         Ok(Kind::Word)
     }
@@ -201,7 +201,7 @@ impl<'a> Scanner<'a> {
             None => self.end_of_text(),
             Some(c @ (',' | ':' | ')' | ']' | '}')) => self.error_here(format!("expected a value before this `{c}`")),
             Some('“' | '”' | '„' | '‘' | '’') => {
-                self.error_here("typographic quotes do not count").help("text stands in straight double quotes: \"…\"")
+                self.error_here("typographic quotes are not allowed").help("use straight double quotes: \"…\"")
             }
             Some(c) => self.error_here(format!("unexpected character {c:?}")),
         }
@@ -211,8 +211,7 @@ impl<'a> Scanner<'a> {
     fn end_of_text(&self) -> Problem {
         let Some(&open) = self.open.last() else { return self.error_here("expected a value here") };
         let bracket = &self.text[open..open + 1];
-        wrong(open..open + 1, format!("this `{bracket}` is never closed"))
-            .help(format!("it needs a `{}`", closing(bracket)))
+        wrong(open..open + 1, format!("unclosed `{bracket}`")).help(format!("add a closing `{}`", closing(bracket)))
     }
 
     fn group(&mut self, name: Range<usize>) -> Result<Kind, Problem> {
@@ -277,21 +276,23 @@ impl<'a> Scanner<'a> {
         let line = 1 + self.text[..open].matches('\n').count();
         let bracket = &self.text[open..open + 1];
         let error = self.error_here(format!("expected `{close}`, found `{found}`"));
-        Some(error.help(format!("the `{bracket}` of line {line} is still open")))
+        Some(error.help(format!("the `{bracket}` on line {line} is not closed")))
     }
 
     /// Whether a key may, or must, stand in these brackets at this point.
     fn check_key(&self, bracket: &str, first: &Node, keyed: bool, keys: usize, values: usize) -> Result<(), Problem> {
         let text = &self.text[first.span.clone()];
         match (bracket, keyed) {
-            ("[", true) => Err(self.error_here("a list has no keys").help("a map stands in braces: { key: value }")),
+            ("[", true) => {
+                Err(self.error_here("a list cannot have keys").help("write a map in braces: { key: value }"))
+            }
             ("{", false) if self.peek() == Some('=') => {
                 Err(self.error_here("expected `:`, found `=`").help(format!("write `{text}: …`")))
             }
-            ("{", false) => Err(wrong(first.span.clone(), "a key without a value").help(format!("write `{text}: …`"))),
+            ("{", false) => Err(wrong(first.span.clone(), "this key has no value").help(format!("write `{text}: …`"))),
             ("(", _) if values > 0 && keyed != (keys == values) => {
                 Err(wrong(first.span.clone(), "named and unnamed values cannot be mixed in parentheses")
-                    .help("name all of them: (field: value, …)"))
+                    .help("name every value: (field: value, …)"))
             }
             _ => Ok(()),
         }
@@ -313,7 +314,7 @@ impl<'a> Scanner<'a> {
         let here = before.span.end..before.span.end;
         if matches!(before.kind, Kind::Text) && word.contains('\n') {
             let line = 1 + self.text[..before.span.start].matches('\n').count();
-            let help = format!("perhaps the string that begins on line {line} is never closed");
+            let help = format!("the string that starts on line {line} may be missing its closing quote");
             return wrong(here, format!("expected a comma or `{close}` here")).help(help);
         }
         let line_end = self.text[before.span.start..].find('\n').map_or(self.text.len(), |len| before.span.start + len);
@@ -321,14 +322,14 @@ impl<'a> Scanner<'a> {
         // `5 min` and `Black Friday` lack quotes; what is followed by a field, or by a number, lacks a comma.
         let is_phrase = matches!(before.kind, Kind::Word) && self.at < line_end && found.is_alphabetic();
         if is_phrase && !phrase.contains([':', '"', '(', '[', '{']) {
-            let help = format!("text stands in quotes: {}", quoted(phrase.trim_end()));
+            let help = format!("put the string in quotes: {}", quoted(phrase.trim_end()));
             return wrong(here, format!("expected a comma or `{close}` here")).help(help);
         }
         let after = match before.kind {
             Kind::Group(_) => &word[word.len() - 1..],
             _ => word,
         };
-        wrong(here, format!("a comma is missing after `{}`", shortened(after)))
+        wrong(here, format!("missing comma after `{}`", shortened(after)))
     }
 
     /// Joins keys and values; a key given twice is a mistake that RON would let pass.
@@ -344,8 +345,8 @@ impl<'a> Scanner<'a> {
             };
             if let Some(earlier) = first.insert(name.clone(), key.span.start) {
                 let line = 1 + self.text[..earlier].matches('\n').count();
-                let error = Problem { code: Code::Duplicate, ..wrong(key.span, format!("`{name}` is given twice")) };
-                return Err(error.help(format!("it was given on line {line} before")));
+                let error = Problem { code: Code::Duplicate, ..wrong(key.span, format!("duplicate key `{name}`")) };
+                return Err(error.help(format!("first defined on line {line}")));
             }
             entries.push(Entry { key: key.span, name, value });
         }

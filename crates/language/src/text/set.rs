@@ -1,9 +1,7 @@
-//! Overrides: `--set workloads.crowd.rate=5000/s` as an edit of the text.
+//! Applies overrides such as `--set workloads.crowd.rate=5000/s` by editing the text.
 //!
-//! The value at the path is replaced; a field or entry that is absent is added to the struct or
-//! map that would hold it, and so are the structs of fields that are absent themselves. Whether the
-//! result makes sense is for the reader to tell, in whose messages the bytes edited point back to the
-//! argument.
+//! The value at the path is replaced. A missing field or map entry is added, along with any missing parent structs. The
+//! result is validated later, and diagnostics about the edited bytes point to the command-line argument.
 
 use std::ops::Range;
 
@@ -64,7 +62,7 @@ impl<'a> Argument<'a> {
         let fail = |at: usize, message: &str| {
             let end = text[at..].chars().next().map_or(at, |c| at + c.len_utf8());
             Diagnostic::at(Code::Override, Place { file: "--set", text, span: at..end }, message)
-                .help("an override is written path=value, such as services.shop.replicas=20")
+                .help("write an override as path=value, such as services.shop.replicas=20")
         };
         let mut quoted = false;
         let equals = text
@@ -164,10 +162,15 @@ impl<'a> Argument<'a> {
             (Segment::Key(name), Some(entries), _) => diagnostic(format!("no `{name}` {parent}"))
                 .help(did_you_mean(name, entries.iter().map(|entry| entry.name.as_str()))),
             (Segment::Index(index), _, Kind::Group(Group { body: Body::List(items) | Body::Tuple(items), .. })) => {
-                diagnostic(format!("no element {index} {parent}: it has {}, counted from 0", items.len()))
+                diagnostic(format!(
+                    "index {index} is out of range {parent}: the length is {} and indices start at 0",
+                    items.len()
+                ))
             }
-            (Segment::Key(name), ..) => diagnostic(format!("no `{name}` {parent}: that is {}", outline.describe(node))),
-            (..) => diagnostic(format!("no elements {parent}: that is {}", outline.describe(node))),
+            (Segment::Key(name), ..) => {
+                diagnostic(format!("no `{name}` {parent}: the value is {}", outline.describe(node)))
+            }
+            (..) => diagnostic(format!("cannot use an index {parent}: the value is {}", outline.describe(node))),
         }
     }
 }

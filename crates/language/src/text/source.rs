@@ -1,7 +1,7 @@
-//! A scenario's text, and where each byte of it came from: the file, or a `--set`.
+//! The text of a scenario, with the origin of each byte: the file or a `--set` argument.
 //!
-//! Overrides edit the text. Messages must still speak of what the user wrote, so the text is kept
-//! as pieces (a piece table, as editors use), each of which knows its origin.
+//! Overrides edit the text, but diagnostics must quote what the user wrote. The text is therefore tracked in a piece
+//! table, in which each piece records its origin.
 
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -102,14 +102,14 @@ impl Source {
         let mut bytes = Vec::new();
         reader.take(SIZE_MAX + 1).read_to_end(&mut bytes).map_err(|error| unreadable(path, &error, &[]))?;
         if bytes.len() as u64 > SIZE_MAX {
-            return Err(too_large(path, "more"));
+            return Err(too_large(path, "larger"));
         }
         let text = String::from_utf8(bytes).map_err(|error| not_utf8(path, error.as_bytes(), error.utf8_error()))?;
         let text = text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text);
         if scan::is_blank(&text) {
-            let holds = if text.trim().is_empty() { "the file is empty" } else { "the file holds only comments" };
+            let holds = if text.trim().is_empty() { "the file is empty" } else { "the file contains only comments" };
             return Err(Diagnostic::new(Code::Empty, path, holds)
-                .help("a scenario begins with `Scenario(`; `gameday new` writes one that runs"));
+                .help("a scenario starts with `Scenario(`; run `gameday new` to create one"));
         }
         Ok(Source::new(path, text))
     }
@@ -201,8 +201,12 @@ impl Source {
 }
 
 fn too_large(path: &str, found: &str) -> Diagnostic {
-    Diagnostic::new(Code::Size, path, format!("a scenario has at most {} MiB; this file has {found}", SIZE_MAX >> 20))
-        .help("a recorded workload belongs in a CSV file of its own, which the scenario names")
+    Diagnostic::new(
+        Code::Size,
+        path,
+        format!("a scenario file must be at most {} MiB; this one is {found}", SIZE_MAX >> 20),
+    )
+    .help("put recorded traffic in a separate CSV file, and refer to it from the scenario")
 }
 
 fn not_utf8(path: &str, bytes: &[u8], error: std::str::Utf8Error) -> Diagnostic {
@@ -210,7 +214,7 @@ fn not_utf8(path: &str, bytes: &[u8], error: std::str::Utf8Error) -> Diagnostic 
     let line = 1 + valid.iter().filter(|byte| **byte == b'\n').count();
     let column = 1 + String::from_utf8_lossy(valid).chars().rev().take_while(|c| *c != '\n').count();
     let found = bytes[valid.len()];
-    let message = format!("not UTF-8 text: byte {found:#04x} at offset {}, line {line}", valid.len());
+    let message = format!("invalid UTF-8: byte {found:#04x} at offset {}, line {line}", valid.len());
     let mut mistake = Diagnostic::new(Code::Encoding, path, message).help("save the file as UTF-8");
     (mistake.line, mistake.column) = (count(line), count(column));
     mistake
@@ -221,7 +225,7 @@ fn unreadable(path: &str, error: &io::Error, built_in: &[(&str, &str)]) -> Diagn
     if error.kind() != io::ErrorKind::NotFound {
         return Diagnostic::new(Code::Io, path, format!("cannot read {path}: {error}"));
     }
-    let missing = Diagnostic::new(Code::Io, path, format!("there is no file {path}"));
+    let missing = Diagnostic::new(Code::Io, path, format!("file not found: {path}"));
     let wanted = FilePath::new(path);
     let folder = match wanted.parent() {
         Some(parent) if !parent.as_os_str().is_empty() => parent,
@@ -231,7 +235,7 @@ fn unreadable(path: &str, error: &io::Error, built_in: &[(&str, &str)]) -> Diagn
         if let Some((name, _)) = built_in.iter().find(|(name, _)| wanted.file_stem() == Some(name.as_ref())) {
             return missing.help(format!("did you mean the built-in scenario {name}?"));
         }
-        return missing.help(format!("the folder {} does not exist either", folder.display()));
+        return missing.help(format!("the folder {} does not exist", folder.display()));
     };
     let mut names: Vec<String> = entries
         .filter_map(|entry| entry.ok()?.file_name().into_string().ok())
@@ -249,7 +253,7 @@ fn unreadable(path: &str, error: &io::Error, built_in: &[(&str, &str)]) -> Diagn
         None => {
             let more = if names.len() > NAMES_SHOWN { ", ..." } else { "" };
             names.truncate(NAMES_SHOWN);
-            missing.help(format!("scenarios there: {}{more}", names.join(", ")))
+            missing.help(format!("scenarios in that folder: {}{more}", names.join(", ")))
         }
     }
 }

@@ -1,31 +1,32 @@
-//! "Did you mean …": the known name nearest to a misspelled one; or where else it is.
+//! "Did you mean" suggestions: the known name closest to a misspelt one, or the place where a feature is configured.
 
 /// How many known names a message lists before it breaks off.
 const LISTED_MAX: usize = 24;
 
 /// What people look for, by parts of the names that they give it, and what there is instead.
 const ELSEWHERE: &[(&[&str], &str)] = &[
-    (&["breaker", "bulkhead"], "policies around a call: CircuitBreaker(), Bulkhead(at_once: 25)"),
-    (&["retrybudget"], "a retry has a budget: Retry(budget: Share(\"20%\"))"),
-    (&["ratelimit", "tokenbucket"], "a policy around a call: RateLimit(by: TokenBucket(rate: \"100/s\"))"),
+    (&["breaker", "bulkhead"], "use a call policy: CircuitBreaker(), Bulkhead(at_once: 25)"),
+    (&["retrybudget"], "set a budget on the retry policy: Retry(budget: Share(\"20%\"))"),
+    (&["ratelimit", "tokenbucket"], "use a call policy: RateLimit(by: TokenBucket(rate: \"100/s\"))"),
     (
         &["maxconn", "healthcheck", "timeoutqueue"],
-        "a service has `proxy: (maxconn: 10, queue_timeout: \"5s\", check: (inter: \"2s\", fall: 3, rise: 2))`",
+        "set `proxy: (maxconn: 10, queue_timeout: \"5s\", check: (inter: \"2s\", fall: 3, rise: 2))` on the \
+             service",
     ),
-    (&["prompt", "output"], "those who ask bring them: a workload has `prompt: (mean: 1000, cv: 1)` and `output`"),
-    (&["loadshed"], "a service has `shedding: CoDel()`"),
-    (&["fallback"], "a step: Fallback(of: [(to: \"prices\"), (to: \"old prices\")])"),
+    (&["prompt", "output"], "set token counts on the workload: `prompt: (mean: 1000, cv: 1)` and `output`"),
+    (&["loadshed"], "set `shedding: CoDel()` on the service"),
+    (&["fallback"], "use a step: Fallback(of: [(to: \"prices\"), (to: \"old prices\")])"),
     (
         &["cache", "semaphore", "mutex"],
-        "name a Cache or a Lock in `components`, and write Use(of: \"its name\", steps: […])",
+        "define a Cache or a Lock in `components`, and add the step Use(of: \"NAME\", steps: […])",
     ),
     (
         &["connectionpool", "hikari"],
-        "name a Pool in `components`, and write Use(of: \"its name\", steps: […]) around the calls",
+        "define a Pool in `components`, and wrap the calls in Use(of: \"NAME\", steps: […])",
     ),
     (
         &["publish", "consume", "enqueue", "topic", "broker", "kafka"],
-        "name a Queue in `components`, and write Use(of: \"its name\"): who publishes does not wait",
+        "define a Queue in `components`, and publish asynchronously with the step Use(of: \"NAME\")",
     ),
 ];
 
@@ -61,7 +62,7 @@ pub fn did_you_mean<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) ->
     }
     match closest(name, known.iter().copied()) {
         Some(near) => format!("did you mean `{near}`? (known: {list})"),
-        None if known.is_empty() => "there are none".to_owned(),
+        None if known.is_empty() => "none are defined".to_owned(),
         None => format!("known: {list}"),
     }
 }
@@ -85,7 +86,7 @@ mod tests {
     fn what_stands_elsewhere_is_said_to() {
         let known = ["Timeout", "Retry"];
         for (name, help) in [
-            ("load_shedding", "a service has `shedding: CoDel()`; known: Timeout, Retry"),
+            ("load_shedding", "set `shedding: CoDel()` on the service; known: Timeout, Retry"),
             ("Rerty", "did you mean `Retry`? (known: Timeout, Retry)"),
             ("Patience", "known: Timeout, Retry"),
         ] {

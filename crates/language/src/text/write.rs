@@ -1,4 +1,4 @@
-//! Typed values to text: everything resolved, in the form that [`parse`](super::parse) reads.
+//! Serialises typed values to RON, with all defaults resolved, in the form that [`parse`](super::parse) reads.
 
 use ron::Options;
 use ron::extensions::Extensions;

@@ -1,4 +1,4 @@
-//! Text that is not RON.
+//! Tests of the diagnostics for invalid RON syntax.
 
 use std::fmt::Write as _;
 

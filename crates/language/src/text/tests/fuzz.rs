@@ -1,4 +1,4 @@
-//! Broken at random: a message at worst, never a panic.
+//! Fuzz tests: corrupted files and overrides produce diagnostics, never panics.
 
 use proptest::prelude::*;
 

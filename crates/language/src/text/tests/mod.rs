@@ -1,4 +1,4 @@
-//! Broken files and what is said about them, against a schema much like a scenario's.
+//! Tests of parsing and diagnostics, against a small schema that resembles a scenario.
 
 mod form;
 mod fuzz;

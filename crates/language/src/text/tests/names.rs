@@ -1,4 +1,4 @@
-//! Names that nobody has: fields, variants, structs.
+//! Tests of the diagnostics for unknown or missing fields, variants and struct names.
 
 use std::fmt::Write as _;
 

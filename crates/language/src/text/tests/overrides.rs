@@ -1,4 +1,4 @@
-//! `--set`: what it changes, and what it cannot.
+//! Tests of `--set` overrides, valid and invalid.
 
 use std::fmt::Write as _;
 

@@ -1,4 +1,4 @@
-//! Where a problem stands, for people and machines.
+//! Tests of diagnostic locations, in terminal and JSON output.
 
 use super::*;
 

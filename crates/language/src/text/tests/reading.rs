@@ -1,4 +1,4 @@
-//! Files that cannot be read.
+//! Tests of the diagnostics for unreadable files.
 
 use std::fmt::Write as _;
 

@@ -1,4 +1,4 @@
-//! Shorthands, and text that is written and read again.
+//! Tests of shorthands and of serialisation round trips.
 
 use super::*;
 

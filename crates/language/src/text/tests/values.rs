@@ -1,4 +1,4 @@
-//! Values of the wrong kind, range or unit.
+//! Tests of the diagnostics for values with the wrong type, range or unit.
 
 use std::fmt::Write as _;
 
