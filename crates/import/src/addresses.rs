@@ -1,10 +1,11 @@
-//! Who calls whom, as far as addresses tell.
+//! Infers the call graph from service addresses in environment variables and arguments.
 //!
-//! Hardly any file says who calls whom; but whoever calls has to know an address, and has it from a variable or an
-//! argument. So a value that names a service where hosts stand is a call: `http://stock:8080`, `postgres://me@db/shop`,
-//! or `stock` alone in a variable whose name says that it holds a host. `depends_on` is no call: it is the order of
-//! start. That an address is known does not mean that each request uses it, and what programs find out by other ways is
-//! not seen.
+//! Configuration rarely declares calls, but a caller needs the address of its dependency. A value that names a service
+//! in a host position counts as a call: `http://stock:8080`, `postgres://me@db/shop`, or a bare `stock` in a variable
+//! whose name suggests a host. `depends_on` only sets the startup order, and does not count.
+//!
+//! Limits: a known address does not mean that every request uses it, and other forms of service discovery are not
+//! detected.
 
 use crate::kubernetes::is_together;
 use crate::system::{Call, System};

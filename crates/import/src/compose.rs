@@ -1,7 +1,7 @@
-//! Docker Compose: services with their variables, profiles, order of start and limits.
+//! Reads Docker Compose files: services, environment variables, profiles, startup order and resource limits.
 //!
-//! Several files are laid over each other, as `docker compose -f one -f two` does. A health check decides there when
-//! others may start, and nothing else: who is unhealthy still gets requests.
+//! Several files are merged, as by `docker compose -f one -f two`. In Compose, a health check only gates the startup of
+//! dependent services; an unhealthy container still receives requests.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -75,7 +75,7 @@ fn by_name(list: Node) -> Node {
 fn services(whole: &Node, reading: &mut Reading) -> Result<(), Wrong> {
     for file in one_or_more(whole.key("include"))? {
         let path = file.text().or(file.key("path").text()).unwrap_or_default();
-        reading.system.note("", format!("the Compose file includes {path}; give that file too"));
+        reading.system.note("", format!("the Compose file includes {path}; pass that file too"));
     }
     let profiles = reading.variables.get("COMPOSE_PROFILES").cloned().unwrap_or_default();
     let active: BTreeSet<&str> = profiles.split(',').map(str::trim).collect();
@@ -92,7 +92,7 @@ fn services(whole: &Node, reading: &mut Reading) -> Result<(), Wrong> {
     }
     for (name, node) in started {
         if reading.system.workload(name).is_some() {
-            reading.system.note(name, "is in the manifests and in the Compose files; this is the manifests'");
+            reading.system.note(name, "defined in both the manifests and the Compose files; the manifest is used");
             continue;
         }
         service(name, node, reading)?;
@@ -108,9 +108,9 @@ fn judge_order(system: &mut System) {
         for Dependency { service, condition } in &workload.depends_on {
             let is_checked = |one: &Workload| one.containers.iter().any(|container| !container.probes.is_empty());
             let text = match system.workload(service) {
-                None => format!("starts after {service}, which is not started"),
+                None => format!("depends on {service}, which is not started"),
                 Some(other) if condition == "service_healthy" && !is_checked(other) => {
-                    format!("waits until {service} is healthy, and {service} has no health check")
+                    format!("waits for {service} to be healthy, but {service} has no health check")
                 }
                 Some(_) => continue,
             };
@@ -127,7 +127,10 @@ fn service(name: &str, node: &Node, reading: &mut Reading) -> Result<(), Wrong> 
     let (requests, limits) = resources(node)?;
     let health = health_check(node.key("healthcheck"))?;
     if health.is_none() && !node.key("build").is_null() {
-        reading.system.note(name, "has no health check here; one may be in its image, which is built");
+        reading.system.note(
+            name,
+            "the Compose file defines no health check; one may be in its image, which is built from source",
+        );
     }
     let replicas = match deploy.key("replicas").count()? {
         None => node.key("scale").count()?,
@@ -164,16 +167,14 @@ fn service(name: &str, node: &Node, reading: &mut Reading) -> Result<(), Wrong> 
         let path = file.text().or(file.key("path").text()).unwrap_or_default();
         match reading.variable_files.get(file_name(path)) {
             Some(shared) => reading.addresses.extend(shared.clone().into_iter().map(address(false))),
-            None => reading.system.note(name, format!("has variables in {path}; give that file too")),
+            None => reading.system.note(name, format!("reads environment variables from {path}; pass that file too")),
         }
     }
     if !node.key("extends").is_null() {
-        reading
-            .system
-            .note(name, "extends another service, which is left out; give the output of `docker compose config`");
+        reading.system.note(name, "`extends` is not supported; import the output of `docker compose config` instead");
     }
     if workload.restart == "no" {
-        reading.system.note(name, "is not started again when it ends (restart: no); here it is");
+        reading.system.note(name, "`restart: no` is not modelled; the container is restarted when it exits");
     }
     let workloads = vec![workload.name.clone()];
     let service = Service { name: name.to_owned(), kind: "Container".to_owned(), workloads, ..Service::default() };
@@ -187,7 +188,7 @@ fn service(name: &str, node: &Node, reading: &mut Reading) -> Result<(), Wrong> 
 fn resources(node: &Node) -> Result<(Resources, Resources), Wrong> {
     let bytes = |node: &Node| node.read("a size, such as 300M", docker_bytes);
     let millis = |node: &Node| -> Result<Option<f64>, Wrong> {
-        let cores = node.read("a number of processors", |text| text.parse::<f64>().ok())?;
+        let cores = node.read("a number of CPUs", |text| text.parse::<f64>().ok())?;
         Ok(cores.map(|cores| (cores * 1e3).round()))
     };
     let (promised, most) = (node.at("deploy.resources.reservations"), node.at("deploy.resources.limits"));
@@ -214,7 +215,7 @@ fn restart(node: &Node) -> String {
 }
 
 fn time(node: &Node) -> Result<Option<f64>, Wrong> {
-    node.read("a time, such as 1m30s", seconds)
+    node.read("a duration, such as 1m30s", seconds)
 }
 
 /// A list, or its only element by itself.

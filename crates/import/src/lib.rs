@@ -1,5 +1,4 @@
-//! What people have, read as a scenario: Kubernetes' manifests, Docker Compose, nginx' configuration, Prometheus'
-//! rules.
+//! Converts Kubernetes manifests, Docker Compose files, nginx configuration and Prometheus rules to a scenario.
 //!
 //! ```text
 //! kubernetes ─┐
@@ -7,11 +6,23 @@
 //! nginx, rules┘
 //! ```
 //!
-//! What a running system has recorded is not read here but in `measured`.
+//! [`read`] parses the files into a format-independent [`System`], applying each product's defaults.
+//! [`System::scenario`] writes that as RON. Values that the files do not provide, such as service times and request
+//! rates, become placeholders marked `// guess`. The crate does no I/O.
 //!
-//! Text in, text out. A format's reader knows its program's defaults and nothing of scenarios; the writer knows no
-//! format. What the files do not tell is never made up silently: such lines end in the comment `guess`, which a run
-//! counts.
+//! The `measured` crate replaces placeholders with values from telemetry. See `docs/guides/import.md` for usage and
+//! `docs/limitations.md` for what is not modelled.
+//!
+//! # Example
+//!
+//! ```
+//! let text = "services: { web: { image: shop, deploy: { replicas: 3 } } }";
+//! let file = import::File { name: "compose.yaml".to_owned(), text: text.to_owned() };
+//! let scenario = import::read(&[file])?.scenario("Shop", &["compose.yaml"]);
+//! assert!(scenario.contains("replicas: 3"));
+//! assert!(scenario.contains("// guess"));
+//! # Ok::<(), import::ImportError>(())
+//! ```
 
 mod addresses;
 mod compose;
@@ -32,23 +43,23 @@ use std::fmt;
 
 pub use system::*;
 
-/// A file by its name and its text.
+/// An input file.
 #[derive(Clone, Debug)]
 pub struct File {
-    /// For messages; its ending tells what is in it where the text does not.
+    /// The file name, used in messages and to recognise `.env` and nginx files.
     pub name: String,
-    /// All of it.
+    /// The content of the file.
     pub text: String,
 }
 
-/// Why files cannot be read, and where.
+/// An error in an input file, with its location.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ImportError {
-    /// The file; empty if it is about all of them.
+    /// The file name; empty if the error concerns all files.
     pub file: String,
-    /// The line, from 1; 0 if it has none.
+    /// The line number, from 1; 0 if there is none.
     pub line: u64,
-    /// What is wrong.
+    /// The error message.
     pub message: String,
 }
 
@@ -98,11 +109,11 @@ fn file_name(path: &str) -> &str {
     path.rsplit(['/', '\\']).next().unwrap_or(path)
 }
 
-/// Reads files as one system.
+/// Parses `files` into one system description.
 ///
 /// # Errors
 ///
-/// The first mistake in a file, or that there is nothing in any of them.
+/// The first error in a file, or an error if no file has a supported format.
 pub fn read(files: &[File]) -> Result<System, ImportError> {
     let mut reading = Reading::default();
     let (variables, others): (Vec<&File>, Vec<&File>) = files.iter().partition(|file| {
@@ -131,7 +142,7 @@ pub fn read(files: &[File]) -> Result<System, ImportError> {
         } else if !document.key("groups").is_null() {
             rules.push((*file, document));
         } else {
-            let unknown = "is neither a manifest nor a Compose file nor a rule file, and is left out";
+            let unknown = "was skipped: it is not a Kubernetes manifest, Compose file or Prometheus rule file";
             reading.system.note("", format!("{file} {unknown}"));
         }
     }
@@ -144,7 +155,8 @@ pub fn read(files: &[File]) -> Result<System, ImportError> {
         rules::groups(document.key("groups"), &mut reading.system).map_err(|wrong| ImportError::of(file, wrong))?;
     }
     if objects.is_empty() && compose.is_empty() && configurations.is_empty() && rules.is_empty() {
-        let message = "nothing to import: no manifest, no Compose file, no nginx.conf, no rule file";
+        let message =
+            "nothing to import: found no Kubernetes manifest, Compose file, nginx.conf or Prometheus rule file";
         return Err(ImportError { file: String::new(), line: 0, message: message.to_owned() });
     }
     let has_rules = |file: &&File| documents.iter().any(|(name, one)| **name == file.name && rules::has_some(one));
@@ -152,7 +164,7 @@ pub fn read(files: &[File]) -> Result<System, ImportError> {
     let Reading { mut system, addresses, known, .. } = reading;
     system.calls = addresses::calls(&addresses, &known, &system);
     if system.calls.is_empty() && system.workloads.len() > 1 {
-        system.note("", "who calls whom is not in the files");
+        system.note("", "no calls between services were found in the files");
     }
     nginx::place(&mut system);
     Ok(system)

@@ -1,7 +1,7 @@
-//! nginx' configuration: upstreams with their servers, and the locations that pass requests on.
+//! Reads nginx configuration: upstreams, their servers, and the locations that proxy to them.
 //!
-//! A directive of an outer block holds inside unless it is said anew there. Defaults are those of nginx 1.27. Rewrites,
-//! variables in addresses and Lua are left out.
+//! Inner blocks inherit directives unless they override them. Defaults are those of nginx 1.27. Not supported:
+//! rewrites, variables in addresses, and Lua.
 
 use std::collections::BTreeSet;
 use std::iter::Peekable;
@@ -137,7 +137,10 @@ fn pass_on(blocks: &[&Directive; 3], system: &mut System) -> Result<(), Wrong> {
     let address = address.split_once("://").map_or(address.as_str(), |(_, rest)| rest);
     let host = address.split('/').next().unwrap_or_default().to_owned();
     if host.contains('$') {
-        system.note("nginx", format!("{path} leads to {host}, which is known only when it runs"));
+        system.note(
+            "nginx",
+            format!("location {path} is not imported: it proxies to {host}, which is resolved at run time"),
+        );
         return Ok(());
     }
     let family = pass.name.trim_end_matches("_pass");
@@ -145,7 +148,7 @@ fn pass_on(blocks: &[&Directive; 3], system: &mut System) -> Result<(), Wrong> {
     let setting = |name: &str| find(&format!("{family}_{name}"));
     let time = |name: &str| -> Result<Option<f64>, Wrong> {
         let Some(directive) = setting(name) else { return Ok(Some(60.0)) };
-        let wrong = || directive.wrong("expected a time, such as 5s");
+        let wrong = || directive.wrong("expected a duration, such as 5s");
         Ok(Some(seconds(&directive.first()).ok_or_else(wrong)?))
     };
     let on = setting("next_upstream")
@@ -190,7 +193,7 @@ fn limit(directive: Option<&Directive>, http: &Directive) -> Result<Option<Limit
     let zone = directive.value("zone").unwrap_or_default();
     let is_it = |one: &&Directive| one.value("zone").and_then(|zone| zone.split(':').next()) == Some(zone);
     let Some(described) = http.named("limit_req_zone").find(is_it) else {
-        return Err(directive.wrong(&format!("no limit_req_zone describes the zone {zone:?}")));
+        return Err(directive.wrong(&format!("no limit_req_zone defines the zone {zone:?}")));
     };
     let rate = described.value("rate").unwrap_or_default();
     let rate = match (rate.strip_suffix("r/s"), rate.strip_suffix("r/m")) {
@@ -214,10 +217,10 @@ fn left_out(all: &Directive, system: &mut System) {
     });
     let commercial: Vec<&str> = COMMERCIAL.into_iter().filter(|name| names.contains(*name)).collect();
     if !commercial.is_empty() {
-        system.note("nginx", format!("uses what only the commercial version has: {}", commercial.join(", ")));
+        system.note("nginx", format!("uses directives that require NGINX Plus: {}", commercial.join(", ")));
     }
     for name in ["include", "limit_conn"].iter().filter(|name| names.contains(**name)) {
-        system.note("nginx", format!("its {name} is left out"));
+        system.note("nginx", format!("the {name} directive is not imported"));
     }
     let (mut declared, mut used) = (Vec::new(), BTreeSet::new());
     all.visit(&mut |directive| match directive.name.as_str() {
@@ -233,24 +236,27 @@ fn left_out(all: &Directive, system: &mut System) {
         system.note(
             "nginx",
             if used.contains(&zone) {
-                format!("its cache {zone} is left out; a `Cache` among the components would be one")
+                format!("the cache {zone} is not imported; add a `Cache` to `components` to model it")
             } else {
-                format!("its cache {zone} is declared, and no location uses it")
+                format!("the cache {zone} is declared, but no location uses it")
             },
         );
     }
     for upstream in system.upstreams.clone() {
         if upstream.servers.is_empty() {
-            system.note(&upstream.name, "has no servers in the file: they come at run time, through an interface");
+            system.note(
+                &upstream.name,
+                "the upstream has no servers in the file; they are added at run time through an API",
+            );
         }
         if let Some(idle) = upstream.keepalive {
             system.note(
                 &upstream.name,
-                format!("keeps {idle} idle connections (keepalive); opening one takes no time here"),
+                format!("keepalive ({idle} idle connections) is not modelled; opening a connection takes no time"),
             );
         }
         if upstream.servers.iter().any(|server| server.max_conns > 0) {
-            system.note(&upstream.name, "limits the connections to its servers (max_conns), which is left out");
+            system.note(&upstream.name, "the connection limit per server (max_conns) is not imported");
         }
     }
 }
@@ -281,7 +287,8 @@ impl Directive {
     }
 
     fn time(&self, name: &str) -> Result<Option<f64>, Wrong> {
-        let read = |text| seconds(text).ok_or_else(|| self.wrong(&format!("{name}: expected a time, found {text:?}")));
+        let read =
+            |text| seconds(text).ok_or_else(|| self.wrong(&format!("{name}: expected a duration, found {text:?}")));
         self.value(name).map(read).transpose()
     }
 
@@ -319,7 +326,7 @@ fn words(text: &str) -> Result<Vec<Word>, Wrong> {
             '#' => while chars.next_if(|c| *c != '\n').is_some() {},
             '{' if is_lua(&words) => {
                 let opened = line;
-                let never = Wrong { line: opened, message: "this block is never closed".to_owned() };
+                let never = Wrong { line: opened, message: "unclosed block".to_owned() };
                 line += pass_over_lua(&mut chars).ok_or(never)?;
                 words.push((opened, ";".to_owned(), true));
             }
@@ -328,7 +335,7 @@ fn words(text: &str) -> Result<Vec<Word>, Wrong> {
                 let (begun, mut word) = (line, String::new());
                 loop {
                     match chars.next() {
-                        None => return Err(Wrong { line: begun, message: "a quote is never closed".to_owned() }),
+                        None => return Err(Wrong { line: begun, message: "unclosed quote".to_owned() }),
                         Some(end) if end == c => break,
                         Some('\\') => word.extend(chars.next()),
                         Some(inner) => {
@@ -404,8 +411,8 @@ fn block(words: &mut std::vec::IntoIter<Word>, opened: Option<u64>) -> Result<Ve
     }
     match (opened, current) {
         (None, None) => Ok(directives),
-        (Some(line), _) => Err(Wrong { line, message: "this block is never closed".to_owned() }),
-        (None, Some(directive)) => Err(directive.wrong("a directive ends with a semicolon")),
+        (Some(line), _) => Err(Wrong { line, message: "unclosed block".to_owned() }),
+        (None, Some(directive)) => Err(directive.wrong("missing semicolon at the end of the directive")),
     }
 }
 

@@ -1,11 +1,10 @@
-//! A scenario file as people would lay it out: what fits on a line stands on one, and comments stand above what they
-//! are about.
+//! Formats RON for reading: values that fit stay on one line, and comments go above the value that they describe.
 
 /// The longest line.
 const WIDTH: usize = 120;
 const INDENT: &str = "    ";
 
-/// The comment that ends a line on which something stands that nobody has given; `language` counts these lines.
+/// The comment that marks a placeholder value. The `language` crate counts these lines.
 const GUESS: &str = " // guess";
 
 /// A value.

@@ -1,4 +1,4 @@
-//! Prometheus' rule files and PrometheusRule manifests: which alerts there are, and what each needs to be evaluated.
+//! Reads Prometheus rule files and PrometheusRule manifests: the rules, and the metrics and functions that they use.
 
 use monitoring::promql::{Query, Settings};
 use monitoring::rules::Rules;
@@ -10,7 +10,7 @@ use crate::{File, yaml};
 
 /// Reads a list of groups.
 pub(crate) fn groups(groups: &Node, system: &mut System) -> Result<(), Wrong> {
-    let time = |node: &Node| node.read("a time, such as 5m", seconds);
+    let time = |node: &Node| node.read("a duration, such as 5m", seconds);
     for group in groups.items()? {
         let mut rules = Vec::new();
         for rule in group.key("rules").items()? {
@@ -48,11 +48,11 @@ pub(crate) fn follow(file: &File, system: &mut System) {
     match Rules::parse(&file.text, Settings::default()) {
         Ok(_) => system.rule_files.push(file.name.clone()),
         Err(_) if yaml::documents(&file.text).is_ok_and(|documents| documents.len() > 1) => {
-            system.note("", format!("the rules of {} can be followed once they are in a file of their own", file.name));
+            system.note("", format!("the rules in {} are not evaluated; move them to a separate file", file.name));
         }
         Err(problems) => {
             let first = problems.first().map(ToString::to_string).unwrap_or_default();
-            system.note("", format!("the rules of {} are not followed: {first}", file.name));
+            system.note("", format!("the rules in {} are not evaluated: {first}", file.name));
         }
     }
 }

@@ -1,8 +1,7 @@
-//! What the files say, whatever they are written in: what runs, how it is reached, what limits it.
+//! The system description: workloads, routing and limits, independent of the input format.
 //!
-//! Readers fill this in, with the defaults of the program that the file is for; the writer makes a scenario of it and
-//! knows no format. Times are in seconds, processor in thousandths of a core, memory in bytes; amounts of pods are as
-//! the files have them, "2" or "25%".
+//! Each reader fills it in and applies its product's defaults; the scenario writer reads only this. Times are in
+//! seconds, CPU in millicores and memory in bytes. Pod counts keep their original form, such as "2" or "25%".
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Times and sizes as Kubernetes, Docker, nginx and Prometheus write them.
+//! Parses durations and sizes in the formats of Kubernetes, Docker, nginx and Prometheus.
 
 /// Seconds of "90", "1m30s", "500ms", "2h" or "1d"; a number alone is seconds.
 pub(crate) fn seconds(text: &str) -> Option<f64> {

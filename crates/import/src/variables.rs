@@ -1,4 +1,4 @@
-//! Variables in Compose files: `${NAME:-default}`, and the `.env` file that holds their values.
+//! Interpolates variables such as `${NAME:-default}` in Compose files, with values from `.env` files.
 
 use std::collections::BTreeMap;
 
@@ -45,7 +45,7 @@ fn fill(text: &str, variables: &BTreeMap<String, String>) -> Result<String, Stri
             filled.push('$');
             rest = after;
         } else if let Some(braced) = rest.strip_prefix('{') {
-            let end = closing(braced).ok_or_else(|| format!("a variable is never closed in {text:?}"))?;
+            let end = closing(braced).ok_or_else(|| format!("unclosed variable reference in {text:?}"))?;
             filled.push_str(&value(&braced[..end], variables)?);
             rest = &braced[end + 1..];
         } else {
@@ -88,7 +88,9 @@ fn value(expression: &str, variables: &BTreeMap<String, String>) -> Result<Strin
         (Some('-'), None) => fill(&rule[1..], variables),
         (Some('+'), Some(_)) => fill(&rule[1..], variables),
         (Some('+'), None) => Ok(String::new()),
-        (Some('?'), None) => Err(format!("{name} has no value: {}; give the .env file too", &rule[1..])),
+        (Some('?'), None) => {
+            Err(format!("required variable {name} is not set: {}; pass the .env file too", &rule[1..]))
+        }
         (_, given) => Ok(given.cloned().unwrap_or_default()),
     }
 }

@@ -1,8 +1,8 @@
-//! YAML as a tree that knows its lines.
+//! An untyped YAML tree with line numbers.
 //!
-//! Manifests have hundreds of fields, of which a scenario needs a few dozen, and Compose files have variables anywhere.
-//! So readers ask a tree for what they know by its path, and a mistake says on which line it is. Anchors, merge keys
-//! and several documents in a file are the parser's work; a key that is given twice is its mistake.
+//! A scenario needs only a few dozen of a manifest's fields, and Compose allows variables in any value. Readers
+//! therefore look values up by path, and errors report the line. The YAML parser handles anchors, merge keys and
+//! multi-document files, and rejects duplicate keys.
 
 use std::fmt;
 
@@ -48,7 +48,7 @@ pub(crate) fn documents(text: &str) -> Result<Vec<Node>, Wrong> {
         match text.lines().nth(line.saturating_sub(1) as usize) {
             Some(template) if template.contains("{{") => Wrong {
                 line,
-                message: "a template, not a manifest; import what `helm template` makes of it".to_owned(),
+                message: "this is a template, not a manifest; import the output of `helm template` instead".to_owned(),
             },
             _ => Wrong { line, message },
         }

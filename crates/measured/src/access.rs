@@ -1,12 +1,11 @@
-//! Access logs: a request a line, as text or as JSON.
+//! Parses access logs with one request per line, as text or JSON.
 //!
-//! Text is what nginx, Apache, Traefik and Envoy write by default: a moment in brackets, the request in quotes, its status.
-//! What follows differs, and the time that the request took is found by its form: `rt=0.123` by its name, `12ms` by its
-//! unit, 0.123 0.120 as nginx' `$request_time` and `$upstream_response_time`, a whole number at the end as Apache's `%D`.
-//! JSON is read by the names that Caddy, Traefik and Envoy (Istio) give, and that people give nginx' variables.
+//! Text logs use the default formats of nginx, Apache, Traefik and Envoy: a timestamp in brackets, the quoted request,
+//! then the status. The duration is recognised by its form: a named field (`rt=0.123`), a unit (`12ms`), two decimals
+//! (nginx `$request_time` and `$upstream_response_time`) or a trailing integer (Apache `%D`). JSON logs use the field
+//! names of Caddy, Traefik and Envoy (Istio), or the names of nginx variables.
 //!
-//! Where a proxy says how long the server behind it took, that counts: a client with a slow line is no work of the
-//! system's.
+//! Upstream response time is preferred to total time, because it excludes slow client connections.
 
 use serde_json::Value;
 

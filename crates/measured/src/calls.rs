@@ -1,8 +1,8 @@
-//! Who calls whom, as traces show it, in place of guesses.
+//! Replaces placeholder calls with the call graph observed in traces.
 //!
-//! A manifest knows addresses, not whether anybody uses them. A call that is a guess is made as often as it was traced: three
-//! times in a row, by every fifth request, or not at all. One that was traced and is missing is added where the steps are
-//! guesses as well; else it is said.
+//! A call marked `// guess` gets its traced frequency: for example three times per request, on every fifth request, or
+//! never. A traced call that the scenario lacks is added if the endpoint has placeholder steps, and is otherwise
+//! reported in a note.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -83,7 +83,11 @@ pub(crate) fn correct(edited: &mut Edited, traced: &Sight, notes: &mut Vec<Strin
             let (Step::Call(call), path) = (step, format!("{path}[{index}]")) else { continue };
             let Some(to) = callee(&scenario, &call.to).filter(|_| edited.is_open(&path)) else { continue };
             if often(&name, &to) == Some(0.0) {
-                let what = if edited.remove(&path) { "the guess is taken out" } else { "the guess still stands there" };
+                let what = if edited.remove(&path) {
+                    "the placeholder call was removed"
+                } else {
+                    "remove the placeholder call manually"
+                };
                 notes.push(format!("{name} never calls {to} ({}): {what}", traced.files));
             }
         }
@@ -120,7 +124,8 @@ pub(crate) fn correct(edited: &mut Edited, traced: &Sight, notes: &mut Vec<Strin
             if !is_guess || leads(&calls, to, &name) {
                 let often = significant(often, 2);
                 notes.push(format!(
-                    "{name} calls {to} {often} times a request ({}), which the scenario does not say",
+                    "{name} calls {to} {often} times per request ({}), but the scenario does not include this \
+                     call",
                     traced.files
                 ));
                 continue;

@@ -1,8 +1,8 @@
-//! A rate over time, as the fewest steps that tell it.
+//! Fits a piecewise-constant load profile to recorded arrivals.
 //!
-//! Each second is a step at first, in long recordings a longer stretch. Then the two neighbours that differ least are
-//! joined, again and again, until all that are left differ by more than chance would have it; or until there are few enough
-//! to be read. Requests that come by themselves scatter by the square root of their number (Poisson).
+//! Fitting starts with one step per second, or longer steps for long recordings. It repeatedly merges the two most
+//! similar adjacent steps, until all remaining differences are statistically significant and at most 24 steps remain.
+//! Arrivals are assumed to be Poisson.
 
 use std::collections::BTreeMap;
 

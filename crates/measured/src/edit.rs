@@ -1,6 +1,6 @@
-//! Figures in a scenario's text: in place of guesses, with a comment that says what they are from.
+//! Writes measured values into a scenario's text, each with a `// measured:` comment that gives its source.
 //!
-//! A line that ends in `// guess` may be changed, and one that an earlier import has changed. All else stays as it is.
+//! Only lines marked `// guess` or `// measured:` may be replaced. All other text is preserved.
 
 use scenarios::text::{Diagnostic, GUESS, Outline, Source};
 

@@ -1,12 +1,12 @@
-//! From what was recorded to the figures of a scenario.
+//! Calibrates a scenario against telemetry.
 //!
-//! Rates, mixes and calls are counted. How long work takes is not: a recording shows how long requests took, and under load
-//! they have waited for a worker or a processor as well. So the scenario is run at the rates that were recorded, and its work
-//! made shorter or longer until its requests take as long as the recorded ones did; what they wait in the run is what they
-//! are taken to have waited. Errors are found in the same way, since a caller fails with whom it calls. This rests on what the
-//! scenario says of workers and replicas. Where nobody knows the rate, waiting cannot be told from work and stays in it.
+//! Request rates, traffic mixes and calls are counted directly. Service time cannot be, because recorded latency
+//! includes queueing. The scenario is therefore run at the recorded rates, and its service times are adjusted until
+//! simulated latency matches. Error rates are fitted the same way, because failures propagate to callers.
 //!
-//! Only guesses are replaced. What a recording has and the scenario has not is said.
+//! The result depends on the scenario's worker and replica counts. If the request rate is unknown, queueing cannot be
+//! separated and stays in the service time. Only placeholders are replaced, and telemetry that matches nothing in the
+//! scenario is reported in notes.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -25,41 +25,41 @@ use crate::{Recordings, calls, metrics, spans, traffic};
 
 /// Runs at most, each with better figures than the one before.
 const RUNS_MAX: usize = 10;
-/// A scenario with measured figures, and how far to believe it.
+/// A calibrated scenario, with the evidence for judging its accuracy.
 #[derive(Clone, Debug)]
 pub struct Fitted {
-    /// The file.
+    /// The calibrated scenario file.
     pub source: Source,
-    /// What recordings have and the scenario has not, and what was left as it is; sentences.
+    /// Notes on unmatched telemetry and on values that were left unchanged.
     pub notes: Vec<String>,
-    /// Endpoint by endpoint what was measured, and what the new scenario shows in a short run.
+    /// Measured and simulated metrics for each endpoint.
     pub rows: Vec<Row>,
 }
 
-/// An endpoint, measured and simulated.
+/// The measured and simulated metrics of one endpoint.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Row {
     /// "service/endpoint".
     pub place: String,
-    /// What the recordings say.
+    /// The metrics from the telemetry.
     pub measured: Figures,
-    /// What the run says.
+    /// The metrics from a short run of the calibrated scenario.
     pub simulated: Figures,
 }
 
-/// What both can say of an endpoint; none where it is not known.
+/// The metrics of an endpoint. Unknown values are `None`.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Figures {
-    /// Requests a second.
+    /// The request rate, per second.
     pub rate: Option<f64>,
-    /// The share that went well.
+    /// The success rate, from 0 to 1.
     pub ok: Option<f64>,
-    /// How long half of the answers took at most, 95 % and 99 % of them; in seconds.
+    /// The p50, p95 and p99 latency, in seconds.
     pub latency: [Option<f64>; 3],
 }
 
 impl Figures {
-    /// All of them by name.
+    /// Returns all metrics with their names.
     pub fn all(&self) -> [(&'static str, Option<f64>); 5] {
         let [p50, p95, p99] = self.latency;
         [("rate", self.rate), ("ok", self.ok), ("p50", p50), ("p95", p95), ("p99", p99)]
@@ -87,11 +87,11 @@ impl Figures {
 }
 
 impl Recordings {
-    /// Puts what was measured in place of a scenario's guesses; files that it names are relative to `folder`.
+    /// Replaces a scenario's placeholders with measured values. Paths of data files are relative to `folder`.
     ///
     /// # Errors
     ///
-    /// What is wrong with the scenario.
+    /// The scenario's syntax or validation errors.
     pub fn fit(&self, source: Source, folder: &Path) -> Result<Fitted, Diagnostics> {
         let visits = spans::visits(&self.spans);
         let metrics = metrics::summary(self.series.clone());
@@ -114,7 +114,7 @@ impl Recordings {
         let scraped = Sight::new(&scenario, &metrics.seen, self.named(&["series", "samples"]), &mut notes);
         if !metrics.unknown.is_empty() {
             let names = listed(metrics.unknown.iter().cloned());
-            notes.push(format!("{} has metrics that say nothing here: {names}", scraped.files));
+            notes.push(format!("ignored unrecognised metrics in {}: {names}", scraped.files));
         }
         let asked = if logged.table.is_empty() { &scraped } else { &logged };
         let seconds = asked.window().map(|(begin, end)| (end - begin) as f64);
@@ -134,7 +134,9 @@ impl Recordings {
             let loaded = scenarios::parse(next.source(), folder)?;
             let Some((simulated, length)) = rehearse(&loaded, seconds) else {
                 notes.push(
-                    "the scenario holds too much at once for a run: what was measured is more than it can do".into(),
+                    "the calibration run stopped with too many requests in flight: the measured load exceeds \
+                     the scenario's capacity"
+                        .into(),
                 );
                 break (next, Table::new(), 1.0);
             };
@@ -173,7 +175,7 @@ fn errors_of(edited: &Edited, scenario: &Scenario, sights: [&Sight; 3]) -> BTree
         let measured = failures(name, sights, None).filter(|_| is_open)?;
         let sight = sights.into_iter().find(|sight| sight.of_service(name).next().is_some())?;
         let count: f64 = sight.of_service(name).map(|(_, seen)| seen.ended).sum();
-        Some((name.clone(), (measured, measured, format!("errors of {}", sight.how(count)))))
+        Some((name.clone(), (measured, measured, format!("error rate from {}", sight.how(count)))))
     };
     scenario.services.keys().filter_map(unknown).collect()
 }

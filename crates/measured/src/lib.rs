@@ -1,13 +1,24 @@
-//! What a running system has recorded, and the figures of a scenario that follow.
+//! Calibrates a scenario against production telemetry: access logs, traces and Prometheus metrics.
 //!
 //! ```text
 //! access logs ─┐
-//! traces ──────┼─▶ Recordings ──▶ fit ──▶ scenario ──▶ rehearse: measured beside simulated
-//! metrics ─────┘                   ▲────────────────────────┘
+//! traces ──────┼─▶ Recordings ──▶ fit ──▶ scenario ──▶ run: measured vs simulated
+//! metrics ─────┘                   ▲────────────────────┘
 //! ```
 //!
-//! A reader knows its format and nothing of scenarios. What it has seen is a table of operations in the system's own words;
-//! `fit` finds out which endpoint each of them is.
+//! [`Recordings::read`] detects a file's format and collects statistics per operation. [`Recordings::fit`] matches
+//! the operations to endpoints, replaces the values marked `// guess`, and compares the result with the telemetry.
+//! See `docs/guides/calibration.md` for usage.
+//!
+//! # Example
+//!
+//! ```
+//! let log = r#"10.0.0.7 - - [10/Oct/2025:13:55:36 +0000] "GET /cart HTTP/1.1" 200 512 0.025"#;
+//! let mut recordings = measured::Recordings::default();
+//! recordings.read("access.log", log.as_bytes())?;
+//! assert_eq!(recordings.files[0].count, 1);
+//! # Ok::<(), String>(())
+//! ```
 
 mod access;
 mod calls;
@@ -43,33 +54,33 @@ const GZIP: [u8; 2] = [0x1f, 0x8b];
 /// Different pages of a log that are told apart; a crawler finds more.
 const PAGES_MAX: usize = 1_000;
 
-/// What files have told.
+/// Telemetry collected from one or more files.
 #[derive(Debug, Default)]
 pub struct Recordings {
-    /// What was read of each file.
+    /// A summary of each file that was read.
     pub files: Vec<ImportSummary>,
     requests: BTreeMap<Operation, Seen<Operation>>,
     spans: Vec<Span>,
     series: Vec<Series>,
 }
 
-/// What was read of a file.
+/// A summary of one telemetry file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ImportSummary {
-    /// Its name.
+    /// The file name.
     pub file: String,
-    /// Requests, spans or series in it.
+    /// The number of records read.
     pub count: u64,
-    /// What they are.
+    /// The kind of record: "requests", "spans", "series" or "samples".
     pub what: &'static str,
-    /// Lines that are neither.
+    /// The number of lines that could not be parsed.
     pub broken: u64,
-    /// The first of those, from 1.
+    /// The number of the first such line, from 1.
     pub first_broken: u64,
 }
 
 impl Recordings {
-    /// Whether a file that is called and begins so is a recording, rather than a manifest.
+    /// Whether a file with this name and these first bytes is telemetry, as opposed to configuration.
     pub fn is_one(file: &str, begins: &[u8]) -> bool {
         let text = String::from_utf8_lossy(begins);
         let text = text.trim_start();
@@ -83,11 +94,11 @@ impl Recordings {
             || text.lines().take(20).any(is_line)
     }
 
-    /// Reads a file, compressed by gzip or not.
+    /// Reads a telemetry file, which may be compressed with gzip.
     ///
     /// # Errors
     ///
-    /// What cannot be read, or a file without anything in it that is a recording; its first line is named.
+    /// If the file cannot be read or contains no recognised record. In the second case, the message gives the line.
     pub fn read(&mut self, file: &str, input: impl Read) -> Result<(), String> {
         let mut input = BufReader::new(input);
         let is_compressed = input.fill_buf().map_err(|error| format!("{file}: {error}"))?.starts_with(&GZIP);
@@ -139,8 +150,8 @@ impl Recordings {
         if told.count == 0 {
             let (number, text) = first.unwrap_or((1, String::new()));
             let begins: String = text.chars().take(80).collect();
-            let expected = "neither a request, nor a trace, nor an answer of Prometheus";
-            return Err(mistake.unwrap_or_else(|| format!("{file}:{number}: {expected}: {begins:?}")));
+            let expected = "expected an access log entry, a trace or Prometheus metrics";
+            return Err(mistake.unwrap_or_else(|| format!("{file}:{number}: {expected}, found {begins:?}")));
         }
         self.files.push(told);
         Ok(())

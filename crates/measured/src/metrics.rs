@@ -1,11 +1,11 @@
-//! Prometheus' series, as its HTTP API answers (`query_range`, `query`) or as text (OpenMetrics).
+//! Reads Prometheus series from HTTP API responses (`query_range`, `query`) or OpenMetrics text.
 //!
-//! A series says by its name what it counts: `…requests_total` and its like, `…_bucket`, `…_sum` and `…_count` of a
-//! histogram, `…cpu…seconds_total`. The value of an expression, such as `sum by (service) (rate(…))`, has no name any
-//! more; then the name of its file says what it is: `requests.json`, `errors.json` and `cpu.json` are rates, `p99.json` a
-//! quantile. Labels say the rest: whose it is, which way it ended (`code`), up to how long it took (`le`).
+//! The metric name determines the meaning: request counters such as `…requests_total`, a histogram's `…_bucket`,
+//! `…_sum` and `…_count`, and `…cpu…seconds_total`. The result of an expression such as `sum by (service) (rate(…))`
+//! has no name, so the file name is used: `requests.json`, `errors.json` and `cpu.json` are rates, and `p99.json` is a
+//! quantile. Labels give the service, the status (`code`) and the bucket bound (`le`).
 //!
-//! Left out: native histograms, and what a gauge could tell.
+//! Not supported: native histograms and gauges.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -228,7 +228,8 @@ pub(crate) fn summary(parts: Vec<Series>) -> Metrics {
     let is_told_twice = |series: &Series| series.label(&SERVICES).is_none() && series.labels.contains_key("workload");
     for series in counters.into_iter().chain(histograms).filter(|series| !is_told_twice(series)) {
         let Some(meaning) = series.meaning() else {
-            let hint = if series.is_nameless() { " (call the file requests.json if it is their rate)" } else { "" };
+            let hint =
+                if series.is_nameless() { " (if this is a request rate, name the file requests.json)" } else { "" };
             metrics.unknown.insert(series.name + hint);
             continue;
         };

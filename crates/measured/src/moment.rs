@@ -1,4 +1,4 @@
-//! Moments as programs write them, in seconds since 1970: `10/Oct/2000:13:55:36 -0700`, `2020-11-25T21:26:18.409Z`,
+//! Parses log timestamps to Unix time in seconds: `10/Oct/2000:13:55:36 -0700`, `2020-11-25T21:26:18.409Z` or
 //! `1646861401.524`.
 
 const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];

@@ -1,9 +1,9 @@
-//! Which endpoint of a scenario it is that a recording calls by its own name.
+//! Matches the operation names in telemetry to the endpoints of a scenario.
 //!
-//! A service is found by its name, whatever a proxy or a cluster puts around it: `shop@docker`, `shop.default.svc`,
-//! `outbound|80||shop…`. An endpoint is found if its words are in the operation: `GET /api/cart/*` is `cart`. Where no operation
-//! of a service is found so and it has one endpoint, all of them are that one. Metrics that tell no endpoints apart are about the
-//! service as a whole. What is left is not in the scenario.
+//! A service matches by name, ignoring what proxies and clusters add: `shop@docker`, `shop.default.svc`,
+//! `outbound|80||shop…`. An endpoint matches if its words appear in the operation: `GET /api/cart/*` matches `cart`. If
+//! a service has one endpoint and no operation matches it by name, all its operations map to that endpoint. Metrics
+//! without an endpoint label apply to the whole service. Other operations are unmatched.
 
 use std::collections::BTreeMap;
 

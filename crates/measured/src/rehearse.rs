@@ -1,7 +1,7 @@
-//! What a recording of the simulated system would show: the same table of endpoints, filled by a run.
+//! Runs a scenario and collects the same per-endpoint statistics as the telemetry readers.
 //!
-//! The run has the rates of the recording, each for a shorter or a longer time, so that a day costs no more than an hour and a
-//! minute shows its slowest requests too. Nothing breaks in it, and nobody acts.
+//! The run uses the recorded rates, on a compressed or stretched timeline: a long recording stays cheap, and a short
+//! one still yields tail latencies. Faults, operator actions and releases are disabled.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;

@@ -1,4 +1,4 @@
-//! What was seen of requests of one kind, whoever saw them: a proxy, a tracer, Prometheus, or a run.
+//! Statistics for one operation, whether they come from access logs, traces, Prometheus or a simulation run.
 
 use std::collections::BTreeMap;
 

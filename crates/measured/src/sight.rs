@@ -1,4 +1,4 @@
-//! What was recorded, told in the names of a scenario.
+//! The statistics from one kind of telemetry, keyed by the scenario's endpoints.
 
 use std::collections::BTreeMap;
 
@@ -57,7 +57,8 @@ impl Sight {
         strange.sort_by(|a, b| b.0.total_cmp(&a.0));
         if !strange.is_empty() {
             let named = listed(strange.iter().map(|(count, name)| format!("{name} ({count:.0})")));
-            notes.push(format!("{} has what the scenario has not, and it is left out: {named}", sight.files));
+            notes
+                .push(format!("ignored operations in {} that match no endpoint of the scenario: {named}", sight.files));
         }
         sight
     }

@@ -1,6 +1,6 @@
-//! Services for a scenario that has none: those that the recordings know, each with the endpoints that were asked for.
+//! Generates services and a workload from telemetry, for a scenario that has none.
 //!
-//! All its figures are marked as guesses, to be replaced by the same rules as anybody's.
+//! Every generated value is marked `// guess`, so that calibration then replaces it like any other placeholder.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,12 +1,11 @@
-//! Traces: what each service did for a request, and whom it asked.
+//! Reads distributed traces, and derives each service's self time and outgoing calls.
 //!
-//! A service usually has several spans for one request: that of its server, others inside, one for each call. What hangs
-//! together within a service is one visit. Its own time is what is left when the time is taken out in which it waited for
-//! calls, whether one after the other or at once. A call of something that sends no spans, as databases do, is known from
-//! its caller's span alone and counts as a visit there.
+//! The connected spans of one request within a service form one visit. Its self time is its duration minus the time
+//! spent waiting for sequential or parallel calls. A call to an uninstrumented dependency, such as a database, is known
+//! only from the client span, and counts as a visit to that dependency.
 //!
-//! Read are Jaeger's JSON, OpenTelemetry's (OTLP), and the trace that `gameday run --export trace` writes. Left out: links
-//! between traces, and time before a request is taken from a queue.
+//! Formats: Jaeger JSON, OpenTelemetry (OTLP) JSON, and the output of `gameday run --export trace`. Not supported:
+//! links between traces, and the time that a request is queued before its span starts.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,4 @@
-//! The hardest test: a system whose figures are known is run, what it exports is read into a copy that knows none of them, and
-//! they have to come back.
+//! Round-trip tests: a known scenario is run, and calibration must recover its values from the exported telemetry.
 
 use std::path::Path;
 use std::sync::atomic::AtomicBool;

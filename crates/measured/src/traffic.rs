@@ -1,4 +1,4 @@
-//! How much comes, and for what: rates and mixes in place of guesses.
+//! Replaces placeholder request rates and traffic mixes with measured values.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -54,7 +54,10 @@ pub(crate) fn set(
             }
             Some((begin, end)) if edited.has(&rate) => {
                 let measured = significant(all.ended / (end - begin) as f64, 3);
-                notes.push(format!("{rate} is no guess and stays; {} has {measured}/s on average", asked.files));
+                notes.push(format!(
+                    "{rate} is not marked `// guess` and was kept; the mean rate in {} is {measured}/s",
+                    asked.files
+                ));
             }
             _ => {
                 is_known &= !edited.is_guess(&rate);

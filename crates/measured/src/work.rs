@@ -1,8 +1,8 @@
-//! How long work takes that nobody has given.
+//! Fits placeholder service times to measured latency.
 //!
-//! Requests were timed, waiting and all. A run at the same rates shows how long they wait with a given length of work; the
-//! length is right when they take as long there as they did. It is found between the longest that was too short and the
-//! shortest that was too long, since more work always means more waiting too.
+//! Measured latency includes queueing, so the service time is adjusted until a run at the same rates has the same
+//! latency. Latency rises with service time, so the search narrows the interval between the longest value that was too
+//! short and the shortest that was too long.
 
 use std::collections::BTreeMap;
 
@@ -53,7 +53,7 @@ impl Unknown {
         let waited = self.spent - self.mean;
         let is_told = self.is_loaded && waited > WAITING_TOLD * self.spent;
         let how =
-            if is_told { format!("{}, less {} of waiting", self.how, duration(waited)) } else { self.how.clone() };
+            if is_told { format!("{}, minus {} of queueing", self.how, duration(waited)) } else { self.how.clone() };
         let length = |name: &str, mean: f64| match cv < 0.05 {
             true => format!("{name}(\"{}\")", duration(mean.max(WORK_MIN))),
             false => format!("{name}(LogNormal(mean: \"{}\", cv: {cv}))", duration(mean.max(WORK_MIN))),
@@ -106,12 +106,14 @@ impl Unknown {
         let has = |field: &str| edited.has(&format!("services.{}.{field}", key(service)));
         let waited = 1.0 - self.mean / self.spent;
         if self.spent <= 0.0 {
-            return Some(format!("{place} takes less time than its calls: one of those that are guesses is not made"));
+            return Some(format!(
+                "{place} is faster than the calls that it makes, so at least one of its placeholder calls is wrong"
+            ));
         }
         (waited > WAITING_NOTED && !has("workers") && !has("discipline")).then(|| {
             format!(
-                "{place} is taken to wait {:.0} % of its time, for {service} has 4 workers a replica where nobody says more: \
-                 give it `workers` and import again",
+                "{place} is estimated to spend {:.0}% of its time queueing, assuming the default of 4 workers \
+                 per replica; set `workers` on {service} and import again",
                 100.0 * waited
             )
         })
@@ -164,7 +166,7 @@ pub(crate) fn unknown(
             known.sleep = None;
             continue;
         }
-        let waiting = if is_loaded { "" } else { ", waiting included" };
+        let waiting = if is_loaded { "" } else { ", includes queueing" };
         let how = format!("{}{waiting}", sight.how(sight.table[place].latency.count() as f64));
         let sleep = busy.get(service).map(|busy| (format!("{path}[{}]", steps.len()), *busy));
         let (place, bounds) = (place.to_owned(), [None; 2]);

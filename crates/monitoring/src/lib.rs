@@ -1,12 +1,31 @@
-//! What a monitoring system makes of a run: series of samples, Prometheus' rules on them, and who is told of it.
+//! Models a monitoring stack in simulated time: Prometheus, Alertmanager, trace sampling and log shipping.
 //!
 //! ```text
-//! scrapes ──▶ series::Store ──▶ rules::Rules::tick ──▶ alertmanager::Alertmanager ──▶ who is told
+//! scrapes ──▶ series::Store ──▶ rules::Rules::tick ──▶ alertmanager::Alertmanager ──▶ notifications
 //!                                   ▲
-//!                 a user's file, or slo::Objective::rules
+//!                 a rule file, or slo::Objective::rules
 //! ```
 //!
-//! Pure: no files, no printing, no clock. Everything is told the time.
+//! [`watch::Watch`] connects these stages. [`promql::Query`] evaluates one expression, [`anomaly`] has the anomaly
+//! detectors, and [`sampling`] and [`logs`] model the loss of traces and log lines.
+//!
+//! The crate does no I/O and reads no clock: callers pass the time. See `docs/guides/alert-testing.md` for usage and
+//! `docs/limitations.md` for what is not modelled.
+//!
+//! # Example
+//!
+//! ```
+//! use monitoring::promql::{Query, Settings};
+//! use monitoring::series::Store;
+//! use sim_core::Time;
+//!
+//! let mut store = Store::default();
+//! let up = store.series("up", &[("job", "shop")]);
+//! store.append(up, Time::ZERO, 0.0);
+//!
+//! let down = Query::parse("up == 0").unwrap().evaluate(&mut store, &Settings::default(), Time::ZERO).unwrap();
+//! assert_eq!(store.words(&down[0].labels)["job"], "shop");
+//! ```
 
 pub mod alertmanager;
 pub mod anomaly;

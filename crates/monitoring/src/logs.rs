@@ -1,10 +1,9 @@
-//! Logs on their way to where people read them. Whoever fails writes most, and so loses most of it, just when it is
-//! needed.
+//! Models log shipping and log loss. Failing requests write the most lines, so logs are dropped during incidents.
 //!
-//! Each server has a [`Ship`] to itself, which takes the lines that there is room for; the rest is lost.
+//! Each replica has its own [`Ship`], which accepts lines up to its limit and drops the rest.
 //!
-//! Source: the programs that each strategy names. Left out: servers that share one, lines that wait on a disk, and
-//! files that are turned over before they have been read.
+//! Source: the products that each strategy names. Not modelled: shippers shared between replicas, disk buffering, and
+//! log files that are rotated before they are read.
 
 use std::fmt::Debug;
 
@@ -13,17 +12,17 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Bytes, SimDuration, Time, strategies};
 
-/// What services write about each request, and how it travels.
+/// Log volume per request, and the log shipper that forwards it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Logs {
-    /// Lines about a request that went well. Default 1.
+    /// Number of log lines per successful request. Default: 1.
     pub ok: u32,
-    /// Lines about one that failed: the message, and where in the program that was. Default 30.
+    /// Number of log lines per failed request, including the stack trace. Default: 30.
     pub failed: u32,
-    /// How long a line is. Default 200B.
+    /// Size of one log line, in bytes with a unit. Default: 200B.
     pub line: Bytes,
-    /// What takes them along. Default Journald().
+    /// The log shipper of each replica. Default: Journald().
     pub by: Shipper,
 }
 
@@ -41,47 +40,47 @@ impl Logs {
     /// That.
     pub fn check(&self) -> Result<(), String> {
         if self.line == Bytes::new(0) {
-            return Err("line: a line has at least 1B".to_owned());
+            return Err("line: must be at least 1B".to_owned());
         }
         self.by.check().map_err(|wrong| format!("by: {wrong}"))
     }
 }
 
 strategies! {
-    /// What takes log lines along.
+    /// Log shipper: forwards log lines, and drops those over its limit.
     pub enum Shipper: Settings {
-        /// So many lines in a while, and no more until that is over, as systemd's journal has it for each service.
+        /// Per-service rate limit of systemd-journald: accepts `burst` lines per `interval` and drops the rest.
         Journald(Journald),
-        /// A buffer that is emptied at a steady rate; what comes while it is full is lost (Fluent Bit, Vector).
+        /// A buffer that drains at a constant rate and drops lines while it is full (Fluent Bit, Vector).
         Buffer(Buffer),
     }
 }
 
-/// What a shipper is set to.
+/// The settings of a log shipper.
 pub trait Settings {
-    /// What is wrong with the settings, if anything is: "field: complaint".
+    /// Validates the settings. An error has the form "field: message".
     fn check(&self) -> Result<(), String>;
 
-    /// The running shipper, for lines of this length; the settings have been checked.
+    /// Builds a shipper for log lines of size `line`. The settings have been validated.
     fn build(&self, line: Bytes) -> Box<dyn Ship>;
 }
 
-/// Takes log lines along.
+/// A running log shipper.
 pub trait Ship: DynClone + Debug + Send + Sync {
-    /// So many lines are written at once; how many of them it takes.
+    /// Offers `lines` log lines at time `now`, and returns how many are accepted.
     fn take(&mut self, now: Time, lines: u32) -> u32;
 }
 
 dyn_clone::clone_trait_object!(Ship);
 
-/// Systemd's limit on each service. Its burst grows with the room that a journal has left, which one that has been
-/// there for long does not have.
+/// The per-service rate limit of systemd-journald. The real burst limit grows with the journal's free disk space; this
+/// models a long-running journal with little space left.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Journald {
-    /// How long lines are counted. Default 30s.
+    /// Length of the rate limit window. Default: 30s. Upstream: systemd `RateLimitIntervalSec`.
     pub interval: SimDuration,
-    /// Lines that are taken in that time. Default 10000.
+    /// Number of log lines accepted per window. Default: 10000. Upstream: systemd `RateLimitBurst`.
     pub burst: u32,
 }
 
@@ -93,11 +92,7 @@ impl Default for Journald {
 
 impl Settings for Journald {
     fn check(&self) -> Result<(), String> {
-        if self.interval > SimDuration::ZERO {
-            Ok(())
-        } else {
-            Err("interval: lines are counted for some time".to_owned())
-        }
+        if self.interval > SimDuration::ZERO { Ok(()) } else { Err("interval: must be greater than 0s".to_owned()) }
     }
 
     fn build(&self, _line: Bytes) -> Box<dyn Ship> {
@@ -124,13 +119,14 @@ impl Ship for Window {
     }
 }
 
-/// A program that reads what is sent to it, and sends it on as fast as it is let.
+/// A log agent with a memory buffer that drains at a constant rate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Buffer {
-    /// What it holds. Default 5MB, as Fluent Bit's chart for Kubernetes has it.
+    /// Buffer size, in bytes with a unit. Default: 5MB, as in Fluent Bit's Helm chart. Upstream: Fluent Bit
+    /// `Mem_Buf_Limit`.
     pub room: Bytes,
-    /// What it passes on in a second. Default 3MB, which is what Loki takes of one source.
+    /// Bytes forwarded per second. Default: 3MB, which is Loki's rate limit per stream.
     pub passes: Bytes,
 }
 
@@ -142,7 +138,7 @@ impl Default for Buffer {
 
 impl Settings for Buffer {
     fn check(&self) -> Result<(), String> {
-        if self.room > Bytes::new(0) { Ok(()) } else { Err("room: without any, nothing gets through".to_owned()) }
+        if self.room > Bytes::new(0) { Ok(()) } else { Err("room: must be at least 1B".to_owned()) }
     }
 
     fn build(&self, line: Bytes) -> Box<dyn Ship> {

@@ -1,8 +1,7 @@
-//! Matchers: whether a label's value is one that is asked for.
+//! Label matchers such as `code=~"5.."`, for PromQL selectors and Alertmanager routes.
 //!
-//! `code=~"5.."` is one, in Prometheus' selectors and in Alertmanager's routes alike. A label that is missing counts as
-//! the empty string. Expressions must match the whole value and are read by regex-lite: RE2's syntax without Unicode's
-//! classes (`\p{Greek}`), which are refused.
+//! A missing label matches as the empty string. Regular expressions must match the whole value. They use `regex-lite`,
+//! which has RE2 syntax but rejects Unicode classes such as `\p{Greek}`.
 
 use std::fmt;
 
@@ -77,7 +76,7 @@ impl fmt::Display for Matcher {
 ///
 /// What is wrong with it.
 pub(crate) fn whole(pattern: &str) -> Result<Regex, String> {
-    Regex::new(&format!("^(?s:{pattern})$")).map_err(|error| format!("{pattern:?} is no regular expression: {error}"))
+    Regex::new(&format!("^(?s:{pattern})$")).map_err(|error| format!("invalid regular expression {pattern:?}: {error}"))
 }
 
 #[cfg(test)]
@@ -93,6 +92,6 @@ mod tests {
         assert!(!matches(Comparison::Like, "200|50", "503"));
         assert!(matches(Comparison::Unlike, "5..", ""));
         assert!(matches(Comparison::Like, ".*", "two\nlines"));
-        assert!(Matcher::new("code", Comparison::Like, "(",).unwrap_err().contains("no regular expression"));
+        assert!(Matcher::new("code", Comparison::Like, "(",).unwrap_err().contains("invalid regular expression"));
     }
 }

@@ -1,12 +1,12 @@
-//! Prometheus' rules: files of groups, and what becomes of them tick by tick.
+//! Parses Prometheus rule files and evaluates their groups.
 //!
-//! A group is evaluated at fixed times, its rules in order. A recording rule writes its result as new series. An alerting
-//! rule has an alert for each element of its result: pending since the first tick that has it, firing once that is `for`
-//! ago, and gone with the first tick that lacks it, unless it fires and `keep_firing_for` holds it a while. Another
-//! label is another alert, with a `for` of its own.
+//! Each group is evaluated at a fixed interval, with its rules in order. A recording rule stores its result as new
+//! series. An alerting rule has one alert per result element. The alert is pending from the first evaluation that
+//! returns it, and fires after `for`. It resolves at the first evaluation that does not return it, unless
+//! `keep_firing_for` extends it. Each label set is a separate alert with its own `for` timer.
 //!
-//! After Prometheus 3. Left out: `limit`, which is refused; alerts that are taken up again after a restart; and the hash
-//! that spreads the groups of a real server over their interval: here all begin at the beginning.
+//! Source: Prometheus 3. Not modelled: `limit` (rejected), restoring alert state after a restart, and the staggering of
+//! groups over their interval. All groups start at time zero.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -93,7 +93,7 @@ impl TryFrom<String> for Duration {
     type Error = String;
     fn try_from(text: String) -> Result<Duration, String> {
         let millis = if text == "0" { Some(0) } else { lex::duration(&text) };
-        let millis = millis.ok_or_else(|| format!("{text:?} is no duration such as 5m or 1h30m"))?;
+        let millis = millis.ok_or_else(|| format!("invalid duration {text:?}: expected a form such as 5m or 1h30m"))?;
         Ok(Duration(SimDuration::from_millis(millis.unsigned_abs())))
     }
 }
@@ -183,11 +183,11 @@ impl Rules {
         for group in file.groups.iter().chain(inside).flatten() {
             let line = group.name.referenced.line() as usize;
             if !names.insert(&group.name.value) {
-                problems.push(Problem { line, message: format!("a second group of the name {:?}", group.name.value) });
+                problems.push(Problem { line, message: format!("duplicate group name {:?}", group.name.value) });
             }
             let interval = group.interval.map_or(settings.evaluation_interval, |Duration(interval)| interval);
             if interval == SimDuration::ZERO {
-                problems.push(Problem { line, message: "interval: must be longer than nothing".to_owned() });
+                problems.push(Problem { line, message: "interval: must be greater than 0".to_owned() });
             }
             let rules = group.rules.iter().flatten().filter_map(|rule| {
                 let line = rule.expr.referenced.line() as usize;
@@ -296,11 +296,11 @@ impl WrittenRule {
         let is_recording = self.record.is_some();
         let name = match (&self.record, &self.alert) {
             (Some(name), None) | (None, Some(name)) => name,
-            _ => return Err((None, "a rule has either record or alert".to_owned())),
+            _ => return Err((None, "a rule must have exactly one of record and alert".to_owned())),
         };
         let of_rule = |message: String| (None, format!("{name}: {message}"));
         if is_recording && (self.r#for.is_some() || self.keep_firing_for.is_some() || !self.annotations.is_empty()) {
-            return Err(of_rule("for, keep_firing_for and annotations are for alerts".to_owned()));
+            return Err(of_rule("for, keep_firing_for and annotations are only valid in alerting rules".to_owned()));
         }
         let query = Query::parse(&self.expr.value)
             .map_err(|refusal| (Some(line(refusal.at)), format!("{name}: {}", refusal.message)))?;
@@ -365,7 +365,7 @@ fn recorded(
     }
     let different: BTreeSet<&Labels> = elements.iter().map(|element| &element.labels).collect();
     if different.len() < elements.len() {
-        return Err("several of its series have the same labels".to_owned());
+        return Err("several recorded series have the same labels".to_owned());
     }
     Ok(elements)
 }
@@ -397,7 +397,7 @@ impl Alerting {
             let annotations = self.annotations.iter().map(expand).collect();
             let alert = Asked { labels: store.words(&own), annotations, value };
             if asked.insert(own, alert).is_some() {
-                return Err("several of its alerts have the same labels".to_owned());
+                return Err("several alerts have the same labels".to_owned());
             }
         }
         Ok(asked)
@@ -538,16 +538,16 @@ groups:
             let problems = Rules::parse(&FILE.replace(from, to), Settings::default()).unwrap_err();
             problems.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
         };
-        assert_eq!(problems("== 0", "=! 0"), "line 12: Down: '!' means nothing here");
+        assert_eq!(problems("== 0", "=! 0"), "line 12: Down: unexpected character '!'");
         assert_eq!(
             problems("sum by (job) (up)", "sun by (job) (up)"),
-            "line 8: job:up:sum: expected an operator or the end, found \"by\""
+            "line 8: job:up:sum: expected an operator or the end of the expression, found \"by\""
         );
         assert_eq!(
             problems("{severity: \"{{ $labels.job", "{severity: \"{{ $job"),
-            "line 11: Down: severity: {{ $job }} is not read here"
+            "line 11: Down: severity: unsupported template expression {{ $job }}"
         );
-        assert!(problems("for: 1m", "for: 1 minute").contains("\"1 minute\" is no duration"));
+        assert!(problems("for: 1m", "for: 1 minute").contains("invalid duration \"1 minute\""));
         assert!(problems("for: 1m", "four: 1m").starts_with("line 13: "), "{}", problems("for: 1m", "four: 1m"));
     }
 }

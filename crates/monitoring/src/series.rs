@@ -1,11 +1,10 @@
-//! The store: series of samples, each under its labels.
+//! An in-memory time series store.
 //!
-//! A run appends scrape after scrape, and rules read windows of it again and again. So every name and value of a label is
-//! kept once, as a [`Symbol`]; labels are short lists of numbers; a window is a slice of the series, not a copy; and
-//! which series a selector means is remembered, so that expressions are matched once a series and not once a tick.
+//! A run appends scrapes, and rules repeatedly read windows of them. Label names and values are therefore interned as
+//! [`Symbol`]s, a window is a slice of its series, and selector results are cached so that each series is matched once.
 //!
-//! After Prometheus: times are whole milliseconds; a series that ends gets a marker, without which its last value counts
-//! for five more minutes; a sample that is not newer than the one before is dropped. Nothing is ever forgotten.
+//! As in Prometheus, timestamps are whole milliseconds and out-of-order samples are dropped. A series that ends gets a
+//! staleness marker; without one, its last value remains visible for five minutes. There is no retention limit.
 
 use std::collections::BTreeMap;
 

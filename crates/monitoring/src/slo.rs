@@ -1,11 +1,11 @@
-//! Service level objectives, as rules: so large a share of requests must go well, and who is told when too many do not.
+//! Generates burn-rate alerting rules for service level objectives (SLOs).
 //!
-//! What may fail is the error budget. An alert looks at how fast it burns: at a rate of 1 it lasts just as long as its
-//! period. A long window shows that the trouble is real, a short one that it is not over yet, and both must be above the
-//! same rate. The rules are a file like any other, which a real Prometheus reads as well.
+//! At a burn rate of 1, the error budget lasts exactly one SLO period. An alert fires when both a long and a short
+//! window exceed the same burn rate: the long one shows that the incident is significant, and the short one that it is
+//! ongoing. The output is a standard Prometheus rule file.
 //!
-//! Sources: the chapter "Alerting on SLOs" of Google's SRE workbook; Sloth, which has its numbers for other periods too;
-//! Pyrra, which waits on top of the windows.
+//! Sources: the chapter "Alerting on SLOs" of Google's SRE Workbook; Sloth, which scales its factors to other periods;
+//! Pyrra, which adds a `for` delay.
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -14,29 +14,29 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, SimDuration};
 
-/// An objective, and the counters that show whether it is met.
+/// An SLO and the counters that measure it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Objective {
-    /// What its series and alerts are labelled with.
+    /// The value of the `slo` label on the generated series and alerts.
     pub name: String,
-    /// The share that must go well, such as "99.9%".
+    /// The SLO target: the minimum percentage of good requests, such as "99.9%".
     pub ratio: Ratio,
-    /// Over how long. Default 30d.
+    /// The SLO window over which the error budget is calculated. Default: 30d.
     #[serde(default = "thirty_days")]
     pub period: SimDuration,
-    /// What shows whether it is met.
+    /// The service level indicator (SLI): a selector for either bad or good requests.
     pub indicator: Indicator,
-    /// The counters of everything.
+    /// The selector of the counters for all requests.
     pub total: String,
 }
 
-/// The counters of what failed, or of what went well.
+/// A service level indicator (SLI): the counters of either bad or good requests.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub enum Indicator {
-    /// As `http_requests_total{code=~"5.."}`.
+    /// A selector for bad requests, such as `http_requests_total{code=~"5.."}`.
     Bad(String),
-    /// As `http_request_duration_seconds_bucket{le="0.25"}`, for answers that have to come so soon.
+    /// A selector for good requests, such as `http_request_duration_seconds_bucket{le="0.25"}` for a latency SLO.
     Good(String),
 }
 

@@ -1,7 +1,7 @@
-//! The templates in labels and annotations: `{{ $labels.instance }} fails {{ $value | humanizePercentage }}`.
+//! Templates in alert labels and annotations, such as `{{ $labels.instance }}` or `{{ $value | humanizePercentage }}`.
 //!
-//! Go's template language as far as labels, the value and Prometheus' humanize functions go. Conditions, loops and
-//! queries are not read.
+//! Supports the part of Go's template language that covers labels, the value and Prometheus' `humanize` functions. Not
+//! supported: conditions, loops and queries.
 
 use std::collections::BTreeMap;
 
@@ -51,11 +51,11 @@ impl Template {
         let mut parts = Vec::new();
         let mut rest = text;
         while let Some((before, after)) = rest.split_once("{{") {
-            let (gap, after) = after.split_once("}}").ok_or("a {{ has no }}")?;
+            let (gap, after) = after.split_once("}}").ok_or("unclosed {{ in template")?;
             let (gap, before) = gap.strip_prefix("- ").map_or((gap, before), |gap| (gap, before.trim_end()));
             let (gap, after) = gap.strip_suffix(" -").map_or((gap, after), |gap| (gap, after.trim_start()));
             parts.push(Part::Text(before.to_owned()));
-            parts.push(parse_gap(gap).ok_or_else(|| format!("{{{{{gap}}}}} is not read here"))?);
+            parts.push(parse_gap(gap).ok_or_else(|| format!("unsupported template expression {{{{{gap}}}}}"))?);
             rest = after;
         }
         parts.push(Part::Text(rest.to_owned()));

@@ -1,10 +1,11 @@
-//! Trace context: the two headers by which calls of many services become one trace.
+//! Parses and propagates the W3C Trace Context headers.
 //!
-//! `traceparent` says which trace a call belongs to and which span made it, `tracestate` what tracing systems on the way want to
-//! hear again. Whoever gets them goes on with the trace, and names its own span to those that it calls. A `traceparent` that is
-//! wrong in any way begins a new trace, and then `tracestate` is nobody's; a wrong `tracestate` goes alone.
+//! `traceparent` identifies the trace and the calling span, and `tracestate` carries vendor data. A service continues
+//! the trace and passes its own span ID downstream. An invalid `traceparent` starts a new trace and discards
+//! `tracestate`. An invalid `tracestate` is discarded on its own.
 //!
-//! Source: W3C, "Trace Context", level 2 with the keys of its current draft. Left out: entries of one's own in `tracestate`.
+//! Source: W3C, "Trace Context", level 2, with the keys of its current draft. Not supported: adding entries to
+//! `tracestate`.
 
 /// Members that a `tracestate` may have.
 const MEMBERS_MAX: usize = 32;

@@ -1,10 +1,9 @@
-//! Prometheus and Alertmanager at work: samples come in, rules look at them, and somebody is paged.
+//! Connects the series store, rule evaluation and Alertmanager, from scraped samples to notifications.
 //!
-//! An alert that fires is posted to Alertmanager at once, and again every minute for as long as it does; what is posted
-//! counts for four minutes, or four intervals of its rule if that is more, so that a Prometheus that is gone is no alert
-//! for ever. Its end is posted too.
+//! A firing alert is posted to Alertmanager immediately, and again every minute. Each post is valid for four minutes or
+//! four evaluation intervals, whichever is longer, so alerts expire if Prometheus stops. Resolutions are also posted.
 //!
-//! Source: Prometheus' rule manager and notifier. Left out: alerts that get lost on the way.
+//! Source: Prometheus' rule manager and notifier. Not modelled: alerts lost in transit.
 
 use std::collections::BTreeSet;
 
@@ -124,7 +123,7 @@ impl Watch {
             flaws.extend(
                 query
                     .lacks(store, &there)
-                    .map(|what| (name.to_owned(), format!("never had data: there was no {what}"))),
+                    .map(|what| (name.to_owned(), format!("never had data: no series matched {what}"))),
             );
         }
         flaws
@@ -214,10 +213,10 @@ mod tests {
         watch.look(Time::ZERO);
         let flaws: Vec<String> = watch.flaws().into_iter().map(|(of, flaw)| format!("{of}: {flaw}")).collect();
         let expected = [
-            "alertmanager: the route to \"it\" is never mute, whatever the hour",
-            "Twins: could not be evaluated: several results have the same labels",
-            "Unknown: never had data: there was no memory_bytes",
-            "Misspelt: never had data: there was no requests_total{job=\"shpo\"}",
+            "alertmanager: time intervals are not modelled: the route to \"it\" is always active",
+            "Twins: could not be evaluated: the result contains several series with the same labels",
+            "Unknown: never had data: no series matched memory_bytes",
+            "Misspelt: never had data: no series matched requests_total{job=\"shpo\"}",
         ];
         assert_eq!(flaws, expected);
     }

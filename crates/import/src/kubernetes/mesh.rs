@@ -1,4 +1,4 @@
-//! How requests come in and are led on: Ingress, and Istio's VirtualService and DestinationRule.
+//! Reads routing configuration: Ingress, and Istio's VirtualService and DestinationRule.
 
 use super::workload::time;
 use super::{Object, expose, labels};
@@ -25,7 +25,7 @@ pub(super) fn ingress(object: &Object<'_>, reading: &mut Reading) -> Result<(), 
         let system = &mut reading.system;
         match system.service(&service).map(|service| service.workloads.clone()) {
             Some(workloads) => expose(system, &workloads, &format!("Ingress {name}")),
-            None => system.note(&name, format!("the Ingress {name} leads to {service}, which is not in the files")),
+            None => system.note(&name, format!("the Ingress {name} routes to {service}, which is not in the files")),
         }
         let split = vec![Share { host: service, subset: None, percent: 100.0 }];
         system.routes.push(Route { by: "Ingress", hosts: host.into_iter().collect(), path, split, ..Route::default() });
@@ -64,7 +64,7 @@ pub(super) fn virtual_service(object: &Object<'_>, reading: &mut Reading) -> Res
         even_out(&mut split);
         for share in &split {
             let Some(service) = reading.system.service(&share.host).cloned() else {
-                let lost = format!("the VirtualService {name} leads to {}, which is not in the files", share.host);
+                let lost = format!("the VirtualService {name} routes to {}, which is not in the files", share.host);
                 reading.system.note(&name, lost);
                 continue;
             };
@@ -74,9 +74,8 @@ pub(super) fn virtual_service(object: &Object<'_>, reading: &mut Reading) -> Res
             if let Some(subset) = &share.subset
                 && !service.subsets.iter().any(|one| one.subset == *subset)
             {
-                let lost = format!(
-                    "the VirtualService {name} leads to its subset {subset}, which no DestinationRule describes"
-                );
+                let lost =
+                    format!("the VirtualService {name} routes to subset {subset}, which no DestinationRule defines");
                 reading.system.note(&share.host, lost);
             }
         }
@@ -142,7 +141,7 @@ pub(super) fn destination_rule(object: &Object<'_>, reading: &mut Reading) -> Re
     let traffic = traffic(spec.key("trafficPolicy"))?;
     let system = &mut reading.system;
     let Some(at) = system.services.iter().position(|service| service.name == host) else {
-        system.note(&name, format!("the DestinationRule {name} is about {host}, which is not in the files"));
+        system.note(&name, format!("the DestinationRule {name} applies to {host}, which is not in the files"));
         return Ok(());
     };
     let those = |wanted: &std::collections::BTreeMap<String, String>| {
@@ -155,8 +154,7 @@ pub(super) fn destination_rule(object: &Object<'_>, reading: &mut Reading) -> Re
         .map(|(subset, labels)| Subset { host: host.clone(), subset, workloads: those(&labels) })
         .collect();
     for subset in subsets.iter().filter(|subset| subset.workloads.is_empty()) {
-        system
-            .note(&host, format!("its subset {} selects nothing: no pod in these files has its labels", subset.subset));
+        system.note(&host, format!("subset {} selects nothing: no pod in these files has its labels", subset.subset));
     }
     let service = &mut system.services[at];
     service.subsets = subsets;

@@ -1,14 +1,14 @@
-//! Kubernetes' manifests: what runs, the services in front of it, and what scales and guards it.
+//! Reads Kubernetes manifests: workloads, Services, autoscalers and PodDisruptionBudgets.
 //!
-//! Objects find each other by labels and names within their namespace, so all of them are read before any is looked up.
-//! Defaults are those of the API server. Secrets are not read: what is secret has no place in a scenario.
+//! Objects refer to each other by label and name within a namespace, so all are collected before references are
+//! resolved. Defaults are those of the API server. Secrets are never read, so that they cannot end up in a scenario.
 
 mod mesh;
 mod rollout;
 mod scaling;
 mod workload;
 
-pub(crate) use rollout::is_stuck;
+pub(crate) use rollout::{BY_REPLICA_COUNT, is_stuck};
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -119,13 +119,15 @@ fn service(object: &Object<'_>, reading: &mut Reading) -> Result<(), Wrong> {
     let workloads = selected(system, &namespace, &selector);
     match (selector.is_empty(), &workloads[..]) {
         (true, _) if kind == "ExternalName" => {
-            let outside = spec.key("externalName").text_or("elsewhere");
-            system.note(&name, format!("leads to {outside}, outside the cluster, which is not described"));
+            let outside = spec.key("externalName").text_or("an unspecified host");
+            system.note(&name, format!("the Service points to {outside}, outside the cluster, which is not modelled"));
         }
-        (true, _) => system.note(&name, "has no selector: who is behind it is not in the files"),
-        (false, []) => system.note(&name, "selects nothing: no pod in these files has its labels"),
+        (true, _) => system.note(&name, "the Service has no selector, so its backends are unknown"),
+        (false, []) => system.note(&name, "the Service selects nothing: no pod in these files has its labels"),
         (false, [_]) => {}
-        (false, several) => system.note(&name, format!("selects several workloads: {}", several.join(", "))),
+        (false, several) => {
+            system.note(&name, format!("the Service selects several workloads: {}", several.join(", ")))
+        }
     }
     if matches!(kind.as_str(), "LoadBalancer" | "NodePort") {
         expose(system, &workloads, &format!("{kind} {name}"));

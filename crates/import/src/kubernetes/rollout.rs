@@ -1,4 +1,4 @@
-//! Releases by Argo Rollouts and Flagger.
+//! Reads the deployment strategies of Argo Rollouts and Flagger.
 
 use super::workload::time;
 use super::{Object, expose};
@@ -6,6 +6,9 @@ use crate::Reading;
 use crate::addresses::Known;
 use crate::system::{Service, Step, Strategy, Threshold};
 use crate::yaml::{Node, Wrong};
+
+/// The value of `traffic_routing` for a canary without a traffic router.
+pub(crate) const BY_REPLICA_COUNT: &str = "by replica count";
 
 /// The strategy of an Argo Rollout.
 pub(super) fn argo(strategy: &Node) -> Result<Strategy, Wrong> {
@@ -39,7 +42,7 @@ pub(super) fn argo(strategy: &Node) -> Result<Strategy, Wrong> {
         steps,
         max_surge: canary.key("maxSurge").text_or("25%"),
         max_unavailable: canary.key("maxUnavailable").text_or("25%"),
-        traffic_routing: router.unwrap_or_else(|| "by replica count".to_owned()),
+        traffic_routing: router.unwrap_or_else(|| BY_REPLICA_COUNT.to_owned()),
     })
 }
 
@@ -47,15 +50,18 @@ pub(super) fn argo(strategy: &Node) -> Result<Strategy, Wrong> {
 pub(super) fn gates(strategy: &Strategy) -> Vec<String> {
     match strategy {
         Strategy::BlueGreen { auto_promotion: false, .. } => {
-            vec!["the promotion of a release waits for a person".to_owned()]
+            vec!["blue-green promotion waits for manual approval".to_owned()]
         }
         Strategy::RollingUpdate { max_surge, max_unavailable } if is_stuck(max_surge, max_unavailable) => {
-            vec!["may have neither a pod more nor one less in a release, which cannot move then".to_owned()]
+            vec![
+                "maxSurge and maxUnavailable are both 0, so a rollout could not progress; the defaults are used"
+                    .to_owned(),
+            ]
         }
         Strategy::Canary { steps, .. } => {
             let gate = |(index, step): (usize, &Step)| match step {
-                Step::PauseSeconds(None) => Some(format!("step {} of a release waits for a person", index + 1)),
-                Step::Other(name) => Some(format!("step {} of a release, {name}, is left out", index + 1)),
+                Step::PauseSeconds(None) => Some(format!("canary step {} waits for manual approval", index + 1)),
+                Step::Other(name) => Some(format!("canary step {} ({name}) is not modelled", index + 1)),
                 _ => None,
             };
             steps.iter().enumerate().filter_map(gate).collect()
@@ -104,7 +110,7 @@ pub(super) fn flagger(object: &Object<'_>, reading: &mut Reading) -> Result<(), 
     let webhooks = analysis.key("webhooks").items()?;
     let system = &mut reading.system;
     let Some(at) = system.workloads.iter().position(|workload| workload.name == target) else {
-        system.note(&name, format!("the Canary {name} releases {target}, which is not in the files"));
+        system.note(&name, format!("the Canary {name} targets {target}, which is not in the files"));
         return Ok(());
     };
     let host = spec.at("service.name").text_or(&target);
@@ -124,8 +130,8 @@ pub(super) fn flagger(object: &Object<'_>, reading: &mut Reading) -> Result<(), 
     workload.strategy = Some(strategy);
     workload.progress_deadline_seconds = deadline.unwrap_or(workload.progress_deadline_seconds);
     for webhook in webhooks {
-        let (what, kind) = (webhook.key("name").text_or("a check"), webhook.key("type").text_or("rollout"));
-        system.note(&target, format!("a webhook decides about its releases too: {what} ({kind}), which is left out"));
+        let (what, kind) = (webhook.key("name").text_or("unnamed"), webhook.key("type").text_or("rollout"));
+        system.note(&target, format!("the Flagger webhook {what} ({kind}) is not modelled"));
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Autoscalers and disruption budgets, with the API server's defaults.
+//! Reads HorizontalPodAutoscalers and PodDisruptionBudgets, with the API server's defaults.
 
 use super::workload::time;
 use super::{Object, labels, selected};
@@ -41,7 +41,7 @@ fn judge(autoscaler: &Autoscaler, system: &mut System) {
         return system.note(name, format!("the autoscaler {name} scales {target}, which is not in the files"));
     }
     if name != target && system.workload(name).is_some() {
-        system.note(name, format!("is not scaled: the autoscaler {name} scales {target}"));
+        system.note(name, format!("not autoscaled: the autoscaler {name} has the same name but targets {target}"));
     }
     let Some(workload) = system.workload(target) else { return };
     let requests =
@@ -52,13 +52,15 @@ fn judge(autoscaler: &Autoscaler, system: &mut System) {
             let what = &metric.metric;
             system.note(
                 target,
-                format!("the autoscaler {name} goes by a share of the {what} requested, and none is: it does nothing"),
+                format!(
+                    "the autoscaler {name} targets {what} utilisation, which has no effect without a {what} request"
+                ),
             );
         } else if !matches!(metric.kind.as_str(), "Resource" | "ContainerResource") {
             let what = &metric.metric;
             system.note(
                 target,
-                format!("the autoscaler {name} goes by {what}, a metric that needs a source: none is in the files"),
+                format!("the autoscaler {name} uses the metric {what}, which needs a source; the files define none"),
             );
         }
     }
@@ -66,7 +68,10 @@ fn judge(autoscaler: &Autoscaler, system: &mut System) {
     let all: Vec<&str> = others.chain([name.as_str()]).collect();
     if all.len() > 1 {
         let all = all.join(", ");
-        system.note(target, format!("several autoscalers scale it and fight over it: {all}; only the first is here"));
+        system.note(
+            target,
+            format!("several autoscalers target this workload and conflict: {all}; only the first is imported"),
+        );
     }
 }
 
@@ -129,8 +134,10 @@ pub(super) fn budget(object: &Object<'_>, reading: &mut Reading) -> Result<(), W
     let selector = labels(spec.at("selector.matchLabels"))?;
     let workloads = selected(system, &object.namespace(), &selector);
     if workloads.is_empty() {
-        system
-            .note(&name, format!("the disruption budget {name} selects nothing: no pod in these files has its labels"));
+        system.note(
+            &name,
+            format!("the PodDisruptionBudget {name} selects nothing: no pod in these files has its labels"),
+        );
     }
     let amount = |key: &str| spec.key(key).text().map(str::to_owned);
     let (min_available, max_unavailable) = (amount("minAvailable"), amount("maxUnavailable"));

@@ -1,4 +1,4 @@
-//! Deployments, stateful sets and Argo's rollouts: pods of one kind, and what is in them.
+//! Reads Deployments, StatefulSets and Argo Rollouts, with their pod templates and containers.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ pub(super) fn workload(object: &Object<'_>, reading: &mut Reading) -> Result<(),
     let (kind, namespace) = (object.kind().to_owned(), object.namespace());
     let name = object.name(reading);
     if reading.system.workload(&name).is_some_and(|one| one.kind == kind) {
-        reading.system.note(&name, "is in the files more than once; the last one counts, as when they are applied");
+        reading.system.note(&name, "defined more than once; the last definition is used, as with `kubectl apply`");
         reading.system.workloads.retain(|one| one.name != name);
         reading.addresses.retain(|address| address.from != name);
     }
@@ -48,13 +48,17 @@ pub(super) fn workload(object: &Object<'_>, reading: &mut Reading) -> Result<(),
     }
     let system = &mut reading.system;
     if workload.requests(|one| one.cpu_millis).is_none() && !containers.is_empty() {
-        system.note(&workload.name, "requests no processor");
+        system.note(&workload.name, "no CPU request is set");
     }
     if ["affinity", "nodeSelector", "tolerations", "topologySpreadConstraints"]
         .iter()
         .any(|key| !pod.key(key).is_null())
     {
-        system.note("", "where pods may run (affinity, tolerations) is left out: the files do not describe the nodes");
+        system.note(
+            "",
+            "scheduling constraints (affinity, nodeSelector, tolerations, topologySpreadConstraints) are not \
+             imported, because the files do not describe the nodes",
+        );
     }
     for gate in workload.strategy.iter().flat_map(rollout::gates) {
         system.note(&workload.name, gate);
@@ -70,7 +74,7 @@ impl Workload {
     /// Takes over the pods of a deployment that a rollout refers to, which runs none of its own then.
     fn adopt(&mut self, deployment: &str, reading: &mut Reading) {
         let Some(at) = reading.system.workloads.iter().position(|one| one.name == deployment) else {
-            let missing = format!("takes its pods from {deployment}, which is not in the files");
+            let missing = format!("workloadRef refers to {deployment}, which is not in the files");
             return reading.system.note(&self.name, missing);
         };
         let theirs = reading.system.workloads.remove(at);
@@ -91,7 +95,7 @@ impl Workload {
 
 /// A number of seconds, or a time in words, as Argo allows it.
 pub(super) fn time(node: &Node) -> Result<Option<f64>, Wrong> {
-    node.read("a time, such as 30 or 1m30s", seconds)
+    node.read("a duration, such as 30 or 1m30s", seconds)
 }
 
 fn strategy(kind: &str, spec: &Node) -> Result<Strategy, Wrong> {
@@ -115,8 +119,8 @@ fn strategy(kind: &str, spec: &Node) -> Result<Strategy, Wrong> {
 fn container(node: &Node, workload: &str, system: &mut System) -> Result<Container, Wrong> {
     let resources = |node: &Node| -> Result<Resources, Wrong> {
         Ok(Resources {
-            cpu_millis: node.key("cpu").read("an amount of processor, such as 500m", quantity)?.map(millis),
-            memory_bytes: node.key("memory").read("an amount of memory, such as 128Mi", quantity)?,
+            cpu_millis: node.key("cpu").read("a CPU quantity, such as 500m", quantity)?.map(millis),
+            memory_bytes: node.key("memory").read("a memory quantity, such as 128Mi", quantity)?,
         })
     };
     let limits = resources(node.at("resources.limits"))?;
@@ -133,7 +137,7 @@ fn container(node: &Node, workload: &str, system: &mut System) -> Result<Contain
         }
         let probe = self::probe(probe)?;
         if probe.how == "exec" {
-            system.note(workload, format!("its {kind} probe runs a command, of which only the timing is known"));
+            system.note(workload, format!("the {kind} probe runs a command; only its timing is imported"));
         }
         probes.insert(kind, probe);
     }

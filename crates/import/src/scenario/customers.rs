@@ -1,5 +1,4 @@
-//! Who comes, and where: a stream of customers for each service that can be reached from outside, or that nobody is
-//! known to call.
+//! Generates the scenario's workloads: one for each service that is exposed externally or has no known caller.
 
 use std::collections::BTreeSet;
 
@@ -64,15 +63,15 @@ impl System {
             covered.extend(service.into_iter().flat_map(|service| &service.workloads).cloned());
             let comment = match &exposed[..] {
                 [] if service.is_none() && self.calls.iter().any(|call| call.from == *name) => {
-                    format!("No service leads to {name}: it asks by itself.")
+                    format!("No Service selects {name}; this traffic stands for the calls that it starts itself.")
                 }
-                [] => format!("Nobody in these files is known to call {front}."),
-                ways => format!("Through {}.", ways.join(", ")),
+                [] => format!("No caller of {front} was found in these files."),
+                ways => format!("External traffic through {}.", ways.join(", ")),
             };
             crowds.push(Crowd { front: front.clone(), is_inside: exposed.is_empty(), comment, ways });
         }
         if crowds.is_empty() {
-            let (front, comment) = ("app".to_owned(), "Whoever comes.".to_owned());
+            let (front, comment) = ("app".to_owned(), "Placeholder traffic.".to_owned());
             crowds.push(Crowd { ways: vec![(100.0, front.clone())], front, is_inside: false, comment });
         }
         crowds

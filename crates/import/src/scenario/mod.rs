@@ -1,9 +1,9 @@
-//! The scenario that a system makes: services for what runs, calls where addresses show them, customers where requests
-//! come in.
+//! Writes a scenario from a system description: a service for each workload, calls from the inferred call graph, and
+//! traffic at each entry point.
 //!
-//! Three things no file tells: how long work takes, how much traffic comes, and which calls a request really makes.
-//! They are placeholders, small enough that the scenario runs quietly until somebody puts in real ones, and marked as
-//! guesses. What is said elsewhere has the notes of the readers above it.
+//! Configuration does not give service times, request rates or the calls that a request really makes. These are written
+//! as placeholders marked `// guess`, with values low enough not to overload the system. Notes from the readers become
+//! comments above the affected service.
 
 mod customers;
 mod release;
@@ -56,7 +56,7 @@ fn objective(crowd: &str) -> Entry {
 }
 
 impl System {
-    /// The scenario file, called `name`; its comments name the `files` that it is from.
+    /// Returns the text of a scenario called `name`. Its header comment lists `files` as the source.
     pub fn scenario(&self, name: &str, files: &[&str]) -> String {
         let mut graph = Graph::default();
         let mut services = Vec::new();
@@ -65,7 +65,7 @@ impl System {
         }
         if services.is_empty() {
             let steps = map(vec![entry("request", list(vec![work()]))]);
-            let comment = "These files describe nothing that runs: put your services here.".to_owned();
+            let comment = "These files define no workloads. Add your services here.".to_owned();
             services.push(entry("app", fields("", vec![field("endpoints", steps)])).comments([comment]));
         }
         let (crowds, customers): (Vec<_>, Vec<_>) = self.customers(&graph).into_iter().unzip();
@@ -93,8 +93,9 @@ impl System {
         let mut header = vec![
             format!("Imported from {}.", files.join(", ")),
             String::new(),
-            "Lines that end in `guess` hold what no file tells: how long work takes, how much traffic comes, \
-             how soon it wants its answers, and who really calls whom. Put in your own figures and take the mark away; a run says how many are left."
+            "Lines marked `guess` are placeholders for values that the files do not provide: service times, \
+             request rates, latency targets and calls between services. Replace them with measured values and \
+             remove the marks. Each run reports how many remain."
                 .to_owned(),
         ];
         let mut left_out: Vec<String> = self
@@ -107,14 +108,14 @@ impl System {
             })
             .collect();
         if !self.not_started.is_empty() {
-            left_out.push(format!("kept off by their profiles: {}", self.not_started.join(", ")));
+            left_out.push(format!("services disabled by their Compose profiles: {}", self.not_started.join(", ")));
         }
         if !self.ignored_kinds.is_empty() {
             let kinds: Vec<String> = self.ignored_kinds.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
-            left_out.push(format!("without a counterpart here: {}", kinds.join(", ")));
+            left_out.push(format!("unsupported kinds, not imported: {}", kinds.join(", ")));
         }
         if !left_out.is_empty() {
-            header.extend([String::new(), "Of the files:".to_owned()]);
+            header.extend([String::new(), "Import notes:".to_owned()]);
             header.extend(left_out.into_iter().map(|text| format!("  - {text}")));
         }
         header
@@ -155,8 +156,10 @@ impl System {
                     let fault =
                         fields("", vec![field("what", what.clone()), field("target", target), field("when", start)]);
                     let hosts = route.hosts.join(", ");
-                    faults
-                        .push(element(fault).comments([format!("The {} of {hosts} does this on purpose.", route.by)]));
+                    faults.push(
+                        element(fault)
+                            .comments([format!("Fault injection configured in the {} for {hosts}.", route.by)]),
+                    );
                 }
             }
         }

@@ -1,6 +1,6 @@
-//! How a workload is released, as a rollout of the scenario. What is the same there by default is left out.
+//! Writes a workload's deployment strategy as a `rollout`. Values equal to the scenario's defaults are omitted.
 
-use crate::kubernetes::is_stuck;
+use crate::kubernetes::{BY_REPLICA_COUNT, is_stuck};
 use crate::ron::{Entry, Ron, element, field, fields, list, plain, text};
 use crate::system::{Step, Strategy, System, Threshold, Workload};
 
@@ -21,7 +21,7 @@ impl System {
             Strategy::Recreate => return Some(field("rollout", fields("Recreate", common))),
             Strategy::OnDelete => return None,
             Strategy::Canary { steps, max_surge, max_unavailable, traffic_routing } => {
-                let is_routed = traffic_routing != "by replica count";
+                let is_routed = traffic_routing != BY_REPLICA_COUNT;
                 let steps = field("steps", list(steps.iter().filter_map(step).collect()));
                 let mut settings = vec![steps];
                 // A router divides the traffic whatever the numbers of pods are.

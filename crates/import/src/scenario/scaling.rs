@@ -1,4 +1,4 @@
-//! Autoscalers and disruption budgets as the scenario has them.
+//! Writes a service's `autoscaler` and its PodDisruptionBudget (`budget`).
 
 use crate::ron::{Entry, Ron, element, field, fields, list, plain, text};
 use crate::system::{Autoscaler, Rules, System, Workload};

@@ -1,4 +1,4 @@
-//! A workload as a service of the scenario: its pods, what scales and guards them, and what its endpoint does.
+//! Writes a workload as a service: its pod template, probes, load balancer and endpoints.
 
 use sim_core::{Bytes, Cores};
 
@@ -17,7 +17,7 @@ impl System {
         let name = &workload.name;
         let mut comments = self.comments(name);
         if workload.replicas == 0 {
-            comments.push("Has no pods in the files; here it has one.".to_owned());
+            comments.push("The files specify 0 replicas; imported with 1.".to_owned());
         }
         let after: Vec<&str> = workload
             .depends_on
@@ -26,7 +26,7 @@ impl System {
             .map(|one| one.service.as_str())
             .collect();
         if !after.is_empty() {
-            comments.push(format!("Starts after {}, healthy or not.", after.join(", ")));
+            comments.push(format!("Starts after {}, without waiting for a health check.", after.join(", ")));
         }
         let replicas = self.replicas(workload);
         let mut all = Vec::new();
@@ -143,14 +143,15 @@ impl System {
             let ways = self.ways(to);
             if by.starts_with("OTEL_") {
                 graph.reached.extend(ways.into_iter().map(|(_, name)| name));
-                comments.push(format!("Sends its telemetry to {to}, for which no request waits."));
+                comments.push(format!("Sends telemetry to {to}; requests do not wait for it, so no call is imported."));
             } else if ways.is_empty() {
-                comments.push(format!("Knows the address of {to} ({by}), behind which is nobody."));
+                comments
+                    .push(format!("Has the address of {to} ({by}), but no workload backs it, so no call is imported."));
             } else if ways.iter().all(|(_, name)| graph.add(&workload.name, name)) {
                 let step = element(calls(&ways, &self.policies(to), false)).guess(*certainty == "possible");
                 steps.push(step);
             } else {
-                comments.push(format!("Knows the address of {to} too ({by}), which leads back here: left out."));
+                comments.push(format!("The call to {to} ({by}) is not imported, because it would create a cycle."));
             }
         }
         steps
@@ -182,10 +183,10 @@ fn calls(ways: &[(f64, String)], policies: &[Entry], has_default: bool) -> Ron {
 fn servers(upstream: &Upstream, comments: &mut Vec<String>) -> Vec<Entry> {
     let backups: Vec<&str> = upstream.servers.iter().filter(|one| one.backup).map(|one| one.to.as_str()).collect();
     if !backups.is_empty() {
-        comments.push(format!("Left out, since they serve only when all others are gone: {}.", backups.join(", ")));
+        comments.push(format!("Backup servers are not imported: {}.", backups.join(", ")));
     }
     if let Some(queue) = upstream.queue {
-        comments.push(format!("The proxy's own line of {queue} requests is left out."));
+        comments.push(format!("The proxy's queue of {queue} requests is not imported."));
     }
     let own: Vec<_> = upstream.servers.iter().filter(|server| !server.backup).collect();
     let Some(first) = own.first() else { return vec![field("replicas", plain(1)).guess(true)] };

@@ -1,4 +1,4 @@
-//! Where a call goes: through a mesh's routes, a service or an upstream, to the workloads behind it.
+//! Resolves a call to its target workloads through mesh routes, Services and upstreams, and derives its policies.
 
 use crate::ron::{Entry, element, field, fields, list, plain, text};
 use crate::system::{Retries, Route, Server, System, Upstream};

@@ -1,4 +1,4 @@
-//! Files of every kind, and the scenarios that they become.
+//! End-to-end tests: input files of each format, and the scenarios generated from them.
 
 use crate::{File, read};
 
@@ -45,9 +45,9 @@ fn rules_are_followed_where_they_are() {
         assert!(imported(&[("a/rules.yaml", text)]).contains("monitoring: (rules: [\"a/rules.yaml\"]),"), "{text}");
     }
     let wrong = imported(&[("rules.yaml", &groups.replace("up ==", "info(up) =="))]);
-    assert!(wrong.contains("the rules of rules.yaml are not followed: line 1: Down: "), "{wrong}");
+    assert!(wrong.contains("the rules in rules.yaml are not evaluated: line 1: Down: "), "{wrong}");
     let among_others = format!("{manifest}\n---\nkind: Service\napiVersion: v1\nmetadata: {{ name: b }}");
-    assert!(imported(&[("all.yaml", &among_others)]).contains("once they are in a file of their own"));
+    assert!(imported(&[("all.yaml", &among_others)]).contains("move them to a separate file"));
 }
 
 #[test]
@@ -59,8 +59,8 @@ fn mistakes_have_file_and_line() {
     let deployment = "kind: Deployment\napiVersion: apps/v1\nspec:\n  replicas: many\n";
     assert_eq!(mistake("shop.yaml", deployment), "shop.yaml:4: expected a whole number, found \"many\"");
     let template = "kind: Deployment\nmetadata: {{ .Values.name }}\n  x: [\n";
-    assert!(mistake("shop.yaml", template).starts_with("shop.yaml:2: a template, not a manifest"));
+    assert!(mistake("shop.yaml", template).starts_with("shop.yaml:2: this is a template, not a manifest"));
     assert!(mistake("shop.yaml", "a: 1\na: 2\n").starts_with("shop.yaml:2: duplicate mapping key: a"));
-    assert_eq!(mistake("nginx.conf", "http {\n"), "nginx.conf:1: this block is never closed");
+    assert_eq!(mistake("nginx.conf", "http {\n"), "nginx.conf:1: unclosed block");
     assert!(mistake("notes.yaml", "todo: all").starts_with("nothing to import"));
 }

@@ -1,10 +1,11 @@
-//! Alertmanager's own configuration file, as far as it decides who is told what and when.
+//! Parses the Alertmanager configuration: routes, receivers and inhibition rules.
 //!
-//! Routes form a tree. A child has its parent's settings where it says nothing; an alert goes down to the deepest routes that
-//! match, the first at each level unless that one says `continue`, and belongs to the parent if no child wants it.
+//! Routes form a tree, and a child inherits the settings that it omits. An alert descends to the deepest matching
+//! routes, taking the first match at each level unless that route sets `continue`. If no child matches, the parent
+//! handles it.
 //!
-//! Source: Alertmanager's documentation, and its program where that says less. Left out: how a receiver is reached and what it is
-//! sent, and the hours at which a route is mute, which [`Config::left_out`] names.
+//! Source: the Alertmanager documentation and source code. Not modelled: receiver connection details, message
+//! templates, and time intervals, which [`Config::left_out`] reports.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
@@ -82,13 +83,13 @@ impl FromStr for Config {
         for receiver in &file.receivers {
             let Receiver { name, .. } = &receiver.value;
             if config.receivers.insert(name.clone(), receiver.value.channels()).is_some() {
-                return Err(problem(receiver, format!("a second receiver {name:?}")));
+                return Err(problem(receiver, format!("duplicate receiver {name:?}")));
             }
         }
         let root = &file.route.value;
         let is_for_all = root.matchers.is_empty() && root.equal.is_empty() && root.match_re.is_empty();
         if root.receiver.is_none() || root.continues || !is_for_all {
-            let message = "the first route is for all: it has a receiver, no matchers and no \"continue\"";
+            let message = "the root route must have a receiver, and must not have matchers or \"continue\"";
             return Err(problem(&file.route, message.to_owned()));
         }
         let defaults = Route {
@@ -117,10 +118,10 @@ impl Config {
         let mut route = node.value.read(parent).map_err(|message| problem(node, message))?;
         let Route { receiver, .. } = &route;
         if !self.receivers.contains_key(receiver) {
-            return Err(problem(node, format!("there is no receiver {receiver:?}")));
+            return Err(problem(node, format!("undefined receiver {receiver:?}")));
         }
         if !node.value.mute_time_intervals.is_empty() || !node.value.active_time_intervals.is_empty() {
-            self.left_out.push(format!("the route to {receiver:?} is never mute, whatever the hour"));
+            self.left_out.push(format!("time intervals are not modelled: the route to {receiver:?} is always active"));
         }
         let id = self.routes.len();
         self.routes.push(route.clone());
@@ -236,7 +237,7 @@ impl Node {
             repeat_interval: self.repeat_interval.map_or(parent.repeat_interval, |interval| interval.0),
         };
         if [route.group_interval, route.repeat_interval].contains(&SimDuration::ZERO) {
-            return Err("group_interval and repeat_interval cannot be 0".to_owned());
+            return Err("group_interval and repeat_interval must be greater than 0".to_owned());
         }
         Ok(route)
     }
@@ -247,7 +248,7 @@ impl Node {
             None => Ok(parent.group_by.clone()),
             Some([all]) if all == "..." => Ok(None),
             Some(names) if names.iter().any(|name| name == "...") => {
-                Err("group_by: \"...\" is everything, and stands alone".to_owned())
+                Err("group_by: \"...\" cannot be combined with other labels".to_owned())
             }
             Some(names) => Ok(Some(names.iter().cloned().collect())),
         }
@@ -402,7 +403,7 @@ time_intervals:
     #[test]
     fn what_nobody_follows_is_named() {
         let config: Config = SHOP.parse().unwrap();
-        assert_eq!(config.left_out, ["the route to \"nobody\" is never mute, whatever the hour"]);
+        assert_eq!(config.left_out, ["time intervals are not modelled: the route to \"nobody\" is always active"]);
     }
 
     #[test]
@@ -415,20 +416,20 @@ time_intervals:
     #[test]
     fn mistakes_are_refused() {
         for (wrong, complaint) in [
-            ("receivers: []\nroute: { receiver: a }", "line 2: there is no receiver \"a\""),
-            ("route: { receiver: a, continue: true }\nreceivers: [{ name: a }]", "line 1: the first route is for all"),
-            ("route: { receiver: a, group_interval: 0s }\nreceivers: [{ name: a }]", "cannot be 0"),
+            ("receivers: []\nroute: { receiver: a }", "line 2: undefined receiver \"a\""),
+            ("route: { receiver: a, continue: true }\nreceivers: [{ name: a }]", "line 1: the root route must have"),
+            ("route: { receiver: a, group_interval: 0s }\nreceivers: [{ name: a }]", "must be greater than 0"),
             (
                 "route:\n  receiver: a\n  group_wait: 10min\nreceivers: [{ name: a }]",
-                "line 3: \"10min\" is no duration",
+                "line 3: invalid duration \"10min\"",
             ),
-            ("route: { receiver: a, group_by: [..., b] }\nreceivers: [{ name: a }]", "stands alone"),
+            ("route: { receiver: a, group_by: [..., b] }\nreceivers: [{ name: a }]", "cannot be combined"),
             ("route:\n  reciever: a", "line 2: unknown field `reciever`"),
             (
                 "route:\n  receiver: a\n  routes:\n  - matchers: [b]\nreceivers: [{ name: a }]",
-                "line 4: \"b\" is no matcher",
+                "line 4: invalid matcher \"b\"",
             ),
-            ("route: { receiver: a }\nreceivers:\n- name: a\n- name: a", "line 4: a second receiver \"a\""),
+            ("route: { receiver: a }\nreceivers:\n- name: a\n- name: a", "line 4: duplicate receiver \"a\""),
         ] {
             let error = wrong.parse::<Config>().unwrap_err().to_string();
             assert!(error.contains(complaint), "{wrong}: {error}");

@@ -1,8 +1,9 @@
-//! Lists of matchers as Alertmanager's file writes them: `severity="page"`, `{team="web", zone!=a}`.
+//! Parses Alertmanager matcher lists, such as `severity="page"` or `{team="web", zone!=a}`.
 //!
-//! A backslash that escapes nothing stands for itself, so `path=~"/a\.html"` means what people expect.
+//! A backslash that starts no escape sequence is literal, so `path=~"/a\.html"` works as written.
 //!
-//! Source: Alertmanager's classic parser, which has the last word in its files. Left out: names in quotes.
+//! Source: Alertmanager's classic parser, which takes precedence in its configuration files. Not supported: quoted
+//! label names.
 
 use std::str::FromStr;
 
@@ -29,7 +30,7 @@ impl FromStr for Matchers {
         let inner = inner.strip_suffix('}').unwrap_or(inner);
         let mut matchers = Matchers::default();
         for part in parts(inner) {
-            let unfit = || format!("{part:?} is no matcher, such as severity=\"page\"");
+            let unfit = || format!("invalid matcher {part:?}: expected a form such as severity=\"page\"");
             let at = part.find(['=', '!']).ok_or_else(unfit)?;
             let (name, rest) = (part[..at].trim(), &part[at..]);
             let (sign, comparison) =

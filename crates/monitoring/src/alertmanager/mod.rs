@@ -1,13 +1,15 @@
-//! Alertmanager: who is told of an alert, and when.
+//! Models Alertmanager: routing, grouping, silences, inhibition and notification timing.
 //!
-//! Prometheus posts alerts again and again while they fire, and for a while after they have ended. Here they take the routes of
-//! the [configuration](Config), and on each wait in a group with those that have the same values of some labels. A group speaks for
-//! the first time `group_wait` after its first alert, or at once if one of them is older than that, and from then on only every
-//! `group_interval`, if there is news or `repeat_interval` has passed. What comes and goes in between is never told. Only when a group
-//! speaks does it look who is silenced or inhibited; an alert that ends while it is muted is gone without a word.
+//! Prometheus posts an alert repeatedly while it fires, and for a while after it resolves. Each alert follows the
+//! routes of the [configuration](Config) and joins a group with the same `group_by` values. A group first notifies
+//! `group_wait` after its first alert, or immediately if an alert is already older than that. It then notifies every
+//! `group_interval`, if it has changed or `repeat_interval` has elapsed. An alert that fires and resolves between two
+//! flushes is never reported as firing. Silences and inhibitions are applied at flush time, and an alert that resolves
+//! while muted sends no notification.
 //!
-//! Source: Alertmanager 0.34, whose groups end as soon as all in them has ended, and recorded timelines of 0.28.1, whose empty groups
-//! linger for up to 30 s. Left out: clusters, receivers that cannot be reached, messages forgotten after two `repeat_interval`s.
+//! Source: Alertmanager 0.34, which removes a group as soon as all its alerts resolve, and recorded timelines of
+//! 0.28.1, which keeps empty groups for up to 30 s. Not modelled: clustering, unreachable receivers, and the expiry of
+//! notification log entries after twice the `repeat_interval`.
 
 mod config;
 mod matchers;

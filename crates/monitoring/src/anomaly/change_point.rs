@@ -1,9 +1,9 @@
-//! Usual is the level since the last change, and small deviations add up if they all go one way.
+//! Change-point detection with cumulative sums (CUSUM): small deviations in one direction accumulate.
 //!
-//! A level that shifts by two standard deviations is hardly ever an outlier, but after five values it is a change. After an alarm the new
-//! level is learnt: what lasts is told once.
+//! A level shift of two standard deviations rarely produces an outlier, but is detected after about five samples. After
+//! an alert the detector learns the new level, so a lasting shift fires once.
 //!
-//! Source: Page's cumulative sums, "Continuous Inspection Schemes" (1954). Left out: when the change began.
+//! Source: Page, "Continuous Inspection Schemes" (1954). The start time of the change is not estimated.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -15,13 +15,13 @@ use super::{Detect, Settings, in_deviations, values_in};
 /// What a single value adds at most, in standard deviations: one outlier is no change for good.
 const STEP_MAX: f64 = 10.0;
 
-/// The level since the last change: small deviations add up if they all go one way.
+/// CUSUM change-point detection: accumulates small deviations in one direction from the current level.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ChangePoint {
-    /// For how long it learns a new level. Default 10min.
+    /// Time over which the detector learns a new level. Default: 10min.
     pub window: SimDuration,
-    /// The standard deviations by which each value may be off without counting: half of the shift that is looked for. Default 1.
+    /// Deviation per sample that is ignored, in standard deviations. Set it to half of the shift to detect. Default: 1.
     pub slack: f64,
 }
 
@@ -33,7 +33,11 @@ impl Default for ChangePoint {
 
 impl Settings for ChangePoint {
     fn check(&self) -> Result<(), String> {
-        if self.slack > 0.0 { Ok(()) } else { Err("slack: must be above 0, or chance alone adds up".to_owned()) }
+        if self.slack > 0.0 {
+            Ok(())
+        } else {
+            Err("slack: must be greater than 0, or random noise accumulates".to_owned())
+        }
     }
 
     fn build(&self, every: SimDuration) -> Box<dyn Detect> {

@@ -1,8 +1,8 @@
-//! Usual is a mean in which each value counts a little less than the next.
+//! Anomaly detection against an exponentially weighted moving average (EWMA).
 //!
-//! It forgets smoothly, where a window forgets an outlier all at once, and keeps two numbers instead of a list.
+//! Old samples fade gradually instead of dropping out of a window, and only a mean and a variance are stored.
 //!
-//! Source: Roberts, "Control Chart Tests Based on Geometric Moving Averages" (1959); the variance after West (1979).
+//! Source: Roberts, "Control Chart Tests Based on Geometric Moving Averages" (1959); the variance follows West (1979).
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -10,11 +10,11 @@ use sim_core::SimDuration;
 
 use super::{Detect, Settings, in_deviations, values_in};
 
-/// The mean of the past, in which what is older counts less and less.
+/// Compares each sample with an exponentially weighted moving average.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Ewma {
-    /// How far back it looks: what is older than this counts for a seventh of the mean. Default 10min.
+    /// Averaging window. Samples older than this contribute about one seventh of the mean. Default: 10min.
     pub window: SimDuration,
 }
 

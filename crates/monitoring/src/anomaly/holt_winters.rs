@@ -1,9 +1,11 @@
-//! Usual is what level, trend and the time of day let expect.
+//! Anomaly detection against a Holt-Winters forecast of level, trend and seasonality.
 //!
-//! Traffic at noon is no anomaly, the same at midnight is. All three are averages that forget; how far off the forecast usually is,
-//! is known for each time of the day as well. It learns for two seasons before it says anything.
+//! All three are exponentially smoothed, and the typical forecast error is tracked for each point in the season.
+//! Traffic that is normal at noon can therefore be anomalous at midnight. The detector trains for two seasons before it
+//! can fire.
 //!
-//! Source: Winters (1960); Brutlag, "Aberrant Behavior Detection in Time Series for Network Monitoring" (2000), as in RRDtool.
+//! Source: Winters (1960); Brutlag, "Aberrant Behavior Detection in Time Series for Network Monitoring" (2000), as in
+//! RRDtool.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -14,17 +16,17 @@ use super::{Detect, Settings, in_deviations, values_in};
 /// Standard deviations in a mean distance, if values are normally distributed.
 const NORMAL: f64 = 1.2533;
 
-/// What level, trend and the time of the day or week let expect.
+/// Compares each sample with a Holt-Winters forecast of level, trend and daily or weekly seasonality.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct HoltWinters {
-    /// After how long all begins anew. Default 1d.
+    /// Length of one seasonal cycle. Default: 1d.
     pub season: SimDuration,
-    /// How much of the level the newest value makes. Default 10%.
+    /// Smoothing factor of the level (alpha): the weight of the newest sample. Default: 10%.
     pub level: Ratio,
-    /// How much of the trend it makes. Default 0.35%.
+    /// Smoothing factor of the trend (beta): the weight of the newest sample. Default: 0.35%.
     pub trend: Ratio,
-    /// How much it makes of what is known of its time of the season. Default 10%.
+    /// Smoothing factor of the seasonal component (gamma): the weight of the newest sample. Default: 10%.
     pub seasonal: Ratio,
 }
 
@@ -39,7 +41,7 @@ impl Settings for HoltWinters {
     fn check(&self) -> Result<(), String> {
         for (field, ratio) in [("level", self.level), ("trend", self.trend), ("seasonal", self.seasonal)] {
             if ratio > Ratio::ONE {
-                return Err(format!("{field}: at most 100%, not {ratio}"));
+                return Err(format!("{field}: must be at most 100%, found {ratio}"));
             }
         }
         Ok(())

@@ -1,6 +1,6 @@
-//! Usual is the median of the last while, give or take the median distance from it.
+//! Anomaly detection against the median and median absolute deviation (MAD) of a sliding window.
 //!
-//! Up to half of the values may be odd and it still knows what is usual. But where most values are the same, each other one is odd.
+//! The baseline tolerates up to 50% outliers. If most samples are identical, every other value is an anomaly.
 //!
 //! Source: Hampel, "The Influence Curve and its Role in Robust Estimation" (1974).
 
@@ -14,11 +14,11 @@ use super::{Detect, Settings, values_in};
 /// Standard deviations in a median distance, if values are normally distributed.
 const NORMAL: f64 = 1.4826;
 
-/// The median of the last while, which a few outliers do not shift.
+/// Compares each sample with the median and median absolute deviation of a sliding window. Robust to outliers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct MedianMad {
-    /// How far back it looks. Default 10min.
+    /// Length of the sliding window. Default: 10min.
     pub window: SimDuration,
 }
 

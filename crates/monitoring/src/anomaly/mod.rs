@@ -1,10 +1,9 @@
-//! Anomalies: what is unusual in a series, for whoever does not know what to ask for.
+//! Anomaly detection on time series, for alerting without a fixed threshold.
 //!
-//! A [`Detector`] learns what is usual and says of each new value how far it is from that, in usual deviations. What makes
-//! it useful is common to all: a threshold, and silence after an alarm. For what is unusual stays so for a while, and each further
-//! alarm says nothing new.
+//! A [`Detector`] learns a baseline, and scores each sample by its distance from it in multiples of the typical
+//! deviation. All detectors share an alert threshold and a cooldown, which suppresses repeated alerts for one anomaly.
 //!
-//! [`Score`] judges them on series whose anomalies are known.
+//! [`Score`] evaluates a detector on series with labelled anomalies.
 
 mod change_point;
 mod ewma;
@@ -29,38 +28,38 @@ pub use series::Anomalies;
 pub use z_score::ZScore;
 
 strategies! {
-    /// What counts as usual in a series.
+    /// Anomaly detection algorithm for a time series.
     pub enum Detector: Settings {
-        /// The mean of the last while, give or take what it varied by.
+        /// Z-score against the mean and standard deviation of a sliding window.
         ZScore(ZScore),
-        /// The same, but what is older counts less and less.
+        /// Z-score against an exponentially weighted moving average (EWMA).
         Ewma(Ewma),
-        /// The median of the last while, which a few outliers do not shift.
+        /// Distance from the median of a sliding window, in median absolute deviations (MAD). Robust to outliers.
         MedianMad(MedianMad),
-        /// What level, trend and the time of the day or week let expect.
+        /// Holt-Winters forecast of level, trend and daily or weekly seasonality.
         HoltWinters(HoltWinters),
-        /// The level since the last change: small deviations add up if they all go one way.
+        /// CUSUM change-point detection: accumulates small deviations in one direction.
         ChangePoint(ChangePoint),
     }
 }
 
-/// What a detector is set to.
+/// The settings of an anomaly detector.
 pub trait Settings {
-    /// What is wrong with the settings, if anything is: "field: complaint".
+    /// Validates the settings. An error has the form "field: message".
     fn check(&self) -> Result<(), String> {
         Ok(())
     }
 
-    /// The running detector, for a series with a value `every` so often; the settings have been checked.
+    /// Builds a detector for a series with one sample per `every`. The settings have been validated.
     fn build(&self, every: SimDuration) -> Box<dyn Detect>;
 }
 
-/// Learns what is usual.
+/// A running anomaly detector.
 pub trait Detect: DynClone + Debug + Send + Sync {
-    /// How far the next value is from what is usual, in usual deviations; 0 while there is too little to tell.
+    /// Scores the next sample: its distance from the baseline in typical deviations, or 0 while still training.
     fn deviation(&mut self, value: f64) -> f64;
 
-    /// The last value gave alarm.
+    /// Called when the last sample fired an alert.
     fn alarmed(&mut self) {}
 }
 

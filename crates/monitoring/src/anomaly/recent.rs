@@ -1,4 +1,4 @@
-//! Values held against those of the last while.
+//! A sliding window of recent samples, which the window-based detectors use as their baseline.
 
 use std::collections::VecDeque;
 

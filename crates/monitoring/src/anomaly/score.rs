@@ -1,10 +1,10 @@
-//! Numenta's score of alarms on a series whose anomalies are known.
+//! Scores alerts on a series with labelled anomalies, as the Numenta Anomaly Benchmark (NAB) does.
 //!
-//! An anomaly is a window of rows, and found if there is an alarm in it: the earlier, the better. Each alarm outside costs a
-//! little, less if it comes just after a window. So whoever stays on after an event pays for each row.
+//! An anomaly is a window of rows. It is detected if an alert falls inside, and earlier alerts score higher. Each alert
+//! outside a window has a small penalty, which is lower just after a window.
 //!
-//! Source: Lavin and Ahmad, "Evaluating Real-time Anomaly Detection Algorithms: the Numenta Anomaly Benchmark" (2015), with the
-//! weights of its standard profile. Left out: finding the threshold that scores best.
+//! Source: Lavin and Ahmad, "Evaluating Real-time Anomaly Detection Algorithms: the Numenta Anomaly Benchmark" (2015),
+//! with the weights of its standard profile. Threshold optimisation is not implemented.
 
 use std::ops::RangeInclusive;
 

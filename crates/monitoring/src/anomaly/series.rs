@@ -1,4 +1,4 @@
-//! Detectors on what a query yields: an alert where a series is unusual, which lasts as long as the silence after it.
+//! Runs a detector on each series of a query. An anomaly fires an alert that lasts for the cooldown.
 
 use std::collections::BTreeMap;
 

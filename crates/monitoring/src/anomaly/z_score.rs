@@ -1,8 +1,8 @@
-//! Usual is what the last while was like on average, give or take its standard deviation.
+//! Anomaly detection against the mean and standard deviation of a sliding window (z-score).
 //!
-//! The plainest of all, and quick to take an outlier for usual: one in the window widens it until it has left.
+//! This is the simplest detector. An outlier widens the baseline until it leaves the window.
 //!
-//! Source: Shewhart's control charts (1931), with a window that moves along.
+//! Source: Shewhart's control charts (1931), with a sliding window.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -12,11 +12,11 @@ use sim_core::stats::Welford;
 use super::recent::Recent;
 use super::{Detect, Settings, values_in};
 
-/// The mean of the last while, give or take what it varied by.
+/// Compares each sample with the mean and standard deviation of a sliding window.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ZScore {
-    /// How far back it looks. Default 10min.
+    /// Length of the sliding window. Default: 10min.
     pub window: SimDuration,
 }
 

@@ -1,4 +1,4 @@
-//! Aggregation: one value, or a few elements, for each group of labels.
+//! PromQL aggregation operators, which reduce each group of series to one value or a few elements.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;

@@ -1,7 +1,8 @@
-//! Operators between numbers and vectors, and which elements of two vectors belong together.
+//! PromQL binary operators and vector matching.
 //!
-//! Elements match whose labels agree, all but the metric's name or those that `on` names. A comparison is a filter: it
-//! keeps the element, or 1 and 0 with `bool`. No number (0/0) compares false, so a ratio without traffic rings nowhere.
+//! Two elements match if their labels are equal, ignoring the metric name, or comparing only the labels in `on`. A
+//! comparison filters elements, or returns 1 or 0 with `bool`. NaN (0/0) compares false, so an alert on a ratio does
+//! not fire when there is no traffic.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -174,7 +175,7 @@ pub(super) fn of_vectors(
     let mut ones = BTreeMap::new();
     for element in &one {
         if ones.insert(counted.of(&element.labels), element).is_some() {
-            return Err("several series on the side that must have one for each match".to_owned());
+            return Err("found duplicate series on the \"one\" side of the match".to_owned());
         }
     }
     let mut met = BTreeSet::new();
@@ -198,7 +199,11 @@ pub(super) fn of_vectors(
         }
         // Two that match the same one must be allowed to, and differ in the end.
         if !met.insert((group, matching.many.is_some().then(|| labels.clone()))) {
-            return Err("several series match the same one, and nothing tells them apart or allows it".to_owned());
+            return Err(
+                "multiple matches for the same labels: many-to-one matching needs group_left or group_right, and \
+                 unique result labels"
+                    .to_owned(),
+            );
         }
         let (left, right) = if is_turned { (other.value, element.value) } else { (element.value, other.value) };
         results.extend(operator.value(is_bool, left, right).map(|value| Element { labels, value }));

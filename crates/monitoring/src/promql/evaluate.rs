@@ -1,4 +1,4 @@
-//! The value of an expression at an instant.
+//! Evaluates a PromQL expression at an instant.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -292,7 +292,7 @@ pub(super) fn unnamed(mut vector: Vec<Element>) -> Result<Vec<Element>, String> 
 fn distinct(vector: Vec<Element>) -> Result<Vec<Element>, String> {
     let labels: BTreeSet<&Labels> = vector.iter().map(|element| &element.labels).collect();
     if labels.len() < vector.len() {
-        return Err("several results have the same labels".to_owned());
+        return Err("the result contains several series with the same labels".to_owned());
     }
     Ok(vector)
 }

@@ -1,4 +1,4 @@
-//! What an expression is made of. The parser has checked the kinds, so that whoever evaluates need not.
+//! The PromQL syntax tree. The parser checks types, so the evaluator does not need to.
 
 use regex_lite::Regex;
 
@@ -19,9 +19,9 @@ pub(super) enum Kind {
 impl Kind {
     pub(super) fn name(self) -> &'static str {
         match self {
-            Kind::Scalar => "a number",
-            Kind::Vector => "a vector",
-            Kind::Range => "a range such as metric[5m]",
+            Kind::Scalar => "a scalar",
+            Kind::Vector => "an instant vector",
+            Kind::Range => "a range vector such as metric[5m]",
         }
     }
 }

@@ -1,8 +1,8 @@
-//! The functions that alerts use: one line each, and their rules.
+//! The PromQL functions that alerting rules use.
 //!
-//! Rates, after Prometheus' extrapolatedRate: a counter that falls has begun anew, so the value before it is added; the
-//! increase between the first and the last sample is stretched to the edges of the window where these are nearer than
-//! 1.1 times the mean distance of samples, else by half that distance, and never to before a counter was zero.
+//! Rates follow Prometheus' `extrapolatedRate`. A decrease in a counter is a reset, so the previous value is added. The
+//! increase between the first and last sample is extrapolated to each edge of the window that is closer than 1.1 times
+//! the mean sample interval, and otherwise by half that interval. A counter is never extrapolated below zero.
 
 use super::expression::Kind;
 use super::expression::Kind::{Range, Scalar, Vector};

@@ -1,8 +1,8 @@
-//! Quantiles of histograms that are counted in buckets, after Prometheus.
+//! Quantiles of classic histograms, following Prometheus' `histogram_quantile`.
 //!
-//! A bucket counts everything up to its bound, `le`. The quantile lies in the first bucket that reaches its rank, in
-//! proportion between the bounds; the last bucket has no end, so all that lies in it is told as the highest bound there
-//! is, and an alert whose threshold is at or above that never rings.
+//! Buckets are cumulative up to their bound, `le`. The quantile is interpolated linearly within the first bucket that
+//! reaches its rank. A quantile in the `+Inf` bucket is reported as the highest finite bound, so an alert with a
+//! threshold at or above that bound never fires.
 
 use std::collections::BTreeMap;
 

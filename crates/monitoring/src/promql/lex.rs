@@ -1,6 +1,6 @@
-//! The words of an expression.
+//! The PromQL lexer.
 //!
-//! A duration is a number of seconds, as in Prometheus 3: `[5m]` and `[300]` are one. So there is one kind of number.
+//! As in Prometheus 3, a duration is a number of seconds: `[5m]` equals `[300]`. Both produce the same token.
 
 use super::Refusal;
 
@@ -39,8 +39,7 @@ pub(super) fn tokens(text: &str) -> Result<Vec<(usize, Token<'_>)>, Refusal> {
         } else if first.is_ascii_digit() || (first == '.' && rest[1..].starts_with(|c: char| c.is_ascii_digit())) {
             let length = number_length(rest);
             let word = &rest[..length];
-            let value =
-                number(word).ok_or_else(|| Refusal::new(at, format!("{word:?} is neither number nor duration")))?;
+            let value = number(word).ok_or_else(|| Refusal::new(at, format!("invalid number or duration {word:?}")))?;
             (length, Token::Number(value))
         } else if is_name(first) {
             let length = rest.find(|c| !is_name(c)).unwrap_or(rest.len());
@@ -52,7 +51,7 @@ pub(super) fn tokens(text: &str) -> Result<Vec<(usize, Token<'_>)>, Refusal> {
             is_in_brackets = sign == "[" || (is_in_brackets && sign != "]");
             (sign.len(), Token::Sign(sign))
         } else {
-            return Err(Refusal::new(at, format!("{first:?} means nothing here")));
+            return Err(Refusal::new(at, format!("unexpected character {first:?}")));
         };
         tokens.push((at, token));
         at += length;
@@ -133,7 +132,7 @@ fn string(text: &str) -> Result<(usize, String), String> {
             }
             None => None,
         };
-        value.push(escaped.ok_or("a \"\\\" in this string escapes nothing that can be escaped")?);
+        value.push(escaped.ok_or("invalid escape sequence in string")?);
     }
-    Err("this string has no end".to_owned())
+    Err("unclosed string".to_owned())
 }

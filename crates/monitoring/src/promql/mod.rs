@@ -1,12 +1,12 @@
-//! PromQL as alert rules use it: read once, evaluated at instants.
+//! The subset of PromQL that alerting rules use. A query is parsed once and evaluated at instants.
 //!
 //! ```text
-//! text ──▶ lex ──▶ parse ──▶ Query ──▶ evaluate(store, now) ──▶ elements: labels and a value each
+//! text ──▶ lex ──▶ parse ──▶ Query ──▶ evaluate(store, now) ──▶ elements, each with labels and a value
 //! ```
 //!
-//! After Prometheus 3 and its own tests. What is not read is refused by name, with its place, and never half evaluated:
-//! native histograms, `@`, `anchored` and `smoothed` ranges, fills, arithmetic with durations, trigonometry, `info`,
-//! `limitk`, `limit_ratio` and `sort_by_label`.
+//! Source: Prometheus 3 and its test suite. Unsupported features are rejected with their location, never partly
+//! evaluated: native histograms, `@`, `anchored` and `smoothed` ranges, fill modifiers, duration arithmetic,
+//! trigonometric functions, `info`, `limitk`, `limit_ratio` and `sort_by_label`.
 
 mod aggregate;
 mod binary;

@@ -1,7 +1,7 @@
-//! From words to an expression, by descent through the operators.
+//! A recursive descent parser for PromQL.
 //!
-//! Names are free: `sum` is a metric where no parenthesis follows. Kinds are checked on the way, as Prometheus does, so
-//! that what is read can be evaluated.
+//! Function names are not reserved: `sum` is a metric name unless a parenthesis follows. Types are checked during
+//! parsing, as in Prometheus, so every parsed expression can be evaluated.
 
 use super::Refusal;
 use super::aggregate::{self, Aggregation};
@@ -20,10 +20,10 @@ pub(super) fn parse(text: &str) -> Result<Expression, Refusal> {
     let mut parser = Parser { tokens: lex::tokens(text)?, next: 0, parts: 0 };
     let expression = parser.expression(0)?;
     if *parser.peek() != Token::End {
-        return Err(parser.unexpected("an operator or the end"));
+        return Err(parser.unexpected("an operator or the end of the expression"));
     }
     if expression.kind() == Kind::Range {
-        return Err(Refusal::new(0, "a range has no one value: use a function such as rate(metric[5m])"));
+        return Err(Refusal::new(0, "the result must not be a range vector: use a function such as rate(metric[5m])"));
     }
     Ok(expression)
 }
@@ -77,7 +77,7 @@ impl<'a> Parser<'a> {
             Token::Number(value) => format!("the number {value}"),
             Token::Text(text) => format!("the string {text:?}"),
             Token::Sign(sign) => format!("{sign:?}"),
-            Token::End => "the end".to_owned(),
+            Token::End => "the end of the expression".to_owned(),
         };
         Refusal::new(self.at(), format!("expected {wanted}, found {found}"))
     }
@@ -105,7 +105,7 @@ impl<'a> Parser<'a> {
     fn length(&mut self) -> Result<i64, Refusal> {
         let at = self.at();
         match self.duration()? {
-            0 => Err(Refusal::new(at, "this must be longer than nothing")),
+            0 => Err(Refusal::new(at, "the duration must be greater than 0")),
             length => Ok(length),
         }
     }
@@ -144,7 +144,9 @@ impl<'a> Parser<'a> {
         let (power, _) = Operator::find("^").expect("it is one");
         let of = self.expression(power - 1)?;
         match of {
-            of if of.kind() == Kind::Range => Err(Refusal::new(at, "a range has no sign")),
+            of if of.kind() == Kind::Range => {
+                Err(Refusal::new(at, "a unary operator cannot be applied to a range vector"))
+            }
             Expression::Number(value) if is_negative => Ok(Expression::Number(-value)),
             of if is_negative => Ok(Expression::Negative(Box::new(of))),
             of => Ok(of),
@@ -164,7 +166,7 @@ impl<'a> Parser<'a> {
                         return Err(Refusal::new(at, format!("this subquery has more than {STEPS_MAX} steps")));
                     }
                     if of.kind() != Kind::Vector {
-                        let message = format!("a subquery is of a vector, not of {}", of.kind().name());
+                        let message = format!("a subquery requires an instant vector, found {}", of.kind().name());
                         return Err(Refusal::new(at, message));
                     }
                     Expression::Subquery { of: Box::new(of), length, step, offset: 0 }
@@ -174,7 +176,10 @@ impl<'a> Parser<'a> {
                             Expression::Range { of: selector, length }
                         }
                         _ => {
-                            return Err(Refusal::new(at, "only a metric has a range; of anything else, write [5m:1m]"));
+                            return Err(Refusal::new(
+                                at,
+                                "a range can only follow a metric selector; use a subquery such as [5m:1m]",
+                            ));
                         }
                     }
                 };
@@ -190,10 +195,15 @@ impl<'a> Parser<'a> {
                     {
                         *offset = by;
                     }
-                    _ => return Err(Refusal::new(at, "one offset follows a metric, its range, or a subquery")),
+                    _ => {
+                        return Err(Refusal::new(
+                            at,
+                            "offset can only appear once, after a selector, a range or a subquery",
+                        ));
+                    }
                 }
             } else if self.takes("@") {
-                return Err(Refusal::new(at, "@ is not read here: rules look at the present, or back by an offset"));
+                return Err(Refusal::new(at, "the @ modifier is not supported; use offset instead"));
             } else {
                 return Ok(of);
             }
@@ -268,7 +278,7 @@ impl<'a> Parser<'a> {
         if matchers.iter().all(|matcher| matcher.matches("")) {
             return Err(Refusal::new(
                 at,
-                "this would be every series there is: name a metric, or a label that must be there",
+                "a selector must have a metric name or a matcher that does not match the empty string",
             ));
         }
         let key = matchers.iter().map(|matcher| format!("{matcher},")).collect();
@@ -346,7 +356,7 @@ impl<'a> Parser<'a> {
         let at = self.at();
         let argument = self.expression(0)?;
         if argument.kind() != kind {
-            let message = format!("expected {} here, and this is {}", kind.name(), argument.kind().name());
+            let message = format!("expected {}, found {}", kind.name(), argument.kind().name());
             return Err(Refusal::new(at, message));
         }
         Ok(argument)
@@ -378,7 +388,7 @@ impl<'a> Parser<'a> {
                 Expression::Join { of, label, separator, from }
             }
             _ => {
-                let unknown = || Refusal::new(at, format!("{name} is no function that is read here"));
+                let unknown = || Refusal::new(at, format!("unknown or unsupported function {name}"));
                 let function = functions::find(name).ok_or_else(unknown)?;
                 Expression::Call { function, arguments: self.arguments(function)? }
             }
@@ -424,13 +434,13 @@ impl<'a> Parser<'a> {
             return Ok(Some(Matching { labels, many: None }));
         };
         if operator.is_of_sets() {
-            return Err(Refusal::new(at, "and, or and unless know no sides with many"));
+            return Err(Refusal::new(at, "group_left and group_right cannot be used with and, or and unless"));
         }
         let taken_over = if *self.peek() == Token::Sign("(") { self.labels()? } else { Vec::new() };
         if let Grouping::By(labels) = &labels
             && let Some(label) = taken_over.iter().find(|label| labels.contains(label))
         {
-            return Err(Refusal::new(at, format!("{label} is the same on both sides, so it cannot be taken over")));
+            return Err(Refusal::new(at, format!("label {label} must not appear in both the on and the group clause")));
         }
         Ok(Some(Matching { labels, many: Some((side, taken_over)) }))
     }
@@ -445,19 +455,21 @@ fn binary(
     let kinds = sides.each_ref().map(Expression::kind);
     let are_vectors = kinds == [Kind::Vector; 2];
     if kinds.contains(&Kind::Range) {
-        return Err("ranges cannot be joined: use a function such as rate(metric[5m])".to_owned());
+        return Err(
+            "a binary operator cannot be applied to a range vector: use a function such as rate(metric[5m])".to_owned()
+        );
     }
     if operator.is_of_sets() && !are_vectors {
-        return Err("and, or and unless stand between vectors".to_owned());
+        return Err("and, or and unless require an instant vector on both sides".to_owned());
     }
     if matching.is_some() && !are_vectors {
-        return Err("on and ignoring are for two vectors".to_owned());
+        return Err("on and ignoring require an instant vector on both sides".to_owned());
     }
     if is_bool && !operator.is_comparison() {
-        return Err("bool is for comparisons".to_owned());
+        return Err("bool can only be used with comparison operators".to_owned());
     }
     if operator.is_comparison() && kinds == [Kind::Scalar; 2] && !is_bool {
-        return Err("two numbers are compared with bool, as in 1 > bool 0".to_owned());
+        return Err("a comparison between scalars requires bool, as in 1 > bool 0".to_owned());
     }
     let matching = matching.unwrap_or(Matching { labels: Grouping::Without(Vec::new()), many: None });
     Ok(Expression::Binary { operator, sides: Box::new(sides), is_bool, matching })

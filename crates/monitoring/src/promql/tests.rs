@@ -1,4 +1,4 @@
-//! Expressions and their values, after Prometheus' own tests.
+//! Tests of PromQL evaluation, based on the Prometheus test suite.
 
 use sim_core::{SimDuration, Time};
 
@@ -124,7 +124,8 @@ fn vectors_match_by_their_labels() {
         ("requests", &[("job", "web")], "0"),
         ("team", &[("job", "api"), ("name", "red")], "1"),
     ]);
-    let several = "several series match the same one, and nothing tells them apart or allows it";
+    let several = "multiple matches for the same labels: many-to-one matching needs group_left or group_right, and \
+                   unique result labels";
     let expectations = [
         ("errors / requests", ""),
         ("errors / ignoring (code) requests", several),
@@ -139,7 +140,10 @@ fn vectors_match_by_their_labels() {
         ("requests and on (job) errors or team", "{__name__=requests,job=api} 8 {__name__=team,job=api,name=red} 1"),
         ("{__name__=~\"errors|requests\",job=\"api\"} * 1", "{code=500,job=api} 2 {code=503,job=api} 4 {job=api} 8"),
         ("-{__name__=~\"team|requests\",job=\"api\",name=\"\"}", "{job=api} -8"),
-        ("abs(label_replace({job=\"api\"}, \"code\", \"\", \"code\", \".*\"))", "several results have the same labels"),
+        (
+            "abs(label_replace({job=\"api\"}, \"code\", \"\", \"code\", \".*\"))",
+            "the result contains several series with the same labels",
+        ),
     ];
     check(&mut store, 0, &expectations);
 }
@@ -195,19 +199,19 @@ fn the_run_begins_on_a_thursday_in_1970() {
 #[test]
 fn what_is_not_read_is_refused_with_its_place() {
     for (expression, at, message) in [
-        ("up == 0 and", 11, "expected a metric, a function or a number, found the end"),
+        ("up == 0 and", 11, "expected a metric, a function or a number, found the end of the expression"),
         ("sum(rate(x[5m]) by (job)", 16, "expected \")\", found \"by\""),
-        ("rate(x)", 5, "expected a range such as metric[5m] here, and this is a vector"),
-        ("x[5m]", 0, "a range has no one value: use a function such as rate(metric[5m])"),
-        ("1 + sin(x)", 4, "sin is no function that is read here"),
-        ("x @ 60", 2, "@ is not read here: rules look at the present, or back by an offset"),
-        ("x{code=~\"(\"}", 8, "\"(\" is no regular expression"),
-        ("{job=~\".*\"}", 0, "this would be every series there is"),
-        ("sum(x)[5m]", 6, "only a metric has a range; of anything else, write [5m:1m]"),
-        ("x[5q]", 2, "\"5q\" is neither number nor duration"),
+        ("rate(x)", 5, "expected a range vector such as metric[5m], found an instant vector"),
+        ("x[5m]", 0, "the result must not be a range vector: use a function such as rate(metric[5m])"),
+        ("1 + sin(x)", 4, "unknown or unsupported function sin"),
+        ("x @ 60", 2, "the @ modifier is not supported; use offset instead"),
+        ("x{code=~\"(\"}", 8, "invalid regular expression \"(\""),
+        ("{job=~\".*\"}", 0, "a selector must have a metric name"),
+        ("sum(x)[5m]", 6, "a range can only follow a metric selector; use a subquery such as [5m:1m]"),
+        ("x[5q]", 2, "invalid number or duration \"5q\""),
         ("x > 1 < 2 > bool 3 + \"a\"", 21, "expected a metric"),
-        ("x{a=\"b}", 4, "this string has no end"),
-        ("1 > 0", 2, "two numbers are compared with bool"),
+        ("x{a=\"b}", 4, "unclosed string"),
+        ("1 > 0", 2, "a comparison between scalars requires bool"),
     ] {
         let refusal = Query::parse(expression).unwrap_err();
         assert!(refusal.message.starts_with(message), "{expression}: {refusal}");

@@ -1,12 +1,11 @@
-//! A collector that samples by the tail: it holds what comes of each trace, and decides when that should be all.
+//! Models a tail-sampling collector, which buffers spans and decides later whether to keep each trace.
 //!
-//! It cannot know when a trace is over, so it waits for a while after the first call of it has ended, and decides once
-//! a second about those whose time has come. What comes later follows the decision. It remembers a fixed number of
-//! traces, decided or not: under load the oldest are forgotten before they are decided, and nobody sees them, whatever
-//! has become of them.
+//! The collector cannot know when a trace is complete. It waits for `decision_wait` after the first span ends, and
+//! decides on due traces once per second. Late spans follow the earlier decision. It holds a fixed number of traces,
+//! decided or not, so under load the oldest are dropped before a decision, even if they contain errors.
 //!
-//! Source: the OpenTelemetry Collector's `tailsamplingprocessor`. Left out: several collectors side by side, its cache
-//! of decisions, and what gets lost on the way to it.
+//! Source: the OpenTelemetry Collector's `tailsamplingprocessor`. Not modelled: multiple collectors, the decision
+//! cache, and spans lost in transit.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -18,16 +17,19 @@ use super::policy::{Decide, Policy};
 
 const SECOND: SimDuration = SimDuration::from_secs(1);
 
-/// What a collector keeps of the traces that it gets.
+/// Tail sampling: a collector buffers each trace, then decides whether to keep it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Tail {
-    /// Which traces are kept: those that one of these wants.
+    /// Sampling policies. A trace is kept if any policy selects it. Upstream: OpenTelemetry Collector
+    /// `tail_sampling.policies`.
     pub policies: Vec<Policy>,
-    /// How long it waits for the rest of a trace, in whole seconds. Default 30s.
+    /// Time that the collector waits for the rest of a trace, in whole seconds. Default: 30s. Upstream: OpenTelemetry
+    /// Collector `tail_sampling.decision_wait`.
     #[serde(default = "thirty_seconds")]
     pub decision_wait: SimDuration,
-    /// How many traces it remembers. Default 50000.
+    /// Maximum number of traces held in memory. Default: 50000. Upstream: OpenTelemetry Collector
+    /// `tail_sampling.num_traces`.
     #[serde(default = "fifty_thousand")]
     pub num_traces: u32,
 }
@@ -43,13 +45,16 @@ fn fifty_thousand() -> u32 {
 impl Tail {
     pub(super) fn check(&self) -> Result<(), String> {
         if self.policies.is_empty() {
-            return Err("policies: without any, nothing is kept".to_owned());
+            return Err("policies: must contain at least one policy".to_owned());
         }
         if self.decision_wait < SECOND || !self.decision_wait.as_nanos().is_multiple_of(SECOND.as_nanos()) {
-            return Err(format!("decision_wait: {} is not a number of whole seconds, at least 1s", self.decision_wait));
+            return Err(format!(
+                "decision_wait: must be a whole number of seconds and at least 1s, found {}",
+                self.decision_wait
+            ));
         }
         if self.num_traces == 0 {
-            return Err("num_traces: it has to remember at least one".to_owned());
+            return Err("num_traces: must be at least 1".to_owned());
         }
         let wrong = |(index, policy): (usize, &Policy)| {
             policy.check().map_err(|complaint| format!("policies[{index}]: {complaint}"))

@@ -1,11 +1,10 @@
-//! Sampling: which traces are kept. Most tell nothing new, and all of them cost money.
+//! Models trace sampling.
 //!
-//! The **head** decides when a trace begins, by its number alone, and whoever is called keeps to that: it costs
-//! nothing, and knows nothing of how the request will end. The **tail** decides when all is over: a [`Collector`] holds
-//! what comes of each trace until then, and asks [policies](Policy).
+//! **Head sampling** decides from the trace ID when a trace starts, and downstream services follow the decision. It is
+//! cheap, but cannot consider the outcome. **Tail sampling** decides after the trace ends: a [`Collector`] buffers its
+//! spans and then applies [policies](Policy).
 //!
-//! Source: OpenTelemetry's samplers `ParentBased` and `TraceIdRatioBased`. Left out: services that sample by rules of
-//! their own.
+//! Source: OpenTelemetry's `ParentBased` and `TraceIdRatioBased` samplers. Not modelled: per-service sampling rules.
 
 mod collector;
 mod policy;
@@ -17,13 +16,13 @@ use sim_core::Ratio;
 pub use collector::{Collector, Tail, Trace};
 pub use policy::{AtMost, Decide, Errors, Policy, Settings, Share, Slower};
 
-/// Which requests leave a trace.
+/// Distributed tracing: which requests are sampled.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Tracing {
-    /// The share of traces that are made at all, decided by the service where each begins. Default 100%.
+    /// Head sampling rate: the percentage of traces that are recorded, decided where each trace starts. Default: 100%.
     pub head: Ratio,
-    /// What is kept of those once they are over. Default all.
+    /// Tail sampling of the recorded traces. If omitted, all of them are kept.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tail: Option<Tail>,
 }
@@ -42,7 +41,7 @@ impl Tracing {
     /// That.
     pub fn check(&self) -> Result<(), String> {
         if self.head > Ratio::ONE {
-            return Err("head: more than 100% of the traces are not to be had".to_owned());
+            return Err("head: must be at most 100%".to_owned());
         }
         self.tail.iter().try_for_each(|tail| tail.check().map_err(|wrong| format!("tail: {wrong}")))
     }

@@ -1,9 +1,9 @@
-//! Policies of tail sampling: a trace is kept if one of them wants it.
+//! Tail sampling policies. A trace is kept if any policy selects it.
 //!
-//! All are asked about every trace, so a limit is used up by those that others have kept as well.
+//! Every policy sees every trace, so traces that other policies keep also count against a rate limit.
 //!
-//! Source: the policies `status_code`, `latency`, `probabilistic` and `rate_limiting` of the OpenTelemetry Collector's
-//! `tailsamplingprocessor`. Left out: those that look at attributes, and policies made of others.
+//! Source: the `status_code`, `latency`, `probabilistic` and `rate_limiting` policies of the OpenTelemetry Collector's
+//! `tailsamplingprocessor`. Not modelled: attribute-based and composite policies.
 
 use std::fmt::Debug;
 
@@ -16,39 +16,39 @@ use sim_core::{Rate, Ratio, SimDuration, Time, strategies};
 use super::Trace;
 
 strategies! {
-    /// Which traces are kept once they are over.
+    /// Tail sampling policy: selects the completed traces to keep.
     pub enum Policy: Settings {
-        /// Those in which a call failed.
+        /// Keeps traces that contain a failed call.
         Errors(Errors),
-        /// Those that took at least so long.
+        /// Keeps traces that last at least this long.
         Slower(Slower),
-        /// A share of all, by their numbers.
+        /// Probabilistic sampling: keeps this percentage of traces, chosen by trace ID.
         Share(Share),
-        /// As many as there is room for: so many calls a second, and twice that at once.
+        /// Rate limiting: keeps traces up to this rate of spans, with a burst of two seconds' worth.
         AtMost(AtMost),
     }
 }
 
-/// What a policy is set to.
+/// The settings of a tail sampling policy.
 pub trait Settings {
-    /// What is wrong with the settings, if anything is.
+    /// Validates the settings.
     fn check(&self) -> Result<(), String> {
         Ok(())
     }
 
-    /// The running policy; the settings have been checked.
+    /// Builds the policy. The settings have been validated.
     fn build(&self) -> Box<dyn Decide>;
 }
 
-/// Says which traces are kept.
+/// A running tail sampling policy.
 pub trait Decide: DynClone + Debug + Send + Sync {
-    /// Whether it wants this one.
+    /// Whether to keep `trace`, decided at time `now`.
     fn wants(&mut self, now: Time, trace: &Trace) -> bool;
 }
 
 dyn_clone::clone_trait_object!(Decide);
 
-/// Keeps traces with an error.
+/// Keeps traces that contain a failed call. Upstream: OpenTelemetry Collector `status_code`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Errors {}
@@ -65,7 +65,8 @@ impl Decide for Errors {
     }
 }
 
-/// Keeps traces that took at least so long; written `Slower("1s")`.
+/// Keeps traces that last at least this long, written `Slower("1s")`. Upstream: OpenTelemetry Collector
+/// `latency.threshold_ms`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Slower(pub SimDuration);
@@ -82,14 +83,15 @@ impl Decide for Slower {
     }
 }
 
-/// Keeps a share of all traces; written `Share("5%")`.
+/// Keeps a percentage of traces, written `Share("5%")`. Upstream: OpenTelemetry Collector
+/// `probabilistic.sampling_percentage`.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Share(pub Ratio);
 
 impl Settings for Share {
     fn check(&self) -> Result<(), String> {
-        if self.0 <= Ratio::ONE { Ok(()) } else { Err("more than 100% of the traces are not to be had".to_owned()) }
+        if self.0 <= Ratio::ONE { Ok(()) } else { Err("must be at most 100%".to_owned()) }
     }
 
     fn build(&self) -> Box<dyn Decide> {
@@ -105,7 +107,8 @@ impl Decide for Share {
     }
 }
 
-/// Keeps so many calls a second; written `AtMost("100/s")`.
+/// Keeps traces up to a rate of spans, written `AtMost("100/s")`. Upstream: OpenTelemetry Collector
+/// `rate_limiting.spans_per_second`.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct AtMost(pub Rate);
