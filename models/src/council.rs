@@ -1,17 +1,18 @@
-//! A council: members that agree on what comes next, as those of a control plane or of a store do.
+//! Consensus groups: the Raft members of a control plane or a store, placed in the simulated topology.
 //!
-//! A [group](crate::raft::group) is alone in a world of its own. Here its members stand somewhere: a zone that is lost
-//! takes its members along, a partition between two regions cuts those on either side off from each other, and a disk
-//! or a clock may be wrong. What is agreed on is up to the council's owner.
+//! A Raft [group](crate::raft::group) on its own is isolated. This module gives its members locations, so that a zone
+//! outage stops the members in that zone and a partition between regions separates them. Disk and clock faults also
+//! apply. The group's owner defines what the log entries mean.
 //!
-//! The members have a clock and a queue of their own and run only as far as the world has come. Whoever owns them lets
-//! them catch up (`next`) before anything is asked of them, and is woken when something happens among them
-//! (`schedule_next_step`). At rest that is never, so members that work cost nothing between two decisions.
+//! The members have their own clock and event queue, and never run ahead of the simulation. The owner advances them
+//! (`next`) before using them, and is woken for their next event (`schedule_next_step`). An idle group has no events,
+//! so a healthy group costs nothing between decisions.
 //!
-//! A member whose disk is empty does not know what it has promised: were it to vote again, there could be two leaders. So it
-//! is away until somebody replaces it (`council/replacement.rs`); etcd refuses to start a member that "has already been bootstrapped".
+//! A member that has lost its disk has forgotten its votes, and voting again could elect two leaders. It therefore
+//! stays down until an operator replaces it (`council/replacement.rs`). Likewise, etcd refuses to start a member that
+//! "has already been bootstrapped".
 //!
-//! Left out: what else than partitions befalls messages between members, and machines that are slow.
+//! Not modelled: network faults between members other than partitions, and slow machines.
 
 mod replacement;
 
@@ -32,18 +33,19 @@ use crate::raft::group::{Group, GroupSettings};
 use crate::raft::{Input, Loss, Member, MemberId, Members, Output, Role, Settings, Term};
 use crate::world::{Event, Fact, World};
 
-/// Members that agree, as those of etcd.
+/// A Raft consensus group, such as an etcd cluster.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct RaftGroup {
-    /// How many there are; it works while more than half of them do. Default 3.
+    /// Number of members. The group is available while a majority of them is. Default: 3.
     pub members: u32,
-    /// The regions that take one in turn, each in its next zone. A zone that is lost takes its members along. Default the first.
+    /// Regions over which the members are spread in round-robin order, each in its region's next zone. A zone outage
+    /// stops the members in that zone. Default: the first region.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub regions: Vec<String>,
-    /// How long a member's disk takes until a decision is safe there. Default 500us.
+    /// Disk sync (fsync) latency of a member. Default: 500us.
     pub sync: Distribution,
-    /// How they find a leader, and keep it. Default as etcd does.
+    /// Raft election and replication settings. Default: etcd's timeouts.
     pub raft: Settings,
 }
 
@@ -54,16 +56,16 @@ impl Default for RaftGroup {
     }
 }
 
-/// Members, each in its place.
+/// The members of a consensus group and their locations.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CouncilSettings {
-    /// The members, their disks and the network between them.
+    /// The settings of the members, their disks and the network between them.
     pub group: GroupSettings,
-    /// Where each of them is.
+    /// The location of each member.
     pub places: Vec<Place>,
-    /// How much longer messages take between two of them, by member.
+    /// The additional one-way latency between each pair of members, indexed by member.
     pub distances: Vec<Vec<SimDuration>>,
-    /// Whether it is watched that they keep what [`Checks`] says.
+    /// Whether [`Checks`] verifies Raft's safety properties.
     pub checked: bool,
 }
 
@@ -84,7 +86,7 @@ pub(crate) enum MemberFault {
     Clock(ClockSkew),
 }
 
-/// Members that decide together.
+/// A running Raft group whose members are placed in the simulated topology.
 #[derive(Clone)]
 pub struct ConsensusGroup {
     group: Group<Option<Box<Checks>>>,
@@ -102,14 +104,14 @@ pub struct ConsensusGroup {
     wake: Option<(Time, EventHandle)>,
 }
 
-/// What one learns who asks a member how it is.
+/// The status that a member reports when queried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Status {
-    /// What it is at present; `None` if it does not answer.
+    /// The member's current role, or `None` if it is down.
     pub role: Option<Role>,
-    /// The latest term that it knows of.
+    /// The latest term that the member has seen.
     pub term: Term,
-    /// The last entry that it knows to be committed.
+    /// The member's commit index.
     pub commit: u64,
 }
 
@@ -189,7 +191,7 @@ impl ConsensusGroup {
         std::mem::replace(&mut self.leader, leader) != leader
     }
 
-    /// What one would learn of each member who asks it.
+    /// Returns the status of each member.
     pub fn status(&self) -> impl Iterator<Item = (MemberId, Status)> {
         self.group.hosts().iter().map(|host| {
             let member = host.member();

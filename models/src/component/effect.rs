@@ -1,8 +1,9 @@
-//! Where the work of a request took effect, for who follows a single request.
+//! Per-request side effects of components, for following a single request.
 //!
-//! Readings say how often something was done twice, or lost; these say to whom. They are told only where somebody
-//! [listens](crate::world::World::tell_effects), and change nothing. Left out: stores, queues, caches, and which write a database
-//! without a leader has lost.
+//! Metrics count duplicated or lost work; these records identify the affected request. They are sent only if a
+//! [listener](crate::world::World::tell_effects) is registered, and never affect the simulation.
+//!
+//! Not recorded: effects in stores, queues and caches, and which write a leaderless database lost.
 
 use crate::ids::{ComponentId, ReplicaId};
 

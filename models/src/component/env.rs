@@ -1,4 +1,4 @@
-//! What a component may do to the world, and when it is asked.
+//! The interface between components and the simulation: what a component can do, and when it is called.
 
 use std::collections::VecDeque;
 use std::sync::mpsc::Sender;
@@ -24,9 +24,9 @@ use crate::requests::connections::{ConnectionId, Connections};
 use crate::service::{Discipline, Replica, Servers};
 use crate::world::{Due, Event, Fact, World};
 
-/// What a component sees of the world, and may do to it.
+/// A component's access to the simulation: timers, metrics, waiting tasks and outgoing calls.
 pub struct Env<'a, 'q> {
-    /// The current instant.
+    /// The current simulation time.
     pub now: Time,
     id: ComponentId,
     cx: &'a mut Cx<'q, World>,
@@ -40,12 +40,12 @@ pub struct Env<'a, 'q> {
 }
 
 impl Env<'_, '_> {
-    /// Wakes this component after `delay`, with a number that tells it what for.
+    /// Schedules a call of [`ComponentModel::wake`] with `number` after `delay`. Returns a handle for [`Env::cancel`].
     pub fn after(&mut self, delay: SimDuration, number: u64) -> EventHandle {
         self.cx.after(delay, Event::Component(self.id, number))
     }
 
-    /// Cancels that; false if it was woken before.
+    /// Cancels a wake-up. Returns false if it is no longer pending.
     pub fn cancel(&mut self, ticket: EventHandle) -> bool {
         self.cx.cancel(ticket)
     }
@@ -62,7 +62,8 @@ impl Env<'_, '_> {
         self.emit(reading, value);
     }
 
-    /// Tells the same of one of its shards: an index in [`Settings::readings_of_shards`](super::Settings::readings_of_shards).
+    /// Records `value` for a metric of one shard. `reading` is its index in
+    /// [`Settings::readings_of_shards`](super::Settings::readings_of_shards).
     pub fn tell_of_shard(&mut self, shard: u16, reading: u8, value: u64) {
         self.cx.emit(Fact::Shard { component: self.id, shard, reading, value });
     }
@@ -90,13 +91,15 @@ impl Env<'_, '_> {
         self.agenda.push_back(Due::TakeTurns(guest.id, replica, models));
     }
 
-    /// Lets a task go on that waits.
+    /// Resumes a task for which [`ComponentModel::enter`] returned [`Admission::Wait`]. The task continues as `answer`
+    /// specifies, after the current callback returns.
     pub fn resume(&mut self, task: TaskId, answer: Admission) {
         self.requests.leave_door(task, answer);
         self.agenda.push_back(Due::Resume(task, answer));
     }
 
-    /// Calls this very replica on behalf of somebody who has used the component and does not wait for it.
+    /// Calls replica `to` from `site`, bypassing the load balancer. The call carries the key and random stream of
+    /// `user`, whose task does not wait for it. [`ComponentModel::answered`] receives the outcome with `number`.
     pub fn call(&mut self, site: SiteId, to: ReplicaId, number: u32, user: &AccessContext) {
         let origin = Origin::Component { component: self.id, to, number };
         let from = self.servers[user.replica].settings.place;
@@ -179,8 +182,8 @@ impl Env<'_, '_> {
         self.links.are_disturbed() && (is_cut(one, other) || is_cut(other, one))
     }
 
-    /// Sends somebody to do the steps inside of this use beside all others, on the same replica; nobody waits for that. `None` if it
-    /// has no worker free.
+    /// Starts a background task that runs the nested steps of `user`'s step on the same replica. No request waits for
+    /// it. Returns `None` if the replica has no free worker or is paused.
     pub fn send(&mut self, user: &AccessContext) -> Option<TaskId> {
         let at = self.place(user.replica);
         let route = self.network.route(at, at);
@@ -195,7 +198,8 @@ impl Env<'_, '_> {
         Some(task)
     }
 
-    /// A task uses an answer that is less than was asked for: [`Outcome::Degraded`] or [`Outcome::Wrong`].
+    /// Downgrades the outcome of a task to [`Outcome::Degraded`] or [`Outcome::Wrong`], for example after a stale
+    /// response.
     pub fn lower(&mut self, task: TaskId, to: Outcome) {
         self.requests.lower(task, to);
     }
@@ -385,23 +389,22 @@ impl Env<'_, '_> {
         self.cx.emit(Fact::Led { of: ConsensusGroupId::Component(self.id), leader });
     }
 
-    /// Whether a replica is one of those that calls from this site go to.
+    /// Whether a replica belongs to the service that `site` calls.
     pub fn is_behind(&self, replica: ReplicaId, site: SiteId) -> bool {
         self.servers[replica].service == self.requests.target(site).1
     }
 }
 
 impl World {
-    /// What components wait for, and how long that has taken already: the last thing that they tell.
+    /// Returns the operations of all components that are still in progress: the component, the index of the duration
+    /// metric, and the time elapsed so far.
     pub fn unfinished(&self, now: Time) -> impl Iterator<Item = (ComponentId, u8, SimDuration)> {
         self.components.entries().flat_map(move |(id, component)| {
             component.unfinished(now).into_iter().map(move |(reading, taken)| (id, reading, taken))
         })
     }
 
-    /// Adds the next component, given a call site for each of the endpoints that it calls.
-    ///
-    /// To be called before the world starts.
+    /// Adds a component and returns its id. Call this before the simulation starts.
     pub fn add_component(&mut self, component: Box<dyn ComponentModel>) -> ComponentId {
         self.components.push(component)
     }

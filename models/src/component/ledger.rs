@@ -1,10 +1,12 @@
-//! A ledger of what was done: charging a card, sending a parcel. What is tried again must not be done again.
+//! The ledger component: idempotency keys for operations that must not be repeated, such as charging a card.
 //!
-//! A caller who has waited in vain cannot know whether the server has done what he asked for; if he asks again, it may be done
-//! twice. So he sends a key along that is the same for each attempt, and the server looks it up: done before, it answers as it
-//! did then. The key is the customer's request, whichever layer tries again and whichever service is asked: what one request may do
-//! twice, such as buying two things, needs a ledger each. Source: Stripe's idempotency keys, and what databases do with a unique index: who comes while the first is at it waits for its end.
-//! Without [`once`](Ledger::once) it only counts what happens twice.
+//! A caller that times out cannot know whether the operation ran, so a retry may run it twice. With an idempotency key,
+//! the service recognises the retry and returns the original response. The key is the identity of the original client
+//! request, whichever layer retries and whichever service is called. If one request legitimately performs two
+//! operations, each needs its own ledger. With [`once`](Ledger::once) set to false, the ledger only counts duplicates.
+//!
+//! Source: Stripe's idempotency keys, and unique indexes in databases, where a duplicate waits until the first attempt
+//! ends.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -20,13 +22,14 @@ use crate::ids::TaskId;
 use crate::outcome::Outcome;
 use crate::support::refuse::refuse;
 
-/// Remembers what was done.
+/// Idempotency keys: records completed operations so that retries do not repeat them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Ledger {
-    /// Whether what was done is not done again. Default true; false is a server that knows no keys.
+    /// Whether duplicates are suppressed. Set it to false to model a service without idempotency keys, where duplicates
+    /// run and are counted. Default: true.
     pub once: bool,
-    /// How long it is remembered. Default 1h.
+    /// Retention period of an idempotency key. Default: 1h.
     pub keep: SimDuration,
 }
 
@@ -42,14 +45,14 @@ const AVOIDED: u8 = 2;
 
 impl Settings for Ledger {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.keep == SimDuration::ZERO, "keep", "what is remembered for no time is forgotten");
+        refuse!(self.keep == SimDuration::ZERO, "keep", "must be greater than 0s");
         Ok(())
     }
 
     forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
-        let once = || CandidateChange::new("once", true, "keys that say what was done before");
+        let once = || CandidateChange::new("once", true, "idempotency keys");
         (!self.once).then(once).into_iter().collect()
     }
 

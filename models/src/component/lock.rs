@@ -1,7 +1,9 @@
-//! A lock, or a semaphore: so many tasks are inside at once, the others wait in the order in which they came.
+//! The lock component: a mutex or semaphore with a FIFO wait queue.
 //!
-//! Who waits keeps its worker, as a thread does. A task that ends inside, as its server dies, gives back what it held.
-//! Left out: locks that several may share for reading, and leases that run out.
+//! A waiting task keeps its worker, like a blocked thread. A task that ends while it holds the lock, for example
+//! because its replica dies, releases it.
+//!
+//! Not modelled: read-write locks, and lease expiry.
 
 use std::collections::BTreeMap;
 
@@ -15,17 +17,17 @@ use super::{AccessContext, Admission, BuildContext, ComponentModel, Env, Kind, R
 use crate::ids::{ReplicaId, TaskId};
 use crate::outcome::Outcome;
 
-/// Lets so many in at once.
+/// A mutex or semaphore that limits how many requests run the nested steps concurrently.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Lock {
-    /// How many are inside at once: 1 is a lock, more a semaphore. Default 1.
+    /// Maximum number of concurrent holders: 1 for a mutex, more for a semaphore. Default: 1.
     #[serde(default = "one")]
     pub holders: usize,
-    /// How long one waits before it fails with a timeout. Default for ever.
+    /// How long a request waits for the lock before it fails with a timeout. Default: no timeout.
     #[serde(default)]
     pub timeout: Option<SimDuration>,
-    /// Whether all replicas share one, rather than each having its own. Default true.
+    /// Whether all replicas share one lock, instead of each having its own. Default: true.
     #[serde(default = "yes")]
     pub shared: bool,
 }
@@ -44,18 +46,14 @@ const GAVE_UP: u8 = 2;
 
 impl Settings for Lock {
     fn validate(&self) -> Result<(), SettingsError> {
-        if self.holders == 0 {
-            Err(SettingsError::at("holders", format_args!("nobody would ever get in")))
-        } else {
-            Ok(())
-        }
+        if self.holders == 0 { Err(SettingsError::at("holders", format_args!("must be at least 1"))) } else { Ok(()) }
     }
 
     forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let holders = self.holders.saturating_mul(2);
-        vec![CandidateChange::new("holders", holders, format!("{holders} at once inside"))]
+        vec![CandidateChange::new("holders", holders, format!("{holders} concurrent lock holders"))]
     }
 
     fn uses(&self) -> &'static [Use] {

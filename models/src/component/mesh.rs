@@ -1,8 +1,12 @@
-//! A full mesh: each server keeps a thread for every other, so a fleet that grows runs out of threads on all its servers.
+//! The full mesh component: each replica keeps a thread per peer, so a growing fleet exhausts threads on every replica.
 //!
-//! A server counts its peers when it starts, and hears of later ones by gossip. With more peers than threads it can no longer
-//! keep its map of the fleet, and fails whoever needs that until its program starts again: a fleet that shrinks mends nobody.
-//! So it was with the front end of Amazon Kinesis on 25 November 2020. Left out: what the messages cost, and lost ones.
+//! A replica counts its peers at startup and learns of later ones by gossip. With more peers than threads, it cannot
+//! maintain its map of the fleet, and fails every request that needs the map until it restarts. Shrinking the fleet
+//! does not recover it.
+//!
+//! Source: the outage of the Amazon Kinesis front end on 25 November 2020.
+//!
+//! Not modelled: the cost and the loss of gossip messages.
 
 use std::collections::BTreeMap;
 
@@ -16,13 +20,14 @@ use super::{AccessContext, Admission, BuildContext, ComponentModel, Env, Kind, P
 use crate::ids::{ReplicaId, ServiceId};
 use crate::outcome::Outcome;
 
-/// The servers that use it keep a thread for each other.
+/// A full mesh: each replica that uses it keeps one thread per peer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Mesh {
-    /// How many threads a server can have for its peers. With more peers it fails every use, until it is started again.
+    /// Maximum number of peer threads per replica. A replica with more peers fails every use of the mesh until it
+    /// restarts.
     pub threads: u32,
-    /// Within how long a server hears of a new one. Default at once.
+    /// Maximum time for a replica to learn of a new peer. Default: 0s.
     #[serde(default)]
     pub gossip: SimDuration,
 }
@@ -32,11 +37,7 @@ const OUT_OF_THREADS: u8 = 1;
 
 impl Settings for Mesh {
     fn validate(&self) -> Result<(), SettingsError> {
-        if self.threads == 0 {
-            Err(SettingsError::at("threads", format_args!("no server could have a peer")))
-        } else {
-            Ok(())
-        }
+        if self.threads == 0 { Err(SettingsError::at("threads", format_args!("must be at least 1"))) } else { Ok(()) }
     }
 
     forward_check!();

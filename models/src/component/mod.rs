@@ -1,23 +1,23 @@
-//! Components: parts of a system with state of their own that requests use: a cache, a queue, a lock.
+//! Components: stateful parts of a system that requests use, such as caches, queues and locks.
 //!
-//! Each is a file here (a folder, where it is large) with its settings, state, events and readings, and a line in the
-//! list below. The rest of the house knows none by name.
+//! Each component is one file or folder with its settings, state, events and metrics, plus one line in [`Component`].
+//! To add one, implement [`Settings`] and [`ComponentModel`]. The rest of the simulator uses only these traits.
 //!
-//! A step that uses a component is a bracket around other steps: a task comes in, does them, and goes out. What that
-//! means is the component's:
+//! A step that uses a component can contain nested steps. A task (one execution of an endpoint) enters the component,
+//! runs the nested steps and leaves. Each component defines what that means:
 //!
-//! | | coming in | going out | ending inside |
+//! | Component | On entry | On leaving | On failure inside |
 //! |---|---|---|---|
-//! | cache | found: pass over the steps; not found: do them | keep the answer | an old answer, if there is one |
-//! | queue, stream | leave a message, pass over | | |
-//! | ledger | done before: pass over; not done: do it | remember it | |
-//! | lock | wait for one's turn | let the next one in | the same |
-//! | pool | wait for a connection | give it back | the same |
-//! | mesh | fail if the server is out of threads | | |
-//! | database | read, or write and wait until that is safe; begin a transaction | commit it | abort it |
-//! | language model, batcher | wait for the answer | | |
-//! | GPUs | wait for a model, before one uses it | let it go | the same |
-//! | store | wait until its members have answered | give back a lock | the same |
+//! | cache | hit: skip the steps; miss: run them | cache the response | serve a stale response, if any |
+//! | queue, stream | publish a message and continue | | |
+//! | ledger | duplicate: skip the steps; otherwise run them | record the operation | |
+//! | lock | wait for the lock | release it | release it |
+//! | pool | wait for a connection | return it | return it |
+//! | mesh | fail if the replica is out of threads | | |
+//! | database | read, write until acknowledged, or begin a transaction | commit | abort |
+//! | language model, batcher | wait for the response | | |
+//! | GPUs | wait until the model is loaded | release the model | release the model |
+//! | store | wait for the members' response | release a lock | release a lock |
 
 pub mod cache;
 pub mod database;
@@ -60,40 +60,42 @@ use crate::requests::plan::Position;
 use crate::requests::workload::Customer;
 
 strategies! {
-    /// What requests use besides services.
+    /// A stateful component that requests use, such as a cache, queue, connection pool or database.
     pub enum Component: Settings {
-        /// Answers by key: what is not there is fetched by the steps inside, and kept.
+        /// Cache of responses by request key. On a miss, the nested steps fetch the response.
         Cache(Cache),
-        /// Messages that consumers take when they are free; who publishes them does not wait.
+        /// Message queue, as in RabbitMQ or SQS: consumers process messages and publishers do not wait.
         Queue(Queue),
-        /// Records in partitions, each read in order by one of a group, as Kafka has it.
+        /// Partitioned log, as in Kafka: each partition is read in order by one member of a consumer group.
         Stream(Stream),
-        /// What must not happen twice: a repetition of the same request is told so (idempotency keys).
+        /// Idempotency keys: a retried request gets the original response instead of repeating the operation.
         Ledger(Ledger),
-        /// A lock or a semaphore: so many are inside at once, the others wait their turn.
+        /// Mutex or semaphore: limits concurrent holders, while other requests wait in FIFO order.
         Lock(Lock),
-        /// Connections that a program keeps open to another service, as HikariCP does: who needs one waits for it.
+        /// Client-side connection pool, modelled on HikariCP: requests wait when it is exhausted.
         Pool(Pool),
-        /// A pool between programs and a database: clients share its connections, by the rules of PgBouncer.
+        /// Connection pooler between services and a database, modelled on PgBouncer.
         PgBouncer(PgBouncer),
-        /// The data that the servers of a service keep: in shards, with copies that follow a leader or take turns.
+        /// Sharded database hosted by the replicas of a service, with single-leader or quorum replication.
         Database(Database),
-        /// A language model on the GPUs of the servers that use it, by the rules of vLLM.
+        /// Large language model (LLM) served on the GPUs of the replicas that use it, modelled on vLLM.
         Llm(Llm),
-        /// Any other model, which answers many requests at once, by the rules of Triton's dynamic batcher.
+        /// Batched model inference, modelled on Triton's dynamic batcher.
         Batcher(Batcher),
-        /// GPUs that several models share, by the rules of Ollama: who is asked for is loaded, and another goes if there is no room.
+        /// GPUs shared by several models, modelled on Ollama: models load on demand and are evicted for space.
         Gpus(Gpus),
-        /// Keys and values on several members that agree by Raft, as etcd keeps them.
+        /// Key-value store replicated with Raft, modelled on etcd.
         Store(Store),
-        /// Servers that keep a thread for each other: a fleet that grows too large fails as a whole.
+        /// Full mesh with one thread per peer: every replica fails once the fleet exceeds the thread limit.
         Mesh(Mesh),
     }
 }
 
-/// What a component is set to.
+/// The settings of a component: what it offers, what it needs from the scenario, and how to build it.
+///
+/// Only [`uses`](Self::uses), [`readings`](Self::readings) and [`build`](Self::build) are required.
 pub trait Settings {
-    /// What is wrong with the settings, if anything is: "field: complaint".
+    /// Checks the settings. The error text has the form `field: message`.
     fn check(&self) -> Result<(), String> {
         Ok(())
     }
@@ -103,352 +105,366 @@ pub trait Settings {
         crate::support::refuse::from_check(self.check())
     }
 
-    /// What can be done with it. A step that does not say does the first.
+    /// Returns the operations that steps can perform on the component. The first is the default.
     fn uses(&self) -> &'static [Use];
 
-    /// The endpoints that it calls by itself: the field that names each, and "service/endpoint".
+    /// Returns the endpoints that the component calls itself, as pairs of the settings field and its `service/endpoint`
+    /// value. Each gets a call site in [`BuildContext::sites`].
     fn calls(&self) -> Vec<(&'static str, &str)> {
         Vec::new()
     }
 
-    /// What it tells of each of its shards.
+    /// Returns the metrics recorded per shard with [`Env::tell_of_shard`].
     fn readings_of_shards(&self) -> &'static [Reading] {
         &[]
     }
 
-    /// How it divides the servers that keep its data, if any do, and those are in so many regions.
+    /// Returns how the hosting service's replicas are divided into shards, given the number of regions that they span.
+    /// `None` means that no service hosts the component's data.
     fn divides(&self, _regions: u16) -> Option<Division<'_>> {
         None
     }
 
-    /// The service to whose servers it keeps connections open, if it does.
+    /// Returns the name of the service to which the component keeps connections open, if any.
     fn connects_to(&self) -> Option<&str> {
         None
     }
 
-    /// The component that it lives on, if it does: who uses it goes there before, with its place among all such guests for
-    /// [a use](User::does).
+    /// Returns the name of the component that hosts this one, such as shared GPUs. A task enters the host first, with
+    /// this component's index among the host's guests as [`AccessContext::does`].
     fn on(&self) -> Option<&str> {
         None
     }
 
-    /// What it tells of each component that lives on it, behind their own readings. None can, if that is nothing.
+    /// Returns the metrics that this component records for each guest, after the guest's own. If there are none, it
+    /// cannot host other components.
     fn readings_of_guests(&self) -> &'static [Reading] {
         &[]
     }
 
-    /// What it needs of GPUs, if it computes on any.
+    /// Returns the component's GPU requirements, if it uses GPUs.
     fn footprint(&self) -> Option<Footprint> {
         None
     }
 
-    /// The most requests that it answers in a second on one server, and how many seconds one takes at least, if that is known and they have so
-    /// many tokens: in the prompt, in the answer.
+    /// Estimates the maximum throughput of one replica in requests per second, and the minimum latency in seconds, for
+    /// the given prompt and output token counts. Used for capacity warnings; `None` means unknown.
     fn capacity(&self, _tokens: (f64, f64)) -> Option<(f64, f64)> {
         None
     }
 
-    /// All that it tells of itself.
+    /// Returns the component's metrics. [`Env::emit`] refers to them by index.
     fn readings(&self) -> &'static [Reading];
 
-    /// Whether it tells requests apart by their keys.
+    /// Whether the component depends on request keys. If so, validation requires a workload with `keys`.
     fn needs_keys(&self) -> bool {
         false
     }
 
-    /// Whether it holds something that can get lost.
+    /// Whether the component holds data that a fault can destroy with [`ComponentModel::flush`].
     fn has_contents(&self) -> bool {
         false
     }
 
-    /// Whether there are backups of it.
+    /// Whether the component has backups for [`ComponentModel::restore`].
     fn is_backed_up(&self) -> bool {
         false
     }
 
-    /// Whether work piles up in it that others do later, by which they could be scaled.
+    /// Whether the component has a [backlog](ComponentModel::backlog) on which an autoscaler can scale its consumers.
     fn has_backlog(&self) -> bool {
         false
     }
 
-    /// Changes worth trying.
+    /// Returns candidate changes to these settings, with paths relative to the component.
     fn levers(&self) -> Vec<CandidateChange> {
         Vec::new()
     }
 
-    /// The members that keep it, if any do.
+    /// Returns the settings of the Raft group that replicates the component, if it has one.
     fn group(&self) -> Option<&RaftGroup> {
         None
     }
 
-    /// The running component; the settings have been checked.
+    /// Builds the running component from validated settings.
     fn build(&self, surroundings: BuildContext) -> Box<dyn ComponentModel>;
 }
 
-/// What the surroundings offer to a component that is being built.
+/// The parts of the scenario that a component needs in [`Settings::build`].
 #[derive(Clone, Debug)]
 pub struct BuildContext {
-    /// A call site for each of [`Settings::calls`].
+    /// One call site for each entry of [`Settings::calls`], in the same order.
     pub sites: Vec<SiteId>,
-    /// The services whose endpoints use it.
+    /// The services whose endpoints use the component.
     pub users: Vec<ServiceId>,
-    /// The service of [`Settings::connects_to`].
+    /// The service named by [`Settings::connects_to`].
     pub connects_to: Option<ServiceId>,
-    /// Who keeps its data, if anybody does.
+    /// The service that hosts the component's data, if [`Settings::divides`] returns a division.
     pub kept_by: Option<DataOwner>,
-    /// The services that let it elect a leader.
+    /// The services that use the component for leader election.
     pub electorates: Vec<ServiceId>,
-    /// The members of [`Settings::group`], each in its place.
+    /// The members of [`Settings::group`] and their locations.
     pub council: Option<CouncilSettings>,
-    /// Those that live [on](Settings::on) it, in the order of their names.
+    /// The components hosted [on](Settings::on) this one, sorted by name.
     pub guests: Vec<Guest>,
-    /// The root of its own chance.
+    /// The seed from which the component must derive all its random streams.
     pub seed: Seed,
 }
 
-/// A component that lives on another.
+/// A component that is hosted on another, such as a model on shared GPUs.
 #[derive(Clone, Copy, Debug)]
 pub struct Guest {
-    /// Which.
+    /// The id of the hosted component.
     pub id: ComponentId,
-    /// How many readings it has of its own.
+    /// The number of the guest's own metrics. The host's metrics for the guest are indexed after them.
     pub readings: u8,
-    /// What it needs.
+    /// The guest's GPU requirements.
     pub footprint: Footprint,
 }
 
-/// What a model needs of GPUs, as far as it can tell.
+/// The GPU requirements of a model.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Footprint {
-    /// How many of a server.
+    /// The number of GPUs per replica.
     pub gpus: u32,
-    /// The share of their memory.
+    /// The fraction of GPU memory that the model occupies, if known.
     pub memory: Option<Ratio>,
-    /// How long it takes to load.
+    /// The time to load the model, if known.
     pub load_time: Option<SimDuration>,
-    /// How long it stays when nobody uses it, if not as long as others.
+    /// How long the model stays loaded while idle. `None` uses the host's setting.
     pub keep_alive: Option<SimDuration>,
 }
 
-/// How the servers are divided that keep the data of a component.
+/// How the replicas that host a component's data are divided into shards.
 #[derive(Clone, Copy, Debug)]
 pub struct Division<'a> {
-    /// Into how many shards.
+    /// The number of shards.
     pub shards: u16,
-    /// Whether each is in a region of its own.
+    /// Whether each shard is in its own region.
     pub by_region: bool,
-    /// How many servers each needs at least.
+    /// The minimum number of replicas per shard.
     pub copies_min: u32,
-    /// Whether it needs so many in each region.
+    /// Whether `copies_min` applies to each region.
     pub each_region: bool,
-    /// How many shards there have to be, as their leaders vote.
+    /// The minimum number of shards, for failover in which the shards' leaders vote.
     pub shards_min: u16,
-    /// The store that elects a leader of each, by its name.
+    /// The name of the `Store` component that elects each shard's leader, if any.
     pub elected_by: Option<&'a str>,
 }
 
-/// The service whose servers keep the data of a component.
+/// The service whose replicas host a component's data.
 #[derive(Clone, Debug)]
 pub struct DataOwner {
-    /// Which.
+    /// The id of the service.
     pub service: ServiceId,
-    /// Its endpoints that change some of it.
+    /// The service's endpoints that write data.
     pub writes: Vec<EndpointId>,
-    /// Where its servers are.
+    /// The regions in which the service has replicas.
     pub regions: Vec<RegionId>,
 }
 
-/// One thing that can be done with a component.
+/// An operation that a step can perform on a component.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Use {
-    /// What a scenario file calls it.
+    /// The name of the operation in scenario files, as in `Use(of: "rows", to: "write")`.
     pub name: &'static str,
-    /// Whether it is done around other steps.
+    /// Whether the operation has nested steps.
     pub around_steps: bool,
-    /// Another use that is done behind the last of them, if any is: an index in [`Settings::uses`].
+    /// An operation that runs automatically after the last nested step, such as a commit, as an index into
+    /// [`Settings::uses`].
     pub ends_with: Option<u8>,
 }
 
 impl Use {
-    /// A step of its own.
+    /// Creates an operation without nested steps.
     pub const fn step(name: &'static str) -> Use {
         Use { name, around_steps: false, ends_with: None }
     }
 
-    /// Done around other steps.
+    /// Creates an operation with nested steps.
     pub const fn around(name: &'static str) -> Use {
         Use { name, around_steps: true, ends_with: None }
     }
 
-    /// The same, with another use behind those steps.
+    /// Sets the operation that runs after the nested steps, as an index into [`Settings::uses`].
     pub const fn ending_with(self, does: u8) -> Use {
         Use { ends_with: Some(does), ..self }
     }
 }
 
-/// A running component. What it does to the world, it does through [`Env`].
+/// A running component. It acts on the simulation only through [`Env`].
+///
+/// Only [`enter`](Self::enter) is required. A task that is admitted to the nested steps ends its use with
+/// [`leave`](Self::leave), [`fail`](Self::fail) or [`abandon`](Self::abandon). To keep runs deterministic, take
+/// randomness only from [`BuildContext::seed`] and [`AccessContext::seed`].
 pub trait ComponentModel: DynClone {
-    /// A task comes to a step that uses it.
+    /// Called when a task reaches a step that uses the component. Returns what the task does next.
     fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission;
 
-    /// A task has done the steps inside.
+    /// Called when a task has completed the nested steps.
     fn leave(&mut self, _env: &mut Env<'_, '_>, _user: &AccessContext) {}
 
-    /// A task has ended, as a step failed or its server died: while it waited to come in, or else inside.
+    /// Called when a task ends early, because a step failed or its replica died. `waited` is true if the task was still
+    /// waiting for admission, and false if it was in the nested steps.
     fn abandon(&mut self, _env: &mut Env<'_, '_>, _user: &AccessContext, _waited: bool) {}
 
-    /// A step inside has failed. True if there is an answer all the same: the task goes on behind, with less than was asked for. An
-    /// [errand](User::is_errand) needs none.
+    /// Called when a nested step fails. Return true to provide a fallback: the task then continues after the step with
+    /// a degraded response. A [background task](AccessContext::is_errand) needs no fallback. The default calls
+    /// [`abandon`](Self::abandon) and returns false.
     fn fail(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, _outcome: Outcome) -> bool {
         self.abandon(env, user, false);
         false
     }
 
-    /// The time has come that it [asked for](Env::after), with this number.
+    /// Called when a timer set with [`Env::after`] fires, with the number given there.
     fn wake(&mut self, _env: &mut Env<'_, '_>, _number: u64) {}
 
-    /// A [call of its own](Env::call) has ended, with this number.
+    /// Called when a call made with [`Env::call`] ends, with the number given there.
     fn answered(&mut self, _env: &mut Env<'_, '_>, _number: u32, _outcome: Outcome) {}
 
-    /// A replica's program begins to listen, stops to, or ends.
+    /// Called on each lifecycle event of a replica's process, for the replicas of all services.
     fn changed(&mut self, _env: &mut Env<'_, '_>, _replica: ReplicaId, _program: ProcessEvent) {}
 
-    /// So many models compute by turns on a replica's GPUs from now on, this one among them; 0 if it is no longer in their memory.
+    /// Called on a guest when the number of models that time-share a replica's GPUs changes. `models` includes this
+    /// one; 0 means that this model was unloaded.
     fn take_turns(&mut self, _env: &mut Env<'_, '_>, _replica: ReplicaId, _models: u32) {}
 
-    /// Shards that have nothing get their part of the data.
+    /// Called when an operator starts resharding: empty shards must take their share of the data.
     fn reshard(&mut self, _env: &mut Env<'_, '_>) {}
 
-    /// Somebody brings back the newest backup of its data from before what went wrong.
+    /// Called when an operator restores the newest backup from before the data was lost or migrated.
     fn restore(&mut self, _env: &mut Env<'_, '_>) {}
 
-    /// Its data get the form that a version of a service needs. How long that takes from now on.
+    /// Starts the schema migration that a version of a service needs. Returns the time until it completes.
     fn migrate(&mut self, _env: &mut Env<'_, '_>, _version: ReplicaSetId, _how: &Migration) -> SimDuration {
         SimDuration::ZERO
     }
 
-    /// Who reaches whom has changed, or whose program stands still.
+    /// Called when network partitions may have changed, or when a replica is paused, resumed or changes speed.
     fn disturbed(&mut self, _env: &mut Env<'_, '_>) {}
 
-    /// Which shard of its data a call is about, and who may answer it there.
+    /// Routes a call to the service that hosts the data: returns the shard's index and the replicas that may serve it.
     fn answers(&mut self, _env: &mut Env<'_, '_>, _ask: &RoutingQuery) -> (u16, EligibleReplicas) {
         (0, EligibleReplicas::Any)
     }
 
-    /// The members that keep it, if any do.
+    /// Returns the Raft group that replicates the component, if it has one.
     fn council(&self) -> Option<&ConsensusGroup> {
         None
     }
 
-    /// The same, for what befalls them.
+    /// Returns the same group as [`council`](Self::council), for injecting faults into its members.
     fn council_mut(&mut self) -> Option<&mut ConsensusGroup> {
         None
     }
 
-    /// Its members may have agreed on something, or something has befallen them.
+    /// Advances the Raft group to the current time and applies what it has committed. Called at the start of the run,
+    /// and before and after a fault or operator action changes the group.
     fn convene(&mut self, _env: &mut Env<'_, '_>) {}
 
-    /// Whoever stayed connected to this replica is so no longer.
+    /// Called when the pooled connections to this replica have been broken.
     fn cut(&mut self, _env: &mut Env<'_, '_>, _replica: ReplicaId) {}
 
-    /// What has begun and not ended by now: the reading that will tell how long it took, and how long it has taken already.
+    /// Returns the operations still in progress, so that duration metrics include them: the index of the metric and the
+    /// time elapsed so far.
     fn unfinished(&self, _now: Time) -> Vec<(u8, SimDuration)> {
         Vec::new()
     }
 
-    /// How much is left to be done of what was left with it.
+    /// Returns the number of unprocessed work items, such as messages, for autoscaling.
     fn backlog(&self) -> u64 {
         0
     }
 
-    /// All that it holds is lost.
+    /// Called when a fault destroys all data that the component holds.
     fn flush(&mut self, _env: &mut Env<'_, '_>) {}
 
-    /// Panics unless it is consistent with itself; for tests.
+    /// Panics if an internal invariant is broken. For tests.
     fn check(&self) {}
 
-    /// Panics unless all is well again this long after the last trouble; for tests.
+    /// Panics unless the component has recovered, given that the last fault ended `long` ago. For tests.
     fn check_recovered(&self, _now: Time, _long: SimDuration) {}
 }
 
 dyn_clone::clone_trait_object!(ComponentModel);
 
-/// A task that uses a component.
+/// One task's use of a component.
 #[derive(Clone, Copy, Debug)]
 pub struct AccessContext {
-    /// Which; an id that outlives its task names nobody.
+    /// The id of the task. After the task ends, the id refers to no task.
     pub task: TaskId,
-    /// What it does: an index in [`Settings::uses`].
+    /// The operation, as an index into [`Settings::uses`].
     pub does: u8,
-    /// Where it runs.
+    /// The replica on which the task runs.
     pub replica: ReplicaId,
     /// The key of the request.
     pub key: u64,
-    /// Whether nobody waits for it, as the component has [sent](Env::send) it.
+    /// Whether this is a background task started with [`Env::send`], for which no request waits.
     pub is_errand: bool,
-    /// Whether what the steps inside have answered is wrong. Nobody can tell; so whoever keeps it gives it to others.
+    /// Whether the nested steps returned a silently wrong response. The simulated system cannot detect this, so a
+    /// component that stores the response must serve it as wrong to later requests.
     pub is_wrong: bool,
-    /// What all chance derives from that follows from this use.
+    /// The random stream for everything that follows from this use.
     pub seed: RequestRng,
-    /// The customer's request that it is part of: the same for every attempt, whoever tries again.
+    /// The identity of the original client request. It is the same for all attempts, whichever layer retries.
     pub(crate) request: RequestRng,
-    /// On whose behalf.
+    /// The client that sent the original request.
     pub(crate) customer: Customer,
-    /// Where the step is that uses the component.
+    /// The position of the step that uses the component.
     pub(crate) enter: Position,
 }
 
-/// What is asked of data.
+/// A call to a service that hosts data, to be routed by [`ComponentModel::answers`].
 #[derive(Clone, Copy, Debug)]
 pub struct RoutingQuery {
     /// The key of the request.
     pub key: u64,
-    /// The shard that is meant whatever the key is, if one is.
+    /// The target shard regardless of the key, for a call that fans out to every shard.
     pub shard: Option<u16>,
-    /// What is called.
+    /// The called endpoint.
     pub endpoint: EndpointId,
-    /// Where the customer is on whose behalf.
+    /// The home region of the client that sent the original request.
     pub home: RegionId,
 }
 
-/// Who may answer a call.
+/// The replicas of a shard that may serve a call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum EligibleReplicas {
-    /// Whom the balancer chooses.
+    /// Any replica that the load balancer chooses.
     Any,
-    /// Whom the balancer chooses, but none of these.
+    /// Any replica that the load balancer chooses, except these.
     AllBut(Vec<ReplicaId>),
-    /// This one.
+    /// Only this replica.
     Only(ReplicaId),
-    /// Nobody.
+    /// No replica, so the call fails.
     Nobody,
 }
 
-/// What has become of a replica's program.
+/// A lifecycle event of a replica's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProcessEvent {
-    /// It listens.
+    /// The process has started to accept requests.
     Listens,
-    /// It takes nothing new, and ends when it has done what it has.
+    /// The process is shutting down gracefully: it accepts no new work and finishes what it has.
     Leaves,
-    /// It has ended, with all that was in its memory.
+    /// The process has exited, and its in-memory state is lost.
     Ended,
-    /// A store has elected it.
+    /// A store has elected the replica as leader.
     Leads,
-    /// It leads no more.
+    /// The replica is no longer the leader.
     Follows,
 }
 
-/// What a task does that has come to a component.
+/// What a task does next after it reaches a component.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Admission {
-    /// The steps inside.
+    /// Run the nested steps.
     GoIn,
-    /// What comes behind them.
+    /// Skip the nested steps and continue after them.
     PassOver,
-    /// Nothing, until [`Env::resume`].
+    /// Block until the component calls [`Env::resume`].
     Wait,
-    /// It fails.
+    /// Fail with this outcome.
     Fail(Outcome),
 }
 

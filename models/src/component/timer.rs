@@ -1,4 +1,4 @@
-//! When a component wants to be woken next.
+//! A resettable timer for a component's next wake-up.
 
 use sim_core::{EventHandle, Time};
 

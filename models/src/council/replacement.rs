@@ -1,16 +1,18 @@
-//! A new member takes the place of an old one, as etcd's manual has people do it.
+//! Replacement of a Raft member, following the procedure in etcd's operations guide.
 //!
 //! ```text
-//! the old one is taken out ──▶ a new machine boots ──▶ it learns the log ──▶ it votes
+//! remove the old member ──▶ boot a new machine ──▶ catch up as a learner ──▶ promote to voter
 //! ```
 //!
-//! The old one goes first: three members of which one is dead bear no further loss either way, but with a fourth beside them
-//! that never comes up they would have to be three of four. The new one has no vote until it has nine tenths of the leader's
-//! log; then it is promoted (`member add --learner`, `member promote`). A leader hands over before it goes, and one that runs
-//! does not go while too few others do (`strict-reconfig-check`). Each step is an entry of the log, so where most members
-//! are gone nobody can be replaced. Several are, one after the other.
+//! The old member is removed first. A three-member group with one dead member tolerates no further failure either way,
+//! but adding a fourth that never starts would raise the quorum to three. The new member is a learner until it has 90%
+//! of the leader's log, and is then promoted (`member add --learner`, `member promote`). A leader transfers leadership
+//! before it is removed, and a running member is not removed if that would lose the quorum (`strict-reconfig-check`).
+//! Membership changes are log entries, so no member can be replaced without a quorum. Multiple replacements run one at
+//! a time.
 //!
-//! Left out: how long it takes to copy a large state, and new places. The new member has the name of the old one.
+//! Not modelled: the time to transfer a large snapshot, and moving a member to a new location. The new member reuses
+//! the old member's name.
 
 use sim_core::{SimDuration, Time};
 

@@ -1,12 +1,14 @@
-//! What Raft promises, watched at every step of every member.
+//! Checks Raft's safety properties after every step of every member.
 //!
-//! The five properties of the paper (figure 3), what follows from them, and one that implementations have broken most
-//! often: that what counts as committed is on the disks of a quorum. [`Checks`] sees members as nobody in a real group
-//! can, all at once, and keeps its own record of each entry and of what is committed. A group without it (`()` watches)
-//! pays nothing.
+//! It covers the five properties in figure 3 of the Raft paper, their consequences, and the property that
+//! implementations break most often: a committed entry is on the disks of a quorum. [`Checks`] observes all members at
+//! once, and keeps its own record of every entry and of the commit index. A group that uses `()` as its observer has no
+//! overhead.
 //!
-//! Whoever owns a group tells what it has acknowledged; that clients saw one consistent history is a matter of
-//! [`linearizable`](super::linearizable). Left out: whether anything happens at all, which a test decides by waiting.
+//! The group's owner reports the writes that it has acknowledged. Client histories are checked by
+//! [`linearizable`](super::linearizable).
+//!
+//! Not checked here: liveness, which tests check with a timeout.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
@@ -117,7 +119,9 @@ impl Checks {
                 known.entry.payload != Payload::Command(command) && known.committed == Some(known.entry.term)
             })
         {
-            self.report(now, Rule::Acknowledged, || format!("command {command} is not what entry {index} says"));
+            self.report(now, Rule::Acknowledged, || {
+                format!("acknowledged command {command} is not committed as entry {index}")
+            });
         }
     }
 

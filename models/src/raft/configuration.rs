@@ -1,11 +1,11 @@
-//! Who belongs to a group, and how many of them make a quorum.
+//! Raft group membership and quorums.
 //!
-//! While a group changes from one set of voters to another, both are in force: a leader is elected, and an entry is
-//! committed, by a majority of the old voters and a majority of the new ones ("joint consensus", Raft paper, section 6).
-//! So there is no moment at which two disjoint majorities could decide. Learners get the log and have no vote.
+//! During a membership change, elections and commits need a majority of both the old and the new voters (joint
+//! consensus, section 6 of the Raft paper), so two disjoint majorities can never decide. Learners receive the log but
+//! do not vote.
 //!
-//! A set is a word with a bit for each member, so a configuration is copied like a number. That is why a group knows
-//! [`MemberId`]s below 32 only; an id may be given again once nobody is called by it any more.
+//! A set of members is a bit mask, which makes a configuration cheap to copy but limits [`MemberId`]s to values below
+//! 32. An id can be reused once no member has it.
 
 use std::fmt;
 

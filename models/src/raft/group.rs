@@ -1,7 +1,7 @@
-//! A group in virtual time: members with disks, clocks and a network between them.
+//! A Raft group in simulated time: members with disks, clocks and a network between them.
 //!
-//! The group does what members ask for, and hands to its owner what only an owner can do: apply entries, answer reads,
-//! learn that a command was refused. An owner runs it from one such thing to the next:
+//! The group performs the members' I/O, and returns the outputs that only its owner can handle: applying entries,
+//! serving reads and handling rejected commands. The owner runs it from one such output to the next:
 //!
 //! ```
 //! use models::raft::group::{Group, GroupSettings};
@@ -14,19 +14,21 @@
 //! group.step(leader, Input::Propose(&[7]));
 //! while let Some((member, output)) = group.next(Time::ZERO + SimDuration::from_secs(6)) {
 //!     if let Output::Apply(index) = output {
-//!         // Here the owner does what the entries up to `index` say.
+//!         // The owner applies the entries up to `index` here.
 //!         group.step(member, Input::Applied(index));
 //!     }
 //! }
 //! assert_eq!(group.member(leader).applied(), group.member(leader).log().last_index());
 //! ```
 //!
-//! A group at rest costs nothing. While all who are up have all, and are enough, everybody is reached and no message is
-//! lost, heartbeats change nothing, so they are left out until something happens again; then members know of the last one that would have been
-//! sent. So a quiet year takes no longer than a quiet minute.
+//! An idle group costs nothing. Heartbeats have no effect while the running members are up to date and form a quorum,
+//! no member is partitioned and no messages are lost. They are skipped until the next event, when members are updated
+//! as if they had received the last one. An idle year therefore takes no longer to simulate than an idle minute.
 //!
-//! Its events wait in a queue of its own, so it runs alone as well as inside of a larger world, which lets it catch up
-//! whenever it looks ([`Group::next_at`] says when that is worth while). Left out: bandwidth.
+//! The group has its own event queue, so it can run standalone or inside a larger simulation that advances it on demand
+//! ([`Group::next_at`] returns the time of its next event).
+//!
+//! Not modelled: network bandwidth.
 
 use sim_core::queue::Queue;
 use sim_core::{Distribution, Draw, EventHandle, Recordings, RequestRng, Sampler, Seed, SimDuration, Time};

@@ -1,18 +1,17 @@
-//! What a disk holds of a member that has just died.
+//! Crash recovery: the state that remains on a member's disk after a crash.
 //!
-//! A member changes its term, vote and log in memory and has each change written; the disk holds what was written, in that
-//! order, up to some write. So there is no second copy of the log: the journal remembers how to undo each write that is
-//! not safe yet, which is nearly nothing for an entry that was only added. After a crash the lost writes are undone,
-//! the latest first.
+//! A member changes its term, vote and log in memory and writes each change to disk, so the disk holds a prefix of
+//! those writes. Instead of keeping a second copy of the log, the journal records how to undo each write that is not
+//! yet synced, which is nearly free for an append. After a crash, the lost writes are undone in reverse order.
 //!
 //! ```text
-//! write 7     write 8     write 9     write 10
-//! ── synced ──┼── written ───────────┼── on its way ──
-//! survives     survives the process,  lost
-//! anything     not a power failure
+//! write 7     write 8     write 9        write 10
+//! ── synced ──┼── written ──────────────┼── in flight ──
+//! survives     survives a process crash,  lost
+//! any crash    but not a power failure
 //! ```
 //!
-//! Left out: writes that go wrong without anybody noticing (flipped bits, misdirected writes).
+//! Not modelled: silent disk corruption, such as flipped bits and misdirected writes.
 
 use std::collections::VecDeque;
 

@@ -1,10 +1,12 @@
-//! Whether what clients saw could have happened one after another, each operation at some instant between its call and
-//! its answer ("linearizable", Herlihy and Wing 1990).
+//! A linearizability checker: whether each operation in a history can take effect at one instant between its call and
+//! its response (Herlihy and Wing, 1990).
 //!
-//! The search is that of Wing and Gong (1993) with Lowe's memory (2017), as in Porcupine: take any operation that was
-//! called before all others that are left were answered, let it act, go on; come back if that leads nowhere, and never
-//! look twice at the same operations with the same state. Keys are independent of each other, so whoever has many checks
-//! the history of each alone, which keeps histories short. Left out: which operation is to blame.
+//! It uses the search of Wing and Gong (1993) with Lowe's memoisation (2017), as Porcupine does. The search applies any
+//! operation that was called before all remaining operations returned, backtracks on failure, and never revisits the
+//! same set of operations with the same state. Keys are independent, so check each key's history separately to keep
+//! histories short.
+//!
+//! The checker does not identify the operation that caused a violation.
 
 use std::collections::BTreeSet;
 

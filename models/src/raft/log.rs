@@ -1,13 +1,13 @@
-//! The replicated log: entries in a row, and a snapshot of the state that the older ones led to.
+//! The replicated log: a sequence of entries, and a snapshot of the state produced by older entries.
 //!
 //! ```text
 //! 1 2 3 4 5 6 7 8 9 10 11 12
 //!         ^start    ^snapshot  ^last
-//! gone ───┼── kept for those who are a little behind
+//! gone ───┼── kept for followers that lag slightly
 //! ```
 //!
-//! What an entry commands is a number, which its owner gives a meaning: the place of a decision in the control plane's
-//! table, the operation of a client. So an entry is a plain value of 24 bytes, and the same core serves every use.
+//! A command is a number whose meaning is defined by the group's owner, such as the index of a control plane decision
+//! or of a client operation. An entry is therefore a plain 24-byte value, and one implementation serves every use.
 
 use std::collections::VecDeque;
 

@@ -1,25 +1,27 @@
-//! One member of a Raft group: the whole algorithm, as a state machine that is told the time.
+//! One member of a Raft group: the complete algorithm as a pure state machine.
 //!
-//! A member never waits, sends or writes. Whatever happens to it is an [`Input`]; what shall come of that is a list of
-//! [`Output`]s, to be carried out in their order. So the same code runs in a test's script, in a bench and in a world with
-//! disks, clocks and cables of its own.
+//! A member performs no I/O. It receives an [`Input`] and produces a list of [`Output`]s, which must be carried out in
+//! order. The same code therefore runs in test scripts, in benchmarks and in simulations with their own disks, clocks
+//! and networks.
 //!
 //! ```text
-//!   a leader's silence        a quorum of votes
-//! follower ──────▶ candidate ──────▶ leader ──▶ append to all ──▶ a quorum has it on disk ──▶ committed ──▶ applied
+//!    election timeout       quorum of votes
+//! follower ──────▶ candidate ──────▶ leader ──▶ append to all ──▶ persisted on a quorum ──▶ committed ──▶ applied
 //!    ▲ ◀─────────────────┴───────────────┘
-//!          somebody has a higher term
+//!              higher term seen
 //! ```
 //!
-//! **What is promised is safe first.** A vote, or "I have these entries", is kept back until the disk says that all of it
-//! is synced. A member's own vote and its own copy are no exception: it promises them to itself.
+//! **Durability comes before acknowledgement.** A vote or an append response is held back until the disk has synced the
+//! state behind it. This includes a member's vote for itself and a leader's own copy of an entry.
 //!
-//! **Time costs only what happens.** There are no ticks. A member has one deadline and asks to be woken then; hearing from
-//! the leader moves the deadline, and it finds out when it is woken too early.
+//! **There are no ticks.** A member has one deadline and asks to be woken then. A message from the leader moves the
+//! deadline, and the member ignores a wake-up that comes too early.
 //!
-//! The rules are those of the Raft paper (Ongaro and Ousterhout 2014, section numbers below) and of Ongaro's dissertation;
-//! flow control and the skipping of whole terms in a conflict are etcd's. Left out: forwarding of commands (whoever
-//! refuses one says who leads), and batching over time (what is proposed in one call travels in one message).
+//! Source: the Raft paper (Ongaro and Ousterhout, 2014), whose section numbers are cited below, and Ongaro's
+//! dissertation. Flow control and skipping whole terms after a conflict follow etcd.
+//!
+//! Not modelled: command forwarding (a rejection names the leader instead), and time-based batching (commands proposed
+//! in one call are sent in one message).
 
 use std::collections::VecDeque;
 

@@ -1,4 +1,4 @@
-//! What members tell each other.
+//! The messages that Raft members exchange.
 
 use std::fmt;
 

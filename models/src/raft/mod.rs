@@ -1,8 +1,8 @@
-//! Raft: how several members agree on one log, and so on who decides.
+//! The Raft consensus algorithm: leader election and log replication.
 //!
-//! Whoever wants to know the state asks it as one would ask a real member: [`Member::role`], [`Member::term`],
-//! [`Member::commit`]. [`member`] is the algorithm, a state machine without disk, network or clock; [`group`] gives it
-//! all three in virtual time; [`check`] watches that what Raft promises holds; `docs/raft.md` says which bugs it finds.
+//! [`member`] is the algorithm, as a state machine without a disk, network or clock. [`group`] provides all three in
+//! simulated time, and [`check`] verifies the safety properties. Query a member's state with [`Member::role`],
+//! [`Member::term`] and [`Member::commit`]. `docs/raft.md` lists the bugs that the checks detect.
 
 pub mod check;
 pub mod configuration;

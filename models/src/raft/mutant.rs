@@ -1,6 +1,6 @@
-//! Bugs that real implementations have had, to be switched on in tests: a checker that finds none of them checks nothing.
+//! Bugs from real Raft implementations, which tests enable to show that the checks detect them (mutation testing).
 //!
-//! Outside of tests, and without the feature `mutants`, each question after one is answered "no" by the compiler.
+//! Outside tests, the bugs are compiled out unless the `mutants` feature is enabled.
 
 use crate::support::labelled::labelled;
 

@@ -1,9 +1,10 @@
-//! What a leader knows of each member, and how fast it sends to it.
+//! A leader's replication progress and flow control for each follower.
 //!
-//! A leader that does not know where a member's log ends **probes**: one message, and then it waits for the answer. Once
-//! the logs are known to meet it **streams**: entries go out as they come, while not too many messages are under way. A
-//! member that needs entries which are gone gets a **snapshot**, chunk after chunk, each after the one before has
-//! arrived; where that is interrupted it goes on with what is missing. The rules are those of etcd's tracker.
+//! While the leader does not know where a follower's log ends, it **probes** with one message at a time. Once the logs
+//! match, it **streams** entries, up to a limit of messages in flight. A follower that needs compacted entries receives
+//! a **snapshot**, one chunk at a time; an interrupted transfer resumes where it stopped.
+//!
+//! Source: etcd's progress tracker.
 
 use std::collections::VecDeque;
 

@@ -1,4 +1,4 @@
-//! What a group is set to.
+//! The settings of a Raft group.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -7,46 +7,51 @@ use sim_core::{SettingsError, SimDuration, forward_check};
 use super::mutant::Mutant;
 use crate::support::refuse::refuse;
 
-/// How reads that must see every write are answered without an entry in the log.
+/// How a Raft group serves linearizable reads without writing to the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Reads {
-    /// The leader asks a quorum whether it still leads ("ReadIndex"): right whatever clocks do.
+    /// ReadIndex: the leader confirms its leadership with a quorum. Correct regardless of clock drift.
+    /// Upstream: etcd `ReadOnlySafe`.
     #[default]
     Confirmed,
-    /// For so long after a quorum has last heard of it, the leader takes that for granted: quicker, and wrong where
-    /// clocks run so differently that another leader may be elected meanwhile.
+    /// Lease reads: the leader skips the confirmation for this long after it last reached a quorum. Faster, but reads
+    /// can be stale if clock drift lets another leader be elected during the lease.
+    /// Upstream: etcd `ReadOnlyLeaseBased`.
     Lease(SimDuration),
 }
 
-/// What all members of a group are set to.
+/// Raft settings, shared by all members of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Settings {
-    /// A member that has not heard of a leader for a time between these two, drawn each time, stands for election.
+    /// Minimum and maximum election timeout. A follower that hears from no leader for a random time in this range
+    /// starts an election. Default: 1s to 2s. Upstream: etcd `--election-timeout`.
     pub election_timeout: (SimDuration, SimDuration),
-    /// How often a leader tells that it still leads.
+    /// Interval between the leader's heartbeats. Default: 100ms. Upstream: etcd `--heartbeat-interval`.
     pub heartbeat: SimDuration,
-    /// Whether a member first asks if it would be elected, and raises the term only then: one that was cut off does no
-    /// harm when it comes back.
+    /// Whether a member checks that it could win an election before it increments its term, so that a partitioned
+    /// member does not disrupt the group when it returns. Default: true. Upstream: etcd `--pre-vote`.
     pub pre_vote: bool,
-    /// Whether a leader that no quorum answers steps down, and who hears a leader votes for nobody else.
+    /// Whether a leader steps down when it cannot reach a quorum, and members that hear from a leader refuse to vote
+    /// for another. Default: true. Upstream: etcd `CheckQuorum`.
     pub check_quorum: bool,
-    /// etcd's rule: whoever learns of a higher term begins to wait anew. By the paper's Figure 2 only a vote that was
-    /// given, or a word from the leader, does that.
+    /// Whether a member resets its election timer whenever it sees a higher term, as in etcd. Otherwise only granting a
+    /// vote or hearing from the leader resets it, as in figure 2 of the Raft paper. Default: false.
     pub wait_on_new_term: bool,
-    /// How reads are answered.
+    /// How linearizable reads are served. Default: `Confirmed`. Upstream: etcd `ReadOnlyOption`.
     pub reads: Reads,
-    /// The most entries of one message.
+    /// Maximum number of entries per append message. Default: 256.
     pub batch: u32,
-    /// The most messages with entries that are under way to one member.
+    /// Maximum number of append messages in flight to one follower. Default: 64. Upstream: etcd `MaxInflightMsgs`.
     pub in_flight: u32,
-    /// The most bytes of a snapshot in one message.
+    /// Maximum number of snapshot bytes per message. Default: 1048576 (1 MiB).
     pub chunk: u64,
-    /// Whether a sync of the disk may begin while another one is under way.
+    /// Whether a disk sync may start while another is in progress. Default: false.
     pub overlapping_syncs: bool,
-    /// How many entries before a snapshot are kept for those who are a little behind.
+    /// Number of log entries kept before a snapshot, so that slightly lagging followers can catch up without it.
+    /// Default: 5000. Upstream: etcd `SnapshotCatchUpEntries`.
     pub trailing: u64,
-    /// The bug that the members have.
+    /// The bug to enable in all members, for mutation testing.
     #[cfg(any(test, feature = "mutants"))]
     #[serde(skip)]
     pub mutant: Option<Mutant>,
@@ -86,34 +91,38 @@ impl Settings {
         };
     }
 
-    /// What is wrong with the settings, if anything is.
+    /// Validates the settings.
     ///
     /// # Errors
     ///
-    /// One sentence about the first thing that is wrong.
+    /// Returns the first invalid field.
     pub fn validate(&self) -> Result<(), SettingsError> {
         let (shortest, longest) = self.election_timeout;
-        refuse!(shortest > longest, "election_timeout", "{shortest} is longer than {longest}");
-        refuse!(self.heartbeat == SimDuration::ZERO, "heartbeat", "a leader cannot tell all the time that it leads");
+        refuse!(
+            shortest > longest,
+            "election_timeout",
+            "the minimum ({shortest}) must not exceed the maximum ({longest})"
+        );
+        refuse!(self.heartbeat == SimDuration::ZERO, "heartbeat", "must be greater than 0s");
         refuse!(
             self.heartbeat >= shortest,
             "heartbeat",
-            "every {} is too rare for members who wait {shortest} for one",
+            "must be shorter than the minimum election timeout of {shortest}, got {}",
             self.heartbeat
         );
-        refuse!(self.batch == 0, "batch", "a message without entries brings nothing forward");
-        refuse!(self.in_flight == 0, "in_flight", "without a message under way nothing arrives");
-        refuse!(self.chunk == 0, "chunk", "a snapshot in parts of nothing never arrives");
+        refuse!(self.batch == 0, "batch", "must be at least 1");
+        refuse!(self.in_flight == 0, "in_flight", "must be at least 1");
+        refuse!(self.chunk == 0, "chunk", "must be at least 1");
         if let Reads::Lease(lease) = self.reads {
             refuse!(
                 !self.check_quorum,
                 "reads",
-                "a lease needs check_quorum, or members vote for another leader meanwhile"
+                "`Lease` requires `check_quorum`, or another leader could be elected during the lease"
             );
             refuse!(
                 lease >= shortest,
                 "reads",
-                "another leader may be elected after {shortest}, before a lease of {lease} ends"
+                "the lease must be shorter than the minimum election timeout of {shortest}, got {lease}"
             );
         }
         Ok(())

@@ -1,4 +1,4 @@
-//! What members said and did, line by line, for people to read.
+//! A human-readable transcript of the members' messages and actions.
 
 use std::fmt::Write;
 

@@ -1,25 +1,25 @@
-//! What a cache holds: entries that are found by their key, and the lists that a policy keeps them in.
+//! Cache storage: entries indexed by key, and the lists in which an eviction policy orders them.
 //!
-//! An entry is a place in a few vectors: links to its neighbours, a byte for its list and the policy's notes, and, where they are
-//! used, its size and how long it is good. That is 16 bytes beside its key, or 24 if it can expire. To find one takes a step or two
-//! through an index: what stands there says where an entry is and, with the bits that are left over, what its key looks like, so that
-//! few others are looked at. The index is never read in its own order, so nothing depends on it.
+//! An entry is a slot in a few vectors: links to its neighbours, one byte for its list and the policy's note and, where
+//! used, its size and expiry time. That is 16 bytes in addition to the key, or 24 if the entry can expire. A lookup
+//! takes one or two probes of a hash index. Each index word holds the slot number and, in its spare bits, part of the
+//! key's hash, so few other entries are compared. The index is never iterated, so no result depends on its order.
 //!
-//! A policy may also remember keys whose entries are gone (ghosts). They are in the same vectors, in lists of their own.
+//! A policy may also keep the keys of evicted entries (ghosts). They are stored in the same vectors, in separate lists.
 
 use sim_core::Time;
 use sim_core::rng::mix;
 
 use super::evict::IncomingEntry;
 
-/// The place of an entry: the same as long as it is there, or remembered.
+/// The slot of an entry. It is stable while the entry is cached or is a ghost, and may be reused afterwards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EntryId(u32);
 
 impl EntryId {
     const NONE: EntryId = EntryId(u32::MAX);
 
-    /// The index in a vector of what a policy notes of each.
+    /// Returns the slot number, for indexing a policy's own per-entry vectors.
     pub const fn index(self) -> usize {
         self.0 as usize
     }
@@ -29,7 +29,7 @@ impl EntryId {
     }
 }
 
-/// One of the lists that a policy keeps entries in.
+/// One of the lists in which a policy orders entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct List(u8);
 
@@ -37,18 +37,18 @@ const LISTS: usize = 8;
 const GHOSTS: u8 = 6;
 
 impl List {
-    /// The one list of those policies that need no other.
+    /// The list for policies that need only one.
     pub const ONLY: List = List(0);
-    /// How many lists there are of what the cache holds.
+    /// The number of lists available for cached entries.
     pub const COUNT: u8 = GHOSTS;
 
-    /// A list of what the cache holds; below [`List::COUNT`].
+    /// Returns a list of cached entries. Panics unless `number` is below [`List::COUNT`].
     pub const fn held(number: u8) -> List {
         assert!(number < GHOSTS);
         List(number)
     }
 
-    /// A list of keys that are remembered though their entries are gone; 0 or 1.
+    /// Returns a ghost list, which holds the keys of evicted entries. Panics unless `number` is 0 or 1.
     pub const fn ghosts(number: u8) -> List {
         assert!(number < LISTS as u8 - GHOSTS);
         List(GHOSTS + number)
@@ -79,18 +79,20 @@ const SAYS: u8 = 0b0001_1000;
 const SAYS_SHIFT: u32 = 3;
 const NOTE_SHIFT: u32 = 5;
 
-/// What an entry says of its key.
+/// The kind of result that an entry caches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EntryState {
-    /// The answer.
+    /// A successful response.
     Answer = 0,
-    /// That there is no such thing.
+    /// A "not found" response (negative caching).
     Nothing = 1,
-    /// That whoever was asked has failed.
+    /// A failure of the origin (negative caching).
     Failure = 2,
 }
 
-/// Entries by key, in lists.
+/// The entries of a cache, indexed by key and ordered in lists.
+///
+/// Sizes are in bytes if the cache sets `bytes`. Otherwise every entry has size 1.
 #[derive(Clone, Debug)]
 pub struct Entries {
     slots: Vec<Slot>,
@@ -114,7 +116,7 @@ pub struct Entries {
 const VACANT: u32 = u32::MAX;
 
 impl Entries {
-    /// Room for entries of this size in all.
+    /// Creates empty storage for entries with a total size of at most `capacity`.
     pub fn new(capacity: u64) -> Entries {
         Entries {
             slots: Vec::new(),
@@ -131,63 +133,63 @@ impl Entries {
         }
     }
 
-    /// The size of all that it may hold.
+    /// Returns the maximum total size of the cached entries.
     pub fn capacity(&self) -> u64 {
         self.capacity
     }
 
-    /// The size of all that it holds.
+    /// Returns the total size of the cached entries, excluding ghosts.
     pub fn held(&self) -> u64 {
         self.held
     }
 
-    /// The size of all in a list.
+    /// Returns the total size of the entries in a list.
     pub fn size_of_list(&self, list: List) -> u64 {
         self.lists[usize::from(list.0)].size
     }
 
-    /// The size of an entry.
+    /// Returns the size of an entry.
     pub fn size(&self, id: EntryId) -> u64 {
         self.sizes.get(id.index()).map_or(1, |size| u64::from(*size))
     }
 
-    /// The key of an entry.
+    /// Returns the key of an entry.
     pub fn key(&self, id: EntryId) -> u64 {
         self.slots[id.index()].key
     }
 
-    /// The list that an entry is in.
+    /// Returns the list that contains an entry.
     pub fn list(&self, id: EntryId) -> List {
         List(self.marks[id.index()] & LIST)
     }
 
-    /// What the policy has noted of an entry; 0 for a new one.
+    /// Returns the policy's note on an entry, such as a reference bit. It is 0 for a new entry.
     pub fn note(&self, id: EntryId) -> u8 {
         self.marks[id.index()] >> NOTE_SHIFT
     }
 
-    /// Notes a number below 8.
+    /// Sets the policy's note on an entry. `note` must be below 8.
     pub fn set_note(&mut self, id: EntryId, note: u8) {
         let mark = &mut self.marks[id.index()];
         *mark = *mark & (LIST | SAYS) | note << NOTE_SHIFT;
     }
 
-    /// The first of a list: what was put there last.
+    /// Returns the front entry of a list, which is where [`put`](Entries::put) and [`add`](Entries::add) insert.
     pub fn front(&self, list: List) -> Option<EntryId> {
         self.lists[usize::from(list.0)].front.some()
     }
 
-    /// The last of a list.
+    /// Returns the back entry of a list.
     pub fn back(&self, list: List) -> Option<EntryId> {
         self.lists[usize::from(list.0)].back.some()
     }
 
-    /// The next one towards the front of a list.
+    /// Returns the neighbour of an entry towards the front of its list.
     pub fn ahead(&self, id: EntryId) -> Option<EntryId> {
         self.slots[id.index()].ahead.some()
     }
 
-    /// Puts an entry in front of a list. What comes among the ghosts is held no longer.
+    /// Moves an entry to the front of a list. Moving a cached entry to a ghost list evicts it.
     pub fn put(&mut self, id: EntryId, list: List) {
         let old = self.list(id);
         if old != list {
@@ -200,26 +202,26 @@ impl Entries {
         }
     }
 
-    /// Puts an entry into the list of another, right behind it.
+    /// Moves an entry into the list of `other`, directly behind it.
     pub fn put_behind(&mut self, id: EntryId, other: EntryId) {
         self.take_out(id);
         self.put_in(id, self.list(other), other);
     }
 
-    /// Lets an entry go, or forgets the key of one that has gone.
+    /// Evicts a cached entry, or forgets a ghost.
     pub fn drop(&mut self, id: EntryId) {
         self.evicted += u64::from(self.is_held(id));
         self.remove(id);
     }
 
-    /// [Drops](Entries::drop) the last of a list, if there is one.
+    /// [Drops](Entries::drop) the back entry of a list, if there is one.
     pub fn drop_back(&mut self, list: List) {
         if let Some(last) = self.back(list) {
             self.drop(last);
         }
     }
 
-    /// Lets an entry go but remembers its key, in a list of ghosts with this room; the last there are forgotten.
+    /// Evicts an entry and keeps its key in the list `ghosts`, which is then trimmed from the back to size `room`.
     pub fn remember(&mut self, id: EntryId, ghosts: List, room: u64) {
         self.put(id, ghosts);
         while self.size_of_list(ghosts) > room {
@@ -290,7 +292,7 @@ impl Entries {
         self.marks[id.index()] |= SAYS;
     }
 
-    /// An entry for a key that has none, in front of a list.
+    /// Inserts an entry at the front of a list. The key must not have an entry yet.
     pub fn add(&mut self, &IncomingEntry { key, size, .. }: &IncomingEntry, list: List) -> EntryId {
         let id = self.unused.some().unwrap_or_else(|| self.grow());
         self.unused = self.slots[id.index()].behind;

@@ -1,11 +1,13 @@
-//! A cache: answers by key. What is not there is fetched by the steps inside, and kept.
+//! The cache component: caches responses by request key. On a miss, the nested steps fetch the response.
 //!
-//! It spares what is behind it most of the work, until it is empty, or many want the same at once. So much of this is about
-//! those moments: who waits for whom, whether an old answer will do, and what a write is worth that nobody has passed on yet.
+//! A cache shields its origin until it is empty or many requests miss at once (a cache stampede). The model covers
+//! these cases with request coalescing, stale responses, negative caching and write-behind.
 //!
-//! An entry is a request's key, so answers of different kinds have a cache each. A cache that is reached over the network is a
-//! service whose endpoint uses one of these, and caches behind each other are steps inside of each other. [`Store`] is the state
-//! machine, [`Eviction`] says who has to go. Left out: the memory that entries take of their program's.
+//! Entries are keyed by the request's key alone, so each kind of response needs its own cache. To model a remote cache,
+//! declare a service whose endpoint uses this component. To model tiers, nest the steps. [`Store`] is the state
+//! machine, and [`Eviction`] selects the eviction policy.
+//!
+//! Not modelled: the process memory that entries use.
 
 mod entries;
 mod evict;
@@ -31,71 +33,79 @@ use crate::ids::{ReplicaId, TaskId};
 use crate::outcome::Outcome;
 use crate::support::refuse::refuse;
 
-/// Answers by key.
+/// A cache of responses, keyed by request key. On a miss, the nested steps fetch the response.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Cache {
-    /// How many entries have room. Default 10000, unless `bytes` says how much room there is.
+    /// Capacity in entries. Cannot be combined with `bytes`. Default: 10000, unless `bytes` is set.
     #[serde(default)]
     pub entries: Option<u64>,
-    /// How much room there is, for entries as large as `entry` says.
+    /// Capacity in bytes, with entry sizes given by `entry`. Default: capacity is counted in `entries`.
+    /// Upstream: Redis `maxmemory`.
     #[serde(default)]
     pub bytes: Option<Bytes>,
-    /// How large entries are, where `bytes` counts. Default 1KiB each.
+    /// Entry size distribution. Requires `bytes`. Default: 1KiB per entry.
     #[serde(default)]
     pub entry: Size,
-    /// Who has to go when it is full. Default Lru.
+    /// Eviction policy, applied when the cache is full. Default: `Lru`. Upstream: Redis `maxmemory-policy`.
     #[serde(default = "lru")]
     pub eviction: Eviction,
-    /// How long an entry is good. Default for ever.
+    /// Time to live (TTL) of an entry. Default: entries never expire. Upstream: nginx `proxy_cache_valid`.
     #[serde(default)]
     pub ttl: Option<SimDuration>,
-    /// Whether that begins anew whenever an entry is found. Default false.
+    /// Whether each hit restarts the entry's `ttl`. Default: false. Upstream: Caffeine `expireAfterAccess`.
     #[serde(default)]
     pub expire_after_access: bool,
-    /// Whether expired entries make room at once, rather than when they are asked for or have to go. Default false.
+    /// Whether expired entries free their space immediately, instead of when they are requested or evicted. Default:
+    /// false.
     #[serde(default)]
     pub purge_expired: bool,
-    /// Whether all replicas share one. Default false: each has its own, which is new when its program starts. Where they keep data, the
-    /// copies of a shard have the same, until none of them is left.
+    /// Whether all replicas share one cache. Otherwise each replica has its own, which is reset when its process
+    /// restarts; the replicas of a database shard share one, which survives while any of them is up. Default: false.
     #[serde(default)]
     pub shared: bool,
-    /// How many of the most popular keys a new or emptied one has at once, as from a dump. Default none.
+    /// Cache warming: the number of most popular keys that are preloaded into a new or flushed cache. Default: 0.
     #[serde(default)]
     pub warm: u64,
-    /// Whether who misses what somebody fetches already waits for that, and by which rule. Default each fetches it.
+    /// Request coalescing: how a miss waits for a fetch of the same key that is already in flight. Default: every miss
+    /// fetches.
     #[serde(default)]
     pub coalesce: Option<Coalesce>,
-    /// How long after an entry has expired it is still given out while a new one is fetched. Default not at all.
+    /// How long after expiry an entry is still served while it is refreshed. Default: 0s.
+    /// Upstream: HTTP Cache-Control `stale-while-revalidate`.
     #[serde(default)]
     pub stale_while_revalidate: SimDuration,
-    /// Whether that is fetched beside the request that finds the old one, as far as a worker is free. If not, this one fetches it, and only
-    /// others get the old one meanwhile (nginx without `proxy_cache_background_update`). Default true.
+    /// Whether a stale entry is refreshed in the background, if a worker is free. If false, the request that finds the
+    /// stale entry fetches it, and only other requests get the stale response meanwhile. Default: true.
+    /// Upstream: nginx `proxy_cache_background_update`.
     #[serde(default = "yes")]
     pub background_update: bool,
-    /// How long after an entry has expired it is still given out if no new one is to be had. Default not at all.
+    /// How long after expiry an entry is still served if the fetch fails. Default: 0s.
+    /// Upstream: HTTP Cache-Control `stale-if-error`.
     #[serde(default)]
     pub stale_if_error: SimDuration,
-    /// How long it is remembered that there was no answer: who asks meanwhile fails at once. Default not at all.
+    /// Negative caching: how long a failed fetch is cached. Requests for the key fail immediately during that time.
+    /// Default: failures are not cached.
     #[serde(default)]
     pub negative_ttl: Option<SimDuration>,
-    /// How long a write may wait until it is passed on, together with later ones of the same key: who writes does not wait for it, and
-    /// what its program has not passed on is lost with it. Default each write is passed on before it is answered.
+    /// Write-behind delay: how long a write may be buffered, and merged with later writes to its key, before it is sent
+    /// to the origin. The request does not wait, and buffered writes are lost if the process dies. Default:
+    /// write-through.
     #[serde(default)]
     pub write_behind: Option<SimDuration>,
 }
 
-/// How large entries are; the same key has the same size at all times.
+/// Size distribution of cache entries. A given key always has the same size.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Size {
-    /// All alike.
+    /// All entries have this size.
     Constant(Bytes),
-    /// Most are small and a few large.
+    /// Log-normal sizes: most entries are small and a few are large.
     LogNormal {
-        /// The mean.
+        /// Mean entry size.
         mean: Bytes,
-        /// Standard deviation over mean.
+        /// Coefficient of variation: the standard deviation divided by the mean.
         cv: f64,
     },
 }
@@ -170,21 +180,21 @@ impl Cache {
 
 impl Settings for Cache {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.entries == Some(0), "entries", "a cache without room keeps nothing");
-        refuse!(self.bytes == Some(Bytes::new(0)), "bytes", "a cache without room keeps nothing");
-        refuse!(self.entries.is_some() && self.bytes.is_some(), "bytes", "room is counted in `entries` already");
+        refuse!(self.entries == Some(0), "entries", "must be at least 1");
+        refuse!(self.bytes == Some(Bytes::new(0)), "bytes", "must be at least 1B");
+        refuse!(self.entries.is_some() && self.bytes.is_some(), "bytes", "cannot be combined with `entries`");
         refuse!(
             self.bytes.is_none() && self.entry != Size::default(),
             "entry",
-            "sizes matter only where room is counted in `bytes`"
+            "requires `bytes`; a capacity in `entries` ignores sizes"
         );
-        refuse!(self.entry.mean() == 0, "entry", "an entry takes some room");
+        refuse!(self.entry.mean() == 0, "entry", "must be at least 1B");
         self.entry.distribution().validate().map_err(|error| error.under("entry"))?;
         self.eviction.validate().map_err(|error| error.within("eviction"))?;
-        refuse!(self.ttl == Some(SimDuration::ZERO), "ttl", "an entry that is good for no time is never found");
-        refuse!(self.warm > self.capacity().1, "warm", "there is room for {} entries", self.capacity().1);
+        refuse!(self.ttl == Some(SimDuration::ZERO), "ttl", "must be greater than 0s");
+        refuse!(self.warm > self.capacity().1, "warm", "must not exceed the capacity of {} entries", self.capacity().1);
         if self.ttl.is_none() {
-            let wrong = "without a `ttl` entries never expire";
+            let wrong = "requires `ttl`; without it, entries never expire";
             refuse!(self.expire_after_access, "expire_after_access", "{wrong}");
             refuse!(self.purge_expired, "purge_expired", "{wrong}");
             refuse!(self.stale_while_revalidate > SimDuration::ZERO, "stale_while_revalidate", "{wrong}");
@@ -193,20 +203,20 @@ impl Settings for Cache {
         refuse!(
             self.purge_expired && self.keeps_stale(),
             "purge_expired",
-            "old answers are to be given out, and would be gone"
+            "cannot be combined with `stale_while_revalidate` or `stale_if_error`, which serve expired entries"
         );
         refuse!(
             !self.background_update && self.stale_while_revalidate == SimDuration::ZERO,
             "background_update",
-            "nothing is fetched in the background without `stale_while_revalidate`"
+            "has no effect without `stale_while_revalidate`"
         );
         refuse!(
             self.negative_ttl == Some(SimDuration::ZERO),
             "negative_ttl",
-            "what is remembered for no time is not remembered"
+            "must be greater than 0s; omit it to disable negative caching"
         );
         if let Some(Coalesce::Lock { timeout: SimDuration::ZERO }) = self.coalesce {
-            return Err(SettingsError::at("coalesce.timeout", format_args!("who waits for no time does not wait")));
+            return Err(SettingsError::at("coalesce.timeout", format_args!("must be greater than 0s")));
         }
         Ok(())
     }
@@ -219,26 +229,22 @@ impl Settings for Cache {
             Some(_) => levers.push(CandidateChange::new(
                 "bytes",
                 format!("{:?}", Bytes::new(more).to_string()),
-                format!("room for {}", Bytes::new(more)),
+                format!("a cache size of {}", Bytes::new(more)),
             )),
-            None => levers.push(CandidateChange::new("entries", more, format!("room for {more} entries"))),
+            None => levers.push(CandidateChange::new("entries", more, format!("a cache size of {more} entries"))),
         }
         if !self.shared {
-            levers.push(CandidateChange::new("shared", true, "one cache for all"));
+            levers.push(CandidateChange::new("shared", true, "a cache shared by all replicas"));
         }
         if self.warm == 0 {
             let half = (self.capacity().1 / 2).max(1);
-            levers.push(CandidateChange::new(
-                "warm",
-                half,
-                format!("{half} entries from a dump at the start and after a flush"),
-            ));
+            levers.push(CandidateChange::new("warm", half, format!("cache warming with {half} entries")));
         }
         if self.coalesce.is_none() {
-            levers.push(CandidateChange::new("coalesce", "Collapse", "who misses the same waits for one"));
+            levers.push(CandidateChange::new("coalesce", "Collapse", "request coalescing"));
         }
         if self.ttl.is_some() && !self.purge_expired && !self.keeps_stale() {
-            levers.push(CandidateChange::new("stale_if_error", "\"10min\"", "old answers where there are no new ones"));
+            levers.push(CandidateChange::new("stale_if_error", "\"10min\"", "stale responses on error"));
         }
         levers.extend(self.eviction.others().into_iter().map(|lever| lever.below("eviction")));
         levers

@@ -1,8 +1,8 @@
-//! One cache: what it has, and what becomes of those who ask for what it does not have.
+//! The state machine of one cache: lookups, misses, stale responses and request coalescing.
 //!
-//! A plain state machine. Whoever asks has a number, is told what to do, and says what came of it if that was to fetch the answer.
+//! Each request has a numeric id. A lookup tells it what to do, and a request that has to fetch reports the result.
 //!
-//! Source: RFC 5861 for stale answers; for who waits for whom, Varnish 7.1 and nginx 1.22, as recorded.
+//! Source: RFC 5861 for stale responses; recordings of Varnish 7.1 and nginx 1.22 for request coalescing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,7 +24,7 @@ pub enum Found {
     },
     /// It is not there: fetch it.
     Missing,
-    /// Somebody fetches it already: wait until [told](Told).
+    /// A fetch is already in flight. Wait until a [`WokenWaiter`] names this request.
     Coming,
     /// Somebody fetches it already: ask [again](Store::ask_again) after this.
     Later(SimDuration),
@@ -39,17 +39,18 @@ pub struct WokenWaiter {
     pub found: Found,
 }
 
-/// Who waits for an answer that somebody else fetches.
+/// Request coalescing: how a cache miss waits for a fetch of the same key that is already in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Coalesce {
-    /// Whoever misses it (request collapsing, as Varnish does it). If nothing comes of it that can be kept, those who wait all fetch it
-    /// at once, and nobody waits for this key again until it can.
+    /// Request collapsing, as in Varnish: every miss waits for the fetch in flight. If the result cannot be cached, all
+    /// waiting requests fetch at once, and the key is not coalesced again until a result is cached.
     Collapse,
-    /// Whoever misses what has not been there (nginx's `proxy_cache_lock`). They look for it every half a second; if nothing came of it,
-    /// the first who looks fetches it, and the others go on waiting.
+    /// Cache lock: misses on a key with no entry, not even an expired one, poll every 500ms. If the fetch fails, the
+    /// first request to poll fetches and the others keep waiting. Upstream: nginx `proxy_cache_lock`.
     Lock {
-        /// How long one waits before it fetches by itself. Default 5s.
+        /// How long a request waits before it fetches the response itself. Default: 5s.
+        /// Upstream: nginx `proxy_cache_lock_timeout`.
         #[serde(default = "five_seconds")]
         timeout: SimDuration,
     },
@@ -83,7 +84,7 @@ impl Store {
         Store::with_policy(settings, settings.eviction.build(capacity, entries))
     }
 
-    /// An empty one with a policy of one's own, until it is flushed.
+    /// Creates an empty cache with a custom eviction policy. A flush reverts to the policy in `settings`.
     pub fn with_policy(settings: &Cache, policy: Box<dyn Evict>) -> Store {
         Store {
             settings: settings.clone(),

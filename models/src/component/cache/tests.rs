@@ -1,4 +1,4 @@
-//! What must hold of every policy, and who fetches what many ask for.
+//! Tests of the invariants of every eviction policy, and of request coalescing.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -196,11 +196,11 @@ fn settings_that_would_do_nothing_are_refused() {
         wrong(|cache| cache.coalesce = Some(Coalesce::Lock { timeout: SimDuration::ZERO })),
     ]
     .join("\n"), @"
-    bytes: room is counted in `entries` already
-    entry: sizes matter only where room is counted in `bytes`
-    warm: there is room for 10 entries
-    stale_if_error: without a `ttl` entries never expire
-    background_update: nothing is fetched in the background without `stale_while_revalidate`
-    coalesce.timeout: who waits for no time does not wait
+    bytes: cannot be combined with `entries`
+    entry: requires `bytes`; a capacity in `entries` ignores sizes
+    warm: must not exceed the capacity of 10 entries
+    stale_if_error: requires `ttl`; without it, entries never expire
+    background_update: has no effect without `stale_while_revalidate`
+    coalesce.timeout: must be greater than 0s
     ");
 }

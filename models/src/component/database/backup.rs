@@ -1,17 +1,20 @@
-//! Backups: copies of a database that do not follow it.
+//! Database backups and point-in-time recovery.
 //!
-//! Whatever is done to the data is done to each copy at once, a mistake too: no replica brings back a table that somebody has dropped. A backup
-//! has what was there when it began, and is worth nothing before it is whole. If the log of writes is saved beside it, what it has can be
-//! brought forward to any moment that the log reaches. After PostgreSQL's [base backups and continuous
-//! archiving](https://www.postgresql.org/docs/17/continuous-archiving.html).
+//! Replication applies every change to all replicas, including mistakes, so no replica can bring back a dropped table.
+//! A backup contains the data as of its start, and is unusable until it completes. If the write-ahead log is archived
+//! too, a restore can roll forward to any time that the archive covers.
+//!
+//! Source: PostgreSQL's
+//! [base backups and continuous archiving](https://www.postgresql.org/docs/17/continuous-archiving.html).
 //!
 //! ```text
 //! backup ├──────┤                    ├──────┤
-//! log    ──┬──────┬──────┬──────┬──────┬──────┬──✗ all disks lost: the last piece is gone with them
+//! log    ──┬──────┬──────┬──────┬──────┬──────┬──✗ all disks lost, including the unarchived log segment
 //! ```
 //!
-//! These are the rules alone: they are told the time and how much was written. Left out: backups of what has changed since the last one, and
-//! those in which some records are wrong.
+//! This module is a pure state machine, whose inputs are the time and the number of writes.
+//!
+//! Not modelled: incremental backups, and backups in which only some records are corrupt.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -20,25 +23,29 @@ use sim_core::{Draw, Ratio, RequestRng, SettingsError, SimDuration, Time};
 
 use crate::support::refuse::refuse;
 
-/// How a database is backed up.
+/// Backup schedule and restore settings of a database.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Backup {
-    /// From the beginning of one to that of the next. Default 1d.
+    /// Interval between the starts of two backups, at least 1min. Default: 1d.
     pub every: SimDuration,
-    /// One begins so long after the beginning of the run, and others every so often before that and after it. Default 0s.
+    /// Offset of the schedule: one backup starts this long after the start of the run, and the others at multiples of
+    /// `every` before and after it. Default: 0s.
     pub at: SimDuration,
-    /// How long one is kept; the newest is kept in any case. Default 7d.
+    /// Retention period of a backup. The newest backup is always kept. Default: 7d.
     pub keep: SimDuration,
-    /// How often the log of writes is saved beside them, as by `archive_timeout`. Default never.
+    /// Interval at which the write-ahead log is archived, for point-in-time recovery. Default: the log is not archived.
+    /// Upstream: PostgreSQL `archive_timeout`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub log_every: Option<SimDuration>,
-    /// The share of them that turn out broken when somebody restores them, and why is mended. Default 0%.
+    /// Percentage of backups that fail to restore. Once a broken backup is discovered, the cause is fixed and later
+    /// backups work. Default: 0%.
     pub broken: Ratio,
-    /// How often somebody restores the newest one beside the database, to see whether that works. Default never.
+    /// Interval between restore drills, which test the newest backup without affecting the database. Default: no
+    /// drills.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub drill_every: Option<SimDuration>,
-    /// How long the check of integrity takes that follows a restore, before anybody may use the data. Default 0s.
+    /// Duration of the integrity check that follows a restore, before the data is available. Default: 0s.
     pub verify: SimDuration,
 }
 
@@ -66,7 +73,7 @@ impl Backup {
     pub(super) fn levers(&self) -> Vec<CandidateChange> {
         let mut levers = Vec::new();
         if self.log_every.is_none() {
-            levers.push(CandidateChange::new("log_every", "5min", "the log is saved too, and restored up to a loss"));
+            levers.push(CandidateChange::new("log_every", "5min", "log archiving for point-in-time recovery"));
         }
         if self.broken > Ratio::ZERO && self.drill_every.is_none() {
             let every = self.every / 4;
@@ -86,16 +93,16 @@ impl Backup {
 
     pub(super) fn validate(&self) -> Result<(), SettingsError> {
         let &Backup { every, at: _, keep, log_every, broken, drill_every, verify: _ } = self;
-        refuse!(every < EVERY_MIN, "every", "{every} is more often than anybody makes backups; at least {EVERY_MIN}");
-        refuse!(keep < every, "keep", "of backups every {every} none is left after {keep}");
+        refuse!(every < EVERY_MIN, "every", "must be at least {EVERY_MIN}, got {every}");
+        refuse!(keep < every, "keep", "must be at least the backup interval of {every}, got {keep}");
         refuse!(
             log_every == Some(SimDuration::ZERO),
             "log_every",
-            "the log is saved piece by piece; 1s is nearly at once"
+            "must be greater than 0s; use 1s for near-continuous archiving"
         );
-        refuse!(log_every.is_some_and(|log| log >= every), "log_every", "backups are as often, and need no log");
-        refuse!(broken > Ratio::ONE, "broken", "{broken} is more than all of them");
-        refuse!(drill_every.is_some_and(|drill| drill < EVERY_MIN), "drill_every", "at least {EVERY_MIN}");
+        refuse!(log_every.is_some_and(|log| log >= every), "log_every", "must be shorter than `every`");
+        refuse!(broken > Ratio::ONE, "broken", "must be at most 100%, got {broken}");
+        refuse!(drill_every.is_some_and(|drill| drill < EVERY_MIN), "drill_every", "must be at least {EVERY_MIN}");
         Ok(())
     }
 }

@@ -1,15 +1,18 @@
-//! The copies of a shard that follow its leader, each through the same log of writes.
+//! Log replication from the leader of a shard to its followers.
 //!
 //! ```text
-//! leader   1 2 3 4 5 6 7 8          a write has a number in the log
-//! copy     1 2 3 4 5 . .            received: on its disk, safe if the leader dies
-//!          1 2 3                    applied: what one who reads there sees
+//! leader    1 2 3 4 5 6 7 8         each write has a position in the log
+//! follower  1 2 3 4 5 . .           received: on the follower's disk, safe if the leader fails
+//!           1 2 3                   applied: visible to reads on the follower
 //! ```
 //!
-//! When a write arrives at a copy follows from when it was made, how far it has to go and what the copy has still to do. So nothing
-//! happens here by itself: whoever asks names the time. After [PostgreSQL](https://www.postgresql.org/docs/15/warm-standby.html)'s
-//! streaming replication, measured. Left out: cascades, copies that are behind on purpose, the time that a former leader needs to go
-//! back to where its successor began.
+//! The time at which a follower has a write is computed from the time of the write, the network delay and the
+//! follower's backlog. The module therefore schedules no events: every query passes the current time.
+//!
+//! Source: measurements of [PostgreSQL](https://www.postgresql.org/docs/15/warm-standby.html) streaming replication.
+//!
+//! Not modelled: cascading replication, delayed replicas, and the time that a former leader needs to rewind to its
+//! successor's log.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -22,31 +25,34 @@ use super::CopyId;
 /// A write's number in the log, from 1.
 pub type Position = u64;
 
-/// What a write waits for before it is acknowledged.
+/// Commit level: what a write waits for before it is acknowledged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Commit {
-    /// For nothing: the leader's disk has it up to 200ms later, and a crash loses what it has not (PostgreSQL's `off`).
+    /// Nothing. The leader flushes the write to disk up to 200ms later, and a crash loses unflushed writes (`off` in
+    /// PostgreSQL).
     Off,
-    /// Until the leader's disk has it (`local`; all that a level can do where no copy is `synchronous`).
+    /// The flush to the leader's disk (`local` in PostgreSQL). This is the strongest effective level without
+    /// `synchronous` followers.
     Local,
-    /// Until synchronous copies have received it (`on`): it is safe, and not yet seen there.
+    /// Receipt by the synchronous followers (`on` in PostgreSQL). The write is durable there, but may not be visible to
+    /// reads yet.
     #[default]
     Received,
-    /// Until who reads there sees it (`remote_apply`).
+    /// Replay on the synchronous followers, so that reads there see the write (`remote_apply` in PostgreSQL).
     Applied,
 }
 
-/// Which copies a write waits for.
+/// Synchronous replication: the followers that a write waits for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Synchronous {
-    /// None.
+    /// No followers: replication is asynchronous.
     #[default]
     Nobody,
-    /// So many, whichever they are.
+    /// Any N followers.
     Any(u16),
-    /// The nearest so many that are connected, even if they stand still.
+    /// The N nearest connected followers, even if they hang.
     First(u16),
-    /// So many that more than half of all copies have it, the leader's included.
+    /// Enough followers that a majority of all replicas, including the leader, has the write.
     Majority,
 }
 
@@ -510,7 +516,8 @@ impl ShardReplicas {
         self.first_lost
     }
 
-    /// Another copy leads: what it has not received is lost. Who [waits](Copies::take_waiting) for the one before is to be told.
+    /// Promotes a follower. Writes that it has not received are lost. The caller must notify the writers that are still
+    /// [waiting](ShardReplicas::take_waiting) for the old leader.
     pub fn promote(&mut self, now: Time, id: CopyId) -> Promoted {
         let copy = self.copies[id.index()].as_ref().expect("who is promoted is there");
         if self.leader == Some(id) {

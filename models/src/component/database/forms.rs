@@ -1,9 +1,11 @@
-//! The form of the data: which versions of a program can read and write them.
+//! Schema migrations, and which versions of a service can read and write the data.
 //!
-//! A release that changes the form at once leaves no way back: the version before asks for a column that is gone. One that **expands** keeps
-//! the old form beside the new one, and both versions work until somebody contracts it, much later ([parallel
-//! change](https://martinfowler.com/bliki/ParallelChange.html)). A backup from before has the old form. Left out: the contraction, and what
-//! other services make of a form that they do not know.
+//! A breaking migration prevents a rollback, because the previous version needs a column that no longer exists. An
+//! **expanding** migration keeps the old schema alongside the new one, so both versions work until a much later
+//! contract phase ([parallel change](https://martinfowler.com/bliki/ParallelChange.html)). Restoring an earlier backup
+//! restores the old schema.
+//!
+//! Not modelled: the contract phase, and the effect of a schema change on other services.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -15,19 +17,20 @@ use super::{Data, Due};
 use crate::component::{AccessContext, Env};
 use crate::ids::{ReplicaSetId, ServiceId};
 
-/// A change of the form of the data, before the pods of a version start.
+/// A database schema migration that runs before the pods of a new version start.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Migration {
-    /// Of which database.
+    /// Name of the `Database` component to migrate.
     pub of: String,
-    /// How long it takes. Default as long as all data take to be copied.
+    /// Duration of the migration. Default: the time to copy the largest shard at the database's `copy_rate`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub takes: Option<SimDuration>,
-    /// Whether all who read and write wait for it. Default true.
+    /// Whether the migration blocks all reads and writes while it runs. Default: true.
     #[serde(default = "locks")]
     pub locks: bool,
-    /// Whether the old form stays beside the new one, so that earlier versions go on. Default false.
+    /// Whether the migration is backward compatible (expand and contract): the old schema stays, so earlier versions
+    /// keep working. Default: false.
     #[serde(default)]
     pub expands: bool,
 }
@@ -35,9 +38,8 @@ pub struct Migration {
 impl Migration {
     /// Changes worth trying.
     pub fn levers(&self) -> Vec<CandidateChange> {
-        let expands =
-            (!self.expands).then(|| CandidateChange::new("expands", true, "a migration that keeps the old form too"));
-        let online = self.locks.then(|| CandidateChange::new("locks", false, "a migration that nobody waits for"));
+        let expands = (!self.expands).then(|| CandidateChange::new("expands", true, "a backward-compatible migration"));
+        let online = self.locks.then(|| CandidateChange::new("locks", false, "a non-blocking migration"));
         expands.into_iter().chain(online).collect()
     }
 }

@@ -1,30 +1,30 @@
-//! The copies of a shard: on which server each is, and how that is.
+//! The membership of a shard: which service replica hosts each copy of the data, and its state.
 
 use super::CopyId;
 use crate::component::Env;
 use crate::ids::ReplicaId;
 use crate::place::Place;
 
-/// A copy, and the server that has its disk.
+/// One copy of a shard's data, and the service replica that has its disk.
 #[derive(Clone, Copy, Debug)]
 pub struct Member {
     pub replica: ReplicaId,
-    /// Which pod that is: others may come after it to the same place.
+    /// The identity of the pod. It distinguishes successive pods that use the same replica slot.
     pub identity: u64,
     pub place: Place,
-    /// Whether its program runs.
+    /// Whether the replica's process is running.
     pub is_up: bool,
-    /// Whether it came while all disks were taken, as in a release that starts the next before the last has ended: it copies to one of its
-    /// own until another is free.
+    /// Whether the replica started while all existing volumes were in use, as in a surge during a rollout. It syncs to
+    /// a disk of its own until a volume becomes free.
     pub is_early: bool,
 }
 
-/// The copies of a shard, by number; those that are gone for good are `None`.
+/// The members of a shard, indexed by [`CopyId`]. Permanently removed members are `None`.
 #[derive(Clone, Debug, Default)]
 pub struct Members(Vec<Option<Member>>);
 
 impl Members {
-    /// Adds one, under the first number that is free.
+    /// Adds a member under the lowest free id.
     pub fn add(&mut self, member: Member) -> CopyId {
         let free = self.0.iter().position(Option::is_none);
         match free {
@@ -34,12 +34,12 @@ impl Members {
         CopyId::of(free.unwrap_or(self.0.len() - 1))
     }
 
-    /// Takes one out.
+    /// Removes a member permanently.
     pub fn remove(&mut self, id: CopyId) {
         self.0[id.index()] = None;
     }
 
-    /// A copy's server.
+    /// Returns a member, unless it was removed.
     pub fn get(&self, id: CopyId) -> Option<&Member> {
         self.0.get(id.index())?.as_ref()
     }
@@ -48,22 +48,22 @@ impl Members {
         self.0.get_mut(id.index())?.as_mut()
     }
 
-    /// Those that are there.
+    /// Iterates over the current members, including those that are down.
     pub fn iter(&self) -> impl Iterator<Item = (CopyId, &Member)> {
         self.0.iter().enumerate().filter_map(|(index, member)| Some((CopyId::of(index), member.as_ref()?)))
     }
 
-    /// The copy that this server has.
+    /// Returns the id of the copy that this replica hosts.
     pub fn on(&self, replica: ReplicaId) -> Option<CopyId> {
         self.iter().find(|(_, member)| member.replica == replica).map(|(id, _)| id)
     }
 
-    /// How many numbers were given out.
+    /// Returns the number of ids allocated, including those of removed members.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether two of them run and reach each other.
+    /// Whether two members are both running and can reach each other.
     pub fn are_in_touch(&self, env: &Env<'_, '_>, one: CopyId, other: CopyId) -> bool {
         let (Some(one), Some(other)) = (self.get(one), self.get(other)) else { return false };
         let is_well = |member: &Member| member.is_up && !env.is_paused(member.replica);

@@ -1,23 +1,23 @@
-//! What becomes of writes that did not know of each other.
+//! Resolution of conflicts between concurrent writes.
 //!
-//! Where several copies take writes, two may change the same key before either has heard of the other: a conflict. To
-//! notice that, each write has a number of its own (a dot: the how manieth of which copy), and each copy knows how far
-//! it has seen the writes of all others (a version vector). When two copies compare notes, what only one of them has is
-//! new to the other, or the other has seen it already and replaced it. That much is the same for all kinds of values;
-//! they differ in what a write replaces:
+//! When several replicas accept writes, two of them can change a key before either has seen the other's write. To
+//! detect this, each write has a unique dot (a replica id and that replica's write count), and each replica keeps a
+//! version vector of the writes it has seen. When two replicas merge, a write that only one of them holds is either new
+//! to the other or has already been superseded there. Value types differ only in what a write supersedes:
 //!
-//! | | a write replaces |
+//! | Value type | A write supersedes |
 //! |---|---|
-//! | value with siblings | all that its copy knows |
-//! | counter | what the same copy has counted so far; the counter is their sum |
-//! | set | the same element; a removal too, so one that is added elsewhere meanwhile stays |
+//! | value with siblings | every write that its replica has seen |
+//! | counter | the same replica's previous total; the counter is the sum over replicas |
+//! | set | the same element; so does a removal, so a concurrent addition survives |
 //!
-//! The simplest way to deal with a conflict is to let one write vanish, though both were confirmed: the last writer
-//! wins, and clocks say who was last. As they differ, that can be the first.
+//! The simplest resolution is last writer wins, which discards one acknowledged write based on timestamps. With clock
+//! skew, the earlier write can win.
 //!
-//! Source: Preguiça and others, "Dotted Version Vectors" (2010), as in Riak; Shapiro and others, "A comprehensive study
-//! of convergent and commutative replicated data types" (2011); Cassandra for the last writer. Left out: deletions of
-//! keys, whose tombstones Cassandra forgets after a while.
+//! Source: Preguiça et al., "Dotted Version Vectors" (2010), as used in Riak; Shapiro et al., "A comprehensive study of
+//! convergent and commutative replicated data types" (2011); Cassandra for last writer wins.
+//!
+//! Not modelled: key deletion, and Cassandra's expiry of tombstones.
 
 use std::cmp::Ordering;
 
@@ -27,19 +27,20 @@ use sim_core::{Draw, RequestRng, SimDuration, Time};
 
 use super::CopyId;
 
-/// What becomes of two writes to a key that did not know of each other.
+/// Conflict resolution for concurrent writes to the same key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Conflicts {
-    /// The one with the later time stays, by the clocks of the copies that took them; the other is lost (Cassandra).
+    /// Last writer wins, as in Cassandra: the write with the later timestamp, by the clock of the replica that accepted
+    /// it, is kept. The other write is lost.
     LastWriterWins {
-        /// By how much the clock of each copy is wrong at most, either way. Default 0s.
+        /// Maximum clock skew of each replica, in either direction. Default: 0s.
         #[serde(default)]
         clock_error: SimDuration,
     },
-    /// Both stay side by side until somebody who has read them writes again (Riak, Dynamo).
+    /// Keeps both values as siblings until a later write that has seen them supersedes them, as in Riak and Dynamo.
     Siblings,
-    /// Both count: they are changes that can be made in any order, as of a counter.
+    /// Merges both writes. They must be commutative, like the increments of a CRDT counter.
     Merge,
 }
 

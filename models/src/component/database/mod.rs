@@ -1,14 +1,16 @@
-//! A database: the data that the servers of a service keep, and what of it who sees when.
+//! The database component: sharded, replicated data hosted by the replicas of a service.
 //!
 //! ```text
-//! call ──▶ the key's shard ──▶ a copy that may answer ──▶ endpoint: Work, Use(of: "rows", to: "write") ──▶ acknowledged
+//! call ──▶ the key's shard ──▶ an eligible replica ──▶ endpoint: Work, Use(of: "rows", to: "write") ──▶ acknowledged
 //!               │                    │                                        │
-//!             shards/           replication/                      rows.rs: who has the row
+//!             shards/           replication/                      rows.rs: row locks
 //! ```
 //!
-//! The servers are those of the service whose endpoints use it: their processors, connections, nodes and zones are what they are, and
-//! whatever befalls those befalls the data. What is kept of a write is who has it. So what a read misses, what a failover loses and what
-//! two regions disagree about follow from where everybody was at that moment; values there are none.
+//! The data lives on the replicas of the service whose endpoints use the component. It depends on their CPUs,
+//! connections, nodes and zones, and is affected by every fault that affects them. The model tracks which replicas have
+//! each write. Stale reads, writes lost in a failover and conflicts between regions all follow from that.
+//!
+//! Not modelled: the stored values.
 
 pub mod backup;
 pub mod copies;
@@ -54,7 +56,7 @@ use crate::outcome::Outcome;
 use crate::place::RegionId;
 use crate::support::refuse::refuse;
 
-/// One of the copies of a shard.
+/// The index of one replica (one copy of the data) within its shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CopyId(pub u16);
 
@@ -68,26 +70,30 @@ impl CopyId {
     }
 }
 
-/// The data that the servers of a service keep.
+/// A sharded, replicated database whose data is hosted by the replicas of a service.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Database {
-    /// How keys are divided among shards, each with servers of its own. Default Whole: not at all.
+    /// Sharding strategy: how keys are divided among shards, each with its own replicas. Default: `Whole` (no
+    /// sharding).
     pub sharding: Sharding,
-    /// How many records there are at the beginning: their keys are 1 to this. Default 1000000.
+    /// Number of records at the start of the run, with keys from 1 to this number. Default: 1000000.
     pub records: u64,
-    /// How large one is. Default 1KiB.
+    /// Size of one record. Default: 1KiB.
     pub record_size: Bytes,
-    /// How the copies of a shard are kept alike. Default Leader().
+    /// Replication strategy within each shard. Default: `Leader()`.
     pub replication: Replication,
-    /// Whether a server that comes in place of another gets its disk, as with network volumes. Default true.
+    /// Whether a replacement replica inherits its predecessor's disk, as with persistent volumes. Otherwise it starts
+    /// empty and copies the shard. Default: true.
     pub volumes: bool,
-    /// How much of a shard is copied in a second: to a server whose disk is empty, when ranges move, to a backup and back. Default 50MiB.
+    /// Bytes of a shard copied per second: in the initial sync of an empty replica, when ranges move, and in backups
+    /// and restores. Default: 50MiB.
     pub copy_rate: Bytes,
-    /// How many reads and writes the disk of each server does in a second. Default any number.
+    /// Disk throughput of each replica, in reads and writes per second (IOPS). Default: unlimited.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub iops: Option<u32>,
-    /// How it is backed up: copies do not help against mistakes, as each of them makes them too. Default not at all.
+    /// Backup settings. Unlike replication, backups protect against mistakes such as a dropped table. Default: no
+    /// backups.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backup: Option<Backup>,
 }
@@ -155,10 +161,10 @@ const COPIES: u8 = 3;
 impl Settings for Database {
     fn validate(&self) -> Result<(), SettingsError> {
         self.sharding.validate().map_err(|error| error.within("sharding"))?;
-        refuse!(self.records == 0, "records", "without any there is nothing to divide");
-        refuse!(self.records > RECORDS_MAX, "records", "{} are more than {RECORDS_MAX}", self.records);
-        refuse!(self.copy_rate.count() == 0, "copy_rate", "a copy that does not go on is never whole");
-        refuse!(self.iops == Some(0), "iops", "a disk that does nothing answers nobody");
+        refuse!(self.records == 0, "records", "must be at least 1");
+        refuse!(self.records > RECORDS_MAX, "records", "must be at most {RECORDS_MAX}, got {}", self.records);
+        refuse!(self.copy_rate.count() == 0, "copy_rate", "must be at least 1B");
+        refuse!(self.iops == Some(0), "iops", "must be at least 1; omit it for no limit");
         self.backup.iter().try_for_each(Backup::validate).map_err(|error| error.within("backup"))?;
         self.replication.validate().map_err(|error| error.within("replication"))
     }
@@ -167,18 +173,17 @@ impl Settings for Database {
 
     fn levers(&self) -> Vec<CandidateChange> {
         let faster = self.iops.map(|iops| iops.saturating_mul(2));
-        let disks =
-            faster.map(|iops| CandidateChange::new("iops", iops, format!("disks that do {iops} operations a second")));
+        let disks = faster.map(|iops| CandidateChange::new("iops", iops, format!("disks with {iops} IOPS")));
         let mut levers = Vec::from_iter(disks);
         if !self.volumes {
-            levers.push(CandidateChange::new("volumes", true, "disks that outlive their servers"));
+            levers.push(CandidateChange::new("volumes", true, "persistent volumes"));
         }
         if !self.volumes || self.backup.is_some() || matches!(self.sharding, Sharding::Ranges(_)) {
             let rate = Bytes::new(self.copy_rate.count().saturating_mul(8));
-            levers.push(CandidateChange::new("copy_rate", format!("\"{rate}\""), format!("{rate} copied a second")));
+            levers.push(CandidateChange::new("copy_rate", format!("\"{rate}\""), format!("a copy rate of {rate}/s")));
         }
         if matches!(&self.sharding, Sharding::Ranges(ranges) if !ranges.hashed) {
-            levers.push(CandidateChange::new("sharding.hashed", true, "new keys spread over all shards"));
+            levers.push(CandidateChange::new("sharding.hashed", true, "hashed shard keys"));
         }
         levers.extend(self.backup.iter().flat_map(Backup::levers).map(|lever| lever.below("backup")));
         // A file need not name the default, and nothing can be set inside of what has no name.

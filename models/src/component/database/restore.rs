@@ -1,8 +1,10 @@
-//! A database is backed up, loses what it has, and gets it back: the rules of `backup.rs` and `forms.rs` in the world.
+//! Backup, data loss and restore in a running database, using the state machines in `backup.rs` and `forms.rs`.
 //!
-//! A backup reads the disk of one server a shard: of a copy that does not lead, if there is one. If that server's program ends, there is no
-//! backup. Data that are lost stay away while there is a backup of them, until somebody restores it: all shards, as they were at one moment.
-//! Whether it works is known when it is done. Left out: how many records there were at that moment.
+//! A backup reads the disk of one replica per shard, preferably a follower. It is abandoned if that replica's process
+//! ends. Lost data for which a backup exists stays unavailable until an operator restores it. A restore returns all
+//! shards to the same point in time, and a broken backup is only discovered when its restore ends.
+//!
+//! Not modelled: the number of records at the restored point in time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

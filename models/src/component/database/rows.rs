@@ -1,10 +1,13 @@
-//! Rows that somebody is writing, and transactions over several of them.
+//! Row locks, transactions and two-phase commit.
 //!
-//! Who writes a row keeps others from writing it until that is committed; readers go on, and see what was there before. A transaction
-//! keeps all its rows to its end. Where they are on several shards it ends in two phases: each shard **prepares**, and from then on keeps
-//! its rows until it is told how it ended, through its own restart too; the coordinator logs its decision, and **tells** them one by one.
-//! If it dies in between, the rows wait for it. After two PostgreSQL servers and a coordinator that presumes that what is not in its log
-//! was aborted, measured. Left out: rows that are read for an update, and what a transaction sees of others.
+//! A write locks its row against other writes until it commits. Reads do not block, and see the previous value. A
+//! transaction holds its locks until it ends. If it spans shards, each shard first **prepares** and then holds its
+//! locks, even across a restart, until it learns the outcome. The coordinator logs its decision and **notifies** the
+//! shards one by one. If it fails in between, the rows stay locked until it recovers.
+//!
+//! Source: measurements of two PostgreSQL servers with a presumed-abort coordinator.
+//!
+//! Not modelled: `SELECT FOR UPDATE`, and transaction isolation levels.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

@@ -1,12 +1,14 @@
-//! How writes spread where every copy takes some, as with Dynamo, Cassandra and Riak.
+//! Propagation of writes under leaderless replication, as in Dynamo, Cassandra and Riak.
 //!
-//! Whoever is asked sends a write to all copies and answers when enough have it; the others get it later. A read asks all, and takes
-//! the newest of the first answers. So a read may miss a write that was acknowledged, and two writes may not know of each other;
-//! [`merge`](super::merge) says what becomes of those. Only keys are kept here of which copies do not know the same: of all others there
-//! is nothing to tell.
+//! The coordinator sends a write to all replicas and acknowledges it once a quorum has it. A read queries all replicas
+//! and returns the newest value among the first responses. A read can therefore miss an acknowledged write, and two
+//! writes can be concurrent; [`merge`](super::merge) resolves those. A replica that was unreachable receives its missed
+//! writes when it returns (hinted handoff). State is kept only for keys on which the replicas differ.
 //!
-//! After [Bailis et al.](https://www.vldb.org/pvldb/vol5/p776_peterbailis_vldb2012.pdf), who measured how stale such reads are. Who
-//! was away gets what it has missed when it is back (hinted handoff). Left out: repairs by reads, and what copies work for each other.
+//! Source: [Bailis et al.](https://www.vldb.org/pvldb/vol5/p776_peterbailis_vldb2012.pdf), which measures the staleness
+//! of such reads.
+//!
+//! Not modelled: read repair, and the work that replicas do for each other's requests.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,6 @@
-//! Transactions of a database in the world: who is part of one, and the messages by which it ends on several shards.
+//! Transactions in a running database: which tasks belong to one, and the messages of two-phase commit.
 //!
-//! What becomes of their rows is in `rows.rs`, which knows nothing of servers.
+//! Row locks are in `rows.rs`, which is independent of replicas and the network.
 
 use sim_core::{SimDuration, Time};
 

@@ -1,4 +1,5 @@
-//! Random trials of the parts that know nothing of the world, a seed each: what befalls copies and rows, and what must hold all the same.
+//! Seeded random tests of the database's pure state machines: their invariants must hold under faults on replicas and
+//! contention on rows.
 
 use std::collections::BTreeSet;
 

@@ -1,10 +1,12 @@
-//! Models that answer many requests at once, all in the same time: images, ranks, fraud.
+//! Batched inference, for models that process a whole batch at once, such as image, ranking and fraud models.
 //!
-//! A batch costs less than its requests one by one, so it pays to wait for others, and those who wait are answered later. By the
-//! rules of Triton's dynamic batcher: an instance that is free takes the largest preferred batch that there is; if there is none, it
-//! waits until the first request has waited for too long, and takes all.
+//! A batch is cheaper than its requests one by one, so waiting for more requests trades latency for throughput. A free
+//! instance takes the largest preferred batch size that the queue can fill. If there is none, it waits until the oldest
+//! request reaches the maximum queue delay, and then takes all waiting requests that fit.
 //!
-//! Left out: requests that are batches themselves, of different shapes or with timeouts of their own.
+//! Source: Triton's dynamic batcher.
+//!
+//! Not modelled: requests that are batches themselves, have different shapes or have their own timeouts.
 
 use std::collections::VecDeque;
 
@@ -20,37 +22,41 @@ use super::servers::{Machine, Said, Servers};
 use crate::component::{AccessContext, BuildContext, ComponentModel, Footprint, Kind, Reading, Settings, Use};
 use crate::support::refuse::refuse;
 
-/// A model whose requests are answered in batches, as Triton's dynamic batcher makes them.
+/// A model that serves requests in batches, modelled on Triton's dynamic batcher.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Batcher {
-    /// How long a batch takes, by its size: `[(1, "4ms"), (32, "20ms")]`; straight lines in between.
+    /// Processing time by batch size, such as `[(1, "4ms"), (32, "20ms")]`, with linear interpolation.
     pub time: Vec<(u32, SimDuration)>,
-    /// The most requests in a batch. Default the largest of `time`.
+    /// Maximum number of requests per batch. Default: the largest size in `time`. Upstream: Triton `max_batch_size`.
     #[serde(default)]
     pub max_batch_size: Option<u32>,
-    /// Sizes that are not waited beyond. Default the largest batch.
+    /// Batch sizes that are dispatched without waiting for more requests. Default: the maximum batch size.
+    /// Upstream: Triton `dynamic_batching.preferred_batch_size`.
     #[serde(default)]
     pub preferred_batch_size: Vec<u32>,
-    /// How long a request waits for others; so long that it never ends makes all batches full. Default 0s.
+    /// How long a request may wait for a batch to fill. A very long delay makes every batch full. Default: 0s.
+    /// Upstream: Triton `dynamic_batching.max_queue_delay_microseconds`.
     #[serde(default)]
     pub max_queue_delay: SimDuration,
-    /// Copies of the model on each server, each with a batch of its own. Default 1.
+    /// Number of model instances per replica, each processing one batch at a time. Default: 1.
+    /// Upstream: Triton `instance_group.count`.
     #[serde(default = "one::<usize>")]
     pub instances: usize,
-    /// How many GPUs a server has for it. Default 1; with 0 it computes on the processor.
+    /// Number of GPUs that the model uses per replica. With 0, it runs on the CPU. Default: 1.
     #[serde(default = "one::<u32>")]
     pub gpus: u32,
-    /// The `Gpus` that it shares with other models. Default it has its own.
+    /// Name of the `Gpus` component that the model shares with other models. Default: dedicated GPUs.
     #[serde(default)]
     pub on: Option<String>,
-    /// The share of their memory that it takes.
+    /// Percentage of the shared GPUs' memory that the model occupies. Required with `on`.
     #[serde(default)]
     pub memory: Option<Ratio>,
-    /// How long it takes there to load.
+    /// Time to load the model onto the shared GPUs. Required with `on`.
     #[serde(default)]
     pub load_time: Option<SimDuration>,
-    /// How long it stays there when nobody uses it. Default as all.
+    /// How long the model stays loaded on the shared GPUs while idle. Default: the `keep_alive` of the `Gpus`
+    /// component. Upstream: Ollama `keep_alive`.
     #[serde(default)]
     pub keep_alive: Option<SimDuration>,
 }
@@ -72,27 +78,27 @@ impl Settings for Batcher {
     fn validate(&self) -> Result<(), SettingsError> {
         check_table(&self.time).map_err(|error| error.under("time"))?;
         let largest = self.largest();
-        refuse!(largest == 0, "max_batch_size", "nobody would ever be answered");
+        refuse!(largest == 0, "max_batch_size", "must be at least 1");
         let wrong = self.preferred_batch_size.iter().find(|size| !(1..=largest).contains(*size));
         if let Some(size) = wrong {
             return Err(SettingsError::at(
                 "preferred_batch_size",
-                format_args!("{size} is not between 1 and {largest}, the largest batch"),
+                format_args!("must be between 1 and the maximum batch size of {largest}, got {size}"),
             ));
         }
-        refuse!(self.instances == 0, "instances", "nobody would ever be answered");
-        refuse!(self.on.is_some() && self.gpus == 0, "on", "it needs no GPU");
+        refuse!(self.instances == 0, "instances", "must be at least 1");
+        refuse!(self.on.is_some() && self.gpus == 0, "on", "requires `gpus` to be at least 1");
         refuse!(self.on.is_none() && self.memory.is_some(), "memory", "{OWN_GPUS}");
         refuse!(
             self.on.is_some() && self.memory.is_none(),
             "memory",
-            "say what share of the GPUs' memory it takes: `memory: \"10%\"`"
+            "is required with `on`, for example `memory: \"10%\"`"
         );
-        refuse!(self.memory.is_some_and(|memory| memory > Ratio::ONE), "memory", "more than there is");
+        refuse!(self.memory.is_some_and(|memory| memory > Ratio::ONE), "memory", "must be at most 100%");
         refuse!(
             self.on.is_some() && self.load_time.is_none(),
             "load_time",
-            "say how long it takes to load: `load_time: \"10s\"`"
+            "is required with `on`, for example `load_time: \"10s\"`"
         );
         check_guest(self.on(), self.load_time, self.keep_alive)
     }
@@ -101,7 +107,7 @@ impl Settings for Batcher {
 
     fn levers(&self) -> Vec<CandidateChange> {
         let delay = self.max_queue_delay.max(SimDuration::from_millis(1)) * 2;
-        vec![CandidateChange::new("max_queue_delay", format!("\"{delay}\""), "larger batches")]
+        vec![CandidateChange::new("max_queue_delay", format!("\"{delay}\""), "a longer batching delay")]
     }
 
     fn uses(&self) -> &'static [Use] {

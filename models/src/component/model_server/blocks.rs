@@ -1,11 +1,13 @@
-//! The memory in which a language model keeps what it has read: blocks of so many tokens, as pages of memory.
+//! The paged KV cache of a language model, in blocks that each hold a fixed number of tokens.
 //!
-//! A block is taken when its first token comes, and given back at the end. A full one is **cached**: it still says what it
-//! holds after it was given back, until it is taken for something else, so a text that begins in the same way need not be read
-//! again. After vLLM's block pool: those that hold nothing go first, then those that were given back longest ago, of one request
-//! the last of its text first.
+//! A block is allocated for its first token and freed when the request ends. A full block is **cached**: it keeps its
+//! contents after it is freed, until it is reallocated, so a prompt with the same prefix need not be computed again.
+//! Blocks without cached contents are reallocated first, then the least recently freed, starting from the end of each
+//! request.
 //!
-//! Left out: windows of attention that slide, several groups of layers, and blocks on a disk or elsewhere.
+//! Source: vLLM's block pool.
+//!
+//! Not modelled: sliding-window attention, multiple layer groups, and offloading blocks to disk or elsewhere.
 
 use std::collections::BTreeSet;
 

@@ -1,8 +1,9 @@
-//! A server of a language model over time: the steps that its scheduler wants, each as long as its GPUs take.
+//! The engine loop of a language model server: runs the scheduler's steps, each for the time that the GPUs need.
 //!
-//! Whoever comes during a step is seen by the next. Most steps are alike, though: everybody who runs gets one more token. So many of them
-//! are planned at once, until one has the last token, the memory is full, or a second has passed, and whoever comes in the middle cuts
-//! that short at the end of the step under way. What is computed, and when, is the same as step by step.
+//! A request that arrives during a step is considered in the next step. Most steps only decode one token for every
+//! running request, so consecutive steps of that kind are planned together, until a request finishes, the KV cache is
+//! full or one second has passed. An arrival ends the plan after the current step. The results are the same as when
+//! simulating step by step.
 
 use std::collections::BTreeMap;
 use std::mem;

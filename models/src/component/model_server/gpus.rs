@@ -1,13 +1,13 @@
-//! GPUs that several models share: who is asked for is loaded first, and those who compute at the same time take turns.
+//! GPUs shared by several models: models are loaded on demand, and active models time-share the GPUs.
 //!
-//! Each server has [`Runners`], which say what is in its memory. A task that uses one of the models comes here before, and is inside until
-//! it has its answer. A step, or a batch, of a model takes as many times as long as there are models in use meanwhile.
+//! Each replica has [`Runners`], which track the loaded models. A task enters this component before it uses a model,
+//! and stays until it has its response. A model's step or batch time is multiplied by the number of models in use.
 //!
-//! Loading takes 30 s and a second more for each 3.5 GB of weights: what vLLM 0.11 needed on A100s for models of 61 GB (47 s) and
-//! 236 GB (98 s), measured for "Zero-Reload Model Switching with vLLM Sleep Mode" (blog.vllm.ai, 2025). Its sleep mode, which keeps the
-//! weights in the processor's memory, took 3 s and 5 s: write so in `load_time`.
+//! Loading takes 30 s plus 1 s per 3.5 GB of weights. This fits vLLM 0.11 on A100s with models of 61 GB (47 s) and 236
+//! GB (98 s), measured in "Zero-Reload Model Switching with vLLM Sleep Mode" (blog.vllm.ai, 2025). Sleep mode, which
+//! keeps the weights in host memory, took 3 s and 5 s; set `load_time` to model it.
 //!
-//! Left out: what loading costs those who compute meanwhile.
+//! Not modelled: the slowdown of running models while another one loads.
 
 use std::collections::BTreeMap;
 
@@ -26,18 +26,21 @@ use crate::ids::{ReplicaId, TaskId};
 use crate::outcome::Outcome;
 use crate::support::refuse::refuse;
 
-/// The GPUs of each server, where several models share them, by the rules of Ollama. Models say so: `on: "gpus"`.
+/// The GPUs of each replica, shared by several models and scheduled as in Ollama. A model selects them by name, as in
+/// `on: "gpus"`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Gpus {
-    /// How long a model stays that nobody uses, unless others need its room. If there is none, the model goes first that would stay
-    /// least. Default 5min.
+    /// How long an idle model stays loaded, unless its memory is needed. When memory runs out, the model with the
+    /// shortest keep-alive is unloaded first. Default: 5min. Upstream: Ollama `OLLAMA_KEEP_ALIVE`.
     #[serde(default = "keep_alive")]
     pub keep_alive: SimDuration,
-    /// The most models that are loaded at once. Default 3, as Ollama has it for one GPU.
+    /// Maximum number of models loaded at once. Default: 3, as in Ollama with one GPU.
+    /// Upstream: Ollama `OLLAMA_MAX_LOADED_MODELS`.
     #[serde(default = "max_loaded_models")]
     pub max_loaded_models: usize,
-    /// The most requests of a server that wait for their models; who comes then is refused. Default 512.
+    /// Maximum number of requests per replica that wait for a model to load. Further requests are rejected. Default:
+    /// 512. Upstream: Ollama `OLLAMA_MAX_QUEUE`.
     #[serde(default = "max_queue")]
     pub max_queue: usize,
 }
@@ -60,7 +63,7 @@ pub(super) fn load_time(weights: f64) -> SimDuration {
 }
 
 /// Why a model cannot say how it comes and goes.
-pub(super) const OWN_GPUS: &str = "it has its own GPUs, and never leaves them; say which it shares: `on: \"gpus\"`";
+pub(super) const OWN_GPUS: &str = "applies only to a model on shared GPUs; name them with `on: \"gpus\"`";
 
 /// What is wrong with what a model says of how it comes to shared GPUs, if it is on any, and goes.
 pub(super) fn check_guest(
@@ -70,7 +73,7 @@ pub(super) fn check_guest(
 ) -> Result<(), SettingsError> {
     refuse!(on.is_none() && load_time.is_some(), "load_time", "{OWN_GPUS}");
     refuse!(on.is_none() && keep_alive.is_some(), "keep_alive", "{OWN_GPUS}");
-    refuse!(load_time == Some(SimDuration::ZERO), "load_time", "it takes some time");
+    refuse!(load_time == Some(SimDuration::ZERO), "load_time", "must be greater than 0s");
     Ok(())
 }
 
@@ -83,7 +86,7 @@ const LOADS: u8 = 1;
 
 impl Settings for Gpus {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.max_loaded_models == 0, "max_loaded_models", "nobody would ever be answered");
+        refuse!(self.max_loaded_models == 0, "max_loaded_models", "must be at least 1");
         Ok(())
     }
 
@@ -93,8 +96,8 @@ impl Settings for Gpus {
         let longer = format!("\"{}\"", self.keep_alive * 6);
         let more = self.max_loaded_models.saturating_mul(2);
         vec![
-            CandidateChange::new("keep_alive", longer, "idle models stay longer"),
-            CandidateChange::new("max_loaded_models", more, "more models at once, if there is room"),
+            CandidateChange::new("keep_alive", longer, "a longer keep-alive for idle models"),
+            CandidateChange::new("max_loaded_models", more, "a higher limit on loaded models"),
         ]
     }
 

@@ -1,17 +1,19 @@
-//! How long a GPU takes to compute a step of a language model.
+//! The GPU time of one step of a language model.
 //!
-//! Each step reads all weights once, whatever it computes, so up to some hundred tokens cost as much as one; beyond, arithmetic
-//! takes longer than reading (a **roofline**, rounded at its corner). Attention looks back at all that was said before, whose keys and
-//! values have to be read too. Five numbers a GPU, fitted to the kernels that Vidur (Agrawal et al., MLSys 2024) measured: of 71
-//! combinations of model and number of GPUs all but one (7 billion weights on eight H100) are met within 20 %, whatever the step.
+//! Every step reads all weights once, so up to a few hundred tokens cost the same as one. Beyond that, the step is
+//! compute-bound (a **roofline** model with a rounded corner). Attention also reads the keys and values of all earlier
+//! tokens. Five parameters per GPU are fitted to the kernel times measured by Vidur (Agrawal et al., MLSys 2024). Of 71
+//! combinations of model and GPU count, all but one (a 7B model on eight H100s) are matched within 20% for every step.
 //!
-//! GPUs that share a layer add up what each has found, twice a layer. What that takes is fitted to Vidur's measurements too, on servers whose
-//! GPUs are joined by NVLink; an A40's, which were not measured, by the speed of its bridge.
+//! With tensor parallelism, the GPUs run two all-reduce operations per layer. Their cost is also fitted to Vidur's
+//! measurements, on servers with NVLink. For the A40, which was not measured, it is derived from the speed of its
+//! bridge.
 //!
-//! What the program does on its processor for a step, it does while the GPUs compute the one before (vLLM's `--async-scheduling`, which is its
-//! default): 126 µs and 50 µs for each request that gets a token, as inference-sim has fitted to vLLM's servers. So a processor that is
-//! slowed down, or a limit on it, costs nothing until the GPUs wait for it. Left out: what remains between two steps. Who has measured, says
-//! so: [`StepTime`].
+//! The CPU prepares each step while the GPUs compute the previous one (vLLM's default, `--async-scheduling`). That
+//! takes 126 µs plus 50 µs per decoding request, as fitted to vLLM by inference-sim. A slow or throttled CPU therefore
+//! has no effect until the GPUs have to wait for it.
+//!
+//! Not modelled: the remaining overhead between steps. To use measured times instead, set [`StepTime`].
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -20,7 +22,7 @@ use sim_core::{SettingsError, SimDuration};
 use super::scheduler::Step;
 use crate::support::refuse::refuse;
 
-/// A kind of GPU.
+/// GPU type.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Gpu {
     /// NVIDIA A40, 48 GB.
@@ -68,34 +70,37 @@ impl Gpu {
     }
 }
 
-/// The shape of a language model, in the words of its `config.json`.
+/// The architecture of a language model. Fields follow its Hugging Face `config.json`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ModelConfig {
-    /// Layers.
+    /// Number of transformer layers. Upstream: Hugging Face `num_hidden_layers`.
     pub num_hidden_layers: u32,
-    /// Dimensions of what one layer hands to the next.
+    /// Dimension of the hidden state passed between layers. Upstream: Hugging Face `hidden_size`.
     pub hidden_size: u32,
-    /// Dimensions within a layer.
+    /// Dimension of the feed-forward network in each layer. Upstream: Hugging Face `intermediate_size`.
     pub intermediate_size: u32,
-    /// Heads that ask.
+    /// Number of attention (query) heads. Upstream: Hugging Face `num_attention_heads`.
     pub num_attention_heads: u32,
-    /// Heads that are asked, which are what is cached.
+    /// Number of key-value heads, which determines the KV cache size per token.
+    /// Upstream: Hugging Face `num_key_value_heads`.
     pub num_key_value_heads: u32,
-    /// Dimensions of a head. Default as many as the heads share.
+    /// Dimension of each attention head. Default: `hidden_size` divided by `num_attention_heads`.
+    /// Upstream: Hugging Face `head_dim`.
     #[serde(default)]
     pub head_dim: Option<u32>,
-    /// Different tokens.
+    /// Vocabulary size, in tokens. Upstream: Hugging Face `vocab_size`.
     pub vocab_size: u32,
-    /// The most tokens of a prompt with its answer.
+    /// Maximum context length (prompt plus output), in tokens. Upstream: Hugging Face `max_position_embeddings`.
     pub max_position_embeddings: u32,
-    /// Experts in a layer, of which each token asks some. Default 1.
+    /// Number of experts per layer in a mixture-of-experts model. Default: 1.
+    /// Upstream: Hugging Face `num_local_experts`.
     #[serde(default = "one")]
     pub num_local_experts: u32,
-    /// How many of them. Default 1.
+    /// Number of experts that each token is routed to. Default: 1. Upstream: Hugging Face `num_experts_per_tok`.
     #[serde(default = "one")]
     pub num_experts_per_tok: u32,
-    /// Bytes in which a weight is kept. Default 2.
+    /// Size of one weight in bytes: 2 for 16-bit weights, 1 for 8-bit weights. Default: 2.
     #[serde(default = "two")]
     pub bytes_per_weight: u32,
 }
@@ -172,11 +177,19 @@ impl ModelConfig {
             ("bytes_per_weight", self.bytes_per_weight),
         ];
         for (name, size) in sizes {
-            refuse!(size == 0 || size > 1 << 24, name, "{size} is no size of a model");
+            refuse!(size == 0 || size > 1 << 24, name, "must be between 1 and 16777216, got {size}");
         }
-        refuse!(self.num_key_value_heads > self.num_attention_heads, "num_key_value_heads", "more than ask");
-        refuse!(self.num_experts_per_tok > self.num_local_experts, "num_experts_per_tok", "more than there are");
-        refuse!(self.max_position_embeddings < 2, "max_position_embeddings", "no room for an answer");
+        refuse!(
+            self.num_key_value_heads > self.num_attention_heads,
+            "num_key_value_heads",
+            "must not exceed `num_attention_heads`"
+        );
+        refuse!(
+            self.num_experts_per_tok > self.num_local_experts,
+            "num_experts_per_tok",
+            "must not exceed `num_local_experts`"
+        );
+        refuse!(self.max_position_embeddings < 2, "max_position_embeddings", "must be at least 2");
         Ok(())
     }
 
@@ -214,22 +227,22 @@ impl ModelConfig {
     }
 }
 
-/// How long a step takes, as it was measured.
+/// Measured duration of one engine step, which replaces the built-in GPU model.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum StepTime {
-    /// A part that is always the same, one for each token of prompts, and one for each request that gets its next token.
+    /// A fixed time, plus a time per prompt token and a time per decoding request.
     Linear {
-        /// The first.
+        /// Fixed time per step.
         fixed: SimDuration,
-        /// The second.
+        /// Time per prompt (prefill) token in the step.
         per_prompt_token: SimDuration,
-        /// The third.
+        /// Time per request that decodes a token in the step.
         per_decoding_request: SimDuration,
     },
-    /// By the number of tokens in it: `Table([(1, "6ms"), (512, "19ms")])`; straight lines in between, and beyond.
+    /// Step time by token count, such as `Table([(1, "6ms"), (512, "19ms")])`, interpolated and extrapolated linearly.
     Table(
-        /// Tokens, ascending, and how long they take.
+        /// Pairs of token count and step time, in ascending order.
         Vec<(u32, SimDuration)>,
     ),
 }
@@ -238,7 +251,7 @@ impl StepTime {
     pub(super) fn validate(&self) -> Result<(), SettingsError> {
         match self {
             StepTime::Linear { fixed, .. } => {
-                refuse!(*fixed == SimDuration::ZERO, "fixed", "a step takes some time");
+                refuse!(*fixed == SimDuration::ZERO, "fixed", "must be greater than 0s");
                 Ok(())
             }
             StepTime::Table(points) => check_table(points),
@@ -248,10 +261,10 @@ impl StepTime {
 
 /// What is wrong with a table of times.
 pub(super) fn check_table(points: &[(u32, SimDuration)]) -> Result<(), SettingsError> {
-    refuse!(points.is_empty(), "", "without an entry nothing is known");
-    refuse!(points.iter().any(|(_, time)| *time == SimDuration::ZERO), "", "everything takes some time");
+    refuse!(points.is_empty(), "", "must have at least one entry");
+    refuse!(points.iter().any(|(_, time)| *time == SimDuration::ZERO), "", "every time must be greater than 0s");
     let ascend = points.is_sorted_by(|one, next| one.0 < next.0 && one.1 <= next.1);
-    refuse!(!ascend, "", "more takes longer: write the entries in ascending order");
+    refuse!(!ascend, "", "entries must be in ascending order of both size and time");
     Ok(())
 }
 

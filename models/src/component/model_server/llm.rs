@@ -1,4 +1,4 @@
-//! A language model on the GPUs of each server, by the rules of vLLM and in its words.
+//! The LLM component: a language model served on the GPUs of each replica. Behaviour and field names follow vLLM.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -14,45 +14,57 @@ use super::servers::{Machine, Said, Servers};
 use crate::component::{AccessContext, BuildContext, ComponentModel, Footprint, Kind, Reading, Settings, Use};
 use crate::support::refuse::refuse;
 
-/// A language model that servers keep on their GPUs, as vLLM does.
+/// A large language model (LLM) served on the GPUs of each replica, modelled on vLLM.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Llm {
-    /// Its name on Hugging Face. Default "meta-llama/Llama-3.1-8B-Instruct".
+    /// Model name on Hugging Face. Default: "meta-llama/Llama-3.1-8B-Instruct". Upstream: vLLM `--model`.
     pub model: String,
-    /// Its shape, as its `config.json` says, if gameday does not know the model.
+    /// Model architecture, from its `config.json`. Required if `model` is not a built-in model.
     pub config: Option<ModelConfig>,
-    /// What it runs on. Default H100.
+    /// GPU type. Default: `H100`.
     pub gpu: Gpu,
-    /// How many GPUs a server has, which share each layer. Default 1.
+    /// Number of GPUs per replica, across which each layer is split. Default: 1.
+    /// Upstream: vLLM `--tensor-parallel-size`.
     pub tensor_parallel_size: u32,
-    /// How long a step takes, if it was measured. Default what such GPUs take for such a model.
+    /// Measured duration of an engine step. Default: estimated from the GPU type and the model architecture.
     pub step_time: Option<StepTime>,
-    /// Requests with the same key have so many tokens in common at the beginning of their prompts: instructions, a document. Default 0.
+    /// Length in tokens of the prompt prefix shared by requests with the same key, such as a system prompt or a
+    /// document. Default: 0.
     pub prefix: u32,
-    /// Whether what was read is kept for others who begin with the same. Default true.
+    /// Whether the KV cache of a prompt prefix is reused by later requests. Default: true.
+    /// Upstream: vLLM `--enable-prefix-caching`.
     pub enable_prefix_caching: bool,
-    /// The share of the GPUs' memory that is used. Default 90%.
+    /// Percentage of GPU memory used for the weights and the KV cache. Default: 90%.
+    /// Upstream: vLLM `--gpu-memory-utilization`.
     pub gpu_memory_utilization: Ratio,
-    /// Blocks of 16 tokens in the memory. Default what has room beside the weights.
+    /// KV cache size, in blocks of 16 tokens. Default: as many as fit beside the weights.
+    /// Upstream: vLLM `--num-gpu-blocks-override`.
     pub num_gpu_blocks: Option<u32>,
-    /// The most tokens of a prompt with its answer; a longer prompt is an error. Default what the model can, and has room.
+    /// Maximum context length (prompt plus output), in tokens. A request whose prompt leaves no space for output fails.
+    /// Default: the model's limit or the KV cache size, whichever is smaller. Upstream: vLLM `--max-model-len`.
     pub max_model_len: Option<u32>,
-    /// The most requests that run at once. Default 1024 on H100, 256 on others.
+    /// Maximum number of running requests per replica. Default: 1024 on H100, otherwise 256.
+    /// Upstream: vLLM `--max-num-seqs`.
     pub max_num_seqs: Option<usize>,
-    /// The most tokens in a step. Default 8192 on H100, 2048 on others.
+    /// Maximum number of tokens per step. Default: 8192 on H100, otherwise 2048.
+    /// Upstream: vLLM `--max-num-batched-tokens`.
     pub max_num_batched_tokens: Option<u32>,
-    /// Whether a prompt that is too long for a step is read in several. Default true.
+    /// Whether a prompt that does not fit in one step is split over several. Default: true.
+    /// Upstream: vLLM `--enable-chunked-prefill`.
     pub enable_chunked_prefill: bool,
-    /// The most tokens of one prompt in a step while there are other requests. Default 0, for no limit.
+    /// Maximum number of tokens of one prompt per step while other requests are present. Default: 0 (no limit).
+    /// Upstream: vLLM `--long-prefill-token-threshold`.
     pub long_prefill_token_threshold: u32,
-    /// Who goes first: who came first, or who matters most. Default `Fcfs`.
+    /// Order in which requests are scheduled: by arrival or by priority. Default: `Fcfs`.
+    /// Upstream: vLLM `--scheduling-policy`.
     pub scheduling_policy: Policy,
-    /// The `Gpus` that it shares with other models. Default it has its own.
+    /// Name of the `Gpus` component that the model shares with other models. Default: dedicated GPUs.
     pub on: Option<String>,
-    /// How long it takes there until it answers. Default what its weights take: 30s, and a second for each 3.5 GB.
+    /// Time to load the model onto the shared GPUs. Requires `on`. Default: 30s, plus 1s per 3.5 GB of weights.
     pub load_time: Option<SimDuration>,
-    /// How long it stays there when nobody uses it. Default as all.
+    /// How long the model stays loaded on the shared GPUs while idle. Default: the `keep_alive` of the `Gpus`
+    /// component. Upstream: Ollama `keep_alive`.
     pub keep_alive: Option<SimDuration>,
 }
 
@@ -134,46 +146,46 @@ impl Settings for Llm {
             let known = known.join(", ");
             return Err(SettingsError::at(
                 "model",
-                format_args!("{:?} is not known; give its `config`, or take one of {known}", self.model),
+                format_args!("unknown model {:?}; set `config`, or use one of {known}", self.model),
             ));
         };
         model.validate().map_err(|error| error.within("config"))?;
-        refuse!(!(1..=64).contains(&self.tensor_parallel_size), "tensor_parallel_size", "a server has 1 to 64 GPUs");
+        refuse!(!(1..=64).contains(&self.tensor_parallel_size), "tensor_parallel_size", "must be between 1 and 64");
         if let Some(time) = &self.step_time {
             time.validate().map_err(|error| error.under("step_time"))?;
         }
-        refuse!(self.gpu_memory_utilization > Ratio::ONE, "gpu_memory_utilization", "more than there is");
+        refuse!(self.gpu_memory_utilization > Ratio::ONE, "gpu_memory_utilization", "must be at most 100%");
         refuse!(
             !model.num_attention_heads.is_multiple_of(self.tensor_parallel_size),
             "tensor_parallel_size",
-            "the {} heads of a layer cannot be divided by {}",
+            "must divide the model's {} attention heads evenly, got {}",
             model.num_attention_heads,
             self.tensor_parallel_size
         );
-        refuse!(self.num_gpu_blocks.is_some_and(|blocks| blocks < 2), "num_gpu_blocks", "no room for any request");
+        refuse!(self.num_gpu_blocks.is_some_and(|blocks| blocks < 2), "num_gpu_blocks", "must be at least 2");
         let (_, longest, limits) = self.server(model);
         let blocks = limits.blocks;
-        refuse!(blocks > 1 << 24, "num_gpu_blocks", "{blocks} are more than any server has");
+        refuse!(blocks > 1 << 24, "num_gpu_blocks", "must be at most 16777216, got {blocks}");
         refuse!(
             blocks < 2,
             "tensor_parallel_size",
-            "the weights leave no room on {} {:?}; take more GPUs",
+            "the weights leave no memory for the KV cache on {} {:?}; use more GPUs",
             self.tensor_parallel_size,
             self.gpu
         );
         let room = (blocks - 1) * BLOCK_SIZE;
-        refuse!(longest < 2, "max_model_len", "no room for an answer");
+        refuse!(longest < 2, "max_model_len", "must be at least 2");
         refuse!(
             longest > room,
             "max_model_len",
-            "there is room for {room} tokens in all; write that, or take more GPUs"
+            "must not exceed the KV cache size of {room} tokens; lower it or use more GPUs"
         );
-        refuse!(limits.max_num_seqs == 0, "max_num_seqs", "nobody would ever be answered");
-        refuse!(limits.max_num_batched_tokens == 0, "max_num_batched_tokens", "nobody would ever be answered");
+        refuse!(limits.max_num_seqs == 0, "max_num_seqs", "must be at least 1");
+        refuse!(limits.max_num_batched_tokens == 0, "max_num_batched_tokens", "must be at least 1");
         refuse!(
             !self.enable_chunked_prefill && limits.max_num_batched_tokens < longest,
             "max_num_batched_tokens",
-            "without chunks, a step has to have room for the longest prompt, {longest} tokens"
+            "must be at least the maximum context length of {longest} tokens when chunked prefill is disabled"
         );
         check_guest(self.on(), self.load_time, self.keep_alive)
     }
@@ -183,16 +195,16 @@ impl Settings for Llm {
     fn levers(&self) -> Vec<CandidateChange> {
         let tokens = self.max_num_batched_tokens.unwrap_or(self.gpu.usual_limits().0);
         let mut levers =
-            vec![CandidateChange::new("max_num_batched_tokens", tokens * 2, "longer steps, of more tokens")];
+            vec![CandidateChange::new("max_num_batched_tokens", tokens * 2, "twice the token budget per step")];
         if self.enable_chunked_prefill && tokens > 256 {
-            levers.push(CandidateChange::new("max_num_batched_tokens", tokens / 2, "shorter steps"));
+            levers.push(CandidateChange::new("max_num_batched_tokens", tokens / 2, "half the token budget per step"));
         }
         if self.enable_chunked_prefill && self.long_prefill_token_threshold == 0 {
-            let about = "a quarter of a step at most for one prompt";
+            let about = "a per-prompt limit of 25% of the token budget";
             levers.push(CandidateChange::new("long_prefill_token_threshold", tokens / 4, about));
         }
         if !self.enable_prefix_caching && self.prefix > 0 {
-            levers.push(CandidateChange::new("enable_prefix_caching", true, "what was read is kept for others"));
+            levers.push(CandidateChange::new("enable_prefix_caching", true, "prefix caching"));
         }
         levers
     }

@@ -1,14 +1,15 @@
-//! Model servers: what the GPUs of a service's replicas compute.
+//! Model servers: inference on the GPUs of a service's replicas.
 //!
-//! A request waits until its answer is there, and meanwhile others are computed beside it: a GPU that answers one at a time is
-//! mostly idle. [`Llm`] is a language model, which writes its answers token by token: those who come join in at the next. [`Batcher`]
-//! is any other, which answers a batch at once. Each replica has a server of its own, whose memory goes with its program. Nodes,
-//! autoscalers, balancers and faults are those of the service.
+//! Requests are processed in batches, because a GPU that serves one request at a time is mostly idle. [`Llm`] is a
+//! language model with continuous batching: it generates token by token, and new requests join at the next step.
+//! [`Batcher`] is any model that processes a whole batch at once. Each replica runs its own model server, whose memory
+//! is lost when the process ends. Nodes, autoscalers, load balancers and faults are those of the service.
 //!
-//! A model has its GPUs to itself, and is in their memory when the program listens (a service's pods have a time to start), unless
-//! it says that it is on [`Gpus`] with others: then it is loaded when it is asked for.
+//! By default, a model has dedicated GPUs and is loaded by the time its process accepts requests (use the pod's startup
+//! time for that). A model on shared [`Gpus`] is loaded on demand.
 //!
-//! Left out: answers that are heard while they are written: callers hear the whole, and the readings tell when it began.
+//! Not modelled: streamed responses. Callers receive the complete response, and time to first token is reported as a
+//! metric.
 
 mod batcher;
 mod blocks;

@@ -1,12 +1,14 @@
-//! Which models are in the memory of one server's GPUs, by the rules of Ollama's scheduler (`server/sched.go`).
+//! Loading and unloading of models on the GPUs of one replica.
 //!
-//! Who asks for a model that is loaded gets it at once. All others stand in one line, whatever they ask for, and models are loaded one
-//! by one for the first in it. If there is no room, a model goes that nobody uses: the one that would stay least, or the first by its name. If
-//! all are in use, that one is told to go, and the line waits until its last answer is there: so a model that is always asked keeps all
-//! others out.
+//! A request for a loaded model is admitted immediately. All other requests wait in one queue, and models are loaded
+//! one at a time for the request at its head. If there is no space, an idle model is unloaded: the one with the
+//! shortest keep-alive, with ties broken by name. If all models are in use, one is marked for unloading, and the queue
+//! waits until it has no requests. A continuously busy model can therefore starve all others.
 //!
-//! Left out: a fifth of the memory that Ollama leaves free, the second that a GPU takes to give memory back, models of which a part is in the
-//! memory of the processor, and loading that ends because nobody waits for it any longer.
+//! Source: Ollama's scheduler (`server/sched.go`).
+//!
+//! Not modelled: the 20% of memory that Ollama leaves free, the second that a GPU takes to release memory, models
+//! partly offloaded to host memory, and cancelling a load that no request waits for.
 
 use std::collections::VecDeque;
 

@@ -1,13 +1,13 @@
-//! Which tokens a language model computes next: vLLM's scheduler.
+//! vLLM's scheduler, which chooses the tokens that a language model computes in each step.
 //!
-//! There is no phase in which prompts are read and none in which answers are written. A request has tokens, its prompt's and those
-//! that it was given so far, and some of them are computed; when all are, it is given one more. Each step may compute so many
-//! tokens in all. First those who run get what they lack, in the order in which they came in; then others come in while something
-//! is left. Who finds no block free has the last of those who run thrown out: that one loses all its blocks, is first in line, and
-//! begins anew.
+//! There are no separate prefill and decode phases. A request consists of its prompt and the output so far, and gets
+//! one more token once all of these are computed. Each step has a token budget. Running requests are scheduled first,
+//! in order of admission, and waiting requests are admitted while budget remains. If no KV cache block is free, the
+//! last running request is preempted: it loses its blocks, returns to the head of the queue and is recomputed.
 //!
-//! Held to the steps of the real scheduler (vLLM 0.35, v1). Left out: speculation, adapters, images, and blocks that come from
-//! other servers.
+//! Source: tested against the steps of the real scheduler (vLLM 0.35, v1).
+//!
+//! Not modelled: speculative decoding, adapters, image inputs, and KV cache transfer between servers.
 
 use std::cmp::Ordering;
 use std::collections::VecDeque;
@@ -18,13 +18,13 @@ use serde::{Deserialize, Serialize};
 
 use super::blocks::{BlockId, Blocks, Piece};
 
-/// Who runs first, and is thrown out last.
+/// LLM scheduling policy: which requests are admitted first and preempted last.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Policy {
-    /// Who came first.
+    /// First come, first served.
     #[default]
     Fcfs,
-    /// Who matters most, by the priority of the workload; then who came first.
+    /// By the workload's priority, then by arrival.
     Priority,
 }
 

@@ -1,4 +1,5 @@
-//! Model servers in the world: each replica that uses a model has its own, from its first request until its program ends.
+//! Connects model servers to the simulation. Each replica that uses a model has its own model server, from its first
+//! request until its process ends.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Pools in the world: who uses them, and what lies between them and the servers that they connect to.
+//! Connects the pool state machines to the simulation: admits tasks, and opens and closes connections over the network.
 
 use std::collections::BTreeMap;
 

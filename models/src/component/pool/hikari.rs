@@ -1,15 +1,19 @@
-//! A program's own pool of connections, by the rules of HikariCP.
+//! A client-side connection pool, modelled on HikariCP.
 //!
-//! - Who finds none idle waits in line, and asks for one to be opened. Whatever comes first is theirs, a new one or one that
-//!   somebody gives back.
-//! - Connections are opened one after the other with a pause in between: a burst on a small pool gets them slowly. One that
-//!   cannot be opened is tried again after 10 ms, 20 ms, and so on to 5 s, as long as it is wanted.
-//! - Each lives a little shorter than said, by chance; one in use is closed when it comes back.
-//! - Every 30 s a housekeeper closes what was idle for long, down to the minimum, and opens what is missing to it.
-//! - That a connection is dead shows when somebody wants it, unless it was used half a second ago: then to who has it.
+//! - A request that finds no idle connection queues and triggers the opening of one. It takes the first connection that
+//!   becomes available, whether new or returned.
+//! - Connections are opened one at a time with a pause in between, so a small pool grows slowly in a burst. A failed
+//!   attempt is retried with exponential backoff from 10 ms to 5 s, while the connection is still needed.
+//! - Each connection's lifetime is shortened by a small random amount. One that expires in use is closed when returned.
+//! - Every 30 s, a housekeeper closes connections past the idle timeout, down to the minimum, and refills the pool to
+//!   that minimum.
+//! - A connection is validated when borrowed, unless it was used in the last 500 ms. In that case, the borrower gets
+//!   the error if it is dead.
 //!
-//! Source: `HikariPool` and `ConcurrentBag` of HikariCP 6, and recordings of them. Left out: that a thread prefers the
-//! connection that it had last, signs of life to idle connections, and how long it takes to find a silent one dead.
+//! Source: `HikariPool` and `ConcurrentBag` of HikariCP 6, and recordings of them.
+//!
+//! Not modelled: a thread's preference for its previous connection, keepalives on idle connections, and the time to
+//! detect an unresponsive connection.
 
 use sim_core::{SimDuration, Time};
 

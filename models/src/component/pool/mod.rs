@@ -1,15 +1,15 @@
-//! Pools of connections: what is opened once and used by many, one after the other.
+//! Connection pools.
 //!
-//! Opening a connection takes messages back and forth, and a database bears only so many. So programs keep some open and
-//! lend them out: steps inside of a [`Use`] of a pool have a connection, and their calls to its service go over that, to
-//! the replica at its other end. Whoever finds none waits, and that is what runs out first when a database is slow. Each
-//! open connection takes a place there (`connections` of a service), in use or not.
+//! Opening a connection takes several round trips, and a database accepts only a limited number, so applications reuse
+//! them. The steps nested in a [`Use`] of a pool hold a connection, and their calls to the pool's service go to the
+//! replica at its other end. Requests wait when the pool is exhausted, which is usually the first effect of a slow
+//! database. Every open connection, idle or not, counts towards the target service's `connections` limit.
 //!
-//! Two programs' rules are here, as state machines that know no world ([`Rules`]): [`HikariCp`] within each server, and
-//! [`Bouncer`] in front of a database. `bracket` puts them into the world.
+//! Two pools are modelled as pure state machines ([`Rules`]): [`HikariCp`] inside each replica, and [`Bouncer`]
+//! (PgBouncer) in front of a database. `bracket` connects them to the simulation.
 //!
-//! Left out: pools in front of pools, statements that a connection remembers, names that have to be resolved to open one,
-//! and that a database learns late of clients whose machine is dead.
+//! Not modelled: chained pools, prepared statements, DNS lookups when connecting, and a database's delay in detecting
+//! dead clients.
 
 mod bracket;
 mod hikari;
@@ -31,56 +31,56 @@ pub use self::shelf::{Act, PoolState};
 use super::{BuildContext, ComponentModel, Kind, Reading, Settings, Use};
 use crate::support::refuse::refuse;
 
-/// What happens to a pool.
+/// An input to a pool's state machine. Clients are identified by a `u64`, and connections by a `u32` counted from 1.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Event {
-    /// The program that has it has started.
+    /// The process that owns the pool has started.
     Begins,
-    /// A client connects to it. If that is one too many it is turned away at once.
+    /// A client connects to the pool. It is rejected immediately if it exceeds the client limit.
     Comes(u64),
-    /// A client wants a connection; it connects to the pool with this, if it had not before.
+    /// A client requests a connection. This also connects the client to the pool if necessary.
     Asks {
-        /// Who.
+        /// The id of the client.
         client: u64,
-        /// For more than one statement.
+        /// Whether the connection is for a transaction, as opposed to a single statement.
         for_transaction: bool,
     },
-    /// A client needs its connection no longer, for now.
+    /// A client has finished using its connection, but stays connected to the pool.
     GivesBack {
-        /// Who.
+        /// The id of the client.
         client: u64,
-        /// Whether others can use it.
+        /// Whether the connection can be reused.
         is_sound: bool,
     },
-    /// A client leaves, also one that was turned away.
+    /// A client disconnects. This is also sent for a rejected client.
     Leaves {
-        /// Who.
+        /// The id of the client.
         client: u64,
-        /// Whether others can use the connection that it may have.
+        /// Whether the client's connection, if it has one, can be reused.
         is_sound: bool,
     },
-    /// The connection that was to be opened is.
+    /// The connection requested with [`Act::Open`] is open.
     Opened {
-        /// What its lifetime goes by as far as that is chance, from 0 to 1.
+        /// A uniform random number from 0 to 1, for jitter on the connection's lifetime.
         luck: f64,
     },
-    /// It could not be opened.
+    /// The connection requested with [`Act::Open`] could not be opened.
     Failed,
-    /// The other end has closed this one.
+    /// The remote end has closed this connection.
     Lost(u32),
-    /// The time has come that the pool asked for, or it passes anyway.
+    /// Time has advanced. Sent at the time returned by [`Rules::next`], and possibly at other times.
     Passes,
 }
 
-/// The rules by which a pool works: told what happens and when, it says what it wants done ([`PoolState::next_act`]).
+/// The state machine of a connection pool. It consumes [`Event`]s and queues actions for [`PoolState::next_act`].
 pub trait Rules: Clone {
-    /// Something happens.
+    /// Handles an event at time `now`.
     fn happen(&mut self, now: Time, event: Event);
 
-    /// When [`Event::Passes`] is due, if nothing else happens before.
+    /// Returns the time at which [`Event::Passes`] is next due, unless another event comes first.
     fn next(&self) -> Option<Time>;
 
-    /// What it has, and wants done.
+    /// Returns the pool's connections, waiting clients and pending actions.
     fn shelf(&mut self) -> &mut PoolState;
 }
 
@@ -91,89 +91,102 @@ const TIMEOUT_MIN: SimDuration = SimDuration::from_millis(250);
 /// How long PgBouncer waits for a server that does not answer.
 const CONNECT_TIMEOUT: SimDuration = SimDuration::from_secs(15);
 
-/// Connections that a program keeps open, as HikariCP does. Each of its servers has its own pool.
+/// A client-side connection pool, modelled on HikariCP. By default, each replica has its own.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Pool {
-    /// The service to whose servers they lead.
+    /// Name of the service that the pool connects to.
     pub to: String,
-    /// The most connections. Default 10.
+    /// Maximum number of connections. Default: 10. Upstream: HikariCP `maximumPoolSize`.
     #[serde(default = "ten")]
     pub max: u32,
-    /// So many are kept idle, for those who come next. Default as many as there may be: then none is ever closed for being idle.
+    /// Minimum number of idle connections. Default: `max`, so that idle connections are never closed.
+    /// Upstream: HikariCP `minimumIdle`.
     #[serde(default)]
     pub min: Option<u32>,
-    /// How long one waits for a connection before it fails with a timeout. Default 30 s.
+    /// How long a request waits for a connection before it fails with a timeout, at least 250ms. Default: 30s.
+    /// Upstream: HikariCP `connectionTimeout`.
     #[serde(default = "half_a_minute")]
     pub timeout: SimDuration,
-    /// After how long one that nobody uses is closed. Default 10 min.
+    /// Idle time after which a connection is closed, at least 10s. Requires `min` to be less than `max`. Default:
+    /// 10min. Upstream: HikariCP `idleTimeout`.
     #[serde(default)]
     pub idle_timeout: Option<SimDuration>,
-    /// After how long one is closed and opened anew; up to 2.5 % earlier. Default 30 min.
+    /// Age at which a connection is replaced, at least 30s. Jitter shortens it by up to 2.5%. Default: 30min.
+    /// Upstream: HikariCP `maxLifetime`.
     #[serde(default = "half_an_hour")]
     pub lifetime: SimDuration,
-    /// Messages there and back that opening one takes. Default 4, as PostgreSQL with a password: one for TCP, three to log in.
+    /// Network round trips needed to open a connection. Default: 4, as for PostgreSQL with a password (one for TCP and
+    /// three to authenticate).
     #[serde(default = "four")]
     pub round_trips: u32,
-    /// What the server does besides when one is opened, "service/endpoint". Default nothing.
+    /// Endpoint called for each new connection, as "service/endpoint", to model the work of accepting it. Default:
+    /// none.
     #[serde(default)]
     pub connect: Option<String>,
-    /// Whether all replicas share one pool. Default false.
+    /// Whether all replicas share one pool. Default: false.
     #[serde(default)]
     pub shared: bool,
 }
 
-/// A pool between programs and a database, as PgBouncer.
+/// A connection pooler between services and a database, modelled on PgBouncer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PgBouncer {
-    /// The service to whose servers its connections lead.
+    /// Name of the service that the pooler connects to.
     pub to: String,
-    /// How long a client keeps a connection. Default `Session`.
+    /// Pool mode: how long a client keeps a server connection. Default: `Session`. Upstream: PgBouncer `pool_mode`.
     #[serde(default)]
     pub mode: Mode,
-    /// The most connections. Default 20.
+    /// Maximum number of server connections, excluding the reserve. Default: 20.
+    /// Upstream: PgBouncer `default_pool_size`.
     #[serde(default = "twenty")]
     pub max: u32,
-    /// Whether the one that has rested longest is lent, rather than the one used last. Default false.
+    /// Whether the longest-idle connection is reused first, instead of the most recently used. Default: false.
+    /// Upstream: PgBouncer `server_round_robin`.
     #[serde(default)]
     pub round_robin: bool,
-    /// So many are kept, used or not. Default 0.
+    /// Minimum number of server connections, whether in use or idle. Default: 0. Upstream: PgBouncer `min_pool_size`.
     #[serde(default)]
     pub min: u32,
-    /// More connections for those who have waited for long. Default none.
+    /// Reserve pool: extra connections for clients that have waited too long. Default: none.
     #[serde(default)]
     pub reserve: Option<Reserve>,
-    /// The most clients; more are refused. Default 100.
+    /// Maximum number of client connections. Further clients are rejected. Default: 100.
+    /// Upstream: PgBouncer `max_client_conn`.
     #[serde(default = "hundred")]
     pub clients: u32,
-    /// How long one waits for a connection before it is cut off. Default 2 min.
+    /// How long a client waits for a server connection before it is disconnected. Default: 2min.
+    /// Upstream: PgBouncer `query_wait_timeout`.
     #[serde(default = "two_minutes")]
     pub timeout: SimDuration,
-    /// After how long one that nobody uses is closed. Default 10 min.
+    /// Idle time after which a server connection is closed. Default: 10min. Upstream: PgBouncer `server_idle_timeout`.
     #[serde(default = "ten_minutes")]
     pub idle_timeout: SimDuration,
-    /// After how long one is closed. Default 1 h.
+    /// Age at which an unused server connection is closed, at least 1s. Default: 1h.
+    /// Upstream: PgBouncer `server_lifetime`.
     #[serde(default = "an_hour")]
     pub lifetime: SimDuration,
-    /// Messages there and back that opening one takes. Default 4, as PostgreSQL with a password: one for TCP, three to log in.
+    /// Network round trips needed to open a connection. Default: 4, as for PostgreSQL with a password (one for TCP and
+    /// three to authenticate).
     #[serde(default = "four")]
     pub round_trips: u32,
-    /// What the server does besides when one is opened, "service/endpoint". Default nothing.
+    /// Endpoint called for each new connection, as "service/endpoint", to model the work of accepting it. Default:
+    /// none.
     #[serde(default)]
     pub connect: Option<String>,
-    /// Whether all replicas share one, or each has its own beside it. Default true.
+    /// Whether all replicas share one pooler, instead of each having its own sidecar. Default: true.
     #[serde(default = "yes")]
     pub shared: bool,
 }
 
-/// Connections for those who have waited for long.
+/// PgBouncer's reserve pool: extra connections for clients that have waited too long.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Reserve {
-    /// How many.
+    /// Number of extra connections. Upstream: PgBouncer `reserve_pool_size`.
     pub size: u32,
-    /// For how long. Default 5 s.
+    /// How long a client must wait before the reserve is used. Default: 5s. Upstream: PgBouncer `reserve_pool_timeout`.
     #[serde(default = "five_seconds")]
     pub after: SimDuration,
 }
@@ -242,12 +255,16 @@ impl Settings for Pool {
     fn validate(&self) -> Result<(), SettingsError> {
         let min = self.least();
         check_max(self.max)?;
-        refuse!(min > self.max, "min", "{min} connections are more than there may be, which is {}", self.max);
-        refuse!(self.timeout < TIMEOUT_MIN, "timeout", "HikariCP takes no less than {TIMEOUT_MIN}");
-        refuse!(self.lifetime < SimDuration::from_secs(30), "lifetime", "HikariCP takes no less than 30s");
+        refuse!(min > self.max, "min", "must not exceed `max` ({}), got {min}", self.max);
+        refuse!(self.timeout < TIMEOUT_MIN, "timeout", "must be at least {TIMEOUT_MIN}, HikariCP's minimum");
+        refuse!(self.lifetime < SimDuration::from_secs(30), "lifetime", "must be at least 30s, HikariCP's minimum");
         if let Some(idle_timeout) = self.idle_timeout {
-            refuse!(idle_timeout < SimDuration::from_secs(10), "idle_timeout", "HikariCP takes no less than 10s");
-            refuse!(min == self.max, "idle_timeout", "without a smaller `min` no connection is closed for being idle");
+            refuse!(
+                idle_timeout < SimDuration::from_secs(10),
+                "idle_timeout",
+                "must be at least 10s, HikariCP's minimum"
+            );
+            refuse!(min == self.max, "idle_timeout", "has no effect unless `min` is less than `max`");
         }
         Ok(())
     }
@@ -257,11 +274,7 @@ impl Settings for Pool {
     fn levers(&self) -> Vec<CandidateChange> {
         let mut levers = other_sizes(self.max);
         if self.timeout > TIMEOUT_MIN {
-            levers.push(CandidateChange::new(
-                "timeout",
-                format!("\"{TIMEOUT_MIN}\""),
-                "less patience for a connection",
-            ));
+            levers.push(CandidateChange::new("timeout", format!("\"{TIMEOUT_MIN}\""), "a shorter connection timeout"));
         }
         levers
     }
@@ -291,16 +304,10 @@ impl Settings for Pool {
 impl Settings for PgBouncer {
     fn validate(&self) -> Result<(), SettingsError> {
         check_max(self.max)?;
-        refuse!(self.clients == 0, "clients", "nobody would be let in");
-        refuse!(
-            self.min > self.max,
-            "min",
-            "{} connections are more than there may be, which is {}",
-            self.min,
-            self.max
-        );
-        refuse!(self.reserve.is_some_and(|reserve| reserve.size == 0), "reserve.size", "no connection at all");
-        refuse!(self.lifetime < SimDuration::from_secs(1), "lifetime", "PgBouncer takes no less than 1s");
+        refuse!(self.clients == 0, "clients", "must be at least 1");
+        refuse!(self.min > self.max, "min", "must not exceed `max` ({1}), got {0}", self.min, self.max);
+        refuse!(self.reserve.is_some_and(|reserve| reserve.size == 0), "reserve.size", "must be at least 1");
+        refuse!(self.lifetime < SimDuration::from_secs(1), "lifetime", "must be at least 1s, PgBouncer's minimum");
         Ok(())
     }
 
@@ -309,7 +316,7 @@ impl Settings for PgBouncer {
     fn levers(&self) -> Vec<CandidateChange> {
         let mut levers = other_sizes(self.max);
         if self.mode == Mode::Session {
-            levers.push(CandidateChange::new("mode", "Transaction", "connections lent for a transaction"));
+            levers.push(CandidateChange::new("mode", "Transaction", "transaction pooling"));
         }
         levers
     }
@@ -340,15 +347,15 @@ impl Settings for PgBouncer {
 const CONNECTIONS_MAX: u32 = 100_000;
 
 fn check_max(max: u32) -> Result<(), SettingsError> {
-    refuse!(max == 0, "max", "nobody would ever get a connection");
-    refuse!(max > CONNECTIONS_MAX, "max", "{max} connections are more than {CONNECTIONS_MAX}");
+    refuse!(max == 0, "max", "must be at least 1");
+    refuse!(max > CONNECTIONS_MAX, "max", "must be at most {CONNECTIONS_MAX}, got {max}");
     Ok(())
 }
 
 fn other_sizes(max: u32) -> Vec<CandidateChange> {
     // Fewer may be what a database can bear.
     [max.saturating_mul(2), (max / 2).max(1)]
-        .map(|max| CandidateChange::new("max", max, format!("{max} connections")))
+        .map(|max| CandidateChange::new("max", max, format!("a pool size of {max}")))
         .to_vec()
 }
 

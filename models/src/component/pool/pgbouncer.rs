@@ -1,15 +1,18 @@
-//! A pool that stands between programs and a database, by the rules of PgBouncer.
+//! A connection pooler between services and a database, modelled on PgBouncer.
 //!
-//! - Clients connect to it and ask for a connection to the database when they have something to say. Who waits is served in
-//!   the order of asking; of several idle connections the one used last is taken.
-//! - How long they keep it is the mode: until they leave, until their transaction ends, or for one statement. Who begins a
-//!   transaction where only statements are allowed is cut off, and so is the connection.
-//! - It opens one connection at a time, and where one fails the next 15 s after that began. Who asks meanwhile is turned away if it has no other.
-//! - Three times a second it looks at the clock: who has waited too long is cut off, the reserve is opened for who has waited
-//!   long enough, connections are closed that are old or were idle for long. Old ones go one by one, spread over a lifetime.
+//! - Clients connect to the pooler and request a server connection when they have a query. Waiting clients are served
+//!   in FIFO order, and the most recently used idle connection is reused first.
+//! - The pool mode sets how long a client keeps the connection: for its session, a transaction or one statement.
+//!   Starting a transaction in statement mode closes both the client and the server connection.
+//! - Connections are opened one at a time. After a failure, the next attempt starts 15 s after the failed one began.
+//!   Meanwhile, clients are rejected if the pool has no other connection.
+//! - Maintenance runs three times per second. It disconnects clients that have waited too long, opens reserve
+//!   connections, and closes old and idle connections. Old connections are closed one at a time, spread over one
+//!   lifetime.
 //!
-//! Source: `objects.c` and `janitor.c` of PgBouncer 1.18 to 1.25, and recordings of it. Left out: pools by user, limits over
-//! several databases, the query that resets a connection after a session, and clients who log in.
+//! Source: `objects.c` and `janitor.c` of PgBouncer 1.18 to 1.25, and recordings of it.
+//!
+//! Not modelled: per-user pools, limits across databases, the reset query after a session, and client authentication.
 
 use std::collections::BTreeMap;
 
@@ -27,15 +30,15 @@ const LOGIN_RETRY: SimDuration = SimDuration::from_secs(15);
 /// One moment: what is longer than a limit is so much longer at least.
 const MOMENT: SimDuration = SimDuration::from_nanos(1);
 
-/// How long a client keeps its connection.
+/// PgBouncer pool mode: how long a client keeps its server connection.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Mode {
-    /// Until it leaves.
+    /// Session pooling: until the client disconnects.
     #[default]
     Session,
-    /// Until its transaction ends.
+    /// Transaction pooling: until the transaction ends.
     Transaction,
-    /// For one statement; transactions are not allowed, so uses say `to: "statement"`.
+    /// Statement pooling: for one statement. Transactions are not allowed, so steps must set `to: "statement"`.
     Statement,
 }
 

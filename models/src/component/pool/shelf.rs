@@ -1,28 +1,28 @@
-//! What every pool has, whatever its rules: open connections, those of them that nobody has, and a line of clients.
+//! The state common to all pools: connections in use, idle connections and the queue of waiting clients.
 
 use std::collections::{BTreeSet, VecDeque};
 
 use sim_core::{SimDuration, Time};
 
-/// What a pool wants done.
+/// An action that a pool asks its owner to perform.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Act {
-    /// Open a connection, and say what has come of it: one at a time.
+    /// Open a connection and report the result as an event. Only one is opened at a time.
     Open,
-    /// Close this one.
+    /// Close this connection.
     Close(u32),
-    /// This client has this connection from now on.
+    /// Give a connection to a client.
     Lend {
-        /// Who.
+        /// The id of the client.
         client: u64,
-        /// Which.
+        /// The number of the connection.
         connection: u32,
     },
-    /// This client waits for nothing any more: it gets none.
+    /// Reject this client: it gets no connection.
     TurnAway(u64),
 }
 
-/// The connections of a pool, and who wants one.
+/// The connections, waiting clients and pending actions of a pool.
 #[derive(Clone, Debug, Default)]
 pub struct PoolState {
     opened: u32,
@@ -51,12 +51,12 @@ pub(super) struct Connection {
 }
 
 impl PoolState {
-    /// The next thing that the pool wants done.
+    /// Removes and returns the next pending action.
     pub fn next_act(&mut self) -> Option<Act> {
         self.acts.pop_front()
     }
 
-    /// How many connections are in use, how many are idle, and how many clients wait for one.
+    /// Returns the numbers of connections in use, idle connections and waiting clients.
     pub fn levels(&self) -> [usize; 3] {
         [self.lent.len(), self.idle.len(), self.waiting.len()]
     }

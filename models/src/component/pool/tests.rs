@@ -1,4 +1,5 @@
-//! What recordings do not show: openings that fail, connections that are lost, and lifetimes that end at once.
+//! Tests of cases that the recordings do not cover: failed connection attempts, lost connections and simultaneous
+//! expiry.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

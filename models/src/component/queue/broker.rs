@@ -1,10 +1,11 @@
-//! The rules by which a broker keeps messages and hands them out: a state machine that is told the time.
+//! A message broker as a pure state machine: queueing, delivery, acknowledgement and expiry.
 //!
-//! A message waits at its place in the line, is with a consumer, or rests until a certain time. What a consumer does not
-//! finish goes back to its old place, so it is the next to be delivered. What a consumer holds neither expires nor counts
-//! for the length of the line, and only the head of the line expires: a message that is good for a second waits
-//! behind one that is good for a minute. All this is as RabbitMQ 3.10 does it (`rabbit_amqqueue_process`,
-//! `rabbit_fifo`); that a message comes back though somebody still works on it is from SQS.
+//! A message is ready, held by a consumer, or delayed until a given time. An unacknowledged message returns to its
+//! original position, so it is delivered next. Messages held by consumers neither expire nor count towards the queue
+//! length. Only the head of the queue expires, so a message with a TTL of one second can wait behind one with a TTL of
+//! one minute.
+//!
+//! Source: RabbitMQ 3.10 (`rabbit_amqqueue_process`, `rabbit_fifo`). The visibility timeout follows SQS.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

@@ -1,10 +1,12 @@
-//! A work queue: who publishes goes on at once, consumers take messages when they are free.
+//! The message queue component: publishers continue immediately, and consumers process messages as they have capacity.
 //!
-//! A message is a call to a replica of the consuming service, made by the queue, with at most `prefetch` at once to
-//! each, in turn. An answer acknowledges it. After any other end it is delivered again, from its old place in the line,
-//! so each is delivered at least once; with `max_deliveries: 1` at most once. How a line is kept is the `broker`'s, by the
-//! rules of RabbitMQ and SQS. Left out: a broker that can die or be cut off from its consumers, releases that judge a version
-//! by the messages it got, groups of messages that keep their order, and who reads the dead letters: they are counted.
+//! The queue delivers a message by calling a replica of the consuming service, in round-robin order and with at most
+//! `prefetch` calls in flight per replica. A successful response acknowledges the message. Any other outcome requeues
+//! it, so delivery is at least once, or at most once with `max_deliveries: 1`. The `broker` module follows RabbitMQ and
+//! SQS.
+//!
+//! Not modelled: broker failures, partitions between the broker and its consumers, rollout analysis based on the
+//! messages that a version consumed, ordered message groups, and consumers of dead letters (they are only counted).
 
 mod broker;
 #[cfg(test)]
@@ -26,65 +28,73 @@ use crate::ids::{ReplicaId, SiteId};
 use crate::outcome::Outcome;
 use crate::support::refuse::refuse;
 
-/// Messages for consumers.
+/// A message queue, modelled on RabbitMQ and SQS.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Queue {
-    /// The endpoint that consumes them, "service/endpoint".
+    /// Endpoint that consumes the messages, as "service/endpoint".
     pub to: String,
-    /// How many messages each consumer has at once: at least as many as it has workers keep them all busy. Default 1.
+    /// Maximum number of unacknowledged messages per consumer. To keep all of a consumer's workers busy, set it to at
+    /// least their number. Default: 1. Upstream: RabbitMQ `prefetch_count`.
     #[serde(default = "one")]
     pub prefetch: u32,
-    /// How long a message rests after it has failed, before it is delivered again. Default 1 s; RabbitMQ has 0 s.
+    /// Delay before a failed message is redelivered. RabbitMQ uses 0s. Default: 1s.
     #[serde(default = "a_second")]
     pub redelivery_delay: SimDuration,
-    /// How long a new message rests before anybody gets it, as SQS's DelaySeconds. Default 0 s.
+    /// Delay before a new message can be delivered. Default: 0s. Upstream: SQS `DelaySeconds`.
     #[serde(default)]
     pub delivery_delay: SimDuration,
-    /// After how many deliveries in vain a message is given up: SQS's maxReceiveCount, one more than RabbitMQ's delivery-limit.
-    /// Default never.
+    /// Number of failed deliveries after which a message is dead-lettered; equal to RabbitMQ's `delivery-limit` plus 1.
+    /// Default: unlimited. Upstream: SQS `maxReceiveCount`.
     #[serde(default)]
     pub max_deliveries: Option<u32>,
-    /// After how long a message is delivered to somebody else, though its consumer still has it, as SQS does. Default never.
+    /// Time after which an unacknowledged message is redelivered, even if its consumer is still processing it. Default:
+    /// never. Upstream: SQS `VisibilityTimeout`.
     #[serde(default)]
     pub visibility_timeout: Option<SimDuration>,
-    /// The most messages that wait; those with consumers do not count. Default any number.
+    /// Maximum number of ready messages, excluding those held by consumers. Default: unlimited.
+    /// Upstream: RabbitMQ `x-max-length`.
     #[serde(default)]
     pub max_length: Option<u32>,
-    /// What happens when more come. Default `DropHead`: the oldest goes.
+    /// Behaviour when the queue is at `max_length`. Default: `DropHead` (drop the oldest message).
+    /// Upstream: RabbitMQ `x-overflow`.
     #[serde(default)]
     pub overflow: Overflow,
-    /// How long a message is good while it waits. Default for ever.
+    /// Time to live (TTL) of a waiting message. Default: messages never expire. Upstream: RabbitMQ `x-message-ttl`.
     #[serde(default)]
     pub message_ttl: Option<SimDuration>,
-    /// Messages of requests with a higher `priority` go first, up to this. Default all are alike.
+    /// Enables priorities up to this value: messages from requests with a higher `priority` are delivered first.
+    /// Default: no priorities. Upstream: RabbitMQ `x-max-priority`.
     #[serde(default)]
     pub max_priority: Option<u8>,
-    /// Whether one consumer gets everything, and the others wait until it is gone. Default false.
+    /// Whether one consumer receives all messages while the others stand by. Default: false.
+    /// Upstream: RabbitMQ `x-single-active-consumer`.
     #[serde(default)]
     pub single_active_consumer: bool,
-    /// Where in line a message comes back to. Default `Classic`: to its old place.
+    /// Queue type, which determines where a failed message is requeued. Default: `Classic` (at its original position).
+    /// Upstream: RabbitMQ `x-queue-type`.
     #[serde(default)]
     pub queue_type: QueueType,
 }
 
-/// What happens when a queue is full.
+/// Overflow behaviour of a queue that has reached its maximum length.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Overflow {
-    /// The oldest message goes.
+    /// Drops the oldest message.
     #[default]
     DropHead,
-    /// Whoever publishes is refused.
+    /// Rejects the new message, so the publishing request fails.
     RejectPublish,
 }
 
-/// RabbitMQ's kinds of queues, as far as they differ in who gets what.
+/// RabbitMQ queue type. Only the differences in delivery order are modelled.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum QueueType {
-    /// What was not done goes back to its old place.
+    /// Classic queue: a failed message returns to its original position.
     #[default]
     Classic,
-    /// What was not done goes to the back; with `max_deliveries`, or if its consumer is lost, to the front.
+    /// Quorum queue: a failed message goes to the back, or to the front if `max_deliveries` is set or its consumer was
+    /// lost.
     Quorum,
 }
 
@@ -131,34 +141,26 @@ impl Queue {
 
 impl Settings for Queue {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.prefetch == 0, "prefetch", "a consumer that has no message at once never gets one");
+        refuse!(self.prefetch == 0, "prefetch", "must be at least 1");
         refuse!(
             self.redelivery_delay == SimDuration::ZERO && self.max_deliveries.is_none(),
             "redelivery_delay",
-            "a message that always fails would be tried for ever at one instant; limit its `max_deliveries`"
+            "must be greater than 0s unless `max_deliveries` is set, or a failing message would loop forever"
         );
-        refuse!(self.max_deliveries == Some(0), "max_deliveries", "no message would ever be delivered");
-        refuse!(
-            self.visibility_timeout == Some(SimDuration::ZERO),
-            "visibility_timeout",
-            "each message would be delivered for ever at one instant"
-        );
-        refuse!(self.max_length == Some(0), "max_length", "no message could wait");
+        refuse!(self.max_deliveries == Some(0), "max_deliveries", "must be at least 1");
+        refuse!(self.visibility_timeout == Some(SimDuration::ZERO), "visibility_timeout", "must be greater than 0s");
+        refuse!(self.max_length == Some(0), "max_length", "must be at least 1");
         refuse!(
             self.max_length.is_none() && self.overflow == Overflow::RejectPublish,
             "overflow",
-            "without a `max_length` the queue is never full"
+            "`RejectPublish` requires `max_length`"
         );
-        refuse!(
-            self.message_ttl == Some(SimDuration::ZERO),
-            "message_ttl",
-            "a message that is good for no time is never delivered"
-        );
-        refuse!(self.max_priority == Some(0), "max_priority", "all would be alike, as they are without it");
+        refuse!(self.message_ttl == Some(SimDuration::ZERO), "message_ttl", "must be greater than 0s");
+        refuse!(self.max_priority == Some(0), "max_priority", "must be at least 1; omit it to disable priorities");
         refuse!(
             self.queue_type == QueueType::Quorum && self.max_priority.is_some(),
             "max_priority",
-            "a quorum queue knows no priorities"
+            "is not supported with `queue_type: Quorum`"
         );
         Ok(())
     }
@@ -167,7 +169,7 @@ impl Settings for Queue {
 
     fn levers(&self) -> Vec<CandidateChange> {
         let prefetch = self.prefetch.saturating_mul(4);
-        vec![CandidateChange::new("prefetch", prefetch, format!("{prefetch} messages a consumer"))]
+        vec![CandidateChange::new("prefetch", prefetch, format!("a prefetch count of {prefetch}"))]
     }
 
     fn uses(&self) -> &'static [Use] {

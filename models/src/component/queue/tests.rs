@@ -1,4 +1,4 @@
-//! What must hold of every queue, whatever its settings and whatever consumers do.
+//! Tests of the invariants that hold for every queue configuration and consumer behaviour.
 
 use std::collections::BTreeMap;
 

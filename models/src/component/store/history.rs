@@ -1,9 +1,9 @@
-//! What clients saw of each key, and whether it could have happened one after another.
+//! An online linearizability check of the operations on each key of a store.
 //!
-//! A value is the number of the entry that wrote it, so the order of all writes is known, and no order has to be searched
-//! for: whoever asks must get to see, or come after, the newest write that somebody knew of when they asked. Nobody can see
-//! a write from the future, since an entry is only known once it is there. So every answer is judged at once, however many
-//! clients there are.
+//! A value is the index of the log entry that wrote it, so the order of writes is known and no search is needed. An
+//! operation must see, or be ordered after, the newest write that any client had observed when it started. It cannot
+//! see a future write, because an entry is only visible once it exists. Each response is therefore checked immediately,
+//! regardless of the number of clients.
 
 use std::collections::{BTreeMap, VecDeque};
 

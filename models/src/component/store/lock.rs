@@ -1,19 +1,19 @@
-//! Locks that are held by leases, as etcd's clients hold them; who holds one is the leader of an election.
+//! Lease-based locks and leader election, as implemented by etcd's clients.
 //!
-//! Who wants a lock has itself written into its line; the first in the line holds it, and keeps its lease alive. A holder
-//! that dies, stands still or is cut off for longer than its lease loses the lock, and the next one gets it. A program that
-//! has merely stood still does not know that: it goes on, beside the next holder. That is what `overrun` counts, and what
-//! fencing tokens are for.
+//! A client that wants a lock appends itself to the lock's queue. The first in the queue holds the lock and renews its
+//! lease. A holder that dies, is paused or is partitioned for longer than its lease loses the lock to the next client.
+//! A paused process does not notice this, and continues alongside the new holder. The `overrun` metric counts these
+//! cases, which fencing tokens guard against.
 //!
-//! Replicas of a service whose leader is elected so campaign for it as soon as they listen. The balancers of its callers
-//! learn at once who has won. A leader that ends in an orderly way resigns; one that dies has no successor before its lease
-//! has run out.
+//! The replicas of a service with an elected leader campaign as soon as they accept requests. Callers' load balancers
+//! learn the result immediately. A leader that shuts down gracefully resigns. One that dies has no successor until its
+//! lease expires.
 //!
-//! While nobody leads the members, no lease runs out, and a new leader gives each its full time again, as etcd does. The
-//! leader of a service does not count on that: if it can renew its lease neither when a third of it is over nor when two
-//! thirds are, it steps down, and leads again as soon as it can renew it. So it never leads beside the next one. Patroni
-//! does that for PostgreSQL, unless it is in failsafe mode: with its defaults it tries every 10 s (`loop_wait`) of 30 s
-//! (`ttl`), and gives up after another 10 s (`retry_timeout`).
+//! As in etcd, no lease expires while the store has no Raft leader, and a new Raft leader resets all leases. A
+//! service's leader does not rely on this. It steps down if renewal fails at both one third and two thirds of its
+//! lease, and resumes once a renewal succeeds, so it never overlaps with its successor. Patroni does this for
+//! PostgreSQL outside failsafe mode: by default, it renews every 10 s (`loop_wait`) of a 30 s lease (`ttl`), and gives
+//! up after another 10 s (`retry_timeout`).
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -1,20 +1,21 @@
-//! A key-value store on several members that agree by Raft, as etcd is one.
+//! The store component: a key-value store replicated with Raft, modelled on etcd.
 //!
 //! ```text
-//! client ──▶ the nearest member that it reaches ──▶ the leader ──▶ a quorum has it on disk
-//!    ▲                   │                                                │
-//!    └──── answer ───────┴──────── applied, at the member that was asked ◀┘
+//! client ──▶ the nearest reachable member ──▶ the leader ──▶ persisted on a quorum
+//!    ▲                   │                                             │
+//!    └─── response ──────┴─────── applied on the contacted member ◀────┘
 //! ```
 //!
-//! Who writes waits until the member that it has asked has applied the command. Until then the client asks again whenever
-//! that member dies, is cut off or hears of another leader; commands have numbers, and one that is in the log twice takes
-//! effect once (Ongaro's dissertation, 6.3). That is more than etcd does: there a write that was with a leader who died times out
-//! after 7 s, and its client has to know whether it may try again. A read is answered as the group's `reads` say, or, if it only wants to
-//! `peek`, at once from what the member happens to know (etcd's serializable reads).
+//! A write completes when the contacted member has applied it. Until then, the client retries whenever that member
+//! dies, is partitioned or learns of a new leader. Commands are numbered, so one that appears twice in the log takes
+//! effect once (Ongaro's dissertation, section 6.3). This goes beyond etcd, where a write to a failed leader times out
+//! after 7 s and the client must decide whether a retry is safe. Reads follow the group's `reads` setting, except that
+//! `peek` returns the member's local state immediately (etcd's serializable reads).
 //!
-//! Values are the numbers of the writes that they come from, which is enough to tell what a read has missed. Left out:
-//! the members' capacity and the size of values; ranges, transactions and watches; messages between clients and members
-//! take the mean time of their way, and only partitions disturb them.
+//! A value is the index of the write that produced it, which is enough to detect stale reads.
+//!
+//! Not modelled: member capacity, value sizes, range queries, transactions and watches. Messages between clients and
+//! members take the mean network latency and are affected only by partitions.
 
 mod history;
 mod lock;
@@ -39,30 +40,30 @@ use crate::raft::check::Rule;
 use crate::raft::{Index, Input, MemberId, Output, Payload, Role, Term};
 use crate::support::refuse::refuse;
 
-/// Keys and values that members agree on.
+/// A key-value store replicated with Raft, modelled on etcd.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Store {
-    /// The members that keep it. Default three.
+    /// The Raft group that replicates the store. Default: 3 members.
     pub group: RaftGroup,
-    /// What becomes of a write that a member gets which does not lead. Default Forward.
+    /// How a follower handles a write. Default: `Forward`.
     pub at_follower: AtFollower,
-    /// How long a client waits for an answer before it fails with a timeout, at least 1ms. Default 7s, as etcd has it.
+    /// How long a client waits for a response before it fails with a timeout, at least 1ms. Default: 7s, as in etcd.
     pub timeout: SimDuration,
-    /// How long a lock stays with a holder that is not heard of. Default 60s, as etcd's sessions have it.
+    /// Lease TTL: how long a holder keeps a lock without renewing it, at least 1s. Default: 60s, as for etcd sessions.
     pub lease: SimDuration,
-    /// Whether it is watched that the members keep Raft's promises, and that clients see one consistent history. Changes
-    /// nothing but the figure `violations`. Default false.
+    /// Whether to check Raft's safety properties and the linearizability of client operations. This only adds the
+    /// `violations` metric. Default: false.
     pub check: bool,
 }
 
-/// What a member does with a write though it does not lead.
+/// How a follower of a store handles a write.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum AtFollower {
-    /// It passes it on to the leader, and answers when it has applied it, as etcd does.
+    /// Forwards the write to the leader, and responds once it has applied it, as etcd does.
     #[default]
     Forward,
-    /// It says who leads, and the client goes there.
+    /// Redirects the client to the leader.
     Refuse,
 }
 
@@ -112,8 +113,8 @@ const READINGS: [Reading; 10] = [
 
 impl Settings for Store {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.timeout < TIMEOUT_MIN, "timeout", "nothing is answered in less than {TIMEOUT_MIN}");
-        refuse!(self.lease < LEASE_MIN, "lease", "nobody can renew one of less than {LEASE_MIN} in time");
+        refuse!(self.timeout < TIMEOUT_MIN, "timeout", "must be at least {TIMEOUT_MIN}");
+        refuse!(self.lease < LEASE_MIN, "lease", "must be at least {LEASE_MIN}");
         Ok(())
     }
 
@@ -125,13 +126,13 @@ impl Settings for Store {
         let lease = self.lease / 3;
         let mut levers = vec![
             CandidateChange::new("group.members", more, format!("{more} members")),
-            CandidateChange::new("timeout", format!("\"{soon}\""), format!("an answer within {soon} or none")),
-            CandidateChange::new("lease", format!("\"{lease}\""), format!("leases of {lease}")),
+            CandidateChange::new("timeout", format!("\"{soon}\""), format!("a timeout of {soon}")),
+            CandidateChange::new("lease", format!("\"{lease}\""), format!("a lease of {lease}")),
         ];
         // A heartbeat may still be lost without an election.
         let (least, most) = (self.group.raft.heartbeat * 3, self.group.raft.heartbeat * 6);
         if least < self.group.raft.election_timeout.0 {
-            let about = format!("elections after {least} to {most}");
+            let about = format!("an election timeout of {least} to {most}");
             levers.push(CandidateChange::new(
                 "group.raft.election_timeout",
                 format!("(\"{least}\", \"{most}\")"),
@@ -458,7 +459,7 @@ impl Members {
             }
             if !is_consistent {
                 env.emit(VIOLATIONS, 1);
-                checks.report(now, Rule::Linearizable, || format!("of key {}", client.key));
+                checks.report(now, Rule::Linearizable, || format!("inconsistent history for key {}", client.key));
             }
         }
         env.resume(task, Admission::PassOver);
@@ -585,7 +586,7 @@ impl Members {
         let is_due = self.healed.is_some_and(|due| due <= now);
         if is_due && self.council.leader().is_none() {
             let checks = self.council.checks().expect("only who is watched is asked");
-            checks.report(now, Rule::Liveness, || "nobody leads though nothing is broken".to_owned());
+            checks.report(now, Rule::Liveness, || "no leader although no fault is active".to_owned());
         }
     }
 
@@ -707,7 +708,7 @@ mod tests {
     #[test]
     fn a_timeout_in_which_nothing_is_answered_is_refused() {
         let check = |timeout| Store { timeout, ..Store::default() }.check();
-        assert!(check(SimDuration::from_nanos(1)).is_err_and(|why| why.contains("less than 1ms")));
+        assert!(check(SimDuration::from_nanos(1)).is_err_and(|why| why.contains("must be at least 1ms")));
         assert_eq!(check(TIMEOUT_MIN), Ok(()));
     }
 }

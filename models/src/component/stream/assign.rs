@@ -1,30 +1,34 @@
-//! Who of a group reads which partition: Kafka's assignors, as functions of the members and what they had.
+//! Kafka's partition assignors, as functions of the group's members and their previous assignments.
 //!
-//! `Range` deals each topic by itself in blocks, so with many topics of one partition the first member gets everything.
-//! `RoundRobin` deals the partitions of all topics like cards, and moves nearly all of them when somebody comes or goes.
-//! `Sticky` leaves each member what it had, up to its fair share, and deals out the rest. `CooperativeSticky` does the same in two
-//! steps: a partition that moves is first taken away, and handed over in a second rebalance, so that the others are never stopped.
+//! `Range` assigns each topic separately in contiguous blocks, so with many single-partition topics the first member
+//! gets them all. `RoundRobin` assigns the partitions of all topics in turn, and moves nearly all of them when
+//! membership changes. `Sticky` lets each member keep its partitions up to its fair share, and distributes the rest.
+//! `CooperativeSticky` does the same in two rebalances, first revoking and then assigning the partitions that move, so
+//! the others never pause.
 //!
-//! Source: Apache Kafka 4.0, `RangeAssignor`, `RoundRobinAssignor` and `AbstractStickyAssignor`. Left out: racks, and
-//! the many small exchanges by which Kafka perfects the balance of members who read different topics; here partitions with few
-//! readers are dealt first, and then moved while that evens out the numbers.
+//! Source: Apache Kafka 4.0, `RangeAssignor`, `RoundRobinAssignor` and `AbstractStickyAssignor`.
+//!
+//! Not modelled: rack awareness, and the pairwise swaps with which Kafka balances members that have different
+//! subscriptions. Here, partitions with few eligible consumers are assigned first, and then moved while that improves
+//! the balance.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Who reads what.
+/// Partition assignment strategy of a consumer group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Assignor {
-    /// Neighbouring partitions go together.
+    /// Gives each consumer a contiguous range of partitions. Upstream: Kafka `RangeAssignor`.
     #[default]
     Range,
-    /// Partitions are dealt in turn.
+    /// Assigns partitions to consumers in turn. Upstream: Kafka `RoundRobinAssignor`.
     RoundRobin,
-    /// Each keeps what it had, as far as that is fair.
+    /// Lets each consumer keep its partitions, up to its fair share. Upstream: Kafka `StickyAssignor`.
     Sticky,
-    /// The same, and only what moves is stopped.
+    /// Like `Sticky`, but a rebalance pauses only the partitions that move.
+    /// Upstream: Kafka `CooperativeStickyAssignor`.
     CooperativeSticky,
 }
 

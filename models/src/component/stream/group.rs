@@ -1,15 +1,18 @@
-//! A consumer group: who is in it, and how its partitions change hands.
+//! A Kafka consumer group: membership and rebalancing.
 //!
-//! When somebody comes, goes or is missed, the group rebalances. Its members learn of that at their next heartbeat, finish what they
-//! have polled, and join anew; when all have, the partitions are assigned. Until then an eager member reads nothing. A cooperative one reads on,
-//! and only partitions that move stand still, for a second rebalance hands them over. A member that is silent, as it has died or stands
-//! still, is not missed before its session has timed out: its partitions stand still that long, and so does every rebalance.
+//! The group rebalances when a member joins, leaves or times out. Members learn of a rebalance at their next heartbeat,
+//! finish their current batch and rejoin. Partitions are assigned once all have rejoined. Until then, an eager member
+//! consumes nothing. A cooperative member keeps consuming, and only the partitions that move pause until a second
+//! rebalance assigns them. A dead or paused member is only detected by its session timeout, which stalls its partitions
+//! and any rebalance for that long.
 //!
-//! All that a member has to say, it says when it polls: it does what it got, polls again, and only then joins or saves its positions. One
-//! that was missed, or was at its records for too long, finishes them for nothing and comes back as a stranger.
+//! A member rejoins and commits offsets only when it polls, after finishing its batch. A member that timed out or
+//! exceeded the poll interval finishes its batch without committing, and rejoins as a new member.
 //!
-//! Source: Apache Kafka's classic protocol (`GroupCoordinator`, `AbstractCoordinator`, `ConsumerCoordinator`), KIP-62, KIP-429. Left out:
-//! static members, and the time that the messages themselves take.
+//! Source: Apache Kafka's classic protocol (`GroupCoordinator`, `AbstractCoordinator`, `ConsumerCoordinator`), KIP-62
+//! and KIP-429.
+//!
+//! Not modelled: static membership, and the latency of protocol messages.
 
 use std::collections::BTreeMap;
 

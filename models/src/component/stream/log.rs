@@ -1,9 +1,9 @@
-//! One partition: records in order, and how far its reader has come.
+//! One partition: its records in order, and the consumer's position and committed offset.
 //!
-//! A reader remembers its position by saving it now and then. Whoever gets the partition next begins at the saved position, so what
-//! was done after that is done again. Whoever saves before the work loses what was not done yet instead.
+//! The next consumer of a partition starts at the committed offset, so records processed since the last commit are
+//! processed again. Committing before processing loses the unprocessed records instead.
 //!
-//! When Kafka's readers save of their own accord, they do so as they poll: nothing of a batch is saved before all of it is done.
+//! Kafka's auto-commit happens during a poll, so no offset in a batch is committed until the whole batch is processed.
 
 use std::collections::VecDeque;
 
@@ -11,14 +11,15 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::SimDuration;
 
-/// When readers save their position.
+/// Offset commit strategy: when consumers commit their position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Commit {
-    /// When they ask for more records, if the last time was so long ago: Kafka's auto-commit.
+    /// Auto-commit: on a poll, if this interval has passed since the last commit.
+    /// Upstream: Kafka `auto.commit.interval.ms`.
     Every(SimDuration),
-    /// After so many records of a partition.
+    /// After every N records of a partition.
     Records(u32),
-    /// Before the work, with each batch: nothing is done twice, and what was not done yet is lost.
+    /// Before processing each batch (at most once): no record is repeated, but a failure loses unprocessed records.
     Before,
 }
 

@@ -1,14 +1,17 @@
-//! A stream: records in partitions, each read in order by one member of a group, as Kafka has it.
+//! The stream component: a partitioned log read by a consumer group, modelled on Kafka.
 //!
-//! A record's key decides its partition, and a partition has one reader. So a hot key or a slow record delays its own partition, more
-//! readers than partitions stand idle, and when readers come, go or die the partitions change hands, which takes time. What grows
-//! meanwhile is the lag: records that nobody has done yet.
+//! A record's key determines its partition, and each partition has one consumer. A hot key or a slow record therefore
+//! delays its own partition, and consumers beyond the partition count are idle. When consumers join, leave or die, a
+//! rebalance reassigns partitions, and consumer lag grows meanwhile.
 //!
-//! The readers are the replicas of a service, and a record is a call to one of them. A reader polls: it gets a batch of records, does
-//! them, and asks for more. It is at one record of each of its partitions at once; with fewer workers than partitions these take turns.
-//! `log` is a partition, `group` how partitions change hands, `assign` who gets them. Left out: brokers that can die or be cut off from
-//! readers, copies of partitions, fetches whose size depends on bytes (here a batch has as much of each partition as there is, and
-//! room for), records that are kept for other groups, and transactions: what must not be done twice needs a `Ledger`.
+//! The consumers are the replicas of a service, and processing a record is a call to one of them. A consumer polls a
+//! batch, processes it and polls again. It processes one record per partition at a time; with fewer workers than
+//! partitions, the partitions take turns. `log` models a partition, `group` the rebalance protocol and `assign` the
+//! assignors.
+//!
+//! Not modelled: broker failures, network partitions between brokers and consumers, partition replication, byte-based
+//! fetch limits (batches are limited only by record count), retention for other groups, and transactions. Use a
+//! `Ledger` to deduplicate records.
 
 pub mod assign;
 pub mod group;
@@ -34,33 +37,37 @@ use crate::ids::{ReplicaId, SiteId};
 use crate::outcome::Outcome;
 use crate::support::refuse::refuse;
 
-/// Records in partitions, for a group of readers.
+/// A partitioned log read by one consumer group, modelled on Kafka.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Stream {
-    /// The endpoint that consumes a record, "service/endpoint".
+    /// Endpoint that consumes the records, as "service/endpoint".
     pub to: String,
-    /// How many partitions there are: at most so many readers have something to do.
+    /// Number of partitions, which is also the maximum number of active consumers. Upstream: Kafka `num.partitions`.
     pub partitions: u32,
-    /// Who reads which. Default `Range`, as in Kafka.
+    /// Partition assignment strategy. Default: `Range`, as in Kafka. Upstream: Kafka `partition.assignment.strategy`.
     #[serde(default)]
     pub assignor: Assignor,
-    /// How many records a reader gets at once, of all its partitions. It does these before it hands any over. Default 500.
+    /// Maximum number of records per poll, over all of a consumer's partitions. The consumer processes them before it
+    /// gives up any partition. Default: 500. Upstream: Kafka `max.poll.records`.
     #[serde(default = "five_hundred")]
     pub max_poll_records: u32,
-    /// How long a reader may take for these. After that its partitions are given to others, who do them again. Default 5min.
+    /// Maximum time to process one polled batch. After that, the consumer's partitions are reassigned and the records
+    /// are processed again. Default: 5min. Upstream: Kafka `max.poll.interval.ms`.
     #[serde(default = "five_minutes")]
     pub max_poll_interval: SimDuration,
-    /// When readers save how far they are. Default `Every("5s")`, between two batches; with `Before` each record is done at most once.
+    /// Offset commit strategy. `Before` gives at-most-once processing. Default: `Every("5s")`, applied between batches.
     #[serde(default = "every_five_seconds")]
     pub commit: Commit,
-    /// How long after it has died, or stands still, a reader is missed. Default 45 s.
+    /// Time without heartbeats after which a dead or paused consumer is removed from the group. Default: 45s.
+    /// Upstream: Kafka `session.timeout.ms`.
     #[serde(default = "session_timeout")]
     pub session_timeout: SimDuration,
-    /// How often readers tell that they live, and learn of those who come and go. Default 3 s.
+    /// Interval between consumer heartbeats, through which consumers also learn of rebalances. Default: 3s.
+    /// Upstream: Kafka `heartbeat.interval.ms`.
     #[serde(default = "three_seconds")]
     pub heartbeat_interval: SimDuration,
-    /// How long a reader waits before it tries a record again that has failed. Those behind it wait too. Default 1 s.
+    /// Delay before a consumer retries a failed record. Later records in the partition wait too. Default: 1s.
     #[serde(default = "a_second")]
     pub retry_delay: SimDuration,
 }
@@ -107,26 +114,31 @@ const EXPELLED: u8 = 9;
 
 impl Settings for Stream {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.partitions == 0, "partitions", "without any, no record has a place");
-        refuse!(self.partitions > PARTITIONS_MAX, "partitions", "{} are more than {PARTITIONS_MAX}", self.partitions);
-        refuse!(self.max_poll_records == 0, "max_poll_records", "a reader that gets no record does none");
-        refuse!(self.max_poll_interval == SimDuration::ZERO, "max_poll_interval", "no reader is as fast as that");
+        refuse!(self.partitions == 0, "partitions", "must be at least 1");
+        refuse!(
+            self.partitions > PARTITIONS_MAX,
+            "partitions",
+            "must be at most {PARTITIONS_MAX}, got {}",
+            self.partitions
+        );
+        refuse!(self.max_poll_records == 0, "max_poll_records", "must be at least 1");
+        refuse!(self.max_poll_interval == SimDuration::ZERO, "max_poll_interval", "must be greater than 0s");
         refuse!(
             matches!(self.commit, Commit::Every(SimDuration::ZERO) | Commit::Records(0)),
             "commit",
-            "to save after every record is `Records(1)`"
+            "must be greater than 0; use `Records(1)` to commit after every record"
         );
-        refuse!(self.heartbeat_interval == SimDuration::ZERO, "heartbeat_interval", "readers would do nothing else");
+        refuse!(self.heartbeat_interval == SimDuration::ZERO, "heartbeat_interval", "must be greater than 0s");
         refuse!(
             self.session_timeout <= self.heartbeat_interval,
             "session_timeout",
-            "readers would be missed between two heartbeats, which come every {}",
+            "must be longer than `heartbeat_interval` ({})",
             self.heartbeat_interval
         );
         refuse!(
             self.retry_delay == SimDuration::ZERO,
             "retry_delay",
-            "a record that always fails would be tried for ever at one instant"
+            "must be greater than 0s, or a failing record would loop forever"
         );
         Ok(())
     }
@@ -137,11 +149,11 @@ impl Settings for Stream {
         let partitions = self.partitions.saturating_mul(4).min(PARTITIONS_MAX);
         let mut levers = vec![CandidateChange::new("partitions", partitions, format!("{partitions} partitions"))];
         if self.assignor != Assignor::CooperativeSticky {
-            levers.push(CandidateChange::new("assignor", "CooperativeSticky", "rebalances that stop only what moves"));
+            levers.push(CandidateChange::new("assignor", "CooperativeSticky", "cooperative rebalancing"));
         }
         let missed = SimDuration::from_secs(10);
         if self.session_timeout > missed && missed > self.heartbeat_interval {
-            levers.push(CandidateChange::new("session_timeout", format!("\"{missed}\""), "dead readers missed sooner"));
+            levers.push(CandidateChange::new("session_timeout", format!("\"{missed}\""), "a shorter session timeout"));
         }
         levers
     }

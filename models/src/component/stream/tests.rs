@@ -1,4 +1,4 @@
-//! What no recording shows: how long partitions stand still when members come, go and die.
+//! Tests of cases that the recordings do not cover: how long partitions pause when consumers join, leave or die.
 
 use std::collections::{BTreeMap, BTreeSet};
 

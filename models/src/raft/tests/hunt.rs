@@ -1,6 +1,7 @@
-//! Hunting a bug with the search that `gameday search` uses: at random, or guided by the group's abstract states.
+//! Searches for a seeded bug with the algorithm of `gameday search`, either at random or guided by abstract states.
 //!
-//! The states know nothing of any bug. They are what a member is when it hears what, and how far the members are apart.
+//! The abstract states are independent of any bug. They describe a member's state when it receives each kind of
+//! message, and how far the members have diverged.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 

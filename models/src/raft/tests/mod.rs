@@ -1,4 +1,4 @@
-//! Tests of Raft as a whole: random trials, and the bugs that they must find.
+//! End-to-end tests of Raft: random trials, and the seeded bugs that they must detect.
 
 mod hunt;
 mod plan;

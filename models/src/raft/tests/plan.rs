@@ -1,6 +1,7 @@
-//! What a trial is made of, as data that a search can vary and shrink: a group, and its faults one by one.
+//! The plan of a trial, as data that a search can mutate and shrink: the group's settings and a list of faults.
 //!
-//! Each plan has a mix of its own ("swarm testing", Groce and others 2012): what one mix never does, another does all the time.
+//! Each plan has its own mix of faults, so that a fault absent from one plan is frequent in another (swarm testing,
+//! Groce et al., 2012).
 
 use sim_core::search::{Space, fewer};
 use sim_core::{Draw, RequestRng, SimDuration, Time};

@@ -1,8 +1,7 @@
-//! Scripts of a group's life, and what came of them: a transcript a family in `snapshots/`.
+//! Scripted tests of a Raft group, with one transcript per script in `snapshots/`.
 //!
-//! A script is a file in `scripts/`. Each line is a command and stands in the transcript above what followed from it.
-//! Members are numbers, or `leader`, `follower` and `other` (who leads, and the first two who do not), or
-//! `dead`.
+//! A script is a file in `scripts/` with one command per line. The transcript shows each command followed by its
+//! effects. Members are named by number, or as `leader`, `follower` and `other` (the first two non-leaders), or `dead`.
 
 use sim_core::{Distribution, Seed, SimDuration, Time};
 

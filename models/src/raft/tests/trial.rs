@@ -1,7 +1,8 @@
-//! One random life of a group: clients read and write while members crash, lose each other and are replaced; then all is
-//! mended, and the group must serve again.
+//! One random trial of a Raft group: clients read and write while members crash, are partitioned and are replaced. All
+//! faults are then cleared, and the group must recover.
 //!
-//! A plan says what goes wrong, and draws the settings. All checks watch; clients' histories are checked key by key.
+//! A plan determines the faults and the settings. All safety checks are enabled, and each key's history is checked for
+//! linearizability.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

@@ -1,7 +1,7 @@
-//! ARC, the adaptive replacement cache: an LRU for what was asked for once, and one for what was asked for more often.
+//! Adaptive replacement cache (ARC): one LRU list for entries requested once, and one for entries requested repeatedly.
 //!
-//! How much room each has changes with what returns. The keys of those that had to go are remembered, also in two lists; if many come
-//! back that were asked for once, that list was too short, and grows at the cost of the other.
+//! The keys of evicted entries are kept in two ghost lists. A hit in a ghost list shows that the corresponding LRU list
+//! was too short, so that list grows at the expense of the other.
 //!
 //! Source: Megiddo, Modha, "ARC: A Self-Tuning, Low Overhead Replacement Cache", FAST 2003.
 
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings};
 
-/// `Lru` for what was asked for once, and for the others; what returns decides how much room each has.
+/// Adaptive replacement cache (ARC): balances recently used against frequently used entries.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Arc {}

@@ -1,7 +1,7 @@
-//! Clock, or second chance: first in, first out, but what was asked for meanwhile goes round once more.
+//! CLOCK (second chance) eviction: FIFO, except that an entry with a hit since the last pass is reinserted.
 //!
-//! Nearly as good as [`Lru`](super::Lru) for one bit an entry, and nothing moves when one is found. So operating systems choose which
-//! pages of memory to give up.
+//! It approximates [`Lru`](super::Lru) with one bit per entry, and a hit moves nothing. Operating systems use it for
+//! page replacement.
 //!
 //! Source: F. J. Corbató, "A Paging Experiment with the Multics System", 1968.
 
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings};
 
-/// As `Fifo`, but what was asked for meanwhile goes round once more.
+/// CLOCK (second chance): FIFO that reinserts an entry if it had a hit since the last pass.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Clock {}

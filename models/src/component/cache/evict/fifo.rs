@@ -1,13 +1,13 @@
-//! First in, first out: who came first has to go, however often it was asked for.
+//! First in, first out (FIFO) eviction: evicts the oldest entry, regardless of its hits.
 //!
-//! The simplest to keep, as nothing moves when an entry is found; the popular have to be fetched again and again.
+//! It is the cheapest policy, because a hit moves nothing, but popular entries are evicted and fetched repeatedly.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Entries, Evict, IncomingEntry, List, Settings};
 
-/// The one that came first.
+/// First in, first out (FIFO): evicts the oldest entry.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Fifo {}

@@ -1,10 +1,10 @@
-//! Least frequently used: who was asked for least often since it came has to go.
+//! Least frequently used (LFU) eviction: evicts the entry with the fewest hits since it was inserted.
 //!
-//! Good where the same keys stay popular. Where they change, yesterday's favourites keep their place for a long time. Counts are
-//! forgotten with their entries; of those with the same count, who has had it longest goes.
+//! It works well while the same keys stay popular. When popularity shifts, formerly popular entries stay cached for a
+//! long time. A count is discarded with its entry. Ties evict the entry that has had its count longest.
 //!
-//! All entries stand in one list by their counts, the lowest in front, so that the next to go is always the first. To count one
-//! more is to move behind the last that has that count already.
+//! All entries are in one list, sorted by count with the lowest at the front, so the front entry is always the next
+//! victim. A hit moves an entry behind the last entry that already has its new count.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings};
 
-/// The one that was asked for least often since it came.
+/// Least frequently used (LFU): evicts the entry with the fewest hits since it was inserted.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Lfu {}

@@ -1,14 +1,14 @@
-//! Least recently used: who has not been asked for longest has to go.
+//! Least recently used (LRU) eviction: evicts the entry that has gone unused for longest.
 //!
-//! What was wanted just now will be wanted again, more often than not. One pass over many keys that are asked for once empties it
-//! all the same; [`TwoQ`](super::TwoQ) and those after it are made against that.
+//! It relies on recently used keys being used again. One scan over many keys flushes the cache; [`TwoQ`](super::TwoQ)
+//! and later policies are designed to resist scans.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings};
 
-/// The one that has not been asked for longest.
+/// Least recently used (LRU): evicts the entry that has gone unused for longest.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Lru {}

@@ -1,10 +1,10 @@
-//! Eviction: which entry has to go when a cache is full.
+//! Eviction policies, which choose the entry to remove when a cache is full.
 //!
-//! A policy keeps [`Entries`] in lists, and says who is next. It is told when an entry comes and when it is found, and by that
-//! tells those that will be asked for again from those that will not. All other things about a cache (when entries expire, who
-//! fetches what is missing) are the same for all.
+//! A policy orders [`Entries`] in lists. It is notified of insertions and hits, and uses them to predict which entries
+//! will be requested again. Expiry, fetching and all other cache behaviour are independent of the policy.
 //!
-//! Source: the papers that each policy names; held to what libCacheSim, their authors' program, counts on recorded keys.
+//! Source: the paper cited by each policy. The policies are tested against the counts that libCacheSim, the authors'
+//! simulator, produces on recorded keys.
 
 mod arc;
 mod clock;
@@ -34,34 +34,34 @@ pub use w_tiny_lfu::WTinyLfu;
 use super::entries::{Entries, EntryId, List};
 
 strategies! {
-    /// Which entry of a full cache has to go.
+    /// Eviction policy: selects the entry to remove when a cache is full.
     pub enum Eviction: Settings {
-        /// The one that has not been asked for longest.
+        /// Least recently used (LRU): evicts the entry that has gone unused for longest.
         Lru(Lru),
-        /// The one that came first, however often it was asked for.
+        /// First in, first out (FIFO): evicts the oldest entry, regardless of its hits.
         Fifo(Fifo),
-        /// The one that was asked for least often since it came.
+        /// Least frequently used (LFU): evicts the entry with the fewest hits since it was inserted.
         Lfu(Lfu),
-        /// As Fifo, but what was asked for meanwhile goes round once more: a cheap Lru, as operating systems have it.
+        /// CLOCK (second chance): FIFO that reinserts entries with a recent hit; a cheap approximation of LRU.
         Clock(Clock),
-        /// Lru in steps: each time an entry is found it rises by one, so what is asked for once never displaces the popular.
+        /// Segmented LRU: a hit promotes an entry by one segment, so one-off keys never displace popular ones.
         Slru(Slru),
-        /// What is new has a queue of its own, and joins the others if it is asked for after it has left that.
+        /// 2Q: new entries pass through a FIFO queue, and enter the main LRU list if requested after leaving it.
         TwoQ(TwoQ),
-        /// Lru for what was asked for once, and for the others; what returns decides how much room each has.
+        /// Adaptive replacement cache (ARC): balances recently used against frequently used entries.
         Arc(Arc),
-        /// What is new passes through a small queue first; most of it is never asked for again and soon gone.
-        S3Fifo(S3Fifo) => "a small queue before the cache for what is new",
-        /// As Fifo, but a hand goes round that takes the first that was not asked for since it came by.
+        /// S3-FIFO: new entries pass through a small FIFO queue, which quickly evicts one-off keys.
+        S3Fifo(S3Fifo) => "S3-FIFO eviction",
+        /// SIEVE: a hand moves from old to new entries and evicts the first with no hit since its last pass.
         Sieve(Sieve),
-        /// What is new gets in only if it was asked for more often than what would have to go, by a sketch of counts (Caffeine).
-        WTinyLfu(WTinyLfu) => "new entries only if they are more popular",
+        /// W-TinyLFU (Caffeine): admits a new entry only if it is requested more often than the one it evicts.
+        WTinyLfu(WTinyLfu) => "W-TinyLFU eviction",
     }
 }
 
-/// What a policy is set to.
+/// The settings of an eviction policy.
 pub trait Settings {
-    /// What is wrong with the settings, if anything is: "field: complaint".
+    /// Checks the settings. The error text has the form `field: message`.
     fn check(&self) -> Result<(), String> {
         Ok(())
     }
@@ -71,40 +71,49 @@ pub trait Settings {
         crate::support::refuse::from_check(self.check())
     }
 
-    /// The running policy for a cache with this room, which is enough for so many entries; the settings have been checked.
+    /// Builds the policy from validated settings.
+    ///
+    /// `capacity` is the cache's total size, in bytes or entries. `entries` is the number of entries of mean size that
+    /// fit.
     fn build(&self, capacity: u64, entries: u64) -> Box<dyn Evict>;
 }
 
-/// Keeps entries in lists, and chooses who has to go.
+/// An eviction policy: orders the entries of one cache in lists and chooses which to evict.
+///
+/// To insert an entry, the cache calls [`returns`](Self::returns) if the key is a ghost, [`evict`](Self::evict) until
+/// the entry fits, and then [`admit`](Self::admit). Use [`Store::with_policy`](super::Store::with_policy) to run a
+/// custom policy.
 pub trait Evict: DynClone {
-    /// An entry was found.
+    /// Called on a cache hit, including a stale hit while the entry is revalidated.
     fn found(&mut self, _entries: &mut Entries, _id: EntryId) {}
 
-    /// A key comes back that is [remembered](List::ghosts); what was remembered is forgotten after this.
+    /// Called when a key in a [ghost list](List::ghosts) is inserted again. The ghost is removed after this call.
     fn returns(&mut self, _entries: &Entries, _ghost: EntryId) {}
 
-    /// Somebody has to go for what comes: [drop](Entries::drop) an entry, or [put](Entries::put) it among the ghosts.
+    /// Frees space for the incoming entry: [drop](Entries::drop) a cached entry, or [put](Entries::put) it in a ghost
+    /// list. It is called repeatedly until the entry fits, so it must make progress.
     fn evict(&mut self, entries: &mut Entries, comes: &IncomingEntry);
 
-    /// There is room for what comes: [add](Entries::add) it.
+    /// [Adds](Entries::add) the incoming entry, which now fits, and returns its slot. The default uses [`List::ONLY`].
     fn admit(&mut self, entries: &mut Entries, comes: &IncomingEntry) -> EntryId {
         entries.add(comes, List::ONLY)
     }
 
-    /// An entry goes that nobody drove out: it has expired, or is not true any more.
+    /// Called before the cache removes an entry without evicting it, because it expired, was invalidated or is being
+    /// replaced.
     fn leaves(&mut self, _entries: &Entries, _id: EntryId) {}
 }
 
 dyn_clone::clone_trait_object!(Evict);
 
-/// What comes into a cache.
+/// An entry that is about to be inserted into a cache.
 #[derive(Clone, Copy, Debug)]
 pub struct IncomingEntry {
-    /// Its key.
+    /// The key of the entry.
     pub key: u64,
-    /// How much room it takes.
+    /// The size of the entry: bytes if the cache sets `bytes`, otherwise 1.
     pub size: u64,
-    /// Where its key was remembered, if it was.
+    /// The ghost list that contained the key, if any.
     pub ghost: Option<List>,
 }
 

@@ -1,7 +1,8 @@
-//! S3-FIFO: what is new passes through a small queue first, and most of it is soon gone.
+//! S3-FIFO eviction: new entries pass through a small FIFO queue, which quickly evicts most of them.
 //!
-//! In most traffic the larger part of all keys is asked for once. They leave the small queue unseen, while those that were asked for again
-//! go on into the main one, a [`Clock`](super::Clock) that counts to three. Who returns soon after it has gone gets there at once.
+//! In most workloads, most keys are requested only once. These are evicted from the small queue, while entries with
+//! repeated hits move to the main queue, a [`Clock`](super::Clock) whose counter saturates at 3. A key that is
+//! requested soon after its eviction is inserted directly into the main queue.
 //!
 //! Source: Yang, Zhang, Qiu, Yue, Rashmi, "FIFO queues are all you need for cache eviction", SOSP 2023.
 
@@ -12,11 +13,11 @@ use sim_core::{Ratio, SettingsError, forward_check};
 use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings, part};
 use crate::support::refuse::refuse;
 
-/// What is new passes through a small queue first; most of it is never asked for again and soon gone.
+/// S3-FIFO: new entries pass through a small FIFO queue, which quickly evicts one-off keys.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct S3Fifo {
-    /// The part of the room for what is new. Default 10%.
+    /// Size of the queue for new entries, as a percentage of the cache's capacity. Default: 10%.
     pub small: Ratio,
 }
 
@@ -37,8 +38,8 @@ const GONE: List = List::ghosts(0);
 
 impl Settings for S3Fifo {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.small == Ratio::ZERO, "small", "what is new needs some room");
-        refuse!(self.small >= Ratio::ONE, "small", "the main queue needs some room, below 100%");
+        refuse!(self.small == Ratio::ZERO, "small", "must be greater than 0%");
+        refuse!(self.small >= Ratio::ONE, "small", "must be less than 100%, to leave space for the main queue");
         Ok(())
     }
 

@@ -1,7 +1,7 @@
-//! Sieve: a hand goes from old to new and takes the first entry that was not asked for since it came by.
+//! SIEVE eviction: a hand moves from old to new entries and evicts the first with no hit since its last pass.
 //!
-//! It is [`Clock`](super::Clock) but for one thing: who is spared stays where it is. So new entries are always before the hand, and
-//! most of them, asked for once, are gone soon, while the old and popular are left in peace.
+//! It differs from [`Clock`](super::Clock) in that a retained entry stays in place. New entries are therefore always
+//! ahead of the hand, so one-off keys are evicted quickly and old, popular entries survive.
 //!
 //! Source: Zhang, Yang, Yue, Vigfusson, Rashmi, "SIEVE is Simpler than LRU", NSDI 2024.
 
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings};
 
-/// As `Fifo`, but a hand goes round that takes the first that was not asked for since it came by.
+/// SIEVE: a hand moves from old to new entries and evicts the first with no hit since its last pass.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Sieve {}

@@ -1,10 +1,11 @@
-//! Segmented LRU: several [`Lru`](super::Lru)s on top of each other, each with its part of the room.
+//! Segmented LRU (SLRU) eviction: a stack of [`Lru`](super::Lru) segments that share the capacity.
 //!
-//! What is new begins at the bottom, and each time it is found it rises by one. Who is pushed out above goes on below; only from the
-//! bottom one leaves. So what is asked for once never displaces what is asked for often.
+//! A new entry starts in the lowest segment with free space, and each hit promotes it by one segment. An entry
+//! displaced from a segment moves down, and eviction starts at the bottom. One-off keys therefore never displace
+//! popular ones.
 //!
-//! Source: Karedla, Love, Wherry, "Caching strategies to improve disk system performance", 1994; with more than two segments as in Facebook's
-//! photo caches (Huang and others, SOSP 2013).
+//! Source: Karedla, Love, Wherry, "Caching strategies to improve disk system performance", 1994. More than two segments
+//! are used in Facebook's photo caches (Huang et al., SOSP 2013).
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -13,11 +14,11 @@ use sim_core::{SettingsError, forward_check};
 use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings};
 use crate::support::refuse::refuse;
 
-/// `Lru` in steps: each time an entry is found it rises by one.
+/// Segmented LRU: each hit promotes an entry by one segment.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Slru {
-    /// How many segments share the room. Default 4.
+    /// Number of equally sized segments, from 2 to 6. Default: 4.
     pub segments: u8,
 }
 
@@ -32,7 +33,7 @@ impl Settings for Slru {
         refuse!(
             !(2..=List::COUNT).contains(&self.segments),
             "segments",
-            "between 2 and {}; one alone is what Lru is",
+            "must be between 2 and {}; for a single segment, use `Lru`",
             List::COUNT
         );
         Ok(())

@@ -1,7 +1,8 @@
-//! 2Q: what is new has a queue of its own, and joins the others if it is asked for after it has left that.
+//! 2Q eviction: new entries pass through a FIFO queue, and enter the main list if requested after leaving it.
 //!
-//! Many keys are asked for a few times within a moment and never again. Such hits do not count here: only who returns when it is
-//! gone already (its key is remembered for a while) gets into the main part, which is an [`Lru`](super::Lru).
+//! Many keys are requested a few times in a burst and never again, so hits in the FIFO queue are ignored. The keys
+//! evicted from it are kept as ghosts for a while. Only a key that is requested again in that time enters the main
+//! list, which is an [`Lru`](super::Lru).
 //!
 //! Source: Johnson, Shasha, "2Q: A Low Overhead High Performance Buffer Management Replacement Algorithm", VLDB 1994.
 
@@ -12,13 +13,14 @@ use sim_core::{Ratio, SettingsError, forward_check};
 use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings, part};
 use crate::support::refuse::refuse;
 
-/// What is new has a queue of its own, and joins the others if it is asked for after it has left that.
+/// 2Q: new entries pass through a FIFO queue, and enter the main LRU list if requested after leaving it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct TwoQ {
-    /// The part of the room for what is new (Kin). Default 25%.
+    /// Size of the queue for new entries (Kin in the paper), as a percentage of the cache's capacity. Default: 25%.
     pub incoming: Ratio,
-    /// How many keys are remembered that have left that queue, as a part of the room (Kout). Default 50%.
+    /// Size of the ghost list of keys evicted from the queue for new entries (Kout in the paper), as a percentage of
+    /// the cache's capacity. Default: 50%.
     pub remembered: Ratio,
 }
 
@@ -30,8 +32,8 @@ impl Default for TwoQ {
 
 impl Settings for TwoQ {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.incoming == Ratio::ZERO, "incoming", "what is new needs some room");
-        refuse!(self.incoming >= Ratio::ONE, "incoming", "the others need some room, below 100%");
+        refuse!(self.incoming == Ratio::ZERO, "incoming", "must be greater than 0%");
+        refuse!(self.incoming >= Ratio::ONE, "incoming", "must be less than 100%, to leave space for the main list");
         Ok(())
     }
 

@@ -1,11 +1,14 @@
-//! W-TinyLFU: what is new gets in only if it is asked for more often than what would have to go.
+//! W-TinyLFU eviction: admits a new entry only if it is requested more often than the entry it would evict.
 //!
-//! New entries pass a small window, an [`Lru`](super::Lru). At its end each is weighed against the next to go of the main part, an
-//! [`Slru`](super::Slru) of two segments: whoever was asked for more often stays. Counts are kept of all keys, in a sketch: a few small
-//! counters for each key, shared with others, of which the lowest is believed. They are halved now and then, so that old fame fades.
+//! New entries pass through a small [`Lru`](super::Lru) window. An entry that leaves the window is compared with the
+//! next victim of the main area, a two-segment [`Slru`](super::Slru), and the more frequently requested one stays.
+//! Frequencies of all keys are estimated with a count-min sketch, whose counters are halved periodically so that past
+//! popularity decays.
 //!
-//! Source: Einziger, Friedman, Manes, "TinyLFU: A Highly Efficient Cache Admission Policy", ACM Transactions on Storage 2017; the sketch's size and
-//! hashes as in libCacheSim. Left out: Caffeine's window that adapts its size.
+//! Source: Einziger, Friedman, Manes, "TinyLFU: A Highly Efficient Cache Admission Policy", ACM Transactions on Storage
+//! 2017. The sketch's size and hash functions follow libCacheSim.
+//!
+//! Not modelled: Caffeine's adaptive window size.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -15,11 +18,11 @@ use super::slru::Segments;
 use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings, part};
 use crate::support::refuse::refuse;
 
-/// What is new gets in only if it was asked for more often than what would have to go.
+/// W-TinyLFU: admits a new entry only if it is requested more often than the entry it would evict.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct WTinyLfu {
-    /// The part of the room that lets everybody in. Default 1%.
+    /// Size of the window that admits every new entry, as a percentage of the cache's capacity. Default: 1%.
     pub window: Ratio,
 }
 
@@ -35,8 +38,8 @@ const SEGMENTS: [f64; 2] = [0.2, 0.8];
 
 impl Settings for WTinyLfu {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.window == Ratio::ZERO, "window", "what is new needs some room");
-        refuse!(self.window >= Ratio::ONE, "window", "the others need some room, below 100%");
+        refuse!(self.window == Ratio::ZERO, "window", "must be greater than 0%");
+        refuse!(self.window >= Ratio::ONE, "window", "must be less than 100%, to leave space for the main area");
         Ok(())
     }
 

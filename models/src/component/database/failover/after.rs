@@ -1,7 +1,8 @@
-//! A failover that takes a fixed time, whoever does it: a managed service, or an operator who is woken.
+//! Failover after a fixed delay, as performed by a managed service or an on-call operator.
 //!
-//! Whoever it is sees which copy lacks least, and promotes that one. Left out: that people take longer at night;
-//! `actions` in a scenario have that.
+//! The most up-to-date follower is promoted.
+//!
+//! Not modelled: slower operator response at night. Use the scenario's `actions` for that.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,7 +10,7 @@ use sim_core::{RequestRng, SimDuration, Time};
 
 use super::{Promote, Settings, Verdict, View};
 
-/// Promotes the copy that lacks least after this span; written `After("1min")`.
+/// Promotes the most up-to-date follower after a fixed delay, for example `After("1min")`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct After(pub SimDuration);

@@ -1,16 +1,17 @@
-//! How long the nodes of a Redis Cluster take to agree that one of them has failed.
+//! Failure detection on the Redis Cluster bus: the time that nodes take to agree that a master has failed.
 //!
-//! Nobody watches anybody: every node pings now and then one that it has not heard of for long, and tells with each
-//! ping and each answer what it knows of a few others. So the death of a node goes unnoticed until somebody happens to
-//! ping it. Who gets no answer for the node timeout suspects it (PFAIL), and says so in all further messages; who
-//! suspects it too and has heard that from a majority of masters declares it failed (FAIL), and tells everybody.
+//! Each node periodically pings a node that it has not heard from recently, and every ping and reply carries gossip
+//! about a few others. A failure therefore goes unnoticed until some node pings the failed one. A node that gets no
+//! reply within the node timeout marks it PFAIL and gossips that. A node that has marked it PFAIL and has reports from
+//! a majority of masters marks it FAIL and broadcasts that.
 //!
-//! The messages decide how long that takes, and by how much it differs from time to time. So they are sent here, tick
-//! by tick, from a while before the death until somebody declares it.
+//! The message exchange determines both the detection time and its variance, so it is simulated tick by tick, from
+//! shortly before the failure until a node declares FAIL.
 //!
-//! Source: `clusterCron`, `clusterSendPing` and `clusterProcessGossipSection` in cluster.c of Redis 7.0.15. Left out:
-//! how long messages travel; reports that run out, as they are renewed long before; other nodes that fail at the same
-//! time.
+//! Source: `clusterCron`, `clusterSendPing` and `clusterProcessGossipSection` in cluster.c of Redis 7.0.15.
+//!
+//! Not modelled: network latency, expiry of failure reports (they are renewed long before they expire), and
+//! simultaneous failures of other nodes.
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,7 @@
-//! A store decides: whoever holds a lock there leads, as Patroni has it for PostgreSQL.
+//! Failover by leader lease: the replica that holds a lock in a store is the leader, as with Patroni for PostgreSQL.
 //!
-//! The lease of a leader who died has to run out first; one that cannot renew its lease steps down before that. See
-//! [`Store`](crate::component::Store).
+//! A failed leader's lease must expire before another replica takes over. A leader that cannot renew its lease steps
+//! down before it expires. See [`Store`](crate::component::Store).
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,7 +9,7 @@ use sim_core::{RequestRng, Time};
 
 use super::{Promote, Settings, Verdict, View};
 
-/// The store in which the leader holds a lock, by its name.
+/// Name of the `Store` component that holds the leader lock.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Lease(pub String);

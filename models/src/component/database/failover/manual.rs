@@ -1,5 +1,5 @@
-//! No failover: a shard without a leader waits until that is back, as a single server does, or a primary whose standbys
-//! nobody promotes. No write is lost, and none is taken.
+//! No automatic failover: a shard waits for its leader to return, like a single server or a primary whose standbys are
+//! never promoted. No writes are lost to a promotion, and none are accepted in the meantime.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -7,7 +7,7 @@ use sim_core::{RequestRng, Time};
 
 use super::{Promote, Settings, Verdict, View};
 
-/// Waits for the leader.
+/// No automatic failover: the shard waits for its leader to return.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Manual {}

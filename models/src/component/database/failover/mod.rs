@@ -1,10 +1,10 @@
-//! Failover: who leads a shard when its leader is gone.
+//! Failover strategies, which choose a new leader for a shard that has lost its leader.
 //!
-//! A copy that takes over has what had reached it, and nothing else: what the old leader had confirmed and not yet
-//! passed on is lost. Waiting longer loses no less, but is safer where the leader may come back. So all of these differ
-//! in when somebody takes over, and in who may.
+//! A promoted follower has only the writes that reached it. Writes that the old leader acknowledged but had not
+//! replicated are lost. Waiting longer does not reduce that loss, but is safer if the leader may return. The strategies
+//! differ in when a follower is promoted and in which followers are eligible.
 //!
-//! Each is a state machine that is told how things stand. It is built anew for each loss of a leader.
+//! Each strategy is a state machine that is given a view of the shard. A new one is built for each loss of a leader.
 
 mod after;
 mod bus;
@@ -25,24 +25,24 @@ pub use redis_cluster::RedisCluster;
 use super::CopyId;
 
 strategies! {
-    /// Who leads a shard when its leader is gone.
+    /// Failover strategy: how a shard gets a new leader when its leader fails.
     pub enum Failover: Settings {
-        /// Nobody, until the leader is back.
+        /// No automatic failover: the shard waits for its leader to return.
         Manual(Manual),
-        /// The copy that lacks least, after a fixed time, as an operator or a managed service promotes it.
+        /// Promotes the most up-to-date follower after a fixed delay, like an operator or a managed service.
         After(After),
-        /// The copy that gets a lock in a store, as Patroni has it for PostgreSQL.
+        /// Promotes the replica that acquires a lock in a `Store`, like Patroni for PostgreSQL.
         Lease(Lease),
-        /// The copy that the others elect, as soon as they miss the leader: etcd, CockroachDB, TiKV.
+        /// Raft election among the replicas after the election timeout, as in etcd, CockroachDB and TiKV.
         Raft(Raft),
-        /// The copy that most masters vote for, once they agree that the leader is gone, by the rules of Redis Cluster.
+        /// Redis Cluster failover: the masters agree that the leader has failed, then vote for a replica.
         RedisCluster(RedisCluster),
     }
 }
 
-/// What a failover is set to.
+/// The settings of a failover strategy.
 pub trait Settings {
-    /// What is wrong with the settings, if anything is: "field: complaint".
+    /// Checks the settings. The error text has the form `field: message`.
     fn check(&self) -> Result<(), String> {
         Ok(())
     }
@@ -52,32 +52,34 @@ pub trait Settings {
         crate::support::refuse::from_check(self.check())
     }
 
-    /// The store in which the leader holds a lock, by its name.
+    /// Returns the name of the `Store` component that holds the leader lock, if a store elects the leader.
     fn elected_by(&self) -> Option<&str> {
         None
     }
 
-    /// Whether a leader that ends in an orderly way gives its place to another before that.
+    /// Whether a leader that shuts down gracefully first transfers leadership to a follower.
     fn hands_over(&self) -> bool {
         false
     }
 
-    /// How many shards there have to be, whose leaders vote.
+    /// Returns the minimum number of shards, for strategies in which the leaders of other shards vote.
     fn shards_min(&self) -> u16 {
         1
     }
 
-    /// What decides when a leader is lost; the settings have been checked.
+    /// Builds the state machine for one loss of a leader, from validated settings.
     fn build(&self) -> Box<dyn Promote>;
 }
 
-/// Decides who leads next.
+/// Chooses the next leader of a shard. Each instance handles one loss of a leader.
 pub trait Promote: DynClone {
-    /// Looks at how things stand: when the leader is lost, at the time that it asked for, and whenever something has
-    /// changed.
+    /// Decides whether to promote a follower. Take all randomness from `draws`.
+    ///
+    /// Called when the leader is lost, at the time requested with [`Verdict::Again`], and whenever the shard's state
+    /// may have changed.
     fn look(&mut self, now: Time, view: &View<'_>, draws: &mut RequestRng) -> Verdict;
 
-    /// Whether by now all other shards refuse requests too, until somebody leads this one.
+    /// Whether all other shards also reject requests at this time, until this shard has a leader.
     fn stops_all(&self, _now: Time) -> bool {
         false
     }
@@ -85,39 +87,39 @@ pub trait Promote: DynClone {
 
 dyn_clone::clone_trait_object!(Promote);
 
-/// How things stand for a shard without a leader.
+/// The state of a shard that has no leader.
 #[derive(Clone, Copy, Debug)]
 pub struct View<'a> {
-    /// Since when it has had none.
+    /// The time at which the leader was lost.
     pub lost_since: Time,
-    /// The copies that run and have everything, though they may be cut off.
+    /// The followers that are running and have completed their initial sync. They may be partitioned from the others.
     pub copies: &'a [Candidate],
-    /// How many copies the shard has, the leader's and those that are away included.
+    /// The number of replicas of the shard, including the lost leader and those that are down.
     pub all: usize,
-    /// Of how many shards the leaders are up and reached.
+    /// The number of shards whose leader is up and reachable.
     pub masters_reached: usize,
-    /// How many shards there are, this one included.
+    /// The number of shards, including this one.
     pub masters: usize,
 }
 
-/// A copy that could lead.
+/// A follower that can be promoted.
 #[derive(Clone, Copy, Debug)]
 pub struct Candidate {
-    /// Which one.
+    /// The follower's index within the shard.
     pub id: CopyId,
-    /// How many of the leader's writes have not reached it.
+    /// The number of the leader's writes that the follower has not received.
     pub missing_writes: u64,
-    /// How many copies it reaches, itself included.
+    /// The number of the shard's replicas that the follower can reach, including itself.
     pub reaches: usize,
 }
 
-/// What follows from a look.
+/// The decision returned by [`Promote::look`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// Nothing yet: look again then; [`Time::MAX`] is when something has changed.
+    /// No promotion yet: call again at this time. [`Time::MAX`] waits for the next change of state.
     Again(Time),
-    /// This copy leads from now on.
+    /// Promote this follower now.
     Promote(CopyId),
-    /// Nobody will, before the leader is back.
+    /// No follower will be promoted: the shard waits for its leader to return.
     Never,
 }

@@ -1,8 +1,8 @@
-//! Failover as a group that agrees by Raft has it: the copies elect one of them as soon as they miss the leader.
+//! Failover by Raft election: the followers elect a new leader when their election timeout expires.
 //!
-//! How long that takes is what [`Group`](crate::raft::group) takes that loses its leader: a group of as many members is run until it
-//! has another. Who wins has all that a majority has, so nothing is lost that a majority had to have
-//! (`synchronous: Majority`). Nobody leads where less than half of the copies are there.
+//! The election time is sampled by running a [`Group`](crate::raft::group) of the same size, crashing its leader and
+//! measuring the time until it has a new one. The winner has every write that reached a majority, so no acknowledged
+//! write is lost with `synchronous: Majority`. No leader is elected unless a majority of the replicas is reachable.
 
 use std::ops::RangeInclusive;
 
@@ -15,7 +15,7 @@ use crate::raft::Loss;
 use crate::raft::group::{Group, GroupSettings};
 use crate::support::refuse::refuse;
 
-/// By Raft, whose heartbeats and elections are set to this.
+/// Failover by Raft election, with these heartbeat and election settings.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Raft(pub crate::raft::Settings);
@@ -33,8 +33,8 @@ impl Settings for Raft {
     fn validate(&self) -> Result<(), SettingsError> {
         let (heartbeat, longest) = (self.0.heartbeat, self.0.election_timeout.1);
         self.0.validate()?;
-        refuse!(heartbeat < HEARTBEAT_MIN, "heartbeat", "{heartbeat} is less than {HEARTBEAT_MIN}");
-        refuse!(longest >= AGE / 10, "election_timeout", "up to {longest} without a leader is no failover");
+        refuse!(heartbeat < HEARTBEAT_MIN, "heartbeat", "must be at least {HEARTBEAT_MIN}, got {heartbeat}");
+        refuse!(longest >= AGE / 10, "election_timeout", "the upper bound must be less than 1min, got {longest}");
         Ok(())
     }
 

@@ -1,19 +1,21 @@
-//! Failover as Redis Cluster has it: the masters agree that one of them has failed, and vote for one of its replicas.
+//! Redis Cluster failover: the masters agree that one of them has failed, then vote for one of its replicas.
 //!
-//! 1. The nodes ping each other; when a majority of masters gets no answer for the node timeout, the master is declared
+//! 1. Nodes ping each other. When a majority of masters gets no reply within the node timeout, the master is marked as
 //!    failed (see `bus.rs`).
-//! 2. Each replica then waits 500 to 1000 ms, and a second more for each replica that lacks less than it does. So the
-//!    one that has most usually asks first.
-//! 3. It asks all masters for their votes, and leads if a majority gives them. A master that has voted gives no other
-//!    replica of this shard a vote for twice the node timeout. Who does not get enough tries again later.
-//! 4. A replica that has not heard of its master for too long does not ask: its data is too old.
+//! 2. Each replica waits 500 to 1000 ms, plus 1 s for each replica that is more up to date. The most up-to-date replica
+//!    therefore usually starts its election first.
+//! 3. The replica requests votes from all masters and is promoted if a majority grants them. After voting, a master
+//!    does not vote for another replica of that shard for twice the node timeout. A replica that loses retries later.
+//! 4. A replica that has been disconnected from its master for too long does not start an election, as its data is too
+//!    old.
 //!
-//! So nobody takes over where a majority of all masters is not there, which includes the one that was lost: of two
-//! masters no one can be replaced. And by default all shards refuse requests while one has no leader, from 1 on.
+//! Failover needs a majority of all masters, counting the failed one, so a cluster with two masters cannot fail over.
+//! By default, all shards reject requests from step 1 until the shard has a new master.
 //!
 //! Source: `clusterHandleSlaveFailover`, `clusterSendFailoverAuthIfNeeded` and `clusterUpdateState` in cluster.c of
-//! Redis 7.0.15; measured on three masters and three replicas that run it. Left out: failover by hand, and replicas
-//! that move to a master which has none.
+//! Redis 7.0.15, and measurements of that version with three masters and three replicas.
+//!
+//! Not modelled: manual failover, and replica migration to a master that has no replicas.
 
 use std::collections::BTreeMap;
 
@@ -25,18 +27,21 @@ use super::bus::until_failed;
 use super::{Promote, Settings, Verdict, View};
 use crate::component::database::CopyId;
 
-/// By the rules of Redis Cluster; fields are called as in redis.conf.
+/// Redis Cluster failover. Fields are named after the settings in redis.conf.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RedisCluster {
-    /// How long a node may not answer before it is suspected, from 100ms to 10min. Default 15s.
+    /// How long a node may be unresponsive before it is suspected of failure, from 100ms to 10min. Default: 15s.
+    /// Upstream: Redis `cluster-node-timeout`.
     #[serde(default = "node_timeout")]
     pub node_timeout: SimDuration,
-    /// A replica may have been without its master for 10s and one node timeout more than so many, or else does not take
-    /// over; 0 is without limit. Default 10.
+    /// Limits the age of a promoted replica's data: a replica is not promoted once its master has been lost for more
+    /// than 10s + (factor + 1) x `node_timeout`. 0 disables the limit. Default: 10.
+    /// Upstream: Redis `cluster-replica-validity-factor`.
     #[serde(default = "replica_validity_factor")]
     pub replica_validity_factor: u32,
-    /// Whether all shards refuse requests while one has no leader. Default true.
+    /// Whether all shards reject requests while one shard has no leader. Default: true.
+    /// Upstream: Redis `cluster-require-full-coverage`.
     #[serde(default = "yes")]
     pub require_full_coverage: bool,
 }
@@ -68,10 +73,10 @@ impl Settings for RedisCluster {
     fn validate(&self) -> Result<(), SettingsError> {
         match self.node_timeout {
             short if short < SimDuration::from_millis(TICK) => {
-                Err(SettingsError::at("node_timeout", format_args!("nodes ping only every 100ms")))
+                Err(SettingsError::at("node_timeout", format_args!("must be at least 100ms, the ping interval")))
             }
             long if long > SimDuration::from_secs(600) => {
-                Err(SettingsError::at("node_timeout", format_args!("at most 10min")))
+                Err(SettingsError::at("node_timeout", format_args!("must be at most 10min")))
             }
             _ => Ok(()),
         }

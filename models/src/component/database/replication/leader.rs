@@ -1,10 +1,11 @@
-//! One copy leads: it takes all writes, and the others follow its log.
+//! Single-leader replication: one replica accepts all writes, and the followers replay its log.
 //!
-//! What a failover costs depends on three things that are set apart from each other: what a write waits for, who leads next, and
-//! where reads go. [`ShardReplicas`] knows how far each copy is; this puts them on servers.
+//! The cost of a failover depends on three independent settings: what a write waits for, how the next leader is chosen,
+//! and where reads go. [`ShardReplicas`] tracks each replica's log position. This module connects it to the simulated
+//! replicas and network.
 //!
-//! Left out: a former leader that nobody has fenced off, and that goes on to take writes from those who still reach it. Here they fail, as
-//! with a leader that steps down.
+//! Not modelled: split brain, where an unfenced former leader keeps accepting writes from the clients that can reach
+//! it. Such writes fail here, as if the leader had stepped down.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -24,23 +25,25 @@ use crate::component::{AccessContext, EligibleReplicas, Env, Kind, Reading, Side
 use crate::outcome::Outcome;
 use crate::support::refuse::refuse;
 
-/// One copy takes all writes.
+/// Single-leader (primary and standby) replication: one replica accepts all writes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Leader {
-    /// Which copies a write waits for: `Any(1)`, `First(1)`. Default Nobody.
+    /// Followers that a write waits for, such as `Any(1)` or `First(1)`. Default: `Nobody` (asynchronous replication).
+    /// Upstream: PostgreSQL `synchronous_standby_names`.
     pub synchronous: Synchronous,
-    /// What they have to have done with it. Default Received.
+    /// Commit level: how far a write must get before it is acknowledged. Default: `Received`.
+    /// Upstream: PostgreSQL `synchronous_commit`.
     pub commit: Commit,
-    /// How long a write waits for them at most; then the leader goes on alone until they have caught up, as MySQL's does after 10s.
-    /// Default for ever.
+    /// How long a write waits for synchronous followers. After that, the leader replicates asynchronously until they
+    /// catch up, as MySQL does after 10s. Default: no timeout. Upstream: MySQL `rpl_semi_sync_source_timeout`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub patience: Option<SimDuration>,
-    /// How long a copy takes to apply a write; it applies one after the other. Default 50us.
+    /// Time that a follower takes to apply one write. Writes are applied serially. Default: 50us.
     pub apply: SimDuration,
-    /// Who answers reads. Default Leader.
+    /// Replicas that serve reads. Default: `Leader`.
     pub reads: Reads,
-    /// Who leads when the leader is gone. Default After("30s").
+    /// Failover strategy, used when the leader fails. Default: `After("30s")`.
     pub failover: Failover,
 }
 
@@ -57,15 +60,15 @@ impl Default for Leader {
     }
 }
 
-/// Who answers reads.
+/// Read routing: the replicas of a shard that serve reads.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Reads {
-    /// The leader alone: nothing that was acknowledged is missed.
+    /// Only the leader, so reads see every acknowledged write.
     #[default]
     Leader,
-    /// Any copy, however far it is behind; the service's balancer chooses.
+    /// Any replica, regardless of its replication lag. The service's load balancer chooses.
     Any,
-    /// Any that is not further behind than this.
+    /// Any replica whose replication lag is at most this duration.
     Within(SimDuration),
 }
 
@@ -91,13 +94,13 @@ const READINGS: [Reading; COMMON.len() + OF_ROWS.len() + 2 + OF_BACKUPS.len()] =
 impl Settings for Leader {
     fn validate(&self) -> Result<(), SettingsError> {
         let waits = self.synchronous != Synchronous::Nobody;
-        refuse!(waits && self.copies_min().0 == 1, "synchronous", "to wait for none is `Nobody`");
         refuse!(
-            !waits && self.commit == Commit::Applied,
-            "commit",
-            "there is no `synchronous` copy that could apply it"
+            waits && self.copies_min().0 == 1,
+            "synchronous",
+            "must wait for at least 1 follower; use `Nobody` for asynchronous replication"
         );
-        refuse!(!waits && self.patience.is_some(), "patience", "nobody is waited for without `synchronous`");
+        refuse!(!waits && self.commit == Commit::Applied, "commit", "`Applied` requires `synchronous` followers");
+        refuse!(!waits && self.patience.is_some(), "patience", "requires `synchronous` followers");
         self.failover.validate().map_err(|error| error.within("failover"))
     }
 
@@ -106,22 +109,22 @@ impl Settings for Leader {
     fn levers(&self) -> Vec<CandidateChange> {
         let mut levers = Vec::new();
         if self.reads == Reads::Leader {
-            levers.push(CandidateChange::new("reads", "Any", "every copy answers reads"));
+            levers.push(CandidateChange::new("reads", "Any", "reads from all replicas"));
         } else {
             let apply = format!("\"{}\"", self.apply / 2);
-            levers.push(CandidateChange::new("apply", apply, "copies that apply writes twice as fast"));
-            levers.push(CandidateChange::new("reads", "Leader", "only the leader answers reads"));
+            levers.push(CandidateChange::new("apply", apply, "followers that apply writes twice as fast"));
+            levers.push(CandidateChange::new("reads", "Leader", "reads from the leader only"));
         }
         if let Failover::After(After(wait)) = self.failover {
             let soon = wait / 3;
             levers.push(CandidateChange::new(
                 "failover",
                 format!("After(\"{soon}\")"),
-                format!("another leader after {soon}"),
+                format!("failover after {soon}"),
             ));
         }
         if self.synchronous == Synchronous::Nobody {
-            levers.push(CandidateChange::new("synchronous", "Any(1)", "a write waits until one copy has it"));
+            levers.push(CandidateChange::new("synchronous", "Any(1)", "synchronous replication to one follower"));
         }
         levers
     }

@@ -1,4 +1,5 @@
-//! How the copies of a shard are kept alike: who takes writes, what they wait for, and what a read may miss.
+//! Replication strategies: which replicas of a shard accept writes, when a write is acknowledged, and how stale a read
+//! can be.
 
 mod leader;
 mod quorum;
@@ -16,18 +17,18 @@ use crate::component::{AccessContext, EligibleReplicas, Env, Reading};
 use crate::outcome::Outcome;
 
 strategies! {
-    /// How the copies of a shard are kept alike.
+    /// Replication strategy: how the replicas of a shard are kept in sync.
     pub enum Replication: Settings {
-        /// One copy takes all writes, and the others follow it, as those of PostgreSQL, MySQL and Redis do.
+        /// Single leader: one replica accepts writes and the others follow it, as in PostgreSQL, MySQL and Redis.
         Leader(Leader),
-        /// Any copy takes reads and writes, and answers when enough others have, as those of Cassandra and Dynamo do.
+        /// Leaderless: any replica accepts reads and writes and waits for a quorum, as in Cassandra and Dynamo.
         Quorum(Quorum),
     }
 }
 
-/// What a replication is set to.
+/// The settings of a replication strategy.
 pub trait Settings {
-    /// What is wrong with the settings, if anything is: "field: complaint".
+    /// Checks the settings. The error text has the form `field: message`.
     fn check(&self) -> Result<(), String>;
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
@@ -35,131 +36,138 @@ pub trait Settings {
         crate::support::refuse::from_check(self.check())
     }
 
-    /// Changes worth trying.
+    /// Returns candidate changes to these settings, with paths relative to them.
     fn levers(&self) -> Vec<CandidateChange> {
         Vec::new()
     }
 
-    /// What it tells of itself, besides what every database does, and behind that what is told of backups.
+    /// Returns the database's metrics in this order: those of every database, the strategy's own, and those of backups.
+    /// One of them must have the kind `Kind::Loss("writes")`.
     fn readings(&self) -> &'static [Reading];
 
-    /// The store in which the leader holds a lock, by its name.
+    /// Returns the name of the `Store` component that holds the leader lock, if a store elects the leader.
     fn elected_by(&self) -> Option<&str> {
         None
     }
 
-    /// Whether a row can be kept from others until a transaction has ended.
+    /// Whether the strategy supports transactions, which lock rows until they end.
     fn has_transactions(&self) -> bool {
         false
     }
 
-    /// How many copies it needs to work at all, and whether each region does.
+    /// Returns the minimum number of replicas per shard, and whether that minimum applies to each region.
     fn copies_min(&self) -> (u32, bool) {
         (1, false)
     }
 
-    /// How many shards it needs to work at all.
+    /// Returns the minimum number of shards.
     fn shards_min(&self) -> u16 {
         1
     }
 
-    /// The running replication of one shard, with chance of its own.
+    /// Builds the replication state of one shard. `draws` is that shard's random stream.
     fn build(&self, draws: RequestRng) -> Box<dyn Replicate>;
 }
 
-/// The replication of one shard.
+/// The replication state of one shard.
+///
+/// The database reports membership changes, reads and writes. `members` maps each [`CopyId`] to the service replica
+/// that hosts it. A write is identified by its task, as `user.task.word()`.
 pub trait Replicate: DynClone {
-    /// A copy comes that has everything at this time.
+    /// Called when a replica joins the shard. Its initial sync completes at `whole_at`.
     fn join(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId, whole_at: Time);
 
-    /// Whether a copy has everything that there was when it came.
+    /// Whether a replica has completed its initial sync.
     fn is_whole(&self, now: Time, copy: CopyId) -> bool;
 
-    /// All data are lost, and copies begin with none.
+    /// Called when all of the shard's data is lost. Initial syncs in progress complete now, as there is nothing to
+    /// copy.
     fn begin_anew(&mut self, now: Time);
 
-    /// A copy is gone for good.
+    /// Called when a replica and its disk are permanently removed. It is no longer in `members`.
     fn leave(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId);
 
-    /// How copies are, or whom they reach, has changed.
+    /// Called when the state of a replica, or the connectivity between replicas, may have changed.
     fn changed(&mut self, env: &mut Env<'_, '_>, members: &Members);
 
-    /// A store has elected a copy, or deposed it.
+    /// Called when a store elects a replica as leader (`Some`), or deposes the leader (`None`).
     fn elected(&mut self, _env: &mut Env<'_, '_>, _members: &Members, _copy: Option<CopyId>) {}
 
-    /// A copy is about to end in an orderly way.
+    /// Called when a replica begins a graceful shutdown, so that a leader can transfer leadership.
     fn hand_over(&mut self, _env: &mut Env<'_, '_>, _members: &Members, _copy: CopyId) {}
 
-    /// Who may answer.
+    /// Returns the replicas that may serve a call. `writes` is true if the called endpoint writes.
     fn answers(&self, now: Time, members: &Members, writes: bool) -> EligibleReplicas;
 
-    /// A copy reads a key. `None` if it cannot.
+    /// Reads `user.key` on a replica. Returns `None` if the read fails, for example without a quorum.
     fn read(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId, user: &AccessContext) -> Option<Read>;
 
-    /// A copy writes a key.
+    /// Writes `user.key` on a replica.
     fn write(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId, user: &AccessContext) -> Write;
 
-    /// A transaction has written a key (`None`), or has ended, and was committed or not. Not asked of who has none.
+    /// Called when a transaction has written `key` (`None`), and again when it commits (`Some(true)`) or aborts
+    /// (`Some(false)`). Only called if [`Settings::has_transactions`] is true.
     fn decide(&mut self, _key: u64, _is_committed: Option<bool>) {}
 
-    /// Whoever made a write waits for it no longer.
+    /// Called when the task that made a pending write stops waiting for it.
     fn give_up(&mut self, _writer: u64) {}
 
-    /// Sees to what is due, and tells whose writes have ended. So many of all shards have somebody who takes writes.
+    /// Processes everything that is due, and returns the pending writes that have completed. Called at the time
+    /// returned by [`next`](Self::next), and after changes of state.
     fn look(&mut self, _env: &mut Env<'_, '_>, _members: &Members, _serving: Serving) -> Vec<Ended> {
         Vec::new()
     }
 
-    /// Whether all other shards answer nobody either, until this one has a leader.
+    /// Whether all other shards also reject requests until this shard has a leader.
     fn stops_all(&self, _now: Time) -> bool {
         false
     }
 
-    /// When to look next.
+    /// Returns the time at which [`look`](Self::look) must next be called, if any.
     fn next(&self, _now: Time) -> Option<Time> {
         None
     }
 
-    /// Whether it has a leader that votes when another shard needs one.
+    /// Whether the shard has a working leader, which can vote in another shard's failover.
     fn is_serving(&self, _now: Time, _members: &Members) -> bool {
         false
     }
 
-    /// Panics unless it is consistent with itself; for tests.
+    /// Panics if an internal invariant is broken. For tests.
     fn check(&self) {}
 
-    /// Panics unless all copies know what was written this long ago; for tests.
+    /// Panics unless all running replicas have every write that is at least `long` old. For tests.
     fn check_recovered(&self, now: Time, long: SimDuration);
 }
 
 dyn_clone::clone_trait_object!(Replicate);
 
-/// Whose write has ended, and how.
+/// A completed write: the id of its task, as a word, and its outcome.
 pub type Ended = (u64, Outcome);
 
-/// How many shards there are, and how many of them have a leader that the others reach.
+/// The shard counts of a database, for failover strategies in which other shards vote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Serving {
-    /// Those that have one.
+    /// The number of shards that have a reachable leader.
     pub serving: usize,
-    /// All of them.
+    /// The total number of shards.
     pub all: usize,
 }
 
-/// What a read finds.
+/// The result of a read.
 pub struct Read {
-    /// When it is answered.
+    /// The time at which the read completes.
     pub at: Time,
-    /// How many acknowledged writes it misses.
+    /// The number of acknowledged writes that the read misses. The read is stale if this is not 0.
     pub missed: usize,
 }
 
-/// What becomes of a write.
+/// The result of a write.
 pub enum Write {
-    /// It is acknowledged then.
+    /// The write is acknowledged at this time.
     At(Time),
-    /// [`Replicate::look`] tells when it is.
+    /// The write is pending. [`Replicate::look`] returns it when it completes.
     Later,
-    /// It is not.
+    /// The write fails with this outcome.
     Fails(Outcome),
 }

@@ -1,7 +1,8 @@
-//! No copy leads: any takes reads and writes, and answers when enough copies have.
+//! Leaderless replication: any replica accepts reads and writes, and responds once a quorum has.
 //!
-//! Copies in several regions can serve all of them so: who only asks copies of its own region answers fast, and the regions agree later.
-//! [`LeaderlessState`] knows who has which write; this puts them on servers.
+//! With replicas in several regions, a local quorum responds quickly and the regions converge later.
+//! [`LeaderlessState`] tracks which replicas have each write. This module connects it to the simulated replicas and
+//! network.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -21,17 +22,18 @@ use crate::component::{AccessContext, EligibleReplicas, Env, Kind, Reading};
 use crate::outcome::Outcome;
 use crate::support::refuse::refuse;
 
-/// Any copy takes reads and writes.
+/// Leaderless (Dynamo-style) quorum replication: any replica accepts reads and writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Quorum {
-    /// How many copies have to have a write before it is acknowledged (W). Default 2.
+    /// Write quorum (W): the number of replicas that must have a write before it is acknowledged. Default: 2.
     pub write: u16,
-    /// How many copies a read waits for (R). Default 2.
+    /// Read quorum (R): the number of replicas that a read waits for. Default: 2.
     pub read: u16,
-    /// Whether only copies in the region of the one that is asked count, as with Cassandra's LOCAL_QUORUM. Default false.
+    /// Whether only replicas in the coordinator's region count towards a quorum. Default: false.
+    /// Upstream: Cassandra `LOCAL_QUORUM`.
     pub local: bool,
-    /// What becomes of writes that did not know of each other. Default LastWriterWins.
+    /// Conflict resolution for concurrent writes. Default: `LastWriterWins`.
     pub conflicts: Conflicts,
 }
 
@@ -65,15 +67,15 @@ const READINGS: [Reading; COMMON.len() + 3 + OF_BACKUPS.len()] = {
 
 impl Settings for Quorum {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.write == 0, "write", "what no copy has was not written");
-        refuse!(self.read == 0, "read", "who asks no copy learns nothing");
+        refuse!(self.write == 0, "write", "must be at least 1");
+        refuse!(self.read == 0, "read", "must be at least 1");
         Ok(())
     }
 
     forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
-        let merged = || CandidateChange::new("conflicts", "Merge", "conflicting writes merged");
+        let merged = || CandidateChange::new("conflicts", "Merge", "merging of conflicting writes");
         matches!(self.conflicts, Conflicts::LastWriterWins { .. }).then(merged).into_iter().collect()
     }
 

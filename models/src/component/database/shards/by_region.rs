@@ -1,7 +1,9 @@
-//! A shard in each region, for the customers who are at home there.
+//! Geo-partitioning: one shard per region, for the clients whose home is that region.
 //!
-//! As CockroachDB's REGIONAL BY ROW and laws on data residency have it: the region is part of the key, so the same number means
-//! another record elsewhere. Left out: customers who move to another region, and regions of different size.
+//! It models CockroachDB's REGIONAL BY ROW tables and data residency rules. The region is part of the key, so the same
+//! key refers to a different record in each region.
+//!
+//! Not modelled: clients that move to another region, and regions with different amounts of data.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::table::{Line, Table};
 use super::{Data, Divide, Settings, Shards};
 
-/// Keeps the data of customers in their region.
+/// Geo-partitioning: keeps each client's data in its home region.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ByRegion {}

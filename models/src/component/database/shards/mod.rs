@@ -1,12 +1,13 @@
-//! Shards: which servers keep which keys.
+//! Sharding strategies, which map keys to shards.
 //!
-//! Every way to divide keys gives each of them a position on a line: a Redis key its slot, a customer the region, a row
-//! its key. Pieces of that line live on shards, each of which is a set of servers of its own. A piece can be cut in two and
-//! can move; until its copy is whole, its keys live where they lived. So a key is on exactly one shard at every moment.
+//! Each strategy maps a key to a position in a key space: a Redis slot, a region or the key itself. Ranges of that
+//! space are assigned to shards, and each shard has its own replicas. A range can be split or moved. It stays on its
+//! old shard until the copy completes, so every key is on exactly one shard at all times.
 //!
-//! `table` is the line, and a strategy a file that says where keys are on it and what moves when. Its state machine is told what is
-//! asked for and how keys grow in number, and answers what is [due](Shards::due). Left out: small ranges that are merged
-//! again, and weights of shards.
+//! `table` holds the key space. Each strategy is a file that positions keys and decides which ranges move. Its state
+//! machine observes accesses and the growth of the data, and returns the splits and moves that are [due](Shards::due).
+//!
+//! Not modelled: merging of small ranges, and shard weights.
 
 mod by_region;
 mod modulo;
@@ -32,17 +33,17 @@ use crate::support::refuse::refuse;
 use table::Table;
 
 strategies! {
-    /// How the keys of a database are divided among sets of servers.
+    /// Sharding strategy: how the keys of a database are divided among shards.
     pub enum Sharding: Settings {
-        /// Not at all: all servers keep all keys.
+        /// No sharding: every replica has every key.
         Whole(Whole),
-        /// Each key, or its hash, modulo the number of shards. One shard more moves nearly everything.
+        /// The key, or its hash, modulo the number of shards. Adding a shard moves most keys.
         Modulo(Modulo),
-        /// 16384 slots, by a checksum of the key, as in a Redis Cluster. One shard more gets some slots of each.
+        /// 16384 hash slots, as in Redis Cluster. A new shard takes some slots from each existing shard.
         Slots(Slots),
-        /// Neighbouring keys stay together, in ranges that split and move, as in MongoDB, HBase and CockroachDB.
+        /// Contiguous key ranges that split and move, as in MongoDB, HBase and CockroachDB.
         Ranges(Ranges),
-        /// The data of customers stay in their region.
+        /// Geo-partitioning: each client's data stays in its home region.
         ByRegion(ByRegion),
     }
 }
@@ -53,9 +54,9 @@ impl Default for Sharding {
     }
 }
 
-/// What a way to divide keys is set to.
+/// The settings of a sharding strategy.
 pub trait Settings {
-    /// What is wrong with the settings, if anything is: "field: complaint".
+    /// Checks the settings. The error text has the form `field: message`.
     fn check(&self) -> Result<(), String> {
         Ok(())
     }
@@ -65,28 +66,29 @@ pub trait Settings {
         crate::support::refuse::from_check(self.check())
     }
 
-    /// Whether data move from one shard to another by themselves.
+    /// Whether the strategy rebalances data between shards automatically. If so, [`Shards::due`] is polled
+    /// periodically.
     fn moves(&self) -> bool {
         false
     }
 
-    /// How many shards there are, with those that are empty at first, if data are kept in so many regions.
+    /// Returns the number of shards, including initially empty ones, when the data is kept in `regions` regions.
     fn shards(&self, regions: u16) -> u16;
 
-    /// The shards at the beginning; the settings have been checked.
+    /// Builds the initial shard map from validated settings.
     fn build(&self, data: &Data) -> Shards;
 }
 
-/// What there is to divide.
+/// The data set that a sharding strategy divides.
 #[derive(Clone, Copy, Debug)]
 pub struct Data {
-    /// How many records there are at the beginning: their keys are 1 to this.
+    /// The initial number of records, with keys from 1 to this number.
     pub records: u64,
-    /// How large one is.
+    /// The size of one record.
     pub record_size: Bytes,
-    /// How many regions keep data.
+    /// The number of regions that hold data.
     pub regions: u16,
-    /// What rules draw from that look at samples.
+    /// The random stream for strategies that sample requests.
     pub draws: RequestRng,
 }
 
@@ -103,21 +105,21 @@ fn hash(key: u64) -> u64 {
 
 /// Refuses numbers of shards that leave keys without a place.
 fn check_shards(shards: u16, empty: u16) -> Result<(), SettingsError> {
-    refuse!(shards == 0, "shards", "without any, no key lives anywhere");
-    refuse!(shards > SHARDS_MAX, "shards", "{shards} are more than {SHARDS_MAX}");
-    refuse!(empty >= shards, "empty", "of {shards} shards one at least has to keep the data");
+    refuse!(shards == 0, "shards", "must be at least 1");
+    refuse!(shards > SHARDS_MAX, "shards", "must be at most {SHARDS_MAX}, got {shards}");
+    refuse!(empty >= shards, "empty", "must be less than `shards` ({shards}), so that a shard holds the data");
     Ok(())
 }
 
-/// Says where keys are on the line, and what happens to its pieces.
+/// The running state of a sharding strategy: positions keys in the key space, and splits and moves ranges.
 trait Divide: DynClone {
-    /// Where a key is, if it is asked for from this region.
+    /// Returns the position of a key in the key space. `region` is the index of the client's home region.
     fn position(&self, key: u64, region: u16) -> u64;
 
-    /// Somebody reads or writes a key.
+    /// Called for every read and write, so that the strategy can measure load.
     fn asked(&mut self, _table: &Table, _now: Time, _key: u64) {}
 
-    /// What is to be done next, if anything is; a piece that is to be cut has been cut.
+    /// Returns the next split or move, if one is due. A split must already be applied to the table, and a move begun.
     fn due(&mut self, _table: &mut Table, _now: Time) -> Option<Due> {
         None
     }
@@ -125,19 +127,19 @@ trait Divide: DynClone {
 
 dyn_clone::clone_trait_object!(Divide);
 
-/// What a database does to its pieces.
+/// A change to the ranges of a database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Due {
-    /// A range of this shard has been split in two; nothing has to be copied.
+    /// A range was split in two. No data needs to be copied.
     Split {
-        /// Which shard.
+        /// The index of the shard that holds the range.
         shard: u16,
     },
-    /// Records are to be copied; say when that is [done](Shards::moved).
+    /// Records must be copied to another shard. Call [`Shards::moved`] when the copy completes.
     Move(Move),
 }
 
-/// Where each key lives.
+/// The shard map: the current shard of every key.
 #[derive(Clone)]
 pub struct Shards {
     divide: Box<dyn Divide>,
@@ -145,36 +147,37 @@ pub struct Shards {
 }
 
 impl Shards {
-    /// The shard on which a key lives. `region` is where the data of who asks are kept, from 0.
+    /// Returns the shard that holds a key. `region` is the index, from 0, of the client's home region.
     #[inline]
     pub fn of(&self, key: u64, region: u16) -> u16 {
         self.table.shard(self.divide.position(key, region))
     }
 
-    /// Somebody reads or writes a key: ranges that much is asked of may split.
+    /// Records a read or write of a key, for load-based splitting.
     #[inline]
     pub fn asked(&mut self, now: Time, key: u64) {
         self.divide.asked(&self.table, now, key);
     }
 
-    /// A key has been written. One above all others is new, and with it all those below, which may still be on their way. Whether it is.
+    /// Records a write, and returns whether the key is new. A key is new if it is higher than all existing keys. The
+    /// keys below it are then counted as existing too, as their writes may still be in flight.
     #[inline]
     pub fn wrote(&mut self, key: u64) -> bool {
         self.table.grow(key)
     }
 
-    /// What is to be done next, if anything is. Ask until there is nothing: when a move has ended, after [`Shards::set_draining`], and
-    /// every few seconds, as MongoDB's balancer looks every 10 s.
+    /// Returns the next split or move, if one is due. Call it until it returns `None`: after a move completes, after
+    /// [`Shards::set_draining`], and every few seconds (MongoDB's balancer runs every 10 s).
     pub fn due(&mut self, now: Time) -> Option<Due> {
         self.divide.due(&mut self.table, now)
     }
 
-    /// The copy is whole: from now on these records live where they were moved to.
+    /// Completes a move: its records now belong to the destination shard.
     pub fn moved(&mut self, what: Move) {
         self.table.moved(what);
     }
 
-    /// Has a shard give away all that it keeps, or take its part. Those that are empty at first have given away everything.
+    /// Sets whether a shard gives up all its data, or takes its share. Initially empty shards start as draining.
     pub fn set_draining(&mut self, shard: u16, drains: bool) {
         self.table.draining[usize::from(shard)] = drains;
     }
@@ -184,17 +187,17 @@ impl Shards {
         self.table.is_busy(shard)
     }
 
-    /// What each shard keeps.
+    /// Returns the number of records and ranges on each shard.
     pub fn held(&self) -> Vec<Held> {
         self.table.held()
     }
 
-    /// All ranges, in the order of their keys, hashes or slots.
+    /// Iterates over all ranges, ordered by key, hash or slot.
     pub fn ranges(&self) -> impl Iterator<Item = Range> + '_ {
         self.table.ranges()
     }
 
-    /// Panics unless every key lives on exactly one shard; for tests.
+    /// Panics unless every key is on exactly one shard. For tests.
     pub fn check(&self) {
         self.table.check();
     }

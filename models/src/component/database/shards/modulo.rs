@@ -1,10 +1,10 @@
-//! Each key on the shard of its number, or its hash, modulo how many there are.
+//! Modulo sharding: a key's shard is the key, or its hash, modulo the number of shards.
 //!
-//! Nothing has to be looked up, and keys are spread as well as can be. The price comes with one shard more: from 4 to 5, four of
-//! five keys have another remainder and have to move, where one of five would do.
+//! It needs no lookup table and spreads keys evenly, but resharding is expensive. Going from 4 to 5 shards moves 80% of
+//! the keys, where 20% would suffice.
 //!
-//! While that lasts, keys are told apart by their remainders modulo the least common multiple of both numbers: those of one
-//! remainder there come from one shard and go to one, and move together.
+//! During resharding, keys are grouped by their remainder modulo the least common multiple of the two shard counts. All
+//! keys in a group have the same source and destination, and move together.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -13,16 +13,16 @@ use sim_core::{SettingsError, Time, forward_check};
 use super::table::{Line, Table};
 use super::{Data, Divide, Due, Settings, Shards, check_shards, hash};
 
-/// Divides keys by their remainders.
+/// Modulo sharding: a key's shard is the key, or its hash, modulo the number of shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Modulo {
-    /// How many shards there are.
+    /// Number of shards, from 1 to 256, including the `empty` ones.
     pub shards: u16,
-    /// How many of them are empty at first, and there for what moves. Default 0.
+    /// Number of shards that start empty and receive data on resharding. Default: 0.
     #[serde(default)]
     pub empty: u16,
-    /// Whether keys are hashed before. If not, neighbours take turns on the shards. Default true.
+    /// Whether keys are hashed first. Otherwise consecutive keys go to consecutive shards. Default: true.
     #[serde(default = "yes")]
     pub hashed: bool,
 }

@@ -1,11 +1,13 @@
-//! The slots of a Redis Cluster: a checksum of the key's name says in which of 16384 slots it is.
+//! Redis Cluster hash slots: a checksum of the key's name maps it to one of 16384 slots.
 //!
-//! Slots are what moves, one after another, and who asks looks up in a small table who has which. At the beginning each shard has a
-//! row of them. When one comes, `redis-cli --cluster rebalance` takes so many from each that all have as many; that is a fifth of
-//! the data when the fifth shard comes, where a remainder would move four fifths.
+//! Clients look up a slot's shard in a small table, and slots migrate one at a time. Each shard starts with a
+//! contiguous block of slots. When a shard is added, `redis-cli --cluster rebalance` moves slots from every shard until
+//! all have equally many. Adding a fifth shard moves 20% of the data, where modulo sharding would move 80%.
 //!
-//! Source: the Redis Cluster specification and redis-cli; the slots of keys are those of a real server. A key of this model is named
-//! `key:17`. Left out: weights, and the threshold of 2 % below which redis-cli does nothing.
+//! Source: the Redis Cluster specification and redis-cli. Keys map to the same slots as on a real server, with key 17
+//! named `key:17`.
+//!
+//! Not modelled: shard weights, and the 2% threshold below which redis-cli does not rebalance.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -14,13 +16,13 @@ use sim_core::{SettingsError, Time, forward_check};
 use super::table::{Line, Table};
 use super::{Data, Divide, Due, Settings, Shards, check_shards};
 
-/// Divides keys as a Redis Cluster does.
+/// Hash slot sharding, as in Redis Cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Slots {
-    /// How many shards there are.
+    /// Number of shards, from 1 to 256, including the `empty` ones.
     pub shards: u16,
-    /// How many of them are empty at first, and there for what moves. Default 0.
+    /// Number of shards that start empty and receive slots on resharding. Default: 0.
     #[serde(default)]
     pub empty: u16,
 }

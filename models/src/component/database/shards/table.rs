@@ -1,9 +1,9 @@
-//! The line on which keys have their positions, in pieces, each of which lives on a shard.
+//! The key space, divided into ranges that are each assigned to a shard.
 //!
-//! Records are spread evenly over the line, or stand in a row from its beginning. So how many a piece has follows from where it
-//! begins and ends, and nothing has to be counted.
+//! Records are either spread evenly over the key space or packed from its start. A range's record count therefore
+//! follows from its bounds, and records are never counted individually.
 
-/// Pieces of the line, and what is moving.
+/// The ranges of the key space, their shards, and the moves in progress.
 #[derive(Clone, Debug)]
 pub(super) struct Table {
     /// In the order of their beginnings; the first begins at 0, and each ends where the next begins.
@@ -33,35 +33,35 @@ struct Piece {
     shard: u16,
 }
 
-/// Records that move from one shard to another.
+/// A migration of records from one shard to another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Move {
-    /// Where the piece begins.
+    /// The position at which the range starts.
     start: u64,
-    /// Where they live until the copy is whole.
+    /// The source shard, which holds the records until the copy completes.
     pub from: u16,
-    /// Where they will live.
+    /// The destination shard.
     pub to: u16,
-    /// How many there are.
+    /// The number of records to copy.
     pub records: u64,
 }
 
-/// What a shard keeps.
+/// The amount of data on a shard.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Held {
-    /// How many records.
+    /// The number of records.
     pub records: u64,
-    /// In how many ranges: of keys, or of slots.
+    /// The number of key ranges or slot ranges.
     pub ranges: u64,
 }
 
-/// A piece with what is in it.
+/// A contiguous range of the key space.
 #[derive(Clone, Copy, Debug)]
 pub struct Range {
     pub(super) start: u64,
-    /// Where it lives.
+    /// The shard that holds the range.
     pub shard: u16,
-    /// How many records it has.
+    /// The number of records in the range.
     pub records: u64,
 }
 

@@ -1,4 +1,4 @@
-//! Shards as their owner sees them: what moves, when it lives where, and what the rules do with load and growth.
+//! Tests of the shard map: which ranges move, when they change shard, and how strategies react to load and growth.
 
 use sim_core::{Bytes, Draw, Rate, RequestRng, SimDuration, Time};
 
@@ -135,10 +135,10 @@ fn load_splits_a_range_where_that_divides_it() {
 #[test]
 fn wrong_settings_are_refused() {
     let refused = |settings: &dyn Settings| settings.check().unwrap_err();
-    assert_eq!(refused(&Slots { shards: 0, empty: 0 }), "shards: without any, no key lives anywhere");
-    assert_eq!(refused(&Slots { shards: 300, empty: 0 }), "shards: 300 are more than 256");
+    assert_eq!(refused(&Slots { shards: 0, empty: 0 }), "shards: must be at least 1");
+    assert_eq!(refused(&Slots { shards: 300, empty: 0 }), "shards: must be at most 256, got 300");
     let all_empty = Modulo { shards: 2, empty: 2, hashed: true };
-    assert_eq!(refused(&all_empty), "empty: of 2 shards one at least has to keep the data");
+    assert_eq!(refused(&all_empty), "empty: must be less than `shards` (2), so that a shard holds the data");
     let settings: Ranges = ron::from_str("(shards: 3, split: Stepping(), balance: BySize())").unwrap();
     assert_eq!(settings.check(), Ok(()));
     for wrong in ["max_size: \"0B\"", "split: Stepping(flush_size: \"0B\")", "balance: BySize(range_size: \"0B\")"] {

@@ -1,4 +1,4 @@
-//! One shard that has all keys.
+//! No sharding: a single shard holds all keys.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::table::{Line, Table};
 use super::{Data, Divide, Settings, Shards};
 
-/// Keeps all keys together.
+/// No sharding: a single shard holds all keys.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Whole {}

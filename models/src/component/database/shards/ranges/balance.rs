@@ -1,8 +1,9 @@
-//! Which shard gives a range to which: MongoDB's balancer.
+//! MongoDB's balancer, which chooses the source and destination shards of a range migration.
 //!
-//! Shards that are taken out of service give first, to the emptiest. Else the fullest gives to the emptiest, if one is above the mean and the
-//! other below. A shard has part in one migration at a time. Before 6.0.3 shards are compared by the number of their chunks, and any
-//! difference will do; since then by size, and three ranges' difference is the least.
+//! Draining shards migrate first, to the emptiest shard. Otherwise the fullest shard migrates to the emptiest, if one
+//! is above the mean and the other below it. A shard takes part in one migration at a time. Before MongoDB 6.0.3,
+//! shards are compared by chunk count, with no minimum difference. Since then, they are compared by data size, and must
+//! differ by at least three range sizes.
 
 /// What the balancer knows of a shard.
 #[derive(Clone, Copy, Debug)]

@@ -1,11 +1,13 @@
-//! Splits by load, as CockroachDB decides on them.
+//! Load-based range splitting, as in CockroachDB.
 //!
-//! Every second it is counted how much is asked of a range. While that is too much, some of the keys are kept as samples, and for each
-//! it is counted how many requests went to its left and to its right. After ten seconds the range is split at the sample that divides
-//! them best. Where none does, as all want the same key, there is no use in a split.
+//! The request rate of each range is measured every second. While it exceeds the threshold, keys are sampled, and the
+//! requests to the left and right of each sample are counted. After ten seconds, the range splits at the sample that
+//! balances the load best. If no sample balances it, as with a single hot key, the range does not split.
 //!
-//! Source: CockroachDB, `pkg/kv/kvserver/split`. Left out: scans over several keys, and the minute that it waits before it suggests
-//! a split again, for here the first suggestion is followed.
+//! Source: CockroachDB, `pkg/kv/kvserver/split`.
+//!
+//! Not modelled: multi-key scans, and the one-minute wait between split suggestions (the first suggestion is always
+//! applied).
 
 use sim_core::{Draw, Rate, RequestRng, SimDuration, Time};
 

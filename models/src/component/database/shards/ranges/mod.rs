@@ -1,11 +1,12 @@
-//! Ranges: neighbouring keys stay together, so that they can be read in one go.
+//! Range sharding: adjacent keys stay on the same shard, so that they can be scanned together.
 //!
-//! A range that has become too large is split in the middle, and a balancer moves ranges from full shards to empty ones. The
-//! weak spot is keys that grow, such as numbers of orders: all that is new goes to the last range, whose shard has all the work,
-//! however many others there are. Hashed keys avoid that, and give up neighbours.
+//! A range that grows too large splits in half, and a balancer moves ranges from fuller to emptier shards.
+//! Monotonically increasing keys, such as order numbers, create a hot spot: all inserts go to the last range, however
+//! many shards there are. Hashing the keys avoids this at the cost of locality.
 //!
-//! Sources: HBase's split policies; `load` is CockroachDB's, `balance` MongoDB's. Left out: HBase's jitter of sizes, chunks that
-//! are too large to move, and zones.
+//! Sources: HBase's split policies, CockroachDB's load-based splitting (`load`) and MongoDB's balancer (`balance`).
+//!
+//! Not modelled: HBase's jitter on split sizes, chunks that are too large to move, and shard zones.
 
 pub mod balance;
 mod load;
@@ -22,28 +23,30 @@ use super::table::{Held, Line, Range, Table};
 use super::{Data, Divide, Due, Settings, Shards, check_shards, hash};
 use crate::support::refuse::refuse;
 
-/// Divides keys into ranges that split and move.
+/// Range sharding: divides keys into contiguous ranges that split and move between shards.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Ranges {
-    /// How many shards there are.
+    /// Number of shards, from 1 to 256, including the `empty` ones.
     pub shards: u16,
-    /// How many of them are empty at first, and there for what moves. Default 0.
+    /// Number of shards that start empty and receive data on resharding. Default: 0.
     #[serde(default)]
     pub empty: u16,
-    /// Whether the ranges are of hashes, so that new keys go everywhere. Default false.
+    /// Whether ranges cover key hashes instead of keys, which spreads new keys over all shards. Default: false.
     #[serde(default)]
     pub hashed: bool,
-    /// How large a range may become. Default 512 MiB, as in CockroachDB.
+    /// Size above which a range splits. Default: 512MiB, as in CockroachDB. Upstream: CockroachDB `range_max_bytes`.
     #[serde(default = "half_a_gibibyte")]
     pub max_size: Bytes,
-    /// Whether ranges are split before that. Default `ConstantSize`, they are not.
+    /// Size-based split policy. Default: `ConstantSize` (split at `max_size`).
+    /// Upstream: HBase `hbase.regionserver.region.split.policy`.
     #[serde(default)]
     pub split: Split,
-    /// Above how many requests a second a range is split whatever its size, if that divides them. CockroachDB has 2500/s. Default none.
+    /// Request rate above which a range splits regardless of its size, if a split would divide the load. CockroachDB
+    /// uses 2500/s. Default: no load-based splitting. Upstream: CockroachDB `kv.range_split.load_qps_threshold`.
     #[serde(default)]
     pub load_qps_threshold: Option<Rate>,
-    /// When ranges move to another shard. Default `ByCount`.
+    /// Balancer policy: when ranges move to another shard. Default: `ByCount`.
     #[serde(default)]
     pub balance: Balance,
 }
@@ -52,43 +55,45 @@ fn half_a_gibibyte() -> Bytes {
     Bytes::new(512 << 20)
 }
 
-/// From which size on a range is split.
+/// Split policy: the size at which a range splits.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Split {
-    /// From `max_size` on.
+    /// Splits at `max_size`.
     #[default]
     ConstantSize,
-    /// The earlier the fewer ranges its shard has: from 2 x `flush_size` x their number cubed on, as HBase did until 2.0.
+    /// Splits at 2 x `flush_size` x the cube of the shard's range count, up to `max_size`, as in HBase before 2.0.
     IncreasingToUpperBound {
-        /// How much HBase keeps in memory before it writes a file. Default 128 MiB.
+        /// Amount of data that HBase buffers in memory before it writes a file. Default: 128MiB.
+        /// Upstream: HBase `hbase.hregion.memstore.flush.size`.
         #[serde(default = "flush_size")]
         flush_size: Bytes,
     },
-    /// The only range of its shard from 2 x `flush_size` on, as in HBase since 2.0.
+    /// Splits at 2 x `flush_size` if the shard has only one range, otherwise at `max_size`, as in HBase since 2.0.
     Stepping {
-        /// How much HBase keeps in memory before it writes a file. Default 128 MiB.
+        /// Amount of data that HBase buffers in memory before it writes a file. Default: 128MiB.
+        /// Upstream: HBase `hbase.hregion.memstore.flush.size`.
         #[serde(default = "flush_size")]
         flush_size: Bytes,
     },
-    /// Never for its size, as in MongoDB since 6.0.3: there the balancer cuts off what it moves.
+    /// Never splits by size, as in MongoDB since 6.0.3, where the balancer splits off the part that it moves.
     Never,
 }
 
-/// When ranges move.
+/// Balancer policy: when ranges move between shards.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Balance {
-    /// From shards with more ranges than the mean to those with fewer, as in MongoDB before 6.0.3.
+    /// Moves ranges from shards with more ranges than the mean to shards with fewer, as in MongoDB before 6.0.3.
     #[default]
     ByCount,
-    /// While the fullest shard has three range sizes more than the emptiest, as in MongoDB since 6.0.3.
+    /// Moves data while the fullest shard exceeds the emptiest by at least 3 x `range_size`, as in MongoDB since 6.0.3.
     BySize {
-        /// How much moves at once. Default 128 MiB.
+        /// Amount of data moved per migration. Default: 128MiB. Upstream: MongoDB `chunksize`.
         #[serde(default = "flush_size")]
         range_size: Bytes,
     },
-    /// Never.
+    /// Disables the balancer.
     Off,
 }
 
@@ -99,17 +104,17 @@ fn flush_size() -> Bytes {
 impl Settings for Ranges {
     fn validate(&self) -> Result<(), SettingsError> {
         check_shards(self.shards, self.empty)?;
-        refuse!(self.max_size.count() == 0, "max_size", "ranges without room have no records");
+        refuse!(self.max_size.count() == 0, "max_size", "must be at least 1B");
         if let Split::IncreasingToUpperBound { flush_size } | Split::Stepping { flush_size } = self.split {
-            refuse!(flush_size.count() == 0, "split", "with a flush_size of 0 ranges would be split for ever");
+            refuse!(flush_size.count() == 0, "split", "`flush_size` must be at least 1B");
         }
         if let Balance::BySize { range_size } = self.balance {
-            refuse!(range_size.count() == 0, "balance", "with a range_size of 0 nothing would move, for ever");
+            refuse!(range_size.count() == 0, "balance", "`range_size` must be at least 1B");
         }
         refuse!(
             self.load_qps_threshold.is_some_and(|rate| rate.as_per_second() == 0.0),
             "load_qps_threshold",
-            "ranges would be split for nothing; leave it out if load shall not split them"
+            "must be greater than 0/s; omit it to disable load-based splitting"
         );
         Ok(())
     }
