@@ -1,8 +1,8 @@
-//! Concurrency groups: of all runs and jobs in a group only one is in progress.
+//! Concurrency groups: at most one run or job of a group is in progress at a time.
 //!
-//! By the rules of GitHub Actions. One more may be pending, and a newer one takes its place, even where nothing that is in
-//! progress is cancelled: of eight quick pushes only the first and the last are deployed. With `queue: Max` up to a
-//! hundred wait, first come first served, and who finds all places taken is cancelled.
+//! Follows GitHub Actions. By default one more can be pending, and a newer one replaces it, even without
+//! `cancel_in_progress`: of eight pushes in quick succession, only the first and the last are deployed. With
+//! `queue: Max`, up to 100 wait in FIFO order, and one that finds the queue at its limit is cancelled.
 
 use std::collections::VecDeque;
 
@@ -15,39 +15,41 @@ use crate::support::refuse::refuse;
 /// So many wait at most where all may.
 const PENDING_MAX: usize = 100;
 
-/// What must not be in progress beside others of its group, in whichever pipeline they are.
+/// A GitHub Actions concurrency group: at most one run or job of the group is in progress, across all pipelines.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Concurrency {
-    /// The group's name; capitals make no difference.
+    /// The name of the group (case-insensitive). Upstream: GitHub Actions `concurrency.group`.
     pub group: String,
-    /// Whether a newer one cancels what is in progress. Default false.
+    /// Whether a newer run or job cancels the one in progress. Default: false.
+    /// Upstream: GitHub Actions `concurrency.cancel-in-progress`.
     #[serde(default)]
     pub cancel_in_progress: bool,
-    /// How many wait meanwhile. Default Single.
+    /// How many runs or jobs can be pending while the group is busy. Default: `Single`.
+    /// Upstream: GitHub Actions `concurrency.queue`.
     #[serde(default)]
     pub queue: Queue,
 }
 
-/// Who waits until the group is free.
+/// The queueing policy of a concurrency group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Queue {
-    /// Only the newest: whoever waited before is cancelled.
+    /// Only the newest run or job stays pending. The one that was pending before is cancelled.
     #[default]
     Single,
-    /// Up to 100, one after the other.
+    /// Up to 100 runs or jobs stay pending, and start in arrival order.
     Max,
 }
 
 impl Concurrency {
     /// What is wrong with it, if anything is.
     pub fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.group.is_empty(), "group", "a group has a name");
+        refuse!(self.group.is_empty(), "group", "must not be empty");
         refuse!(
             self.cancel_in_progress && self.queue == Queue::Max,
             "queue",
-            "nobody waits for what is cancelled; leave out `cancel_in_progress` or this"
+            "`Max` cannot be combined with `cancel_in_progress`; remove one of them"
         );
         Ok(())
     }

@@ -1,8 +1,10 @@
-//! The conditions of jobs: the expressions of GitHub Actions, as far as a pipeline has something to say.
+//! Job conditions (`if`): a subset of the GitHub Actions expression language.
 //!
-//! `success()` asks of all ancestors, not only of those in `needs`: one job that was skipped skips everything below it. A
-//! condition that asks for no status at all means `success() && (…)`. Values are compared as there: text without regard to
-//! capitals, and what is of two kinds as numbers. Left out: contexts other than `needs`, and functions that make text.
+//! `success()` covers all ancestors of a job, not only those in `needs`, so a skipped job skips all its descendants. A
+//! condition without a status function means `success() && (…)`. As in GitHub Actions, strings are compared
+//! case-insensitively, and values of different types are compared as numbers.
+//!
+//! Not modelled: contexts other than `needs`, and functions that return strings.
 
 use super::run::Conclusion;
 
@@ -89,12 +91,12 @@ impl Condition {
         let text = text.trim();
         let inner = text.strip_prefix("${{").and_then(|rest| rest.strip_suffix("}}")).unwrap_or(text);
         if inner.matches(['(', '!']).count() > PARTS_MAX {
-            return Err(format!("more than {PARTS_MAX} brackets and negations"));
+            return Err(format!("must have at most {PARTS_MAX} parentheses and negations"));
         }
         let mut parser = Parser { rest: inner.trim_start() };
         let expression = parser.binary(0)?;
         if !parser.rest.is_empty() {
-            return Err(format!("{:?} is too much here", parser.rest));
+            return Err(format!("unexpected {:?} after the expression", parser.rest));
         }
         let is_default = !expression.any(&|part| matches!(part, Expression::Status(_)));
         let success = Expression::Status(Status::Success);
@@ -259,8 +261,8 @@ impl Parser<'_> {
     fn expects(&mut self, sign: &str) -> Result<(), String> {
         match self.takes(sign) {
             true => Ok(()),
-            false if self.rest.is_empty() => Err(format!("{sign:?} is missing at the end")),
-            false => Err(format!("{sign:?} is missing before {:?}", self.rest)),
+            false if self.rest.is_empty() => Err(format!("expected {sign:?} at the end")),
+            false => Err(format!("expected {sign:?} before {:?}", self.rest)),
         }
     }
 
@@ -288,7 +290,7 @@ impl Parser<'_> {
         let end = self.rest.find(|c| !is_part(c)).unwrap_or(self.rest.len());
         let word = self.rest[..end].to_owned();
         if word.is_empty() {
-            return Err(format!("a condition is missing {}", if self.rest.is_empty() { "at the end" } else { "here" }));
+            return Err(format!("expected an expression {}", if self.rest.is_empty() { "at the end" } else { "here" }));
         }
         self.rest = self.rest[end..].trim_start();
         if self.takes("(") { self.function(&word) } else { named(&word) }
@@ -298,7 +300,7 @@ impl Parser<'_> {
     fn quoted(&mut self, mut rest: &str) -> Result<Expression, String> {
         let mut text = String::new();
         loop {
-            let (part, after) = rest.split_once('\'').ok_or("the end of a quoted text is missing")?;
+            let (part, after) = rest.split_once('\'').ok_or("unterminated string")?;
             text.push_str(part);
             match after.strip_prefix('\'') {
                 Some(more) => (text, rest) = (text + "'", more),
@@ -324,7 +326,7 @@ impl Parser<'_> {
                     "endswith" => Search::EndsWith,
                     _ => {
                         let known = "success, failure, cancelled, always, contains, startsWith, endsWith";
-                        return Err(format!("{name}() is not known here; known: {known}"));
+                        return Err(format!("unknown function {name}(); supported functions: {known}"));
                     }
                 };
                 let inside = self.binary(0)?;
@@ -347,7 +349,7 @@ fn named(word: &str) -> Result<Expression, String> {
             ["needs", "*", "result"] => return Ok(Expression::Result(None)),
             ["needs", job, "result"] => return Ok(Expression::Result(Some(job.to_owned()))),
             _ if word.parse::<f64>().is_ok() => Value::Number(word.parse().expect("it was just read")),
-            _ => return Err(format!("{word:?} is not known here: `needs.build.result` is, and `needs.*.result`")),
+            _ => return Err(format!("unknown name {word:?}; use `needs.<job>.result` or `needs.*.result`")),
         },
     };
     Ok(Expression::Value(value))
@@ -384,12 +386,12 @@ mod tests {
     #[test]
     fn what_is_not_known_is_refused() {
         for (text, error) in [
-            ("github.ref == 'refs/heads/main'", "\"github.ref\" is not known here"),
-            ("hashFiles('a')", "hashFiles() is not known here"),
-            ("success(", "\")\" is missing at the end"),
-            ("success() failure()", "\"failure()\" is too much here"),
-            ("always() &&", "a condition is missing at the end"),
-            ("'open", "the end of a quoted text is missing"),
+            ("github.ref == 'refs/heads/main'", "unknown name \"github.ref\""),
+            ("hashFiles('a')", "unknown function hashFiles()"),
+            ("success(", "expected \")\" at the end"),
+            ("success() failure()", "unexpected \"failure()\" after the expression"),
+            ("always() &&", "expected an expression at the end"),
+            ("'open", "unterminated string"),
         ] {
             let told = Condition::parse(text).unwrap_err();
             assert!(told.starts_with(error), "{text}: {told}");

@@ -1,7 +1,8 @@
-//! Pipelines at work: teams push, jobs take their turns, and what is through goes to production.
+//! Runs pipelines in the simulation: teams push changes, jobs execute, and changes that pass are deployed.
 //!
-//! A job waits for its group, for people, for a runner, and then works; only one of these waits has an event at a time. A
-//! deployment is over when its rollout is done, so that nobody deploys into the middle of an analysis who keeps to a group.
+//! A job waits for its concurrency group, then for approval, then for a runner, and then executes. It has at most one
+//! scheduled event at a time. A deployment ends when its rollout is done, so deployments that share a concurrency group
+//! never interrupt each other's analysis.
 
 use std::collections::{BTreeMap, VecDeque};
 

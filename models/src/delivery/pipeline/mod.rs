@@ -1,18 +1,20 @@
-//! Delivery pipelines: what becomes of a push until customers have it.
+//! CI/CD pipelines: the path of a change from push to production.
 //!
 //! ```text
-//! push ──▶ run: jobs, each after those it needs ──▶ the one that deploys ──▶ release ──▶ production
-//!            │ its group is free · somebody approves · a runner is free · it works        │
-//!            └── fails, is skipped, is cancelled                     goes back ◀──────────┘
+//! push ──▶ run: jobs in dependency order ──▶ deploy job ──▶ release ──▶ production
+//!            │ concurrency group · approval · runner · work    │
+//!            └── failed, skipped or cancelled    rollback ◀────┘
 //! ```
 //!
-//! Which jobs run is decided by the rules of GitHub Actions (`run`, `condition`, `concurrency`: plain state machines);
-//! `delivery` carries them out in the world, where a deployment is a real release with a rollout of its own. So health
-//! checks, analyses and the way back are the rollout's.
+//! `run`, `condition` and `concurrency` are pure state machines that follow GitHub Actions and decide which jobs run.
+//! `delivery` executes them in the simulation, where a deployment is an ordinary release with its own rollout. Health
+//! checks, analyses and rollbacks therefore belong to the rollout.
 //!
-//! There is one branch, and everything that was pushed is in what is pushed later: a fault that nobody has found goes to
-//! production with the next change too. It is found by a job that catches it, by a rollout that goes back, or by people who
-//! release another version; then it is taken out. Left out: steps within a job, matrices, and runs that people start again.
+//! There is one branch, and each push contains all earlier ones, so an undetected defect also ships with the next
+//! change. A defect is removed once a job catches it, a rollout is rolled back, or an operator releases another
+//! version.
+//!
+//! Not modelled: steps within a job, matrix builds, and manual re-runs.
 
 pub mod concurrency;
 mod condition;
@@ -32,33 +34,38 @@ pub use run::{Conclusion, Graph, Run};
 pub use crate::ids::{JobId, PipelineId};
 use crate::support::refuse::refuse;
 
-/// A part of a pipeline that runs in one go.
+/// A job of a CI/CD pipeline, modelled on GitHub Actions.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Job {
-    /// The jobs that have to be through before. Default none.
+    /// The jobs that must finish before this one starts. Default: none. Upstream: GitHub Actions `jobs.<job_id>.needs`.
     pub needs: Vec<String>,
-    /// When it runs, as GitHub Actions has it: `"!cancelled() && needs.test.result == 'success'"`. Default `"success()"`: all
-    /// that comes before it went well, and nothing was skipped.
+    /// The condition under which the job runs, such as `"!cancelled() && needs.test.result == 'success'"`.
+    /// Default: `"success()"`, which requires that all preceding jobs succeeded and none was skipped.
+    /// Upstream: GitHub Actions `jobs.<job_id>.if`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub r#if: Option<String>,
-    /// What it must not be in progress beside. Default nothing.
+    /// The concurrency group of the job. Default: none. Upstream: GitHub Actions `jobs.<job_id>.concurrency`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub concurrency: Option<Concurrency>,
-    /// How long people take to approve it, before it begins; after 30 days it fails. Default nobody is asked.
+    /// The time that manual approval takes before the job starts. The job fails if it is not approved within 30 days.
+    /// If omitted, no approval is required.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub approval: Option<Distribution>,
-    /// How long it works on its runner. Default no time.
+    /// The time that the job runs on its runner. Default: 0s.
     pub takes: Distribution,
-    /// It is cancelled when it has run for so long. Default 6h.
+    /// The running time after which the job is cancelled. Default: 6h.
+    /// Upstream: GitHub Actions `jobs.<job_id>.timeout-minutes`.
     pub timeout: SimDuration,
-    /// The share of its runs that fail though nothing is wrong. Default 0%.
+    /// The probability that the job fails although the change has no defect. Default: 0%.
     pub flaky: Ratio,
-    /// The share of faulty versions that it finds out. Default 0%.
+    /// The probability that the job detects a defective version. Default: 0%.
     pub catches: Ratio,
-    /// Whether others go on as if it had succeeded when it fails. Default false.
+    /// Whether a failure of this job counts as a success for other jobs. Default: false.
+    /// Upstream: GitHub Actions `jobs.<job_id>.continue-on-error`.
     pub continue_on_error: bool,
-    /// Whether it then brings the change to production, and ends when that is through or has gone back. Default false.
+    /// Whether the job deploys the change to production after its own work. It then ends when the rollout has completed
+    /// or been rolled back. Default: false.
     pub deploy: bool,
 }
 
@@ -82,9 +89,9 @@ impl Default for Job {
 impl Job {
     /// What is wrong with it, if anything is.
     pub fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.timeout == SimDuration::ZERO, "timeout", "nothing is done in no time");
+        refuse!(self.timeout == SimDuration::ZERO, "timeout", "must be greater than 0s");
         for (field, share) in [("flaky", self.flaky), ("catches", self.catches)] {
-            refuse!(share > Ratio::ONE, field, "{share} is more than all");
+            refuse!(share > Ratio::ONE, field, "must be at most 100%, found {share}");
         }
         self.concurrency.as_ref().map_or(Ok(()), |how| how.validate().map_err(|error| error.under("concurrency")))
     }

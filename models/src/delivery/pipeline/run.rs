@@ -1,7 +1,7 @@
-//! A run of a pipeline: which of its jobs may begin, and which are skipped.
+//! One run of a pipeline: decides which jobs start and which are skipped.
 //!
-//! By the rules of GitHub Actions, read in its documentation. A job is looked at once all that it needs is through, however
-//! that ended; its condition then decides. A run has failed if a job has, unless that one says `continue_on_error`.
+//! Source: the GitHub Actions documentation. A job's condition is evaluated once all jobs in its `needs` have finished,
+//! whatever their result. A run fails if any job without `continue_on_error` fails.
 
 use sim_core::SettingsError;
 
@@ -49,9 +49,7 @@ impl Graph {
         for (name, job) in jobs {
             let number = |need: &String| {
                 let found = names.iter().position(|other| *other == need);
-                found.ok_or_else(|| {
-                    SettingsError::at(&format!("{name}.needs"), format_args!("there is no job {need:?}"))
-                })
+                found.ok_or_else(|| SettingsError::at(&format!("{name}.needs"), format_args!("unknown job {need:?}")))
             };
             let needs = job.needs.iter().map(number).collect::<Result<Vec<usize>, SettingsError>>()?;
             let parsed = job.r#if.as_deref().map(Condition::parse).transpose();
@@ -60,7 +58,7 @@ impl Graph {
             if let Some(stranger) = condition.as_ref().and_then(|condition| condition.stranger(&job.needs)) {
                 return Err(SettingsError::at(
                     &format!("{name}.if"),
-                    format_args!("{stranger:?} is none of its `needs`"),
+                    format_args!("job {stranger:?} must be listed in `needs`"),
                 ));
             }
             let (name, continue_on_error) = (name.clone(), job.continue_on_error);
@@ -79,9 +77,10 @@ impl Graph {
             (nodes[next].ancestors, known[next]) = (ancestors, true);
         }
         match known.iter().position(|known| !known) {
-            Some(job) => {
-                Err(SettingsError::at(&format!("{}.needs", nodes[job].name), format_args!("it would wait for itself")))
-            }
+            Some(job) => Err(SettingsError::at(
+                &format!("{}.needs", nodes[job].name),
+                format_args!("job dependencies must not form a cycle"),
+            )),
             None => Ok(Graph(nodes)),
         }
     }
@@ -212,11 +211,14 @@ mod tests {
     #[test]
     fn what_cannot_be_is_refused() {
         let told = |jobs| graph(jobs).unwrap_err();
-        assert_eq!(told(&[("a", &["b"], None)]), "a.needs: there is no job \"b\"");
-        assert_eq!(told(&[("a", &["b"], None), ("b", &["a"], None)]), "a.needs: it would wait for itself");
+        assert_eq!(told(&[("a", &["b"], None)]), "a.needs: unknown job \"b\"");
+        assert_eq!(
+            told(&[("a", &["b"], None), ("b", &["a"], None)]),
+            "a.needs: job dependencies must not form a cycle"
+        );
         assert_eq!(
             told(&[("a", &[], None), ("b", &[], Some("needs.a.result == ''"))]),
-            "b.if: \"a\" is none of its `needs`"
+            "b.if: job \"a\" must be listed in `needs`"
         );
     }
 }

@@ -1,29 +1,30 @@
-//! An A/B test: both versions serve, each its share of the customers, until one is surely better.
+//! A/B test: both versions serve a fixed percentage of the traffic until one is significantly better.
 //!
-//! A canary asks whether the new version does harm; an A/B test asks whether it does good. What is compared is the
-//! share of good answers: those that are right, in time if `within` says so. How many customers it takes follows from
-//! the smallest difference that matters; where the traffic is too thin for that, the scenario is refused before it
-//! starts. Whoever looks earlier than planned finds differences that are not there; so it looks a few times at bounds
-//! that allow for it, or at any time with a p-value that does.
+//! A canary checks that the new version does no harm, whereas an A/B test checks that it is an improvement. The metric
+//! is the percentage of good requests: those with a correct response, within the latency threshold `within` if that is
+//! set. The sample size follows from the minimum detectable effect, and a scenario with too little traffic for it fails
+//! validation. Unplanned early looks inflate the false positive rate, so the test uses either a few planned looks with
+//! group sequential boundaries, or an always-valid p-value.
 //!
 //! ```text
-//! requests  ────┬────┬────┬────┬────▶ as many as are needed
+//! requests  ────┬────┬────┬────┬────▶ required sample size
 //! looks         1    2    3    4    5
-//! z beyond the bound: the better version gets all · never beyond: the old one stays
+//! z crosses a boundary: the better version gets all traffic · otherwise: the old version stays
 //! ```
 //!
-//! Customers who wait in the same line are late together, so a thousand of them tell less than a thousand who have nothing
-//! to do with each other. How much less shows in how far the share of good answers goes up and down from interval to
-//! interval; the test takes so many times as many customers.
+//! Requests in the same queue are slow together, so they carry less information than independent samples. The test
+//! estimates this dependence from the variance of the good-request percentage between intervals, and multiplies the
+//! sample size accordingly.
 //!
-//! A verdict counts only if the sample ratio is right: where a version answers fewer than it was given, those that
-//! are missing are hardly the good ones. Checks are guardrails: whatever the test finds, a version that breaks one
-//! goes back.
+//! A win counts only without a sample ratio mismatch: if a version completes fewer requests than it was assigned, the
+//! missing ones are unlikely to be good. Checks are guardrails: a version that fails one is rolled back, whatever the
+//! test finds.
 //!
-//! With a bandit nobody promises anything: it moves the traffic to what seems better, and in the end that stays.
+//! A bandit gives no statistical guarantee. It shifts traffic to the version that appears better, which stays at the
+//! end.
 //!
-//! Sources: `sim_core::stats::experiment`. Leaves out: outcomes other than answers, such as what customers buy, more than two versions, and that
-//! requests of one user have more in common than others.
+//! Sources: see `sim_core::stats::experiment`. Not modelled: business outcomes such as purchases, more than two
+//! versions, and correlation between the requests of one user.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -42,36 +43,40 @@ const MISMATCH: f64 = 0.001;
 /// With fewer requests to the new version in an interval a check says nothing.
 const LEAST: u64 = 20;
 
-/// Two versions side by side until one has won.
+/// An A/B test: both versions serve traffic until one has a significantly higher percentage of good requests.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct AbTest {
-    /// The new version's share of the traffic, in percent. Default 50.
+    /// The percentage of traffic sent to the new version, from 1 to 99. Default: 50.
     pub share: u32,
-    /// Whether somebody who asks again gets the same version. Then some have more requests than others, and the
-    /// sample ratio is not checked. Default false.
+    /// Whether each user always gets the same version. Users send different numbers of requests, so this disables the
+    /// sample ratio check. Default: false.
     pub sticky: bool,
-    /// How fast a good answer is. Default any that comes.
+    /// The latency threshold of a good request. If omitted, every correct response counts as good.
     pub within: Option<SimDuration>,
-    /// The share of good answers that is expected of the old version. Default 99%.
+    /// The expected percentage of good requests for the old version. Default: 99%.
     pub baseline: Ratio,
-    /// The smallest difference from that which matters, in points. Default 1%.
+    /// The minimum detectable effect: the smallest difference from `baseline` that matters, in percentage points.
+    /// Default: 1%.
     pub effect: Ratio,
-    /// How rarely it finds a difference where there is none. Default 95%.
+    /// The confidence level: 100% minus the false positive rate. Default: 95%.
     pub confidence: Ratio,
-    /// How often it finds one of that size. Default 80%.
+    /// The statistical power: the probability of detecting a difference of size `effect`. Default: 80%.
     pub power: Ratio,
-    /// Planned looks at the result; `None` to look each interval, with a p-value that is valid at any time. Default 5.
+    /// The number of planned looks (interim analyses), from 1 to 20. `None` evaluates an always-valid p-value at every
+    /// interval instead. Default: 5.
     pub looks: Option<u32>,
-    /// How far out the bounds of planned looks are. Default ObrienFleming.
+    /// The group sequential boundaries for the planned looks. Default: `ObrienFleming`.
     pub bounds: Rule,
-    /// Guardrails: what must hold of the new version all the while. Default none.
+    /// Guardrail checks that the new version must pass throughout the test. Default: none.
     pub checks: Vec<Check>,
-    /// How often the checks look, and how long requests from before the test have to end. Default 10s.
+    /// The time between evaluations of the checks. It is also the time allowed for requests sent before the test to
+    /// finish. Default: 10s.
     pub interval: SimDuration,
-    /// Without a winner after this time the old version stays. Default 10min.
+    /// The maximum duration of the test. If there is no winner by then, the old version stays. Default: 10min.
     pub duration: SimDuration,
-    /// Who moves the traffic to the version that seems better, instead of a test. Default nobody.
+    /// A multi-armed bandit that replaces the test and shifts traffic to the version that appears better.
+    /// Default: none.
     pub bandit: Option<Bandit>,
 }
 
@@ -114,14 +119,30 @@ impl AbTest {
 impl Settings for AbTest {
     fn validate(&self) -> Result<(), SettingsError> {
         let within = |share: Ratio| share > Ratio::ZERO && share < Ratio::ONE;
-        refuse!(!(1..100).contains(&self.share), "share", "both versions need customers; from 1 to 99");
-        refuse!(!within(self.baseline), "baseline", "more than 0%, less than 100%");
-        refuse!(!within(self.effect) || self.effect >= self.baseline, "effect", "more than 0%, less than the baseline");
-        refuse!(!(0.5..1.0).contains(&self.confidence.fraction()), "confidence", "from 50% to less than 100%");
-        refuse!(!(0.5..1.0).contains(&self.power.fraction()), "power", "from 50% to less than 100%");
-        refuse!(self.looks.is_some_and(|looks| !(1..=20).contains(&looks)), "looks", "from 1 to 20, or None");
-        refuse!(self.interval < SimDuration::from_secs(1), "interval", "looks need time between them, at least 1s");
-        refuse!(self.duration <= self.interval, "duration", "it is over before the first look");
+        refuse!(
+            !(1..100).contains(&self.share),
+            "share",
+            "must be between 1 and 99, so that both versions get traffic"
+        );
+        refuse!(!within(self.baseline), "baseline", "must be greater than 0% and less than 100%");
+        refuse!(
+            !within(self.effect) || self.effect >= self.baseline,
+            "effect",
+            "must be greater than 0% and less than `baseline`"
+        );
+        refuse!(
+            !(0.5..1.0).contains(&self.confidence.fraction()),
+            "confidence",
+            "must be at least 50% and less than 100%"
+        );
+        refuse!(!(0.5..1.0).contains(&self.power.fraction()), "power", "must be at least 50% and less than 100%");
+        refuse!(
+            self.looks.is_some_and(|looks| !(1..=20).contains(&looks)),
+            "looks",
+            "must be between 1 and 20, or `None`"
+        );
+        refuse!(self.interval < SimDuration::from_secs(1), "interval", "must be at least 1s");
+        refuse!(self.duration <= self.interval, "duration", "must be greater than `interval`");
         if let Some(bandit) = &self.bandit {
             bandit.validate().map_err(|error| error.under("bandit"))?;
         }

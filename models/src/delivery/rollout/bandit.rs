@@ -1,11 +1,10 @@
-//! Bandits: whom to send the next customer to, while it is still open which version is best.
+//! Multi-armed bandits: choose the version for the next request while the best version is still unknown.
 //!
-//! An experiment gives every version its fixed share until the end, and those who had the worse one pay for what is
-//! learned. A bandit learns and earns at once: the more it knows, the fewer get what is worse. The price is a verdict
-//! that comes later, or never.
+//! A fixed experiment sends a constant percentage of traffic to the worse version until it ends. A bandit reduces that
+//! percentage as evidence accumulates. In exchange, a verdict comes later or not at all.
 //!
-//! Sources: Thompson (1933); Auer, Cesa-Bianchi and Fischer (2002) for UCB1 and epsilon-greedy. Left out: rewards
-//! other than success or failure, and versions that change.
+//! Sources: Thompson (1933); Auer, Cesa-Bianchi and Fischer (2002) for UCB1 and epsilon-greedy. Not modelled: rewards
+//! other than success or failure, and versions whose success rate changes over time.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -14,17 +13,17 @@ use sim_core::{Draw, Ratio, RequestRng, SettingsError, forward_check, strategies
 
 use crate::support::refuse::refuse;
 
-/// What came of a version so far.
+/// The results so far of one arm of a bandit (one version).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Arm {
-    /// Customers who got it.
+    /// The number of requests that this version served.
     pub plays: u64,
-    /// Those of them for whom it was a success.
+    /// The number of those requests that were good. At most `plays`.
     pub wins: u64,
 }
 
 impl Arm {
-    /// One more customer had it.
+    /// Records one request, which was good if `won` is true.
     pub fn record(&mut self, won: bool) {
         self.plays += 1;
         self.wins += u64::from(won);
@@ -35,12 +34,17 @@ impl Arm {
     }
 }
 
-/// How a bandit chooses.
+/// A multi-armed bandit algorithm. It keeps no state: the arms hold all results so far.
+///
+/// To make an implementation available in scenario files, add a variant to [`Bandit`].
 pub trait Play {
-    /// The arm for the next customer; of equally good ones the first.
+    /// Returns the index in `arms` of the version for the next request. Ties go to the lowest index.
+    ///
+    /// `arms` is not empty, but an arm may have no plays yet. Take all randomness from `draws`, so that runs stay
+    /// deterministic.
     fn pick(&self, arms: &[Arm], draws: &mut RequestRng) -> usize;
 
-    /// What is wrong with the settings, if anything is: "field: complaint".
+    /// Validates the settings and returns the first error as `"field: message"`. The default accepts all settings.
     fn check(&self) -> Result<(), String> {
         Ok(())
     }
@@ -52,18 +56,18 @@ pub trait Play {
 }
 
 strategies! {
-    /// Who gets the next customer while it is open which version is best.
+    /// The multi-armed bandit algorithm that splits traffic between the versions of an A/B test.
     pub enum Bandit: Play {
-        /// Each as often as it may be the best one, by what is known.
+        /// Thompson sampling: picks each version with the probability that it is the best.
         Thompson(Thompson),
-        /// The one that may be best if one hopes for the most that is still likely.
+        /// UCB1: picks the version with the highest upper confidence bound on its success rate.
         Ucb1(Ucb1),
-        /// The one that looks best, but for a share of customers who get any.
+        /// Epsilon-greedy: picks the best version so far, and a random one for a percentage of requests.
         EpsilonGreedy(EpsilonGreedy),
     }
 }
 
-/// Draws what each chance of success may be, and takes the greatest.
+/// Thompson sampling: draws a success rate for each version from its posterior distribution, and picks the highest.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Thompson {}
@@ -74,7 +78,7 @@ impl Play for Thompson {
     }
 }
 
-/// The upper confidence bound: the mean, and more the less an arm was tried.
+/// UCB1: picks the version with the highest mean success rate plus a bonus that shrinks as it gets more requests.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Ucb1 {}
@@ -87,11 +91,11 @@ impl Play for Ucb1 {
     }
 }
 
-/// The best so far, except for a few.
+/// Epsilon-greedy: picks the version with the best success rate so far, except for occasional random exploration.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct EpsilonGreedy {
-    /// The share of customers who get any version, the best one included. Default 10%.
+    /// The percentage of requests sent to a random version, which may be the best one. Default: 10%.
     pub epsilon: Ratio,
 }
 
@@ -110,7 +114,7 @@ impl Play for EpsilonGreedy {
     }
 
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.epsilon > Ratio::ONE, "epsilon", "there are no more than all customers, 100%");
+        refuse!(self.epsilon > Ratio::ONE, "epsilon", "must be at most 100%");
         Ok(())
     }
 

@@ -1,10 +1,10 @@
-//! Blue-green: a whole second set beside the first, then all traffic switches at once.
+//! Blue-green deployment: starts a complete second replica set, then switches all traffic at once.
 //!
-//! Before the switch the new set is waited for, and may be tried with copies of the requests; after it the
-//! old set stays for a while, whole, so that the way back is as quick as the way there. It costs twice
-//! the pods, and a fault that only shows under traffic meets all of it.
+//! Before the switch, the rollout waits for the new set and can test it with mirrored requests. Afterwards the old set
+//! stays at its original size for a while, so a rollback is as fast as the switch. This needs twice the pods, and a
+//! defect that appears only under load affects all traffic.
 //!
-//! Source: argoproj/argo-rollouts, rollout/bluegreen.go. Left out: promotion by hand.
+//! Source: argoproj/argo-rollouts, rollout/bluegreen.go. Not modelled: manual promotion.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -16,29 +16,38 @@ use super::progress::{Progress, forward};
 use super::{Phase, Plan, Reason, RollOut, Settings, Traffic, View, sync};
 use crate::support::refuse::refuse;
 
-/// A switch between two sets.
+/// A blue-green deployment, modelled on Argo Rollouts: all traffic switches to a second replica set at once.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct BlueGreen {
-    /// Pods of the new version before it is checked. Default as many as are wanted.
+    /// The number of pods of the new version until the pre-promotion analysis has passed. Default: the desired replica
+    /// count. Upstream: Argo Rollouts `spec.strategy.blueGreen.previewReplicaCount`.
     pub preview_replicas: Option<u32>,
-    /// How long a pod must be ready to count. Default 0s.
+    /// The time that a pod must be ready before it counts as available. Default: 0s.
+    /// Upstream: Argo Rollouts `spec.minReadySeconds`.
     pub min_ready: SimDuration,
-    /// Whether the new set is tried with a copy of each request before the switch. Default false.
+    /// Whether requests are mirrored to the new version during the `before` analysis. Default: false.
     pub mirror: bool,
-    /// What must hold before the switch; without `mirror` it sees no requests. Default nothing.
+    /// The pre-promotion analysis, which must pass before the switch. Requires `mirror`, because the new version gets
+    /// no requests otherwise. Default: none. Upstream: Argo Rollouts `spec.strategy.blueGreen.prePromotionAnalysis`.
     pub before: Option<Analysis>,
-    /// From when the new set is there, and checked, to the switch. Default 0s.
+    /// The delay before the switch, once the new version is fully available and has passed `before`. Default: 0s.
+    /// Upstream: Argo Rollouts `spec.strategy.blueGreen.autoPromotionSeconds`.
     pub auto_promotion: SimDuration,
-    /// What must hold after the switch; meanwhile the old set stays. Default nothing.
+    /// The post-promotion analysis, which must pass after the switch. The old pods stay while it runs. Default: none.
+    /// Upstream: Argo Rollouts `spec.strategy.blueGreen.postPromotionAnalysis`.
     pub after: Option<Analysis>,
-    /// How long the old set stays once the new one is taken to be good. Default 30s.
+    /// The time that the old pods stay after promotion. Default: 30s.
+    /// Upstream: Argo Rollouts `spec.strategy.blueGreen.scaleDownDelaySeconds`.
     pub scale_down_delay: SimDuration,
-    /// How long the new set stays after it was given up. Default 30s.
+    /// The time that the new pods stay after an abort. Default: 30s.
+    /// Upstream: Argo Rollouts `spec.strategy.blueGreen.abortScaleDownDelaySeconds`.
     pub abort_scale_down_delay: SimDuration,
-    /// Without progress for longer than this it has failed. Default 10min.
+    /// The time without progress after which the rollout counts as failed. Default: 10min.
+    /// Upstream: Argo Rollouts `spec.progressDeadlineSeconds`.
     pub progress_deadline: SimDuration,
-    /// Whether it is given up then, rather than left as it is. Default false.
+    /// Whether a missed progress deadline aborts the rollout instead of leaving it stalled. Default: false.
+    /// Upstream: Argo Rollouts `spec.progressDeadlineAbort`.
     pub progress_deadline_abort: bool,
 }
 
@@ -61,21 +70,24 @@ impl Default for BlueGreen {
 
 impl Settings for BlueGreen {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.preview_replicas == Some(0), "preview_replicas", "nothing can be checked without a pod");
+        refuse!(self.preview_replicas == Some(0), "preview_replicas", "must be at least 1");
         refuse!(
             self.mirror && self.before.is_none(),
             "mirror",
-            "without `before` the switch comes at once, and nothing would be copied"
+            "requires a `before` analysis, because requests are mirrored only while it runs"
         );
         refuse!(
             self.before.is_some() && !self.mirror,
             "before",
-            "the new set gets no requests before the switch; add `mirror: true`"
+            "requires `mirror: true`, because the new version gets no requests before the switch"
         );
         sync::check_deadline(self.progress_deadline, self.min_ready)?;
         for (place, analysis) in [("before", &self.before), ("after", &self.after)] {
             if matches!(analysis, Some(Analysis { count: None, consecutive_success_limit: None, .. })) {
-                return Err(SettingsError::at(place, format_args!("an analysis without `count` never ends")));
+                return Err(SettingsError::at(
+                    place,
+                    format_args!("the analysis never ends; set `count` or `consecutive_success_limit`"),
+                ));
             }
             Analysis::check_in(place, analysis.as_ref())?;
         }

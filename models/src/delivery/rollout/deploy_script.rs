@@ -1,8 +1,10 @@
-//! A deploy script's way: pull the image, back up, replace everything, look a few times, else the image before.
+//! A deploy script: pulls the image, takes a backup, replaces all replicas, and rolls back if health checks fail.
 //!
-//! What many teams run over SSH before they have a cluster: `docker compose pull`, a dump of the database, `up -d`, and a
-//! loop that asks for the health of what has started. All servers are replaced at once, so there is a gap; and a version
-//! that starts well passes, whatever it does to customers later. Left out: the backup is time, and nothing is restored from it.
+//! Models the script that many teams run over SSH without a cluster: `docker compose pull`, a database dump, `up -d`,
+//! and a health check loop. All replicas are replaced at once, which causes downtime. A version that starts
+//! successfully passes, even if it fails requests later.
+//!
+//! The backup only takes time. Restoring from it is not modelled.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -12,17 +14,17 @@ use sim_core::{SettingsError, SimDuration, Time, forward_check};
 use super::{Phase, Plan, Reason, RollOut, Settings, View};
 use crate::support::refuse::refuse;
 
-/// A script that replaces everything at once, and puts back what was there if that does not become healthy.
+/// A deploy script that replaces all replicas at once, and restores the previous version if they do not become healthy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct DeployScript {
-    /// Until the new image is there. Default 30s.
+    /// The time to pull the new image. Default: 30s.
     pub pull: SimDuration,
-    /// How long the backup takes, before anything is replaced. Default 1min.
+    /// The time to take a backup, before any replica is replaced. Default: 1min.
     pub backup: SimDuration,
-    /// How often it looks whether all servers are healthy. Default 10.
+    /// The maximum number of health checks. The script rolls back if none finds all replicas healthy. Default: 10.
     pub checks: u32,
-    /// From one look to the next. Default 20s.
+    /// The time between health checks. Default: 20s.
     pub interval: SimDuration,
 }
 
@@ -35,8 +37,8 @@ impl Default for DeployScript {
 
 impl Settings for DeployScript {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.checks == 0, "checks", "who never looks never knows");
-        refuse!(self.interval == SimDuration::ZERO, "interval", "nothing becomes healthy in no time");
+        refuse!(self.checks == 0, "checks", "must be at least 1");
+        refuse!(self.interval == SimDuration::ZERO, "interval", "must be greater than 0s");
         Ok(())
     }
 

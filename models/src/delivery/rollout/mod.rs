@@ -1,19 +1,20 @@
-//! Rollouts: how a service goes from one version to the next.
+//! Rollout strategies: how a service moves from one version to the next.
 //!
-//! A rollout is a state machine. Whenever pods changed, or at the time it asked for, it is shown a [`View`]
-//! of the sets of pods involved and of what their requests met, and answers with a [`Plan`]: how many
-//! pods each set shall have, who gets the traffic, and how the release stands. Whoever asks turns the
-//! differences into commands; the plan is a wish, and the next view shows what came of it.
+//! A rollout is a state machine. Whenever pods change, and at the time that it requested, it receives a [`View`] of the
+//! replica sets and their request metrics. It returns a [`Plan`]: the desired size of each set, the traffic split and
+//! the phase of the release. The caller turns the differences into commands, and later views show their effect.
 //!
 //! ```text
-//! stable ●●●●●●●●●○      the version that serves, and the last one known to be good
-//! canary ●○              the new one: "new" of a Deployment, "preview" of a blue-green switch
-//! older  ●               what an earlier release has left behind when the next one overtook it
+//! stable ●●●●●●●●●○      the last known good version
+//! canary ●○              the new version: "new" in a Deployment, "preview" in a blue-green deployment
+//! older  ●               sets left by earlier releases that were superseded
 //! ```
 //!
-//! The rules are those of Kubernetes' Deployments (`sync`, `Rolling`, `Recreate`), Argo Rollouts (`Canary`,
-//! `BlueGreen`, `analysis`) and Flagger (`Progressive`); `AbTest` is a textbook's, `DeployScript` many a team's own.
-//! Left out: anything that waits for a person's word, Argo's experiments, and webhooks.
+//! The strategies follow Kubernetes Deployments (`sync`, `Rolling`, `Recreate`), Argo Rollouts (`Canary`, `BlueGreen`,
+//! `analysis`) and Flagger (`Progressive`). `AbTest` uses textbook statistics, and `DeployScript` models a typical
+//! hand-written script.
+//!
+//! Not modelled: manual gates, Argo Rollouts experiments, and webhooks.
 
 mod ab_test;
 pub mod analysis;
@@ -46,17 +47,25 @@ use sim_core::{SettingsError, SimDuration, Time, strategies};
 use crate::outcome::Outcome;
 use crate::support::labelled::labelled;
 
-/// Steers one release from one version to the next.
+/// The state machine that drives one release from the stable version to the new one.
+///
+/// [`Settings::build`] creates one per release. It must be deterministic, and it must implement `Clone` so that the
+/// simulation can be copied. To make an implementation available, add its settings as a variant of [`Rollout`].
 pub trait RollOut: DynClone {
-    /// What shall be, given what is; asked whenever pods changed, and at the time that the last plan named.
+    /// Returns the desired state, given the observed state in `view` at simulated time `now`.
+    ///
+    /// Called whenever the service's pods change, and at the last plan's [`Plan::again`]. Each plan states the whole
+    /// desired state, not a change. It takes effect through the control plane, possibly after a delay, so check later
+    /// views before relying on it. The request metrics in `view` cover only the time since the previous call;
+    /// accumulate them with [`Observed::merge`].
     fn look(&mut self, now: Time, view: &View<'_>) -> Plan;
 }
 
 dyn_clone::clone_trait_object!(RollOut);
 
-/// What a rollout is set to.
+/// The settings of a rollout strategy: validates them, describes the strategy, and builds its [`RollOut`].
 pub trait Settings {
-    /// What is wrong with the settings, if anything is: "field: complaint".
+    /// Validates the settings and returns the first error as `"field: message"`.
     fn check(&self) -> Result<(), String>;
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
@@ -64,50 +73,55 @@ pub trait Settings {
         crate::support::refuse::from_check(self.check())
     }
 
-    /// How long a pod must have been ready until it counts as available.
+    /// The time that a pod must be ready before it counts in [`SetView::available`].
     fn min_ready(&self) -> SimDuration;
 
-    /// Whether a router divides the traffic; if not, each ready pod is as good as any other.
+    /// Whether a traffic router splits requests between the versions, following [`Plan::traffic`]. If false, requests
+    /// are balanced over the ready pods of all versions. The default is true.
     fn routes(&self) -> bool {
         true
     }
 
-    /// The most pods above, and the most missing below, the wanted number that it brings about, where it
-    /// promises any.
+    /// The maximum surge and the maximum number of unavailable pods, in that order, for the given desired replica
+    /// count.
+    ///
+    /// The simulation's invariant checks enforce the surge. The default, `None`, guarantees no limits.
     fn bounds(&self, _replicas: u32) -> Option<(u32, u32)> {
         None
     }
 
-    /// What its analyses demand of the traffic, as far as the share is known that the new version has then.
+    /// The traffic that the analyses need, for those whose traffic weight is known in advance. Scenario validation
+    /// compares it with the workloads. The default is no requirement.
     fn demands(&self) -> Vec<Demand> {
         Vec::new()
     }
 
-    /// Changes worth trying.
+    /// The candidate changes that `gameday advise` evaluates, with paths relative to these settings. The default is
+    /// none.
     fn levers(&self) -> Vec<CandidateChange> {
         Vec::new()
     }
 
-    /// The running rollout; the settings have been checked.
+    /// Creates the state machine for one release. The settings have already been validated.
     fn build(&self) -> Box<dyn RollOut>;
 }
 
 strategies! {
-    /// How a service goes from one version to the next.
+    /// The rollout strategy: how a service moves from one version to the next.
     pub enum Rollout: Settings {
-        /// Kubernetes' rolling update: a few pods at a time, within max_surge and max_unavailable.
+        /// Kubernetes rolling update: replaces pods gradually, within `max_surge` and `max_unavailable`.
         Rolling(Rolling),
-        /// All old pods end, then the new ones start: a gap, but never two versions at once.
+        /// Kubernetes Recreate: stops all old pods, then starts new ones. Causes downtime, but versions never overlap.
         Recreate(Recreate),
-        /// A whole second set beside the first, checked, then all traffic switches at once; and back.
+        /// Blue-green deployment: starts and checks a second replica set, then switches all traffic at once.
         BlueGreen(BlueGreen),
-        /// Argo Rollouts' canary: traffic in steps, with pauses and analyses, and an abort.
+        /// Argo Rollouts canary: shifts traffic in steps, with pauses and analyses, and aborts on failure.
         Canary(Canary),
-        /// Flagger's: each interval a step more of the traffic if the checks hold; also A/B and mirroring.
+        /// Flagger canary: shifts more traffic each interval while checks pass. Also supports A/B and mirroring.
         Progressive(Progressive),
-        /// A deploy script's: pull, back up, replace all at once, look ten times, else the image before.
+        /// Deploy script: pulls, backs up, replaces all replicas at once, and rolls back if health checks fail.
         DeployScript(DeployScript),
-        /// An A/B test: both versions serve their share of the customers until one is surely better.
+        /// A/B test: both versions serve a percentage of the traffic until one is significantly better.
         AbTest(AbTest),
     }
 }
@@ -126,44 +140,44 @@ fn careful_ways() -> Vec<CandidateChange> {
         CandidateChange::new(
             "",
             "Rolling(max_surge: 1, max_unavailable: 0)",
-            "a release by one more server and none less",
+            "use a rolling update with max_surge 1 and max_unavailable 0",
         ),
-        CandidateChange::new("", canary, "a release to 1 % first, taken back if it fails"),
+        CandidateChange::new("", canary, "use a 1% canary with automatic rollback"),
     ]
 }
 
-/// A set of pods of one version.
+/// The pod counts of the replica set of one version.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SetView {
-    /// Pods it shall have.
+    /// The desired number of pods (`spec.replicas`).
     pub spec: u32,
-    /// Pods it has that are not ending.
+    /// The number of pods that exist and are not terminating.
     pub pods: u32,
-    /// Those of them that are ready.
+    /// The number of non-terminating pods that are ready.
     pub ready: u32,
-    /// Those that have been ready for `min_ready`.
+    /// The number of pods that have been ready for at least [`Settings::min_ready`].
     pub available: u32,
-    /// Pods that are ending.
+    /// The number of terminating pods.
     pub ending: u32,
 }
 
-/// What the requests of a version met.
+/// The request metrics of one version.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Observed {
-    /// Requests that ended.
+    /// The number of completed requests, whatever their outcome.
     pub requests: u64,
-    /// Those of them that failed.
+    /// The number of completed requests that failed.
     pub errors: u64,
-    /// Those of them that were made again, because one before had failed.
+    /// The number of completed requests that were retries of a failed attempt.
     pub retries: u64,
-    /// Those of them whose answer was wrong, as people say who got it, or somebody who looks through them.
+    /// The number of completed requests with an incorrect response, as reported by users or found by review.
     pub wrong: u64,
-    /// How long the others took, in nanoseconds.
+    /// The latencies of the requests with a correct response, in nanoseconds.
     pub latency: Histogram,
 }
 
 impl Observed {
-    /// Counts one request that ended.
+    /// Records one completed request.
     pub fn record(&mut self, outcome: Outcome, latency: SimDuration) {
         self.requests += 1;
         match outcome {
@@ -173,7 +187,7 @@ impl Observed {
         }
     }
 
-    /// Adds what `other` has seen.
+    /// Adds the metrics of `other` to these.
     pub fn merge(&mut self, other: &Observed) {
         self.requests += other.requests;
         self.errors += other.errors;
@@ -182,134 +196,137 @@ impl Observed {
         self.latency.merge(&other.latency);
     }
 
-    /// Forgets everything.
+    /// Resets all metrics to zero.
     pub fn clear(&mut self) {
         (self.requests, self.errors, self.retries, self.wrong) = (0, 0, 0, 0);
         self.latency.clear();
     }
 
-    /// The share of requests that failed; `None` without requests.
+    /// The fraction of requests that failed, from 0 to 1. `None` if there were no requests.
     pub fn error_rate(&self) -> Option<f64> {
         (self.requests > 0).then(|| self.errors as f64 / self.requests as f64)
     }
 
-    /// The share of answers that were right; `None` without answers.
+    /// The fraction of responses that were correct, from 0 to 1, excluding failed requests. `None` if there were no
+    /// responses.
     pub fn accuracy(&self) -> Option<f64> {
         let answers = self.requests - self.errors;
         (answers > 0).then(|| 1.0 - self.wrong as f64 / answers as f64)
     }
 }
 
-/// How things stand.
+/// The observed state of a release, passed to [`RollOut::look`].
 #[derive(Clone, Copy, Debug)]
 pub struct View<'a> {
-    /// Replicas that the user or an autoscaler wants.
+    /// The desired replica count of the service, set by the scenario or an autoscaler.
     pub replicas: u32,
-    /// Those before the last change of `replicas`.
+    /// The desired replica count before its most recent change.
     pub replicas_before: u32,
-    /// The version that was good so far.
+    /// The replica set of the last known good version.
     pub stable: SetView,
-    /// The new one.
+    /// The replica set of the new version.
     pub canary: SetView,
-    /// Others on their way out, newest first.
+    /// The replica sets left by earlier releases, newest first.
     pub older: &'a [SetView],
-    /// The share of traffic that the router sends to the canary now, in percent.
+    /// The percentage of traffic that the router currently sends to the canary, from 0 to 100.
     pub weight: u32,
-    /// What requests to the stable version met since the last look.
+    /// The stable version's request metrics since the previous call of [`RollOut::look`].
     pub stable_seen: &'a Observed,
-    /// What requests to the canary met since the last look.
+    /// The canary's request metrics since the previous call of [`RollOut::look`].
     pub canary_seen: &'a Observed,
 }
 
-/// Who gets the traffic, where a router decides.
+/// The traffic split that a router applies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Traffic {
-    /// The canary's share, in percent.
+    /// The percentage of requests sent to the canary, from 0 to 100.
     pub canary: u32,
-    /// Whether the canary gets a copy of each request besides, whose answer nobody waits for.
+    /// Whether each request is also mirrored to the canary. The caller does not wait for the mirrored response.
     pub mirror: bool,
-    /// If set, `canary` is of this share of the users (in millionths) only, and the others never see it.
+    /// If set, `canary` applies only to this fraction of users, in parts per million. Other users never reach the
+    /// canary.
     pub users: Option<u32>,
 }
 
 impl Traffic {
-    /// The share of all requests that the canary gets, in percent, where users ask equally often.
+    /// The percentage of all requests that the canary gets, assuming that all users send requests at the same rate.
     pub fn share(&self) -> u32 {
         self.users.map_or(self.canary, |users| (u64::from(self.canary) * u64::from(users)).div_ceil(1_000_000) as u32)
     }
 }
 
 labelled! {
-    /// How far a release is.
+    /// The phase of a release.
     #[derive(Default, Serialize, Deserialize, JsonSchema)]
     #[serde(deny_unknown_fields)]
     pub enum Phase {
-        /// Pods start, traffic moves.
+        /// Pods are starting or traffic is shifting.
         #[default]
         Progressing = "progressing",
-        /// It waits at a step for the time set.
+        /// The rollout is in a timed pause.
         Paused = "paused",
-        /// It waits at a step until an analysis has decided.
+        /// The rollout is waiting for the verdict of an analysis.
         Analysing = "analysing",
-        /// An analysis could not decide, or nothing moves any more: it waits for a person.
+        /// An analysis was inconclusive or progress has stopped. The rollout needs manual intervention.
         Stalled = "stalled",
-        /// The new version is taken to be good and takes over.
+        /// The new version has been accepted and is taking over the traffic.
         Promoting = "promoting",
-        /// The old version's pods are given back.
+        /// The pods of the old version are being removed.
         Finalising = "finalising",
-        /// The new version serves all.
+        /// The new version serves all traffic.
         Promoted = "promoted",
-        /// It goes back.
+        /// The release is being rolled back.
         Aborting = "aborting",
-        /// The old version serves all again.
+        /// The rollback is complete, and the old version serves all traffic.
         RolledBack = "rolled_back",
     }
 }
 
 labelled! {
-    /// Why a release went back, or no further.
+    /// The reason that a release was rolled back or stalled.
     pub enum Reason {
-        /// Too many requests to the new version failed.
+        /// The error rate of the new version exceeded a limit.
         ErrorRate = "error_rate",
-        /// Requests to the new version took too long.
+        /// The latency of the new version exceeded a limit.
         Latency = "latency",
-        /// A test found the new version slower than the old one.
+        /// A statistical test found the new version slower than the old one.
         Slower = "slower",
-        /// Too few requests to decide.
+        /// There were too few requests for a verdict.
         Inconclusive = "inconclusive",
-        /// Too many answers of the new version were wrong.
+        /// The new version returned too many incorrect responses.
         Accuracy = "accuracy",
-        /// It is not better than the old one, as far as the test can tell.
+        /// The A/B test found no significant improvement.
         NoGain = "no_gain",
-        /// It has answered more customers than its share, or fewer: what the test found cannot be trusted.
+        /// Sample ratio mismatch: the new version served more or fewer requests than its allocation, so the test result
+        /// is unreliable.
         SampleRatio = "sample_ratio",
-        /// No progress for too long.
+        /// The progress deadline was exceeded.
         ProgressDeadline = "progress_deadline",
-        /// The next release came before this one was through.
+        /// Another release started before this one finished.
         Superseded = "superseded",
     }
 }
 
-/// What shall be.
+/// The desired state of a release, returned by [`RollOut::look`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
-    /// Pods of the stable version.
+    /// The desired number of pods of the stable version.
     pub stable: u32,
-    /// Pods of the new one.
+    /// The desired number of pods of the new version.
     pub canary: u32,
-    /// Pods of the others, in the order of the view.
+    /// The desired number of pods of each older set, in the order of [`View::older`].
     pub older: Vec<u32>,
-    /// Who gets the traffic; `None` where each ready pod does.
+    /// The desired traffic split. `None` if there is no router, so that all ready pods get traffic.
     pub traffic: Option<Traffic>,
-    /// How far the release is.
+    /// The current phase of the release.
     pub phase: Phase,
-    /// Why it goes back, or no further.
+    /// The reason for a rollback or a stall, if there is one.
     pub reason: Option<Reason>,
-    /// Requests to the canary that the verdict rests on; zero as long as there is none.
+    /// The number of canary requests on which the verdict is based. Zero until there is a verdict.
     pub judged: u64,
-    /// When to be asked again, though nothing changes.
+    /// The time of the next call of [`RollOut::look`] if no pod changes before then. `None` sets no timer.
     pub again: Option<Time>,
-    /// Whether nothing is left to be done, but to keep the version that has won as large as is wanted.
+    /// Whether the rollout has finished. From then on, the remaining version only follows the desired replica count.
     pub done: bool,
 }
 

@@ -1,4 +1,4 @@
-//! When a release last made progress, and when it is too late for more.
+//! Tracks when a release last made progress, and detects a missed progress deadline.
 
 use sim_core::{SimDuration, Time};
 

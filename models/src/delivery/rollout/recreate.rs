@@ -1,7 +1,7 @@
-//! Recreate: all old pods end, and when the last is gone the new ones start.
+//! The Recreate strategy of a Kubernetes Deployment: terminates all old pods, then starts the new ones.
 //!
-//! For programs of which two versions must never run at once. The gap is as long as the slowest end of an
-//! old pod and the start of the first new one. As in Kubernetes, a missed deadline is reported, no more.
+//! It suits applications that must never run two versions at once. The downtime is the slowest termination of an old
+//! pod plus the startup of the first new one. As in Kubernetes, a missed progress deadline is only reported.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,13 +11,15 @@ use sim_core::{SettingsError, SimDuration, Time, forward_check};
 use super::progress::{Progress, forward};
 use super::{Phase, Plan, Reason, RollOut, Settings, View, sync};
 
-/// An update that leaves a gap.
+/// The Kubernetes Recreate strategy: all old pods terminate before the new ones start, which causes downtime.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Recreate {
-    /// How long a pod must be ready to count. Default 0s.
+    /// The time that a pod must be ready before it counts as available. Default: 0s.
+    /// Upstream: Kubernetes `spec.minReadySeconds`.
     pub min_ready: SimDuration,
-    /// Without progress for longer than this it has failed. Default 10min.
+    /// The time without progress after which the rollout is reported as stalled. Default: 10min.
+    /// Upstream: Kubernetes `spec.progressDeadlineSeconds`.
     pub progress_deadline: SimDuration,
 }
 

@@ -1,9 +1,9 @@
-//! Rolling: a few new pods, a few old ones less, until all are new.
+//! The rolling update of a Kubernetes Deployment: replaces old pods with new ones, a few at a time.
 //!
-//! What it promises is about numbers of pods only: never more than `max_surge` above, never fewer than
-//! `max_unavailable` below what is wanted. Traffic goes to whoever is ready, so a bad version that
-//! starts well gets all of it. As in Kubernetes, a missed deadline is reported and nothing else; with
-//! `undo` the pipeline that started the release runs `kubectl rollout undo` then, and when a check fails.
+//! It guarantees only pod counts: at most `max_surge` above the desired count, and at most `max_unavailable` below it.
+//! Every ready pod gets traffic, so a defective version that becomes ready ends up serving all of it. As in Kubernetes,
+//! a missed progress deadline is only reported. `undo` models a pipeline that runs `kubectl rollout undo` when the
+//! deadline is missed or a check fails.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -17,25 +17,32 @@ use super::{Phase, Plan, Reason, RollOut, SetView, Settings, View, earlier, sync
 use crate::kubernetes::amount::Amount;
 use crate::support::refuse::refuse;
 
-/// A rolling update.
+/// A Kubernetes rolling update: replaces old pods with new ones, a few at a time.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Rolling {
-    /// Pods above the wanted number; percentages round up. Default 25%.
+    /// The maximum number of pods above the desired count. Percentages round up. Default: 25%.
+    /// Upstream: Kubernetes `spec.strategy.rollingUpdate.maxSurge`.
     pub max_surge: Amount,
-    /// Pods missing below the wanted number; percentages round down. Default 25%.
+    /// The maximum number of unavailable pods. Percentages round down. Default: 25%.
+    /// Upstream: Kubernetes `spec.strategy.rollingUpdate.maxUnavailable`.
     pub max_unavailable: Amount,
-    /// How long a pod must be ready to count. Default 0s.
+    /// The time that a pod must be ready before it counts as available. Default: 0s.
+    /// Upstream: Kubernetes `spec.minReadySeconds`.
     pub min_ready: SimDuration,
-    /// Without progress for longer than this it has failed. Default 10min.
+    /// The time without progress after which the rollout counts as failed. Default: 10min.
+    /// Upstream: Kubernetes `spec.progressDeadlineSeconds`.
     pub progress_deadline: SimDuration,
-    /// Old versions that are kept once they have no pods; without any, nothing can be undone then. Default 10.
+    /// The number of old replica sets kept after they have been scaled to zero. With 0, a rollback is impossible once
+    /// the old pods are gone. Default: 10. Upstream: Kubernetes `spec.revisionHistoryLimit`.
     pub revision_history_limit: u32,
-    /// Whether ending pods make room for others at once. Default TerminationStarted.
+    /// When a terminating pod stops counting towards the surge limit, so that it can be replaced.
+    /// Default: `TerminationStarted`.
     pub pod_replacement: sync::PodReplacement,
-    /// Whether it is undone when the deadline is missed, or the analysis fails. Default false.
+    /// Whether to roll back, like `kubectl rollout undo`, when the progress deadline is missed or the analysis fails.
+    /// Default: false.
     pub undo: bool,
-    /// What is looked at meanwhile; it matters only with `undo`. Default nothing.
+    /// An analysis that runs during the update and triggers a rollback if it fails. Requires `undo`. Default: none.
     pub analysis: Option<Analysis>,
 }
 
@@ -86,7 +93,7 @@ impl Settings for Rolling {
         refuse!(
             self.analysis.is_some() && !self.undo,
             "analysis",
-            "nobody acts on it; add `undo: true`, or leave it out"
+            "has no effect without `undo: true`; set that, or remove the analysis"
         );
         sync::check_bounds(self.max_surge, self.max_unavailable)?;
         sync::check_deadline(self.progress_deadline, self.min_ready)?;

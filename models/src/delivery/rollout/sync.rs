@@ -1,11 +1,11 @@
-//! The rules of Kubernetes' deployment controller, as functions of counts.
+//! The rules of the Kubernetes Deployment controller, as pure functions of pod counts.
 //!
-//! One sync first tries to grow the new set, as far as the surge leaves room, and only if that was not to
-//! be done shrinks the old ones, as far as enough pods stay available. Whatever comes in between (pods
-//! that never start, a scale in the middle of it) is taken care of by the same two rules.
+//! A sync first scales up the new replica set as far as the surge allows. Only if that changes nothing does it scale
+//! down the old sets, as far as the availability limit allows. The same two rules handle pods that never start and
+//! scaling during an update.
 //!
-//! Source: kubernetes/kubernetes, pkg/controller/deployment/{rolling,sync,progress}.go and
-//! util/deployment_util.go. Left out: paused deployments.
+//! Source: kubernetes/kubernetes, pkg/controller/deployment/{rolling,sync,progress}.go and util/deployment_util.go. Not
+//! modelled: paused Deployments.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -32,12 +32,11 @@ pub(super) fn check_bounds(max_surge: Amount, max_unavailable: Amount) -> Result
     let is_none = |amount| matches!(amount, Amount::Count(0) | Amount::Percent(0));
     match max_unavailable {
         Amount::Percent(percent @ 101..) => {
-            Err(SettingsError::at("max_unavailable", format_args!("{percent}% is more than all of them")))
+            Err(SettingsError::at("max_unavailable", format_args!("must be at most 100%, found {percent}%")))
         }
-        amount if is_none(amount) && is_none(max_surge) => Err(SettingsError::at(
-            "max_unavailable",
-            format_args!("with no pod more and no pod less nothing can move; one of the two is above 0"),
-        )),
+        amount if is_none(amount) && is_none(max_surge) => {
+            Err(SettingsError::at("max_unavailable", format_args!("must be greater than 0 when `max_surge` is 0")))
+        }
         _ => Ok(()),
     }
 }
@@ -52,9 +51,7 @@ pub(super) fn check_deadline(progress_deadline: SimDuration, min_ready: SimDurat
         true => Ok(()),
         false => Err(SettingsError::at(
             "progress_deadline",
-            format_args!(
-                "{progress_deadline} is over before any pod can count; it is more than min_ready, {min_ready}"
-            ),
+            format_args!("must be greater than `min_ready` ({min_ready}), found {progress_deadline}"),
         )),
     }
 }
@@ -64,14 +61,14 @@ pub fn unavailable_max(max_surge: Amount, max_unavailable: Amount, replicas: u32
     fenceposts(max_surge, max_unavailable, replicas).1.min(replicas)
 }
 
-/// When pods that are ending leave their place to others.
+/// The pod replacement policy: when a terminating pod can be replaced during a rolling update.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum PodReplacement {
-    /// As soon as they have been told.
+    /// A pod can be replaced as soon as it starts terminating.
     #[default]
     TerminationStarted,
-    /// When they are gone.
+    /// A pod can be replaced only after it has terminated.
     TerminationComplete,
 }
 

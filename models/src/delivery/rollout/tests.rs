@@ -1,4 +1,4 @@
-//! Rollouts without a world: a toy cluster carries out what they plan.
+//! Tests of the rollout strategies against a minimal cluster that applies their plans.
 
 use sim_core::stats::Histogram;
 use sim_core::{Draw, Ratio, RequestRng};

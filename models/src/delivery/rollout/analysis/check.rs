@@ -1,5 +1,5 @@
-//! What a measurement looks at: error rate and latency by thresholds, or a test of whether the new version
-//! is slower.
+//! The checks of an analysis: thresholds on error rate, accuracy and latency, and a statistical test for a latency
+//! regression.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -8,49 +8,52 @@ use sim_core::{Ratio, SettingsError, SimDuration};
 use super::super::{Observed, Reason};
 use super::mann_whitney;
 
-/// Something that must hold of the new version.
+/// A check that the new version must pass during a rollout.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Check {
-    /// Not too many of its requests fail.
+    /// Limits the error rate of the new version.
     ErrorRate(ErrorRate),
-    /// Not too many of its answers are wrong.
+    /// Requires a minimum percentage of correct responses from the new version.
     Accuracy(Accuracy),
-    /// Its requests do not take too long.
+    /// Limits a latency percentile of the new version.
     Latency(LatencyCheck),
-    /// Its requests do not take longer than those of the old one, by Kayenta's Mann-Whitney test.
+    /// Fails if the new version is significantly slower than the stable one, by Kayenta's Mann-Whitney U test.
     MannWhitney(MannWhitney),
 }
 
-/// A bound on the share of requests that fail; at least one of the two.
+/// A limit on the error rate of the new version. Set `max`, `above_stable` or both.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ErrorRate {
-    /// The most that may fail.
+    /// The maximum error rate. If omitted, there is no absolute limit.
     pub max: Option<Ratio>,
-    /// By how many points the new version may be above the old one.
+    /// The maximum increase over the stable version's error rate, in percentage points. If omitted, the versions are
+    /// not compared.
     pub above_stable: Option<Ratio>,
 }
 
-/// A bound on the share of answers that are right; at least one of the two.
+/// A lower limit on the percentage of correct responses from the new version. Set `min`, `below_stable` or both.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Accuracy {
-    /// The fewest that may be.
+    /// The minimum percentage of correct responses. If omitted, there is no absolute limit.
     pub min: Option<Ratio>,
-    /// By how many points the new version may be below the old one.
+    /// The maximum decrease from the stable version's accuracy, in percentage points. If omitted, the versions are not
+    /// compared.
     pub below_stable: Option<Ratio>,
 }
 
-/// A bound on a percentile of the latency; at least one of the two.
+/// A limit on a latency percentile of the new version. Set `max`, `times_stable` or both.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct LatencyCheck {
-    /// Which percentile. Default 99%.
+    /// The latency percentile to check. Default: 99%.
     pub percentile: Ratio,
-    /// The most it may be.
+    /// The maximum latency at that percentile. If omitted, there is no absolute limit.
     pub max: Option<SimDuration>,
-    /// How many times as long as the old version's it may be.
+    /// The maximum latency as a multiple of the stable version's, at the same percentile. If omitted, the versions are
+    /// not compared.
     pub times_stable: Option<f64>,
 }
 
@@ -60,13 +63,14 @@ impl Default for LatencyCheck {
     }
 }
 
-/// Kayenta's judge of one metric.
+/// A Mann-Whitney U test on the latencies of the two versions, as in Kayenta's canary judge.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct MannWhitney {
-    /// How sure it must be. Default 98%.
+    /// The confidence level of the interval around the estimated latency shift. Default: 98%.
     pub confidence: Ratio,
-    /// The part of the estimated shift that the interval must stay away from zero by. Default 25%.
+    /// The margin by which the confidence interval must lie above zero for the check to fail, as a percentage of the
+    /// estimated shift. Default: 25%.
     pub tolerance: Ratio,
 }
 
@@ -99,7 +103,7 @@ impl Check {
     fn validate(&self) -> Result<(), SettingsError> {
         match self {
             Check::ErrorRate(ErrorRate { max: None, above_stable: None }) => {
-                Err(SettingsError::new(format_args!("an error rate needs `max` or `above_stable`")))
+                Err(SettingsError::new(format_args!("an `ErrorRate` check requires `max` or `above_stable`")))
             }
             Check::ErrorRate(ErrorRate { max, above_stable }) => {
                 let bounds = [("max", max), ("above_stable", above_stable)];
@@ -107,26 +111,26 @@ impl Check {
                     .into_iter()
                     .find_map(|(name, share)| Some((name, (*share)?)).filter(|(_, share)| *share > Ratio::ONE));
                 beyond.map_or(Ok(()), |(name, share)| {
-                    Err(SettingsError::at(name, format_args!("{share} is more than all of them")))
+                    Err(SettingsError::at(name, format_args!("must be at most 100%, found {share}")))
                 })
             }
             Check::Accuracy(Accuracy { min: None, below_stable: None }) => {
-                Err(SettingsError::new(format_args!("an accuracy needs `min` or `below_stable`")))
+                Err(SettingsError::new(format_args!("an `Accuracy` check requires `min` or `below_stable`")))
             }
             Check::Accuracy(Accuracy { min: Some(min), .. }) if *min > Ratio::ONE => {
-                Err(SettingsError::at("min", format_args!("{min} is more than all of them")))
+                Err(SettingsError::at("min", format_args!("must be at most 100%, found {min}")))
             }
             Check::Latency(LatencyCheck { max: None, times_stable: None, .. }) => {
-                Err(SettingsError::new(format_args!("a latency needs `max` or `times_stable`")))
+                Err(SettingsError::new(format_args!("a `Latency` check requires `max` or `times_stable`")))
             }
             Check::Latency(settings) if !(0.0..1.0).contains(&settings.percentile.fraction()) => {
-                Err(SettingsError::at("percentile", format_args!("more than 0%, less than 100%")))
+                Err(SettingsError::at("percentile", format_args!("must be less than 100%")))
             }
             Check::Latency(LatencyCheck { times_stable: Some(times), .. }) if !(times.is_finite() && *times > 0.0) => {
-                Err(SettingsError::at("times_stable", format_args!("more than 0")))
+                Err(SettingsError::at("times_stable", format_args!("must be a finite number greater than 0")))
             }
             Check::MannWhitney(settings) if !(0.5..1.0).contains(&settings.confidence.fraction()) => {
-                Err(SettingsError::at("confidence", format_args!("from 50% to less than 100%")))
+                Err(SettingsError::at("confidence", format_args!("must be at least 50% and less than 100%")))
             }
             _ => Ok(()),
         }

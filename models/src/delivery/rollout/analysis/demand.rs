@@ -1,21 +1,23 @@
-//! What an analysis demands of the traffic: without so many requests its measurements say nothing.
+//! The minimum traffic that an analysis needs for its measurements to be conclusive.
 
 use sim_core::SimDuration;
 
 use super::{Analysis, Check};
 
-/// Requests that the new version needs in each interval, and its share of the traffic then.
+/// The number of requests that the new version needs per interval, and its percentage of the traffic at that stage.
+///
+/// Scenario validation uses it to detect workloads with too little traffic for an analysis.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Demand {
-    /// Where the analysis stands in the rollout's settings.
+    /// The path of the analysis within the rollout's settings. Empty for the settings as a whole.
     pub place: String,
-    /// The new version's share, in percent.
+    /// The percentage of traffic that the new version receives, from 0 to 100.
     pub percent: f64,
-    /// From one measurement to the next.
+    /// The time between measurements.
     pub interval: SimDuration,
-    /// What the settings call that time.
+    /// The name of the field that sets `interval`, for diagnostics.
     pub setting: &'static str,
-    /// How many it needs.
+    /// The number of requests that the new version must receive per interval.
     pub requests: u64,
 }
 

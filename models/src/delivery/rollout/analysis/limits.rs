@@ -1,4 +1,4 @@
-//! What counts of measurements mean: the limits of Argo Rollouts.
+//! Turns counts of successful, failed and inconclusive measurements into a verdict, using the limits of Argo Rollouts.
 //!
 //! Source: argoproj/argo-rollouts, analysis/analysis.go (assessMetricStatus, assessRunStatus).
 

@@ -1,15 +1,14 @@
-//! Is one sample larger than another? The Mann-Whitney test, by the interval of the shift between them.
+//! The Mann-Whitney U test, expressed as a confidence interval for the shift between two samples.
 //!
-//! The Hodges-Lehmann estimate of a shift is the median of all differences between a value of one sample
-//! and one of the other; its confidence interval is cut out of the same sorted differences, at the ranks
-//! where the Mann-Whitney statistic becomes significant (normal approximation, corrected for ties). Kayenta
-//! calls the new version high if that interval lies wholly above a quarter of the estimate: a shift that
-//! is sure, and known well enough.
+//! The Hodges-Lehmann estimate of the shift is the median of all pairwise differences between the samples. Its
+//! confidence interval is read from the same sorted differences, at the ranks where the Mann-Whitney statistic becomes
+//! significant (normal approximation with tie correction). Kayenta classifies the new version as high if the whole
+//! interval lies above a quarter of the estimate, so the shift must be both significant and precisely estimated.
 //!
-//! The samples are histograms, whose buckets are within 0.4 % of their values: values of a bucket are ties.
+//! The samples are histograms with a resolution of 0.4%. Values in the same bucket count as ties.
 //!
-//! Sources: spinnaker/kayenta, kayenta-judge MannWhitneyClassifier.scala (which judges means of
-//! minutes; here every request counts); Hollander, Wolfe and Chicken, Nonparametric Statistical Methods, 4.
+//! Sources: spinnaker/kayenta, kayenta-judge MannWhitneyClassifier.scala (which compares per-minute means, whereas this
+//! test uses every request); Hollander, Wolfe and Chicken, Nonparametric Statistical Methods, chapter 4.
 
 use sim_core::stats::{Histogram, normal_quantile};
 

@@ -1,12 +1,11 @@
-//! Analysis: is the new version as good as the old one?
+//! Canary analysis: decides whether the new version performs as well as the stable one.
 //!
-//! Each interval the checks take a measurement of what requests to the two versions met; each measurement
-//! succeeds, fails or is inconclusive because there were too few requests, and the limits of Argo
-//! Rollouts turn counts of these into a verdict. A check by threshold looks at the interval that has just
-//! passed, the statistical test at everything since the analysis began.
+//! At each interval, every check takes a measurement of the requests to both versions. A measurement succeeds, fails,
+//! or is inconclusive because there were too few requests. The limits of Argo Rollouts turn the counts into a verdict.
+//! Threshold checks use the last interval, and the statistical test uses all requests since the analysis began.
 //!
-//! Sources: Argo Rollouts' analysis runs (argoproj/argo-rollouts, analysis/analysis.go); the test is
-//! Kayenta's (see `mann_whitney`).
+//! Sources: Argo Rollouts' analysis runs (argoproj/argo-rollouts, analysis/analysis.go), and Kayenta for the
+//! statistical test (see `mann_whitney`).
 
 mod check;
 mod demand;
@@ -24,23 +23,29 @@ use sim_core::{SettingsError, SimDuration, Time};
 use super::{Observed, Reason, View};
 use crate::support::refuse::refuse;
 
-/// What is looked at, how often, and what decides.
+/// An automated canary analysis, modelled on an Argo Rollouts AnalysisRun: periodic checks, and the limits that decide
+/// the verdict.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Analysis {
-    /// What must hold.
+    /// The checks that the new version must pass. At least one is required.
     pub checks: Vec<Check>,
-    /// From one measurement to the next, and before the first. Default 60s.
+    /// The time between measurements, and before the first one. Default: 60s.
+    /// Upstream: Argo Rollouts `metrics[].interval`.
     pub interval: SimDuration,
-    /// Measurements that are taken; `None` for as long as the release lasts. Default 1.
+    /// The number of measurements. `None` continues until the release ends. Default: 1.
+    /// Upstream: Argo Rollouts `metrics[].count`.
     pub count: Option<u32>,
-    /// Failed measurements of a check that are put up with; -1 for any number. Default 0.
+    /// The number of failed measurements tolerated per check, or -1 for no limit. Default: 0.
+    /// Upstream: Argo Rollouts `metrics[].failureLimit`.
     pub failure_limit: i32,
-    /// Inconclusive measurements of a check that are put up with. Default 0.
+    /// The number of inconclusive measurements tolerated per check. Default: 0.
+    /// Upstream: Argo Rollouts `metrics[].inconclusiveLimit`.
     pub inconclusive_limit: u32,
-    /// So many good measurements in a row are enough. Default never.
+    /// The number of consecutive successful measurements after which a check passes. If omitted, checks do not pass
+    /// early. Upstream: Argo Rollouts `metrics[].consecutiveSuccessLimit`.
     pub consecutive_success_limit: Option<u32>,
-    /// With fewer requests to the new version a measurement is inconclusive. Default 20.
+    /// The minimum number of requests to the new version for a measurement to be conclusive. Default: 20.
     pub min_requests: u64,
 }
 
@@ -65,17 +70,17 @@ impl Analysis {
     }
 
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.checks.is_empty(), "checks", "an analysis needs something to look at");
-        refuse!(self.interval == SimDuration::ZERO, "interval", "measurements need time between them");
+        refuse!(self.checks.is_empty(), "checks", "must contain at least one check");
+        refuse!(self.interval == SimDuration::ZERO, "interval", "must be greater than 0s");
         refuse!(
             self.count == Some(0) || self.consecutive_success_limit == Some(0),
             "count",
-            "without a measurement there is no verdict"
+            "`count` and `consecutive_success_limit` must be at least 1 if set"
         );
         refuse!(
             self.failure_limit < -1,
             "failure_limit",
-            "{} is no number of failures; -1 is any number",
+            "must be at least 0, or -1 for no limit, found {}",
             self.failure_limit
         );
         // As Argo Rollouts has it. There is no limit to what can fail where there is no count.
@@ -84,10 +89,7 @@ impl Analysis {
         if let Some(count) = self.count
             && let Some((name, limit)) = limits.into_iter().find(|(_, limit): &(_, i64)| *limit > i64::from(count))
         {
-            return Err(SettingsError::at(
-                name,
-                format_args!("{limit} is more than the measurements that are taken, {count}"),
-            ));
+            return Err(SettingsError::at(name, format_args!("must be at most `count` ({count}), found {limit}")));
         }
         Check::check_all(&self.checks)
     }

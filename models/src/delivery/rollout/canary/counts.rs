@@ -1,8 +1,8 @@
-//! How many pods canary and stable shall have: Argo Rollouts' rules.
+//! The replica counts of the canary and stable sets, following Argo Rollouts.
 //!
-//! Without a router the endpoints divide the traffic, so the numbers of pods must come as near to the weight
-//! as whole numbers can, within surge and unavailability. With one the canary needs only as many pods as
-//! its traffic does, and the stable set stays whole, or follows its own share.
+//! Without a traffic router, traffic splits by the number of endpoints, so the counts approximate the weight as closely
+//! as whole numbers allow, within the surge and unavailability limits. With a router, the canary needs only enough pods
+//! for its traffic, and the stable set either keeps its size or scales with its own percentage.
 //!
 //! Source: argoproj/argo-rollouts, utils/replicaset/canary.go.
 

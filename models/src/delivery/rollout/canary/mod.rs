@@ -1,11 +1,11 @@
-//! Canary: traffic in steps, with pauses and analyses in between, as Argo Rollouts does it.
+//! Canary release: shifts traffic in steps, with pauses and analyses between them. Models Argo Rollouts.
 //!
-//! Weight, pods, traffic: a step that sets a weight first brings the canary to the size that it needs, and
-//! only when those pods are available moves the traffic. An analysis that fails aborts: all traffic goes
-//! back at once, or step by step where the stable set has shrunk meanwhile.
+//! A step that sets a weight first scales the canary, and shifts traffic only once those pods are available. A failed
+//! analysis aborts the release. Traffic then returns to the stable version at once, or in steps if the stable set has
+//! been scaled down.
 //!
-//! Source: argoproj/argo-rollouts, rollout/{canary,trafficrouting}.go. Left out: pauses without end,
-//! experiments, header routes; an inconclusive analysis waits for a person who never comes.
+//! Source: argoproj/argo-rollouts, rollout/{canary,trafficrouting}.go. Not modelled: indefinite pauses, experiments and
+//! header-based routing. An inconclusive analysis waits for manual intervention, which never happens.
 
 pub mod counts;
 mod stepping;
@@ -23,33 +23,45 @@ use crate::support::refuse::refuse;
 /// All of the traffic.
 pub const WEIGHT_MAX: u32 = 100;
 
-/// A release in steps.
+/// A canary release, modelled on Argo Rollouts: traffic shifts to the new version in steps.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Canary {
-    /// What is done, one after the other; at the end the new version gets everything. Default nothing.
+    /// The steps, in order. After the last one, the new version gets all traffic. Default: none.
+    /// Upstream: Argo Rollouts `spec.strategy.canary.steps`.
     pub steps: Vec<Step>,
-    /// Whether a router divides the traffic; if not, the numbers of pods do. Default true.
+    /// Whether a traffic router splits requests by weight. If false, they split by the number of ready pods.
+    /// Default: true. Upstream: Argo Rollouts `spec.strategy.canary.trafficRouting`.
     pub router: bool,
-    /// Without a router, pods above the wanted number; percentages round up. Default 25%.
+    /// The maximum number of pods above the desired count. Percentages round up. Applies only without a router.
+    /// Default: 25%. Upstream: Argo Rollouts `spec.strategy.canary.maxSurge`.
     pub max_surge: Amount,
-    /// Without a router, pods missing below it; percentages round down. Default 25%.
+    /// The maximum number of unavailable pods. Percentages round down. Applies only without a router. Default: 25%.
+    /// Upstream: Argo Rollouts `spec.strategy.canary.maxUnavailable`.
     pub max_unavailable: Amount,
-    /// With a router, whether the stable set shrinks as the canary gets its traffic. Default false.
+    /// Whether the stable set scales down as traffic shifts to the canary. Requires a router. Default: false.
+    /// Upstream: Argo Rollouts `spec.strategy.canary.dynamicStableScale`.
     pub dynamic_stable_scale: bool,
-    /// With a router, the fewest pods of a set that is not empty. Default 1.
+    /// The minimum number of pods in a non-empty replica set. Applies only with a router. Default: 1.
+    /// Upstream: Argo Rollouts `spec.strategy.canary.minPodsPerReplicaSet`.
     pub min_pods: u32,
-    /// How long a pod must be ready to count. Default 0s.
+    /// The time that a pod must be ready before it counts as available. Default: 0s.
+    /// Upstream: Argo Rollouts `spec.minReadySeconds`.
     pub min_ready: SimDuration,
-    /// What is looked at all the time. Default nothing.
+    /// A background analysis that runs during all steps. Default: none.
+    /// Upstream: Argo Rollouts `spec.strategy.canary.analysis`.
     pub analysis: Option<Analysis>,
-    /// With a router, how long the old set stays after the promotion. Default 30s.
+    /// The time that the old pods stay after promotion. Applies only with a router. Default: 30s.
+    /// Upstream: Argo Rollouts `spec.strategy.canary.scaleDownDelaySeconds`.
     pub scale_down_delay: SimDuration,
-    /// With a router, how long the new set stays after an abort; 0s for ever. Default 30s.
+    /// The time that the new pods stay after an abort, or 0s to keep them. Applies only with a router. Default: 30s.
+    /// Upstream: Argo Rollouts `spec.strategy.canary.abortScaleDownDelaySeconds`.
     pub abort_scale_down_delay: SimDuration,
-    /// Without progress for longer than this it has failed. Default 10min.
+    /// The time without progress after which the rollout counts as failed. Default: 10min.
+    /// Upstream: Argo Rollouts `spec.progressDeadlineSeconds`.
     pub progress_deadline: SimDuration,
-    /// Whether it is aborted then, rather than left as it is. Default false.
+    /// Whether a missed progress deadline aborts the rollout instead of leaving it stalled. Default: false.
+    /// Upstream: Argo Rollouts `spec.progressDeadlineAbort`.
     pub progress_deadline_abort: bool,
 }
 
@@ -72,29 +84,32 @@ impl Default for Canary {
     }
 }
 
-/// A step of a canary.
+/// A step of a canary release.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Step {
-    /// The new version gets so many percent of the traffic.
+    /// Sends this percentage of the traffic (0 to 100) to the new version. Upstream: Argo Rollouts `setWeight`.
     SetWeight(u32),
-    /// Nothing changes for so long.
+    /// Pauses the rollout for this duration. Upstream: Argo Rollouts `pause.duration`.
     Pause(SimDuration),
-    /// An analysis has to succeed.
+    /// Runs an analysis, which must succeed for the rollout to continue. Upstream: Argo Rollouts `analysis`.
     Analysis(Analysis),
-    /// The new version gets so many pods, whatever its traffic; only with a router.
+    /// Scales the canary independently of its traffic weight. Requires a router.
+    /// Upstream: Argo Rollouts `setCanaryScale`.
     SetCanaryScale(CanaryScale),
 }
 
-/// How large the canary is, apart from its traffic.
+/// The size of the canary, set independently of its traffic weight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum CanaryScale {
-    /// So many pods.
+    /// A fixed number of pods. Upstream: Argo Rollouts `setCanaryScale.replicas`.
     Replicas(u32),
-    /// As many as so many percent of the traffic would need.
+    /// The number of pods needed for this percentage of the traffic (0 to 100).
+    /// Upstream: Argo Rollouts `setCanaryScale.weight`.
     Weight(u32),
-    /// As many as its traffic needs, again.
+    /// Returns to scaling the canary with its traffic weight.
+    /// Upstream: Argo Rollouts `setCanaryScale.matchTrafficWeight`.
     MatchTraffic,
 }
 
@@ -104,19 +119,19 @@ impl Settings for Canary {
             let wrong = |text: String| Err(SettingsError::at("steps", format_args!("step {}: {text}", index + 1)));
             match step {
                 Step::SetWeight(weight) | Step::SetCanaryScale(CanaryScale::Weight(weight)) if *weight > WEIGHT_MAX => {
-                    return wrong(format!("{weight} is more than all of the traffic, {WEIGHT_MAX}"));
+                    return wrong(format!("the weight must be at most {WEIGHT_MAX}, found {weight}"));
                 }
                 Step::SetCanaryScale(_) if !self.router => {
-                    return wrong("without a router the number of pods is the traffic".to_owned());
+                    return wrong("`SetCanaryScale` requires `router: true`".to_owned());
                 }
                 Step::Analysis(Analysis { count: None, consecutive_success_limit: None, .. }) => {
-                    return wrong("an analysis without `count` never ends".to_owned());
+                    return wrong("the analysis never ends; set `count` or `consecutive_success_limit`".to_owned());
                 }
                 Step::Analysis(analysis) => Analysis::check_in(&format!("steps[{index}]"), Some(analysis))?,
                 _ => {}
             }
         }
-        refuse!(self.dynamic_stable_scale && !self.router, "dynamic_stable_scale", "it needs a router");
+        refuse!(self.dynamic_stable_scale && !self.router, "dynamic_stable_scale", "requires `router: true`");
         match self.router {
             false => sync::check_bounds(self.max_surge, self.max_unavailable)?,
             true => self.check_unbounded()?,
@@ -179,7 +194,7 @@ impl Canary {
             _ if self.max_unavailable != default.max_unavailable => "max_unavailable",
             _ => return Ok(()),
         };
-        Err(SettingsError::at(name, format_args!("with a router it bounds nothing; remove it, or add `router: false`")))
+        Err(SettingsError::at(name, format_args!("has no effect with a router; remove it, or set `router: false`")))
     }
 
     fn weights(&self) -> Vec<u32> {

@@ -1,4 +1,4 @@
-//! A canary at work: it goes up its steps, and back if an analysis fails.
+//! The state machine of a canary release: advances through the steps, and aborts if an analysis fails.
 
 use sim_core::{SimDuration, Time};
 

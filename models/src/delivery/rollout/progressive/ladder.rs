@@ -1,11 +1,11 @@
-//! Flagger's weights and phases, tick by tick.
+//! Flagger's state machine for weights and phases, advanced once per analysis interval.
 //!
-//! A tick is one analysis interval. The rule is in the order of its questions: promoted already? finished?
-//! failed too often? Only then are the checks run, and none at all while the canary has no traffic; and a
-//! failure that reaches the threshold is seen at the next tick, not at its own.
+//! Each tick tests, in order, whether the release is being promoted, is finishing, or has failed too often. Only then
+//! do the checks run, and they are skipped while the canary has no traffic. A failure that reaches the threshold
+//! therefore takes effect at the next tick.
 //!
 //! Source: fluxcd/flagger, pkg/controller/scheduler.go (advanceCanary, runCanary, runAB, runBlueGreen,
-//! runPromotionTrafficShift). Left out: webhooks and gates.
+//! runPromotionTrafficShift). Not modelled: webhooks and gates.
 
 use super::super::Phase;
 

@@ -1,10 +1,9 @@
-//! Progressive: each interval a step more of the traffic, as long as the checks hold, as Flagger does it.
+//! Progressive delivery: shifts more traffic at each interval while the checks pass. Models Flagger.
 //!
-//! Once the weight is reached the primary is updated to the new version and takes the traffic back. Here
-//! that means that the new version's set grows to full size and gets all traffic: which set is called
-//! primary makes no difference to a request.
+//! At the maximum weight, Flagger updates the primary to the new version and shifts traffic back to it. Here the new
+//! version's replica set scales up and gets all traffic instead, which is equivalent for requests.
 //!
-//! A check without requests fails, as in Flagger: no traffic, no promotion.
+//! As in Flagger, a check without requests fails, so a version without traffic is never promoted.
 
 pub mod ladder;
 
@@ -21,33 +20,44 @@ use crate::support::refuse::refuse;
 /// The shortest interval there can be.
 pub const INTERVAL_MIN: SimDuration = SimDuration::from_secs(10);
 
-/// A release interval by interval.
+/// Progressive delivery, modelled on Flagger: more traffic shifts to the new version at each interval while checks
+/// pass.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Progressive {
-    /// From one look to the next. Default 60s.
+    /// The time between evaluations of the checks, at least 10s. Default: 60s.
+    /// Upstream: Flagger `spec.analysis.interval`.
     pub interval: SimDuration,
-    /// What must hold.
+    /// The checks that the new version must pass. At least one is required. Upstream: Flagger `spec.analysis.metrics`.
     pub checks: Vec<Check>,
-    /// Failed looks after which it goes back. Default 1.
+    /// The number of failed evaluations that triggers a rollback. Default: 1.
+    /// Upstream: Flagger `spec.analysis.threshold`.
     pub threshold: u32,
-    /// Percent of the traffic that are added each time. Default 10, where nothing else is said.
+    /// The percentage of traffic added at each step. Default: 10, unless `step_weights` is set.
+    /// Upstream: Flagger `spec.analysis.stepWeight`.
     pub step_weight: Option<u32>,
-    /// The percentages themselves, instead.
+    /// The traffic percentage of each step, in increasing order, as an alternative to `step_weight`. Default: none.
+    /// Upstream: Flagger `spec.analysis.stepWeights`.
     pub step_weights: Vec<u32>,
-    /// The percentage from which it is promoted. Default the last of `step_weights`, or 100.
+    /// The traffic percentage at which the new version is promoted. Default: the last of `step_weights`, or 100.
+    /// Upstream: Flagger `spec.analysis.maxWeight`.
     pub max_weight: Option<u32>,
-    /// Percent that go back to the primary each time afterwards. Default all at once.
+    /// The percentage of traffic shifted back to the primary per interval during promotion. Default: 0, which shifts it
+    /// all at once. Upstream: Flagger `spec.analysis.stepWeightPromotion`.
     pub step_weight_promotion: u32,
-    /// Instead of weights, so many looks at one comparison. Default none.
+    /// The number of evaluations in an A/B or mirrored comparison, which replaces the weighted steps. Requires
+    /// `matching` or `mirror`. Default: 0, which uses weights. Upstream: Flagger `spec.analysis.iterations`.
     pub iterations: u32,
-    /// In a comparison, the share of the users who get the new version. Default none: it gets no traffic.
+    /// The percentage of users routed to the new version during `iterations`. If omitted, no user is routed to it.
+    /// Upstream: Flagger `spec.analysis.match`.
     pub matching: Option<Ratio>,
-    /// Whether the new version first gets a copy of each request. Default false.
+    /// Whether requests are first mirrored to the new version. Default: false.
+    /// Upstream: Flagger `spec.analysis.mirror`.
     pub mirror: bool,
-    /// With fewer requests to the new version a check fails. Default 1.
+    /// The minimum number of requests to the new version per interval. With fewer, the checks fail. Default: 1.
     pub min_requests: u64,
-    /// Without progress for longer than this it goes back. Default 10min.
+    /// The time without progress after which the release is rolled back. Default: 10min.
+    /// Upstream: Flagger `spec.progressDeadlineSeconds`.
     pub progress_deadline: SimDuration,
 }
 
@@ -91,43 +101,37 @@ impl Settings for Progressive {
         let weights = self.step_weight.iter().chain(&self.step_weights).chain(&self.max_weight);
         let weights = weights.chain([&self.step_weight_promotion]);
         if let Some(weight) = weights.copied().find(|weight| *weight > TOTAL_WEIGHT) {
-            return Err(SettingsError::new(format_args!("{weight} is more than all of the traffic, {TOTAL_WEIGHT}")));
+            return Err(SettingsError::new(format_args!(
+                "traffic weights must be at most {TOTAL_WEIGHT}, found {weight}"
+            )));
         }
         refuse!(
             self.interval < INTERVAL_MIN,
             "interval",
-            "{} is shorter than Flagger's least, {INTERVAL_MIN}",
+            "must be at least {INTERVAL_MIN} (Flagger's minimum), found {}",
             self.interval
         );
         refuse!(
             self.step_weights.windows(2).any(|pair| pair[0] >= pair[1]) || self.step_weights.first() == Some(&0),
             "step_weights",
-            "each is more than the one before"
+            "must be greater than 0 and strictly increasing"
         );
         refuse!(
             self.step_weight.is_some() && !self.step_weights.is_empty(),
             "step_weights",
-            "step_weight says how it rises already; remove one of the two"
+            "cannot be combined with `step_weight`; remove one of them"
         );
-        refuse!(self.step_weight == Some(0), "step_weight", "with a step of nothing it never gets anywhere");
-        refuse!(self.matching.is_some() && self.iterations == 0, "matching", "a comparison needs `iterations`");
+        refuse!(self.step_weight == Some(0), "step_weight", "must be at least 1");
+        refuse!(self.matching.is_some() && self.iterations == 0, "matching", "requires `iterations`");
         refuse!(
             self.iterations > 0 && self.matching.is_none() && !self.mirror,
             "iterations",
-            "the new version gets no requests; add `matching` or `mirror: true`"
+            "requires `matching` or `mirror: true`, or the new version gets no requests"
         );
-        refuse!(self.threshold == 0, "threshold", "it would go back before anything failed; at least 1");
-        refuse!(
-            self.progress_deadline == SimDuration::ZERO,
-            "progress_deadline",
-            "without any time for progress it goes back at once"
-        );
-        refuse!(
-            self.matching.is_some_and(|share| share > Ratio::ONE),
-            "matching",
-            "there are no more than all users, 100%"
-        );
-        refuse!(self.checks.is_empty(), "checks", "without any, a step follows another whatever happens; add one");
+        refuse!(self.threshold == 0, "threshold", "must be at least 1");
+        refuse!(self.progress_deadline == SimDuration::ZERO, "progress_deadline", "must be greater than 0s");
+        refuse!(self.matching.is_some_and(|share| share > Ratio::ONE), "matching", "must be at most 100%");
+        refuse!(self.checks.is_empty(), "checks", "must contain at least one check");
         Check::check_all(&self.checks)
     }
 
