@@ -1,7 +1,7 @@
-//! A number of pods, given as such or as a share: `3` or `"30%"`.
+//! A number of pods, written as a count or a percentage: `3` or `"30%"`.
 //!
-//! Kubernetes writes disruption budgets and rollouts so (`IntOrString`, `GetScaledValueFromIntOrPercent`).
-//! Percentages are whole; into which direction they round is the rule's matter, not the number's.
+//! Kubernetes uses this form in disruption budgets and rollouts (`IntOrString`, `GetScaledValueFromIntOrPercent`).
+//! Percentages are whole numbers. The caller chooses the direction of rounding.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -11,12 +11,12 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{Error, Unexpected, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// A count or a whole percentage of something.
+/// A count, or a whole percentage of a total.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Amount {
-    /// So many; written `3`.
+    /// An absolute count, written `3`.
     Count(u32),
-    /// So many in a hundred; written `"30%"`.
+    /// A percentage of the total, written `"30%"`.
     Percent(u32),
 }
 

@@ -1,18 +1,20 @@
-//! API servers: how long they let their clients wait, and whom they refuse.
+//! Kubernetes API servers: queueing delay and rejected requests under load.
 //!
-//! Whatever is done to a cluster is asked of them: kubelets say that they are alive, controllers write down what they
-//! decide, and programs of all kinds list what there is. A server works on so many requests at once, each of which holds
-//! a seat while it lasts; a list lasts longer the more it lists, and holds up to ten. What finds no seat waits in line, and
-//! is refused if its turn does not come in time. Each priority level has a line and a share of the seats of its own,
-//! and lends some of what it does not need; a level that is flooded leaves the others alone.
+//! All cluster operations go through the API servers: kubelet heartbeats, controller writes and list requests. Each
+//! server has a fixed number of seats (its concurrency limit), and a request holds one while it executes. A list takes
+//! longer the more objects it returns, and holds up to ten seats. A request without a seat is queued, and rejected if
+//! it waits too long. Each priority level has its own queue and seats and lends some of its idle seats, so an
+//! overloaded level does not affect the others.
 //!
-//! Thousands of requests a second are not events each, but flow: a line grows by what comes and shrinks by what is worked
-//! on. Only those whose fate matters by itself are asked one by one.
+//! Bulk traffic uses a fluid model instead of one event per request: a queue grows with arrivals and shrinks with
+//! completed work. Only requests whose individual outcome matters are simulated one by one.
 //!
-//! Source: Kubernetes' API Priority and Fairness (the suggested configuration; `list_work_estimator.go`; a request waits
-//! for a quarter of `--request-timeout`). Left out: fairness between the clients of a level; differences between the servers;
-//! memory. Large lists can exhaust that long before the seats are taken, and then no level is safe from another (KEP-3157):
-//! that is what `priorities: false` is like.
+//! Source: Kubernetes API Priority and Fairness (the suggested configuration; `list_work_estimator.go`; a request waits
+//! for at most a quarter of `--request-timeout`).
+//!
+//! Not modelled: fairness between the clients of a level, differences between servers, and memory. Large lists can
+//! exhaust memory long before the seats, which removes the isolation between levels (KEP-3157). `priorities: false`
+//! approximates that case.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -25,41 +27,46 @@ use crate::support::refuse::refuse;
 const SEATS_MAX: f64 = 10.0;
 const OBJECTS_PER_SEAT: f64 = 100.0;
 
-/// The API in front of the control plane.
+/// The Kubernetes API servers: their capacity, and the load on them from the rest of the cluster.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ApiSettings {
-    /// Servers that share the requests. Default 3.
+    /// The number of API servers that share the requests. Default: 3.
     pub servers: u32,
-    /// Requests that each works on at once (`--max-requests-inflight` and `--max-mutating-requests-inflight`). Default 600.
+    /// The concurrency limit (seats) of each API server: the sum of `--max-requests-inflight` and
+    /// `--max-mutating-requests-inflight`. Default: 600.
     pub at_once: u32,
-    /// How long a request takes. Default 10ms.
+    /// The base service time of an API request. Default: 10ms.
     pub request: SimDuration,
-    /// How much longer for each object that it lists, and each node that is told of a change. Default 50us.
+    /// The additional service time per object listed, and per node notified of a change. Default: 50us.
     pub object: SimDuration,
-    /// How long a request waits for its turn before it is refused. Default 15s.
+    /// The maximum time that a request is queued before it is rejected. In Kubernetes, this is a quarter of
+    /// `--request-timeout`. Default: 15s.
     pub patience: SimDuration,
-    /// Whether nodes, controllers and all others have a share of their own. Default true.
+    /// Whether API Priority and Fairness gives nodes, controllers and other clients separate queues and seats.
+    /// Default: true. Upstream: Kubernetes `--enable-priority-and-fairness`.
     pub priorities: bool,
-    /// Nodes of the cluster besides those of this scenario. Default none.
+    /// The number of nodes in the cluster in addition to those of the scenario. Default: 0.
     pub other_nodes: u32,
-    /// Pods on them. Default none.
+    /// The number of pods on those additional nodes. Default: 0.
     pub other_pods: u32,
-    /// Name servers that need the API to answer, and how names are kept on each node. Default names never fail: CoreDNS keeps
-    /// all of them in memory as long as its pods live.
+    /// Makes cluster DNS depend on the API servers, and configures the DNS cache on each node. If omitted, name
+    /// resolution never fails, because CoreDNS keeps all records in memory while its pods run.
     pub dns: Option<DnsCache>,
 }
 
-/// How long names are known when the API is silent: to name servers, and then to each node, as by CoreDNS' plugin `cache`.
+/// How long DNS names still resolve during an API outage: first from cluster DNS, then from each node's cache, which
+/// models the CoreDNS `cache` plugin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct DnsCache {
-    /// How long name servers answer without the API, such as until their pods are restarted. Default not at all: they ask it
-    /// for each name.
+    /// The time that cluster DNS keeps responding without the API, for example until its pods restart. Default: 0s,
+    /// which means that every lookup needs the API.
     pub without_api: SimDuration,
-    /// How long a name is used before the name server is asked again. Default 30s.
+    /// The time that a node caches a record before it queries cluster DNS again. Default: 30s.
     pub ttl: SimDuration,
-    /// How much longer it is used if nobody answers. Default not at all.
+    /// The time that an expired record is still used while cluster DNS does not respond. Default: 0s.
+    /// Upstream: CoreDNS `serve_stale`.
     pub serve_stale: SimDuration,
 }
 
@@ -72,7 +79,7 @@ impl Default for DnsCache {
 impl DnsCache {
     /// A change worth trying.
     pub fn levers(&self) -> Vec<CandidateChange> {
-        vec![CandidateChange::new("", "None", "all names kept in memory")]
+        vec![CandidateChange::new("", "None", "keep all records in memory")]
     }
 
     /// How long all names are known after the API has fallen silent.
@@ -105,15 +112,11 @@ impl Default for ApiSettings {
 impl ApiSettings {
     /// Whether the parameters make sense; the error says which does not, and why.
     pub fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.servers == 0, "servers", "without one nothing is ever decided");
-        refuse!(self.at_once == 0, "at_once", "a server that works on no request is no use");
-        refuse!(self.request == SimDuration::ZERO, "request", "a request takes some time");
-        refuse!(self.patience == SimDuration::ZERO, "patience", "a request waits at least for a moment");
-        refuse!(
-            self.dns.is_some_and(|dns| dns.ttl == SimDuration::ZERO),
-            "dns.ttl",
-            "a name that is not kept would be asked for by each call"
-        );
+        refuse!(self.servers == 0, "servers", "must be at least 1");
+        refuse!(self.at_once == 0, "at_once", "must be at least 1");
+        refuse!(self.request == SimDuration::ZERO, "request", "must be greater than 0s");
+        refuse!(self.patience == SimDuration::ZERO, "patience", "must be greater than 0s");
+        refuse!(self.dns.is_some_and(|dns| dns.ttl == SimDuration::ZERO), "dns.ttl", "must be greater than 0s");
         Ok(())
     }
 
@@ -122,9 +125,9 @@ impl ApiSettings {
     /// Changes worth trying.
     pub fn levers(&self) -> Vec<CandidateChange> {
         let more = self.servers.saturating_mul(3);
-        let mut levers = vec![CandidateChange::new("servers", more, format!("{more} API servers"))];
+        let mut levers = vec![CandidateChange::new("servers", more, format!("run {more} API servers"))];
         if !self.priorities {
-            levers.push(CandidateChange::new("priorities", true, "shares of their own for nodes and controllers"));
+            levers.push(CandidateChange::new("priorities", true, "enable API Priority and Fairness"));
         }
         levers
     }
@@ -145,15 +148,15 @@ impl ApiSettings {
     }
 }
 
-/// Who shares a line.
+/// An API Priority and Fairness priority level: a class of clients that share a queue and seats.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Level {
-    /// Kubelets, and who uses their credentials.
+    /// Kubelets, and other clients that use node credentials.
     Nodes,
-    /// Controllers, name servers, and what else runs in `kube-system`.
+    /// Controllers, cluster DNS and other components in `kube-system`.
     System,
-    /// All others.
+    /// All other clients.
     #[default]
     Workloads,
 }

@@ -1,4 +1,4 @@
-//! Healing: what goes wrong with pods and nodes, and what was done about it.
+//! Self-healing records: the failures of pods and nodes, and the actions that recover from them.
 
 use sim_core::{SimDuration, Time};
 

@@ -1,16 +1,18 @@
-//! The API in front of the control plane: what controllers, kubelets and name servers want has to get through it.
+//! Routes the traffic of controllers, kubelets and cluster DNS through the API servers.
 //!
-//! Each second it is added up what everybody asks of the [servers](crate::kubernetes::api): a renewal of each kubelet's lease every
-//! 10 s, and the lists of programs that run on every node. A command is a request by itself, that of a new pod some ten, and
-//! all nodes are told of a pod that comes or goes. A command waits for its turn, or is refused and asked again, later and
-//! later, as client-go's work queues do it (5 ms, doubled each time, up to 1,000 s). What has been decided anew meanwhile is
-//! not asked again.
+//! Every second, the load on the [API servers](crate::kubernetes::api) is summed: one lease renewal per kubelet every
+//! 10 s, and the list requests of agents that run on every node. A command is an individual request, creating a pod
+//! takes about ten, and every node is notified when a pod is added or removed. A rejected command is retried with
+//! exponential backoff, as in client-go's work queues (from 5 ms, doubling up to 1,000 s), unless a newer decision has
+//! superseded it.
 //!
-//! Who hears nothing for as long as its own patience lasts is cut off. Kubelets give up after 10 s: their nodes look lost.
-//! Controllers cannot keep their leadership for as long, and give up no nodes then. Name servers have 5 s; after that
-//! they answer from memory for as long as they are said to, and then names are used on each node until they run out.
+//! A client is cut off when it gets no response within its own timeout. Kubelets time out after 10 s, so their nodes
+//! appear lost. Controllers lose their leader lease after the same time, and then do not evict pods from nodes. Cluster
+//! DNS times out after 5 s. It then responds from memory for the configured time, after which each node uses its cached
+//! records until they expire.
 //!
-//! Left out: that all ask for everything anew when a server is back; who reads through the API, as autoscalers do.
+//! Not modelled: the burst of re-list requests when an API server recovers, and reads through the API such as those of
+//! autoscalers.
 
 use sim_core::sim::Cx;
 use sim_core::{Rng, Seed, SimDuration, Time};

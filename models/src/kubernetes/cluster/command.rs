@@ -1,4 +1,4 @@
-//! Commands: what controllers decide, applied by the control plane.
+//! Commands: the decisions of controllers, which the control plane applies.
 
 use sim_core::sim::Cx;
 use sim_core::{SimDuration, Time};

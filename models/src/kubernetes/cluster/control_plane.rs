@@ -1,12 +1,12 @@
-//! The control plane: what controllers decide takes effect at once, after a while, or when its members agree.
+//! The control plane: applies commands immediately, after a delay, or once its members have committed them.
 //!
-//! With members, every command is an entry of their log ([`raft`](crate::raft)) and takes effect as soon as one of them
-//! applies it: when most have it on disk. Without a leader nothing is scheduled, scaled or rolled back, while requests
-//! go on as before. Commands wait for the next leader then, as controllers try again until they are heard; one that is in
-//! the log twice takes effect once. Where the members are, and what befalls them, is in [`council`](crate::council).
+//! With members, each command is an entry in their [`raft`](crate::raft) log. It takes effect when the first member
+//! applies it, which is after a majority has written it to disk. Without a leader, nothing is scheduled, scaled or
+//! rolled back, but requests are still served. Commands wait for the next leader, because controllers retry until they
+//! succeed. A command that appears twice in the log takes effect once. [`council`](crate::council) handles the
+//! placement and faults of the members.
 //!
-//! Left out: reads, which controllers do from caches; what else goes
-//! through it in truth, as the news that a pod is ready; snapshots of the log.
+//! Not modelled: reads (controllers read from caches), other writes such as pod readiness updates, and log snapshots.
 
 use std::collections::BTreeMap;
 

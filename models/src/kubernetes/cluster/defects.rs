@@ -1,9 +1,8 @@
-//! What is peculiar about a version: how it fails, leaks, crashes, or gives in under load.
+//! The defects of a version: errors, memory leaks, crashes and degradation under load.
 //!
-//! A replica without a behaviour pays nothing for it. Where there is one, its faults show when a request
-//! ends; chance comes from the request, so two strategies that send the same request to the same version
-//! see the same fault. A leak is looked at when a request ends: an idle server that is full lives until
-//! then.
+//! Replicas without defects have no overhead. Defects are evaluated when a request completes. The randomness comes from
+//! the request, so two strategies that send the same request to the same version see the same failure. Leaks are also
+//! checked only then, so an idle replica that is out of memory survives until its next request completes.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -38,26 +37,26 @@ pub struct Defects {
     pub endpoints: Vec<(EndpointId, EndpointId)>,
 }
 
-/// Memory that is never given back.
+/// A memory leak. The container is OOM-killed when its memory use exceeds the limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Leak {
-    /// By time. Default nothing.
+    /// The memory leaked per hour since the container started. Default: 0.
     pub per_hour: Bytes,
-    /// By requests that were taken up. Default nothing.
+    /// The memory leaked per accepted request. Default: 0.
     pub per_request: Bytes,
 }
 
-/// A fault that shows only under load.
+/// A defect that appears only under load.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct UnderLoad {
-    /// It shows while a replica holds more requests than this.
+    /// The concurrency threshold: the defect is active while a replica holds more than this number of requests.
     pub above: u32,
-    /// The share of answers that are errors then. Default 0%.
+    /// The error rate while the defect is active. Default: 0%.
     #[serde(default)]
     pub error_rate: Ratio,
-    /// How many times as long its work takes then. Default 1.0.
+    /// The multiplier on service time while the defect is active. Default: 1.0.
     #[serde(default = "default_latency")]
     pub latency: f64,
 }

@@ -1,6 +1,6 @@
-//! Emptying nodes on purpose: cordon, evict as budgets allow, and let the node go if it is to go.
+//! Node drains: cordons a node, evicts its pods as disruption budgets allow, and optionally removes it.
 //!
-//! As `kubectl drain` does it: an eviction that a budget forbids is asked for again after a while.
+//! As in `kubectl drain`, an eviction that a budget blocks is retried after a delay.
 
 use sim_core::sim::Cx;
 use sim_core::{SimDuration, Time};

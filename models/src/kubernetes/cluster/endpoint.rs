@@ -1,7 +1,6 @@
-//! Who is an endpoint: readiness, and how balancers learn of it.
+//! Service endpoints: tracks pod readiness and propagates it to load balancers.
 //!
-//! As with kube-proxy, a service without a ready endpoint sends its requests to those that still serve while
-//! they end.
+//! As in kube-proxy, a service without ready endpoints falls back to terminating pods that are still serving.
 
 use sim_core::SimDuration;
 use sim_core::sim::Cx;

@@ -1,7 +1,7 @@
-//! A pod's life as its node's kubelet leads it: fetched, started, listening, crashed, started again.
+//! The pod lifecycle as the kubelet drives it: image pull, start, listening, crash and restart.
 //!
-//! A container that runs need not listen yet: until its start-up is over, connections are refused.
-//! Without a readiness probe its pod is ready all the same, as in Kubernetes.
+//! A running container refuses connections until its startup has finished. As in Kubernetes, a pod without a readiness
+//! probe counts as ready during that time.
 
 use sim_core::rng::hash_words;
 use sim_core::sim::Cx;

@@ -1,4 +1,4 @@
-//! The cluster: replica sets and their pods, the nodes they run on, and who keeps it all as it should be.
+//! The simulated cluster: replica sets, pods, nodes, and the controllers that reconcile them.
 //!
 //! ```text
 //! autoscaler ─┐                                  ┌─▶ pods ─▶ kubelet: pull, start, probe, restart, stop
@@ -7,9 +7,9 @@
 //!      ▲──────────────── readings, facts ──────────────────── replicas behind their balancer
 //! ```
 //!
-//! Controllers never act on the world: each decision is a [`Command`], which takes effect when the
-//! control plane applies it. Rules that need no world (probes, back-off, scheduling, scaling, ...)
-//! live in `pod/`, `node/`, `schedule/` and `scale/`; this folder carries them out.
+//! Controllers never change the simulation directly. Each decision is a [`Command`], which takes effect when the
+//! control plane applies it. The pure state machines (probes, backoff, scheduling, scaling and others) are in `pod/`,
+//! `node/`, `schedule/` and `scale/`. This module connects them to the simulation.
 
 mod api;
 mod command;
@@ -76,13 +76,14 @@ use crate::place::{NodeId, ZoneId};
 use crate::support::slots::Slots;
 use crate::support::table::{Table, found_by_id};
 
-/// How autoscalers learn what pods use.
+/// The metrics pipeline that reports pod resource usage to autoscalers, like the Kubernetes metrics-server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct MetricsSettings {
-    /// From one reading of all pods to the next; usage is the mean between two.
+    /// The scrape interval. Usage is averaged between two scrapes. Default: 15s.
+    /// Upstream: metrics-server `--metric-resolution`.
     pub every: SimDuration,
-    /// From a reading until autoscalers see it.
+    /// The delay before a scrape is visible to autoscalers. Default: 0s.
     pub delay: SimDuration,
 }
 

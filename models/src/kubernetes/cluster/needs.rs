@@ -1,12 +1,14 @@
-//! What a program needs to start: other services.
+//! Startup dependencies: the services that a container needs in order to start.
 //!
-//! Most programs connect to their database first, and exit if nobody answers. The kubelet starts them again,
-//! after longer and longer waits; so a system that was lost as a whole is back minutes after its last part could
-//! be. Who waits in front of the program, as an init container does, is there a second after what it needs.
+//! Most applications connect to their database at startup and exit if that fails. The kubelet restarts them with
+//! increasing backoff (CrashLoopBackOff), so after a total outage the system recovers minutes later than its
+//! dependencies would allow. A container that waits for its dependencies, as with an init container, starts about a
+//! second after they are available.
 //!
-//! Docker Compose's `depends_on` with `service_healthy` waits in the same way, but only when all is started by
-//! hand; here that is so at every start. Pods that are there when the run begins were started long ago. Left out:
-//! names that are not resolved, and a program that needs a service again later.
+//! Docker Compose's `depends_on` with `service_healthy` also waits, but only on a manual start. Here the wait applies
+//! to every start. Pods that exist when the run begins count as already started.
+//!
+//! Not modelled: DNS failures at startup, and a dependency that the process needs again later.
 
 use sim_core::SimDuration;
 use sim_core::sim::Cx;

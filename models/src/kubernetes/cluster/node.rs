@@ -1,6 +1,6 @@
-//! Nodes: machines that pods run on, what becomes of them, and what the control plane believes.
+//! Nodes: their actual state, their failures, and the control plane's view of them.
 //!
-//! A scenario that declares no nodes has them all the same: each pod gets a machine of its own.
+//! If a scenario declares no nodes, each pod gets a dedicated one.
 
 use sim_core::sim::Cx;
 use sim_core::{SimDuration, Time};

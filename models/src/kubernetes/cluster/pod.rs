@@ -1,4 +1,4 @@
-//! A pod as the cluster keeps it.
+//! The cluster's record of a pod.
 
 use sim_core::{EventHandle, RequestRng, Time};
 

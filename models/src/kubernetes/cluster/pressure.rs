@@ -1,8 +1,10 @@
-//! Memory pressure: a node whose pods use more than it has evicts one after the other.
+//! Node-pressure eviction: a node that runs low on memory evicts pods one at a time.
 //!
-//! The kubelet's rule (pkg/kubelet/eviction): below 100 MiB of free memory it ends, without grace, first
-//! a pod that uses more than it requested, of those the least important, of those the one furthest
-//! above its request; and for five minutes the node takes no new pods. Left out: soft thresholds, disk.
+//! Follows the kubelet (pkg/kubelet/eviction). Below 100 MiB of free memory, it evicts without a grace period. Pods
+//! that use more than they request go first, ordered by lowest priority and then by the largest excess. The node
+//! accepts no new pods for five minutes.
+//!
+//! Not modelled: soft eviction thresholds and disk pressure.
 
 use sim_core::sim::Cx;
 use sim_core::{Bytes, SimDuration, Time};

@@ -1,13 +1,11 @@
-//! Probing: the kubelet asks each container how it is, with requests like any other.
+//! Runs the kubelet's probes as ordinary requests.
 //!
-//! A probe goes from the pod's own node straight to the replica, takes a worker like every request,
-//! waits in line behind them and fails when its timeout is over: an overloaded server fails its
-//! probes, be it ever so healthy.
+//! A probe goes from the pod's node directly to the replica. It queues and occupies a worker like any other request,
+//! and fails on timeout, so an overloaded but otherwise healthy replica fails its probes.
 //!
-//! Pods that start together are probed together, for as long as they live. Those that are there when the
-//! run begins are not: they stand for pods that came one by one, and for the kubelet's rule that a worker
-//! which finds its container running after a restart of the kubelet waits for a random part of its period
-//! (worker.go, `run`), so that not all ask at once.
+//! Pods that start together are probed in step for their whole lifetime. Pods that exist when the run begins get a
+//! random offset instead. This represents pods that started at different times, and the kubelet's rule that after its
+//! own restart, a probe worker waits a random fraction of its period (worker.go, `run`).
 
 use sim_core::sim::Cx;
 use sim_core::{Draw, EventHandle};

@@ -1,12 +1,14 @@
-//! The provider of machines: it has only so many of a kind, and hands out only so many at a time.
+//! The cloud provider: limited capacity per instance type, and a rate limit on launches.
 //!
-//! Whoever wants more machines than there are is told so at once. The cluster autoscaler then leaves that pool alone for
-//! five minutes, the next time for ten, and lets another grow if one would do. Machines that are there but asked for too fast
-//! come later.
+//! A request that exceeds the capacity fails immediately. The cluster autoscaler then backs off from that pool for five
+//! minutes (ten the next time), and scales up another suitable pool if there is one. Launches above the rate limit are
+//! delayed.
 //!
-//! Source: Amazon EC2's error `InsufficientInstanceCapacity` and its limit on `RunInstances`: 1,000 instances at once, then
-//! two a second; the cluster autoscaler's `clusterstate.go`. Left out: what is left in each zone; that others take machines and
-//! give them back, which [`CapacityLoss`](crate::chaos::CapacityLoss) can stand for.
+//! Sources: Amazon EC2's `InsufficientInstanceCapacity` error and its `RunInstances` limit (a burst of 1,000 instances,
+//! then 2/s); the cluster autoscaler's `clusterstate.go`.
+//!
+//! Not modelled: capacity per zone, and other tenants taking and releasing capacity, which
+//! [`CapacityLoss`](crate::chaos::CapacityLoss) can approximate.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -15,13 +17,13 @@ use sim_core::{Rate, SettingsError, SimDuration, Time, forward_check};
 use super::Pool;
 use crate::support::refuse::refuse;
 
-/// How fast the provider hands out machines.
+/// The cloud provider's rate limit on launching nodes, a token bucket like that of Amazon EC2 `RunInstances`.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ProviderSettings {
-    /// Machines that it hands out in a time, of all pools together. Default 2/s.
+    /// The sustained launch rate, across all node pools. Default: 2/s.
     pub launches: Rate,
-    /// Machines that it hands out at once, if nobody has asked for a while. Default 1000.
+    /// The number of nodes that can launch at once after an idle period. Default: 1000.
     pub burst: u32,
 }
 
@@ -34,8 +36,8 @@ impl Default for ProviderSettings {
 impl ProviderSettings {
     /// Whether the parameters make sense; the error says which does not, and why.
     pub fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.launches == Rate::default(), "launches", "without any no node ever comes");
-        refuse!(self.burst == 0, "burst", "at least one machine can be had at once");
+        refuse!(self.launches == Rate::default(), "launches", "must be greater than 0/s");
+        refuse!(self.burst == 0, "burst", "must be at least 1");
         Ok(())
     }
 

@@ -1,5 +1,5 @@
-//! Provisioning: nodes come when the cluster autoscaler asks for them, and go when nobody needs them
-//! or their provider wants them back.
+//! Node provisioning: adds the nodes that the cluster autoscaler requests, and removes those that are unneeded or that
+//! the provider reclaims.
 
 use sim_core::dist::Sampler;
 use sim_core::sim::Cx;

@@ -1,5 +1,4 @@
-//! Replica sets: so many pods of one template. The replica set controller adds and removes pods until
-//! there are as many as desired.
+//! Replica sets: pods created from one template. The controller adds and removes pods to reach the desired count.
 
 use std::collections::VecDeque;
 

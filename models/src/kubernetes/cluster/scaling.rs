@@ -1,4 +1,4 @@
-//! Scaling: readings are taken and, with a delay, shown to the autoscalers, whose decisions are commands.
+//! Runs autoscalers: scrapes pod metrics, passes them on after a delay, and turns decisions into commands.
 
 use sim_core::sim::Cx;
 use sim_core::{Bytes, Cores, EventHandle, SimDuration, Time};

@@ -1,4 +1,4 @@
-//! Scheduling: pods that wait are placed on nodes, and nodes of pools come and go.
+//! Runs the scheduler: places pending pods on nodes, and adds and removes the nodes of pools.
 
 use sim_core::rng::hash_name;
 use sim_core::sim::Cx;

@@ -1,11 +1,11 @@
-//! Pods as a monitoring system finds them: who answers when their metrics are asked for.
+//! Pods as scrape targets of a monitoring system: decides whether each scrape succeeds.
 //!
-//! A scrape is a request to the program like any other: where nobody listens, the program stands still, its line is full or
-//! too long, or no message gets there, the pod is down for who watches it, whatever it is to itself. But a scrape is
-//! looked up and not simulated, as to watch a system must not change it.
+//! A scrape fails like any other request: if the process is not listening, hangs, has a queue that is at its limit or
+//! too slow, or is unreachable. Monitoring then reports the pod as down, whatever its actual state. The result is
+//! computed from the current state without sending a request, so that observation does not change the simulation.
 //!
-//! Source: Prometheus, whose targets are the pods that have an address, and who waits for ten seconds. Left out: links that are
-//! slow or lose messages, which few scrapes fail by.
+//! Source: Prometheus, which scrapes every pod that has an address, with a timeout of 10 s. Not modelled: slow or lossy
+//! links, which rarely fail a scrape.
 
 use sim_core::{SimDuration, Time};
 

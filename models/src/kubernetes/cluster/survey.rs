@@ -1,4 +1,4 @@
-//! Readings of the cluster: how many of what there are, and how full it is.
+//! Cluster gauges: counts of pods and nodes, and resource utilisation.
 
 use sim_core::Time;
 use sim_core::sim::Cx;

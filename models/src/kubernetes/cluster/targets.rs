@@ -1,4 +1,4 @@
-//! Which pods, nodes and places a fault's target means.
+//! Resolves the target of a fault to pods, nodes and locations.
 
 use super::{Cluster, Container};
 use crate::chaos::Target;

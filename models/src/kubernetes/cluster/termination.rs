@@ -1,4 +1,4 @@
-//! How pods end: told to stop, given time, killed; and which of them a shrinking replica set ends first.
+//! Pod termination (SIGTERM, grace period, SIGKILL), and the choice of pods to delete when a replica set scales down.
 
 use sim_core::sim::Cx;
 use sim_core::{Draw, Time};

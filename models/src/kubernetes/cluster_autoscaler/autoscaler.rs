@@ -1,8 +1,9 @@
-//! The loop: look, add nodes for pods that wait, else remove nodes that nobody needs.
+//! The main loop of the cluster autoscaler: adds nodes for pending pods, or else removes unneeded nodes.
 //!
-//! Source: `core/static_autoscaler.go`, `core/scaleup/orchestrator`. One pool grows at a look; no
-//! node is removed at a look that added some. Left out: similar pools that are balanced, nodes made
-//! ready for future pods, limits on cores and memory of the whole cluster.
+//! Source: `core/static_autoscaler.go`, `core/scaleup/orchestrator`. Each scan scales up at most one pool, and a scan
+//! that adds nodes removes none.
+//!
+//! Not modelled: balancing similar node groups, provisioning for future pods, and cluster-wide CPU and memory limits.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,7 +1,7 @@
-//! Which nodes might be removed at all, before anyone asks where their pods would go.
+//! Selects the nodes that are eligible for scale-down, before checking whether their pods fit elsewhere.
 //!
-//! Source: `core/scaledown/eligibility/eligibility.go` since release 1.35; before, a node whose pods asked for
-//! just the threshold was kept, and one that offered nothing was not.
+//! Source: `core/scaledown/eligibility/eligibility.go` as of release 1.35. Earlier releases kept a node whose
+//! utilisation was exactly at the threshold, and did not keep one without allocatable resources.
 
 use sim_core::{SimDuration, Time};
 

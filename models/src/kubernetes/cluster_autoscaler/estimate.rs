@@ -1,8 +1,9 @@
-//! How many nodes of a pool pending pods need: first-fit into nodes that are not there yet.
+//! Estimates how many new nodes of a pool the pending pods need, by first-fit decreasing bin packing.
 //!
-//! Pods come in groups of a class, the largest group's pods first. A pod goes to any new node with
-//! room, or one more is added; if even the empty one does not help, the rest of its group is given
-//! up. Source: `estimator/{binpacking_estimator,decreasing_pod_orderer}.go`.
+//! Pods are grouped by class, and the class with the largest pods is placed first. Each pod goes to a new node with
+//! room, or else to an additional node. If it does not fit on an empty node, the rest of its group is skipped.
+//!
+//! Source: `estimator/{binpacking_estimator,decreasing_pod_orderer}.go`.
 
 use crate::kubernetes::schedule::{ClassId, Cluster, FilterChain, NodeSpec, PodKey};
 use crate::place::NodeId;

@@ -1,8 +1,7 @@
-//! Which of several pools grows: the one with the least waste, with the most pods helped, the
-//! cheapest, the fewest nodes, or any.
+//! Expanders: choose which node pool to scale up, by least waste, most pods, fewest nodes, price or at random.
 //!
-//! Source: `expander/{waste,mostpods,leastnodes,random}`. A strategy may name several as equal; one
-//! of them is drawn. The price strategy leaves out the original's liking for certain sizes.
+//! Source: `expander/{waste,mostpods,leastnodes,random}`. If several pools tie, one is chosen at random. Not modelled:
+//! the price expander's preference for certain node sizes.
 
 use dyn_clone::DynClone;
 use schema_derive::JsonSchema;
@@ -12,43 +11,46 @@ use sim_core::strategies;
 use super::view::PoolId;
 use crate::kubernetes::pod::Resources;
 
-/// What growing one pool would do.
+/// A scale-up option: the result of adding nodes to one pool.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Offer {
-    /// The pool.
+    /// The pool that would be scaled up.
     pub pool: PoolId,
-    /// The nodes it would grow by.
+    /// The number of nodes that would be added.
     pub nodes: u32,
-    /// The pods that would find a place.
+    /// The number of pending pods that would be scheduled.
     pub pods: u32,
-    /// What these ask for in all.
+    /// The total resource requests of those pods.
     pub requested: Resources,
-    /// What one node offers.
+    /// The allocatable resources of one node.
     pub offered: Resources,
-    /// What one node costs.
+    /// The price of one node per hour.
     pub price: f64,
 }
 
-/// Compares offers.
+/// A cluster autoscaler expander: chooses between scale-up options.
+///
+/// To make an implementation available in scenario files, add a variant to [`Expander`].
 pub trait Expand: DynClone {
-    /// The best offers by their indexes, all equally good; none if there are none.
+    /// Returns the indices in `offers` of all options that tie for best. The autoscaler picks one of them at random.
+    /// The result is empty only if `offers` is empty.
     fn best(&self, offers: &[Offer]) -> Vec<usize>;
 }
 
 dyn_clone::clone_trait_object!(Expand);
 
 strategies! {
-    /// Which of several pools grows.
+    /// The cluster autoscaler's expander: chooses which node pool to scale up.
     pub enum Expander: Expand {
-        /// Where the smallest shares of processor and memory would lie idle.
+        /// Chooses the pool that leaves the least CPU and memory idle, as a percentage of the new nodes.
         LeastWaste(LeastWaste),
-        /// Where the most pods would find a place.
+        /// Chooses the pool that schedules the most pending pods.
         MostPods(MostPods),
-        /// Where the fewest nodes would come.
+        /// Chooses the pool that needs the fewest new nodes.
         LeastNodes(LeastNodes),
-        /// Where a pod's place costs least.
+        /// Chooses the pool with the lowest cost per scheduled pod.
         Price(Price),
-        /// Any.
+        /// Chooses a pool at random.
         Random(Random),
     }
 }
@@ -68,12 +70,13 @@ macro_rules! expander {
     };
 }
 
-expander!(LeastWaste, "Grows where the smallest shares of processor and memory would lie idle.", waste);
-expander!(MostPods, "Grows where the most pods would find a place.", |offer| -f64::from(offer.pods));
-expander!(LeastNodes, "Grows by the fewest nodes.", |offer| f64::from(offer.nodes));
-expander!(Price, "Grows where a pod's place costs least.", |offer| offer.price * f64::from(offer.nodes)
+expander!(LeastWaste, "Chooses the pool that leaves the lowest percentage of CPU and memory idle.", waste);
+expander!(MostPods, "Chooses the pool that schedules the most pending pods.", |offer| -f64::from(offer.pods));
+expander!(LeastNodes, "Chooses the pool that needs the fewest new nodes.", |offer| f64::from(offer.nodes));
+expander!(Price, "Chooses the pool with the lowest cost per scheduled pod.", |offer| offer.price
+    * f64::from(offer.nodes)
     / f64::from(offer.pods.max(1)));
-expander!(Random, "Grows anywhere.", |_| 0.0);
+expander!(Random, "Chooses a pool at random.", |_| 0.0);
 
 /// The idle share of processor and that of memory, together.
 fn waste(offer: &Offer) -> f64 {

@@ -1,10 +1,10 @@
-//! The cluster autoscaler: adds nodes that pending pods need, removes nodes that nobody needs.
+//! The Kubernetes cluster autoscaler: adds nodes for pending pods and removes unneeded nodes.
 //!
-//! [`ClusterAutoscaler::step`] is told what is there and answers with what is to be done; where a pod
-//! would fit is the scheduler's own filters' to say, in forks of its [`Cluster`](crate::kubernetes::schedule::Cluster).
+//! [`ClusterAutoscaler::step`] takes the current state and returns the actions to perform. It decides where a pod would
+//! fit by running the scheduler's filters on copies of the [`Cluster`](crate::kubernetes::schedule::Cluster).
 //!
-//! True to the cluster autoscaler of release 1.31, but for `eligibility`. Left out: accelerators, similar pools that are
-//! balanced, pods that hold a node by local storage.
+//! Follows cluster autoscaler 1.31, except for `eligibility`. Not modelled: accelerators, balancing similar node
+//! groups, and pods whose local storage blocks scale-down.
 
 mod autoscaler;
 mod eligibility;

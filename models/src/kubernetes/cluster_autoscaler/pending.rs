@@ -1,5 +1,4 @@
-//! The pods that need new nodes: those that would fit neither on the nodes that are there nor on
-//! those on their way.
+//! Finds the pending pods that need new nodes: those that fit neither on existing nodes nor on nodes being provisioned.
 //!
 //! Source: `core/podlistprocessor/filter_out_schedulable.go`.
 

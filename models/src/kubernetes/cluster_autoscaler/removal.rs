@@ -1,8 +1,9 @@
-//! Whether a node could go: its pods must fit elsewhere, and their budgets allow it.
+//! Simulates the removal of a node: its pods must fit elsewhere, and their disruption budgets must allow eviction.
 //!
-//! One node after the other is taken away in a fork of the cluster; what could move has moved there
-//! when the next is tried, so that all the nodes that are found may go together. Source:
-//! `simulator/cluster.go`, `core/scaledown/planner`, `simulator/drainability/rules`.
+//! Candidates are removed one by one from a copy of the cluster. Moved pods stay in place for the next candidate, so
+//! all the nodes found can be removed together.
+//!
+//! Source: `simulator/cluster.go`, `core/scaledown/planner`, `simulator/drainability/rules`.
 
 use sim_core::Time;
 

@@ -1,6 +1,6 @@
-//! The cluster autoscaler's settings, as a scenario file would write them.
+//! The scenario settings of the cluster autoscaler.
 //!
-//! Defaults: cluster-autoscaler/FAQ.md, `config/const.go` and `main.go`.
+//! Source of the defaults: cluster-autoscaler/FAQ.md, `config/const.go` and `main.go`.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,49 +9,66 @@ use sim_core::{Ratio, SettingsError, SimDuration, forward_check};
 use super::expander::{Expander, LeastWaste};
 use crate::support::refuse::refuse;
 
-/// When nodes are added and removed.
+/// The Kubernetes cluster autoscaler: when nodes are added and removed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ClusterAutoscalerSettings {
-    /// From one look at the cluster to the next.
+    /// The time between evaluations of the cluster. Default: 10s. Upstream: Cluster Autoscaler `--scan-interval`.
     pub scan_interval: SimDuration,
-    /// Which of several pools grows.
+    /// The strategy that chooses which node pool to scale up. Default: `LeastWaste`.
+    /// Upstream: Cluster Autoscaler `--expander`.
     pub expander: Expander,
-    /// How long a pod waits before nodes are added for it.
+    /// The time that a pod must be pending before it triggers a scale-up. Default: 0s.
+    /// Upstream: Cluster Autoscaler `--new-pod-scale-up-delay`.
     pub new_pod_scale_up_delay: SimDuration,
-    /// Pods with a lower priority than this bring no nodes and keep none.
+    /// Pods with a priority below this value neither trigger a scale-up nor block a scale-down. Default: -10.
+    /// Upstream: Cluster Autoscaler `--expendable-pods-priority-cutoff`.
     pub expendable_pods_priority_cutoff: i32,
-    /// A node that has not come after so long will not.
+    /// The maximum time to wait for a new node before the scale-up counts as failed. Default: 15min.
+    /// Upstream: Cluster Autoscaler `--max-node-provision-time`.
     pub max_node_provision_time: SimDuration,
-    /// The most nodes in all pools together; 0 is no limit.
+    /// The maximum number of nodes across all pools. Default: 0, which means no limit.
+    /// Upstream: Cluster Autoscaler `--max-nodes-total`.
     pub max_nodes_total: u32,
-    /// Whether nodes are removed at all.
+    /// Whether the autoscaler removes nodes. Default: true. Upstream: Cluster Autoscaler `--scale-down-enabled`.
     pub scale_down: bool,
-    /// Whether nodes that are not ready are removed.
+    /// Whether the autoscaler removes unready nodes. Default: true.
+    /// Upstream: Cluster Autoscaler `--scale-down-unready-enabled`.
     pub scale_down_unready: bool,
-    /// A node whose pods ask for no more than this share of it may be removed.
+    /// The utilisation (pod requests divided by allocatable resources) at or below which a node can be removed.
+    /// Default: 50%. Upstream: Cluster Autoscaler `--scale-down-utilization-threshold`.
     pub scale_down_utilization_threshold: Ratio,
-    /// How long a node must have been unneeded.
+    /// The time that a node must be unneeded before it is removed. Default: 10min.
+    /// Upstream: Cluster Autoscaler `--scale-down-unneeded-time`.
     pub scale_down_unneeded_time: SimDuration,
-    /// How long a node that is not ready must have been unneeded.
+    /// The time that an unready node must be unneeded before it is removed. Default: 20min.
+    /// Upstream: Cluster Autoscaler `--scale-down-unready-time`.
     pub scale_down_unready_time: SimDuration,
-    /// No node is removed for so long after one was added.
+    /// The time after a scale-up during which no node is removed. Default: 10min.
+    /// Upstream: Cluster Autoscaler `--scale-down-delay-after-add`.
     pub scale_down_delay_after_add: SimDuration,
-    /// No node is removed for so long after one was removed.
+    /// The time after a node removal during which no other node is removed. Default: 0s.
+    /// Upstream: Cluster Autoscaler `--scale-down-delay-after-delete`.
     pub scale_down_delay_after_delete: SimDuration,
-    /// No node is removed for so long after a scale-up failed.
+    /// The time after a failed scale-up during which no node is removed. Default: 3min.
     pub scale_down_delay_after_failure: SimDuration,
-    /// Whether pods of daemon sets are left out of a node's utilization.
+    /// Whether DaemonSet pods are excluded from a node's utilisation. Default: false.
+    /// Upstream: Cluster Autoscaler `--ignore-daemonsets-utilization`.
     pub ignore_daemon_sets_utilization: bool,
-    /// Whether pods of the node itself are left out of its utilization.
+    /// Whether mirror (static) pods are excluded from a node's utilisation. Default: false.
+    /// Upstream: Cluster Autoscaler `--ignore-mirror-pods-utilization`.
     pub ignore_mirror_pods_utilization: bool,
-    /// The most nodes that are removed at a time.
+    /// The maximum number of nodes being removed at the same time. Default: 10.
+    /// Upstream: Cluster Autoscaler `--max-scale-down-parallelism`.
     pub max_scale_down_parallelism: u32,
-    /// The most nodes with pods that are removed at a time.
+    /// The maximum number of non-empty nodes being drained at the same time. Default: 1.
+    /// Upstream: Cluster Autoscaler `--max-drain-parallelism`.
     pub max_drain_parallelism: u32,
-    /// With more than this share of nodes not ready, and more than the count, nothing is done.
+    /// The percentage of unready nodes above which the autoscaler halts, if `ok_total_unready_count` is also exceeded.
+    /// Default: 45%. Upstream: Cluster Autoscaler `--max-total-unready-percentage`.
     pub max_total_unready: Ratio,
-    /// With at most so many nodes not ready, all goes on.
+    /// The number of unready nodes that is tolerated regardless of `max_total_unready`. Default: 3.
+    /// Upstream: Cluster Autoscaler `--ok-total-unready-count`.
     pub ok_total_unready_count: u32,
 }
 
@@ -85,28 +102,24 @@ impl Default for ClusterAutoscalerSettings {
 impl ClusterAutoscalerSettings {
     /// Whether the parameters make sense; the error says which does not, and why.
     pub fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(
-            self.scan_interval == SimDuration::ZERO,
-            "scan_interval",
-            "the autoscaler needs time between its looks"
-        );
+        refuse!(self.scan_interval == SimDuration::ZERO, "scan_interval", "must be greater than 0s");
         if self.scale_down_utilization_threshold > Ratio::ONE {
             let threshold = self.scale_down_utilization_threshold;
             return Err(SettingsError::at(
                 "scale_down_utilization_threshold",
-                format_args!("{threshold} is more than all of it"),
+                format_args!("must be at most 100%, found {threshold}"),
             ));
         }
         refuse!(
             self.max_total_unready > Ratio::ONE,
             "max_total_unready",
-            "{} is more than all of them",
+            "must be at most 100%, found {}",
             self.max_total_unready
         );
         if self.max_scale_down_parallelism == 0 {
             return Err(SettingsError::at(
                 "max_scale_down_parallelism",
-                format_args!("at least one node is removed at a time; scale_down turns removal off"),
+                format_args!("must be at least 1; set `scale_down: false` to disable scale-down"),
             ));
         }
         Ok(())

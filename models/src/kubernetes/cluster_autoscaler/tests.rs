@@ -1,4 +1,4 @@
-//! The loop as stories.
+//! Scripted tests of the cluster autoscaler's main loop.
 
 use sim_core::{Bytes, Cores, Seed, SimDuration, Time};
 

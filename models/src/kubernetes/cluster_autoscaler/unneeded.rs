@@ -1,4 +1,4 @@
-//! Since when each node has been unneeded, and which have been for long enough.
+//! Tracks how long each node has been unneeded, and finds those that are due for removal.
 //!
 //! Source: `core/scaledown/unneeded/nodes.go`.
 

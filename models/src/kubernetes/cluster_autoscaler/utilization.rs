@@ -1,7 +1,7 @@
-//! How much of a node its pods ask for: the larger of the shares of processor and memory.
+//! Node utilisation: the larger of the requested fractions of CPU and memory.
 //!
-//! Source: `simulator/utilization/info.go`. Pods of daemon sets and of the node itself, where they
-//! are left out, are taken off what the node offers too. Accelerators are left out.
+//! Source: `simulator/utilization/info.go`. When DaemonSet or mirror pods are ignored, their requests are also
+//! subtracted from the node's allocatable resources. Not modelled: accelerators.
 
 use sim_core::{SimDuration, Time};
 

@@ -1,4 +1,4 @@
-//! What the cluster autoscaler sees, and what it answers with.
+//! The input (cluster state) and output (actions) of the cluster autoscaler.
 
 use sim_core::Time;
 

@@ -1,14 +1,15 @@
-//! The node lifecycle controller: who gives up a node that is not heard of, and when its pods leave.
+//! The node lifecycle controller: detects unreachable nodes and evicts their pods.
 //!
-//! A kubelet renews a lease every 10 s. Every 5 s the controller looks: a node not heard of for
-//! longer than 40 s is unreachable, its pods count as not ready and nothing is placed there. At the
-//! next look it stands in its zone's line for a taint, and pods leave a tainted node after 300 s. The
-//! line moves at a rate that depends on how much of the zone is ready; if no zone has a ready node,
-//! all taints are taken back and nobody leaves, for then it is the controller that is cut off.
+//! By default, a kubelet renews its lease every 10 s and the controller checks every 5 s. A node without a heartbeat
+//! for more than 40 s is unreachable: its pods become unready and no new pods are scheduled on it. At the next check it
+//! joins its zone's taint queue, and pods are evicted 300 s after the taint. The queue's rate depends on how much of
+//! the zone is ready. If no zone has a ready node, the controller assumes that it is itself partitioned, removes all
+//! taints and evicts nothing.
 //!
-//! Source: Kubernetes, pkg/controller/nodelifecycle/node_lifecycle_controller.go and
-//! pkg/controller/tainteviction. Simplified: a renewal and the status that the kubelet posts are one
-//! signal; the line moves when the controller looks, not every 100 ms; pods tolerate all alike.
+//! Source: Kubernetes, pkg/controller/nodelifecycle/node_lifecycle_controller.go and pkg/controller/tainteviction.
+//!
+//! Simplifications: lease renewals and node status updates are one signal, the queue advances at each check instead of
+//! every 100 ms, and all pods have the same toleration.
 
 use std::collections::BTreeMap;
 
@@ -25,26 +26,32 @@ pub use super::zone::{UNHEALTHY_NODES_TOLERATED, ZoneState};
 /// From one renewal of a kubelet's lease to the next (`nodeLeaseDurationSeconds` times `nodeLeaseRenewIntervalFraction`).
 pub const LEASE_RENEW_INTERVAL: SimDuration = SimDuration::from_secs(10);
 
-/// How soon nodes are given up.
+/// The Kubernetes node lifecycle controller: how quickly failed nodes are detected and their pods evicted.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct LifecycleSettings {
-    /// From one look at the nodes to the next (`nodeMonitorPeriod`).
+    /// The time between checks of node health. Default: 5s. Upstream: Kubernetes `--node-monitor-period`.
     pub monitor_period: SimDuration,
-    /// A node not heard of for longer is unreachable (`nodeMonitorGracePeriod`; newer releases 50 s).
+    /// The time without a heartbeat after which a node is marked unreachable. Default: 40s (50s in newer Kubernetes
+    /// releases). Upstream: Kubernetes `--node-monitor-grace-period`.
     pub monitor_grace_period: SimDuration,
-    /// The same for a node that has never been heard of (`nodeStartupGracePeriod`).
+    /// The time after which a new node that has never sent a heartbeat is marked unreachable. Default: 60s.
+    /// Upstream: Kubernetes `--node-startup-grace-period`.
     pub startup_grace_period: SimDuration,
-    /// Nodes of a zone that may be tainted in a time (`nodeEvictionRate`).
+    /// The rate at which failed nodes are tainted for eviction, per zone. Default: 0.1/s.
+    /// Upstream: Kubernetes `--node-eviction-rate`.
     pub eviction_rate: Rate,
-    /// The same for a large zone in partial disruption; a small one stops (`secondaryNodeEvictionRate`).
+    /// The eviction rate of a large zone in partial disruption. In a small zone, evictions stop instead.
+    /// Default: 0.01/s. Upstream: Kubernetes `--secondary-node-eviction-rate`.
     pub secondary_eviction_rate: Rate,
-    /// A zone of more nodes is large (`largeClusterSizeThreshold`).
+    /// The number of nodes above which a zone counts as large. Default: 50.
+    /// Upstream: Kubernetes `--large-cluster-size-threshold`.
     pub large_cluster_threshold: u32,
-    /// From this share of nodes on that are not ready, if they are more than two, a zone is in
-    /// partial disruption (`unhealthyZoneThreshold`).
+    /// The percentage of unready nodes at which a zone is in partial disruption, provided that more than two are
+    /// unready. Default: 55%. Upstream: Kubernetes `--unhealthy-zone-threshold`.
     pub unhealthy_zone_threshold: Ratio,
-    /// How long pods stay on a tainted node (`DefaultTolerationSeconds`).
+    /// The time that pods stay on a tainted node before they are evicted. Default: 300s.
+    /// Upstream: Kubernetes `tolerationSeconds`.
     pub toleration: SimDuration,
 }
 
@@ -66,23 +73,15 @@ impl Default for LifecycleSettings {
 impl LifecycleSettings {
     /// Tells what is wrong with the settings, if anything is.
     pub fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(
-            self.monitor_period == SimDuration::ZERO,
-            "monitor_period",
-            "the controller needs time between its looks"
-        );
+        refuse!(self.monitor_period == SimDuration::ZERO, "monitor_period", "must be greater than 0s");
         refuse!(
             self.monitor_grace_period < self.monitor_period,
             "monitor_grace_period",
-            "{} is less than monitor_period, {}",
+            "{} is too short; must be at least `monitor_period` ({})",
             self.monitor_grace_period,
             self.monitor_period
         );
-        refuse!(
-            self.unhealthy_zone_threshold > Ratio::ONE,
-            "unhealthy_zone_threshold",
-            "no more than 100% of a zone can be down"
-        );
+        refuse!(self.unhealthy_zone_threshold > Ratio::ONE, "unhealthy_zone_threshold", "must be at most 100%");
         Ok(())
     }
 

@@ -1,4 +1,4 @@
-//! Nodes: what pods run on, and the rules by which one is given up.
+//! Node health: the rules for detecting failed nodes and evicting their pods.
 
 pub mod lifecycle;
 mod zone;

@@ -1,8 +1,10 @@
-//! How fast the pods of one zone may be told to leave: the fewer nodes are left, the slower.
+//! The eviction rate limit of a zone, which drops when many of its nodes are unready.
 //!
-//! When much of a zone seems down, more often than not it is the network or the control plane that
-//! is, and the pods still serve. Source: Kubernetes, node_lifecycle_controller.go
-//! (`ComputeZoneState`, `setLimiterInZone`) and scheduler/rate_limited_queue.go.
+//! When much of a zone appears down, the cause is usually the network or the control plane, and the pods are still
+//! serving.
+//!
+//! Source: Kubernetes, node_lifecycle_controller.go (`ComputeZoneState`, `setLimiterInZone`) and
+//! scheduler/rate_limited_queue.go.
 
 use std::collections::VecDeque;
 

@@ -1,8 +1,10 @@
-//! Exponential back-off, and the waits of a container that keeps crashing.
+//! Exponential backoff, and the restart delays of a crashing container (CrashLoopBackOff).
 //!
-//! Source: client-go, util/flowcontrol/backoff.go, less its keys and its jitter (which the kubelet
-//! does not use for containers), and kubelet, kuberuntime_manager.go (`doBackOff`). Left out: the
-//! kubelet looks only when it syncs the pod, so real restarts come up to some seconds later.
+//! Sources: client-go, util/flowcontrol/backoff.go, without its keys and its jitter (which the kubelet does not use for
+//! containers); kubelet, kuberuntime_manager.go (`doBackOff`).
+//!
+//! Not modelled: the kubelet checks the backoff only when it syncs the pod, so real restarts are up to a few seconds
+//! later.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -78,15 +80,18 @@ impl Backoff {
     }
 }
 
-/// How long a container that ended waits for its next start.
+/// CrashLoopBackOff: the delay before the kubelet restarts a container that has exited.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct CrashLoopSettings {
-    /// The wait before the second restart (`containerBackOffPeriod`); the first comes at once. Each further one doubles.
+    /// The delay before the second restart. The first restart is immediate, and each later delay doubles. Default: 10s,
+    /// the kubelet's `containerBackOffPeriod`.
     pub initial: SimDuration,
-    /// The longest wait. Kubernetes allows 1s to 300s.
+    /// The maximum delay, from 1s to 300s. Default: 300s.
+    /// Upstream: Kubernetes `crashLoopBackOff.maxContainerRestartPeriod`.
     pub max: SimDuration,
-    /// A container that ends this long after its last restart, or later, begins anew; twice the longest wait.
+    /// The time that a container must run after a restart for the backoff to reset. Default: 10min, twice the default
+    /// `max`.
     pub stable: SimDuration,
 }
 
@@ -106,17 +111,12 @@ impl CrashLoopSettings {
         refuse!(
             self.max < CRASH_LOOP_MAX_LOWEST || self.max > CRASH_LOOP_MAX,
             "max",
-            "{} is not between {CRASH_LOOP_MAX_LOWEST} and {CRASH_LOOP_MAX}",
+            "must be between {CRASH_LOOP_MAX_LOWEST} and {CRASH_LOOP_MAX}, found {}",
             self.max
         );
-        refuse!(self.initial == SimDuration::ZERO, "initial", "a wait of zero never grows");
+        refuse!(self.initial == SimDuration::ZERO, "initial", "must be greater than 0s");
         // Above `max` it is cut to that, as Kubernetes does.
-        refuse!(
-            self.initial > CRASH_LOOP_MAX,
-            "initial",
-            "{} is more than {CRASH_LOOP_MAX}, the longest wait",
-            self.initial
-        );
+        refuse!(self.initial > CRASH_LOOP_MAX, "initial", "must be at most {CRASH_LOOP_MAX}, found {}", self.initial);
         Ok(())
     }
 

@@ -1,8 +1,10 @@
-//! Disruption budgets: how many pods may be taken away on purpose.
+//! PodDisruptionBudgets: limits on voluntary evictions.
 //!
-//! Evictions (a drain, the cluster autoscaler, preemption) ask the budget; a rolling update, a
-//! scale-down and a crash do not. Source: Kubernetes, pkg/controller/disruption/disruption.go and
-//! pkg/registry/core/pod/storage/eviction.go. Left out: `AlwaysAllow` for pods that are not ready.
+//! Drains, the cluster autoscaler and preemption consult the budget. Rolling updates, replica scale-downs and crashes
+//! do not.
+//!
+//! Source: Kubernetes, pkg/controller/disruption/disruption.go and pkg/registry/core/pod/storage/eviction.go. Not
+//! modelled: the `AlwaysAllow` policy for unready pods.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -10,13 +12,14 @@ use serde::{Deserialize, Serialize};
 use super::Phase;
 use crate::kubernetes::amount::Amount;
 
-/// What a budget promises. Percentages round up, of either kind.
+/// A PodDisruptionBudget (PDB): limits voluntary evictions, such as those of a node drain. Percentages round up in both
+/// forms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum DisruptionBudget {
-    /// So many pods stay healthy.
+    /// The minimum number or percentage of pods that must stay healthy. Upstream: Kubernetes `spec.minAvailable`.
     MinAvailable(Amount),
-    /// No more pods than so many are missing.
+    /// The maximum number or percentage of pods that can be unavailable. Upstream: Kubernetes `spec.maxUnavailable`.
     MaxUnavailable(Amount),
 }
 

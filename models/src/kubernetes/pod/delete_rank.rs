@@ -1,10 +1,11 @@
-//! Which pods a shrinking replica set deletes first.
+//! The order in which a replica set deletes pods when it scales down.
 //!
-//! Those that cost least to lose: not placed, not running, not ready; then those that are cheap by
-//! their owner's word, share their node with others of their kind, or are young, for a young pod
-//! has fewer caches and connections. Ages are compared in powers of two, and a pod's random id
-//! decides inside one, so that a scale-down does not always hit the newest pods, which may all
-//! stand in one zone. Source: Kubernetes, pkg/controller/controller_utils.go (`ActivePodsWithRanks`).
+//! Unscheduled, non-running and unready pods go first. Next come pods with a low deletion cost, pods that share a node
+//! with others of the same owner, and young pods, which have fewer cached entries and connections. Ages are compared on
+//! a log2 scale, with ties broken by the pod's random ID. A scale-down therefore does not always remove the newest
+//! pods, which may all be in one zone.
+//!
+//! Source: Kubernetes, pkg/controller/controller_utils.go (`ActivePodsWithRanks`).
 
 use std::cmp::Ordering;
 
@@ -14,13 +15,15 @@ use sim_core::{SimDuration, Time};
 
 use super::Phase;
 
-/// The gates of Kubernetes that decide which rules hold.
+/// The Kubernetes feature gates that affect which pods a replica set deletes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct DeleteRank {
-    /// Whether the deletion cost is looked at (`PodDeletionCost`).
+    /// Whether pods with a lower deletion cost are deleted first. Default: true.
+    /// Upstream: Kubernetes `PodDeletionCost`.
     pub deletion_cost: bool,
-    /// Whether ages are compared in powers of two (`LogarithmicScaleDown`), not exactly.
+    /// Whether pod ages are compared on a log2 scale instead of exactly. Default: true.
+    /// Upstream: Kubernetes `LogarithmicScaleDown`.
     pub logarithmic: bool,
 }
 

@@ -1,10 +1,10 @@
-//! Endpoints: which pods stand behind a service, and which of them get traffic.
+//! Endpoints: which pods back a service, and which of them receive traffic.
 //!
-//! A pod is an endpoint while it has an address and has not ended. What asks for its end makes it
-//! not ready in the same moment, though it may serve on: the news reaches those who send traffic
-//! later, and that gap is where rolling updates lose requests. Source: kubernetes/endpointslice,
-//! util/controller_utils.go (`ShouldPodBeInEndpoints`) and utils.go (`podToEndpoint`); kube-proxy for
-//! what falls back to pods that are about to end. Left out: topology hints.
+//! A pod is an endpoint while it has an address and has not terminated. Deleting it makes it unready immediately,
+//! although it may keep serving. Clients learn of the change later, and rolling updates lose requests in that gap.
+//!
+//! Sources: kubernetes/endpointslice, util/controller_utils.go (`ShouldPodBeInEndpoints`) and utils.go
+//! (`podToEndpoint`); kube-proxy for the fallback to terminating pods. Not modelled: topology hints.
 
 use super::Phase;
 

@@ -1,4 +1,4 @@
-//! Pods: what runs a replica, and the rules by which one is started, judged, restarted and removed.
+//! Pods: the rules for starting, probing, restarting and deleting them.
 
 pub mod backoff;
 pub mod budget;
@@ -11,28 +11,28 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Bytes, Cores};
 
-/// Where a pod is in its life.
+/// The phase of a pod (`status.phase`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Phase {
-    /// Accepted, but not all of its containers have ever run.
+    /// The pod has been accepted, but not all of its containers have started yet.
     Pending,
-    /// On a node, with its containers started.
+    /// The pod is bound to a node, and its containers have started.
     Running,
-    /// All containers have ended well and stay so.
+    /// All containers have exited successfully and will not be restarted.
     Succeeded,
-    /// All containers have ended, one of them badly, and stay so.
+    /// All containers have exited, at least one with a failure, and will not be restarted.
     Failed,
-    /// Its node does not say.
+    /// The pod's node is not reporting its state.
     Unknown,
 }
 
-/// An amount of what nodes have and pods ask for.
+/// Compute resources that a node provides or a pod requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Resources {
-    /// Processor.
+    /// The amount of CPU, in cores. Default: 0.
     pub cpu: Cores,
-    /// Memory.
+    /// The amount of memory, in bytes with a unit. Default: 0.
     pub memory: Bytes,
 }
 
@@ -40,14 +40,14 @@ pub struct Resources {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ContainerId(pub u32);
 
-/// Whether containers that end are started again.
+/// The restart policy of a pod's containers. Upstream: Kubernetes `spec.restartPolicy`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum RestartPolicy {
-    /// However they end.
+    /// Restarts a container whenever it exits.
     #[default]
     Always,
-    /// If they end badly.
+    /// Restarts a container only if it exits with a failure.
     OnFailure,
-    /// Not at all.
+    /// Never restarts a container.
     Never,
 }

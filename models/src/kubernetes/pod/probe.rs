@@ -1,15 +1,16 @@
-//! Probes: is a container up, alive, ready?
+//! Startup, liveness and readiness probes.
 //!
-//! A worker a probe and container asks every `period`, first at once. It stores a result only after
-//! so many equal answers in a row, and until then the stored one stands: liveness begins as a
-//! success (nothing is restarted unasked), readiness as a failure (nothing gets traffic unasked),
-//! startup as unknown. Liveness and readiness wait until the container has started, which is when
-//! its startup probe has passed, or at once if there is none. A failed liveness or startup probe
-//! means a restart, so its worker holds until it sees another container.
+//! Each probe of each container has a worker that runs immediately and then every `period`. The result changes only
+//! after a threshold of consecutive identical outcomes. Liveness starts as a success (no restart without evidence),
+//! readiness as a failure (no traffic without evidence), and startup as unknown. Liveness and readiness probes wait
+//! until the startup probe, if any, has passed. A failed liveness or startup probe causes a restart, so its worker
+//! pauses until it sees a new container.
 //!
-//! Source: kubelet, pkg/kubelet/prober/worker.go (`doProbe`). There the worker waits for the answer;
-//! here a [tick](Prober::tick) asks for a probe and its [outcome](Prober::outcome) comes later, and
-//! ticks in between are skipped. Left out: the probe at once that a container's start triggers.
+//! Source: kubelet, pkg/kubelet/prober/worker.go (`doProbe`). The kubelet's worker blocks until the probe completes.
+//! Here a [tick](Prober::tick) requests a probe, its [outcome](Prober::outcome) arrives later, and ticks in between are
+//! skipped.
+//!
+//! Not modelled: the immediate probe that a container start triggers.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -18,22 +19,24 @@ use sim_core::{SettingsError, SimDuration, Time, forward_check};
 use super::{ContainerId, Phase, RestartPolicy};
 use crate::support::refuse::refuse;
 
-/// When and how often a container is probed, and how many answers decide.
+/// A Kubernetes probe: when a container is checked, and how many results change its status.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ProbeSettings {
-    /// The endpoint of its service that is asked, with a request like any other; without one it is
-    /// enough that somebody listens.
+    /// The service endpoint that the probe calls, as an ordinary request. If omitted, the probe only checks that the
+    /// container is listening.
     pub endpoint: Option<String>,
-    /// How long after its start a container is left alone.
+    /// The delay between the start of the container and its first probe. Default: 0s.
+    /// Upstream: Kubernetes `initialDelaySeconds`.
     pub initial_delay: SimDuration,
-    /// From one probe to the next.
+    /// The time between probes. Default: 10s. Upstream: Kubernetes `periodSeconds`.
     pub period: SimDuration,
-    /// How long the answer may take; later is a failure.
+    /// The time after which a probe without a response fails. Default: 1s. Upstream: Kubernetes `timeoutSeconds`.
     pub timeout: SimDuration,
-    /// Successes in a row that make the result a success.
+    /// The number of consecutive successes needed to pass. Must be 1 for liveness and startup probes. Default: 1.
+    /// Upstream: Kubernetes `successThreshold`.
     pub success_threshold: u32,
-    /// Failures in a row that make it a failure.
+    /// The number of consecutive failures needed to fail. Default: 3. Upstream: Kubernetes `failureThreshold`.
     pub failure_threshold: u32,
 }
 
@@ -53,14 +56,14 @@ impl Default for ProbeSettings {
 impl ProbeSettings {
     /// Tells what is wrong with the settings for such a probe, if anything is.
     pub fn validate(&self, kind: ProbeKind) -> Result<(), SettingsError> {
-        refuse!(self.period == SimDuration::ZERO, "period", "a probe needs time between its tries");
-        refuse!(self.timeout == SimDuration::ZERO, "timeout", "a limit of zero fails every probe before it begins");
-        refuse!(self.success_threshold == 0, "success_threshold", "a success takes at least 1");
-        refuse!(self.failure_threshold == 0, "failure_threshold", "a failure takes at least 1");
+        refuse!(self.period == SimDuration::ZERO, "period", "must be greater than 0s");
+        refuse!(self.timeout == SimDuration::ZERO, "timeout", "must be greater than 0s");
+        refuse!(self.success_threshold == 0, "success_threshold", "must be at least 1");
+        refuse!(self.failure_threshold == 0, "failure_threshold", "must be at least 1");
         refuse!(
             kind.restarts() && self.success_threshold != 1,
             "success_threshold",
-            "must be 1 for liveness and startup, as Kubernetes demands"
+            "must be 1 for liveness and startup probes, as in Kubernetes"
         );
         Ok(())
     }

@@ -1,9 +1,11 @@
-//! How a pod ends: the hook, TERM, KILL.
+//! Graceful pod termination: the preStop hook, SIGTERM and SIGKILL.
 //!
-//! The grace period begins when the end is asked for, and in the same moment the pod stops being a
-//! ready endpoint. The hook (`preStop`, usually a sleep) runs inside it, so that traffic has time to
-//! go elsewhere; then comes TERM, and KILL when the period is over. A hook that takes it all leaves
-//! two seconds. Source: kubelet, kuberuntime_container.go (`killContainer`, `executePreStopHook`).
+//! The grace period starts when the pod is deleted, and the pod stops being a ready endpoint at the same moment. The
+//! `preStop` hook, usually a sleep, runs within the grace period and gives traffic time to move away. SIGTERM follows
+//! the hook, and SIGKILL comes at the end of the period. If the hook uses the whole period, the process gets two more
+//! seconds.
+//!
+//! Source: kubelet, kuberuntime_container.go (`killContainer`, `executePreStopHook`).
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -13,27 +15,29 @@ use sim_core::{SimDuration, Time};
 /// (`minimumGracePeriodInSeconds`).
 pub const GRACE_PERIOD_MIN: SimDuration = SimDuration::from_secs(2);
 
-/// How a pod wants to end.
+/// Graceful termination of a pod: the preStop hook, SIGTERM, then SIGKILL.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Termination {
-    /// From the request to KILL.
+    /// The time from the deletion of the pod to SIGKILL. Default: 30s.
+    /// Upstream: Kubernetes `spec.terminationGracePeriodSeconds`.
     pub grace_period: SimDuration,
-    /// How long the hook before TERM takes; zero is no hook.
+    /// The duration of the preStop hook, which runs before SIGTERM. Default: 0s, which means no hook.
+    /// Upstream: Kubernetes `lifecycle.preStop`.
     pub pre_stop: SimDuration,
-    /// What the process does at TERM.
+    /// How the process handles SIGTERM. Default: `Drain`.
     pub on_term: OnTerm,
 }
 
-/// What a process does at TERM.
+/// How a process handles SIGTERM.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum OnTerm {
-    /// Takes nothing new, finishes what it has begun, exits.
+    /// Shuts down gracefully: stops accepting requests, finishes those in flight, then exits.
     #[default]
     Drain,
-    /// Exits at once; what it has begun is lost.
+    /// Exits immediately. Requests in flight are lost.
     Exit,
-    /// Goes on as if nothing had happened, until KILL.
+    /// Ignores the signal and keeps serving until SIGKILL.
     Ignore,
 }
 

@@ -1,4 +1,4 @@
-//! The least and the most replicas: every strategy's last word.
+//! The minimum and maximum replica counts, which every autoscaler applies last.
 
 use sim_core::SettingsError;
 
@@ -22,8 +22,8 @@ impl Bounds {
     /// Whether there can be such a number, and one that is not always zero.
     pub(super) fn validate(self) -> Result<(), SettingsError> {
         let Bounds { min, max } = self;
-        refuse!(max == 0, "max", "at most no replicas is no service");
-        refuse!(min > max, "max", "{max} is less than min, {min}");
+        refuse!(max == 0, "max", "must be at least 1");
+        refuse!(min > max, "max", "must be at least `min` ({min}), found {max}");
         Ok(())
     }
 }

@@ -1,91 +1,91 @@
-//! What an autoscaler answers, and why.
+//! The output of an autoscaler: a replica count and the reason for it.
 
 use std::fmt;
 
 use crate::support::labelled::labelled;
 
-/// How many replicas there shall be.
+/// The result of one evaluation of an autoscaler.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Decision {
-    /// The number, which is the desired one where nothing changes.
+    /// The new desired replica count. Return [`Reading::desired`](super::Reading::desired) to change nothing.
     pub replicas: u32,
-    /// What decided it.
+    /// The reason for this count, which is recorded when the count changes.
     pub reason: Reason,
-    /// What was predicted, from autoscalers that predict.
+    /// The load forecast, if the autoscaler makes one.
     pub forecast: Option<Forecast>,
 }
 
 impl Decision {
-    /// A decision without a forecast.
+    /// Creates a decision without a forecast.
     pub const fn new(replicas: u32, reason: Reason) -> Decision {
         Decision { replicas, reason, forecast: None }
     }
 }
 
-/// A prediction of the load.
+/// A load forecast, recorded in the results.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Forecast {
-    /// The load predicted for the end of the horizon, per second.
+    /// The predicted load at the end of the horizon, in requests per second.
     pub value: f64,
-    /// |predicted - actual| / actual of the prediction that fell due since the last decision, if one did
-    /// and there was any load.
+    /// The relative error, |predicted - actual| / actual, of the forecast that fell due since the last decision. `None`
+    /// if none fell due or the actual load was zero.
     pub error: Option<f64>,
 }
 
 labelled! {
-    /// Why a decision fell as it did. The names of the HPA's are those of its conditions.
+    /// The reason for a scaling decision. The HPA's variants are named after the reasons in its status conditions.
     pub enum Reason {
-        /// Nobody scales this deployment.
+        /// The deployment has no autoscaler.
         NotScaled,
-        /// The number asked for was within all limits.
+        /// The recommended count was within all limits.
         DesiredWithinRange,
-        /// Cut to, or asked to be more than, the maximum.
+        /// The count was limited by the maximum.
         TooManyReplicas,
-        /// Raised to the minimum.
+        /// The count was raised to the minimum.
         TooFewReplicas,
-        /// No faster upwards.
+        /// The count was limited by the scale-up rate.
         ScaleUpLimit,
-        /// No faster downwards.
+        /// The count was limited by the scale-down rate.
         ScaleDownLimit,
-        /// A recent recommendation was lower.
+        /// A lower recommendation within the stabilisation window held back a scale-up.
         ScaleUpStabilized,
-        /// A recent recommendation was higher.
+        /// A higher recommendation within the stabilisation window held back a scale-down.
         ScaleDownStabilized,
-        /// The number of replicas could be read.
+        /// The current replica count was read successfully.
         SucceededGetScale,
-        /// Nothing recent stands against the recommendation.
+        /// No recent recommendation prevents scaling.
         ReadyForNewScale,
-        /// The number of replicas was changed.
+        /// The replica count was changed.
         SucceededRescale,
-        /// A metric could be had.
+        /// At least one metric was available.
         ValidMetricFound,
-        /// The deployment was switched off by hand: it has no replicas although it should.
+        /// Scaling is disabled, because the deployment was manually scaled to zero while its minimum is higher.
         ScalingDisabled,
-        /// CPU or memory could not be had.
+        /// A CPU or memory metric was unavailable.
         FailedGetResourceMetric,
-        /// A metric of the pods could not be had.
+        /// A per-pod metric was unavailable.
         FailedGetPodsMetric,
-        /// A metric of an object could not be had.
+        /// An object metric was unavailable.
         FailedGetObjectMetric,
-        /// A metric from elsewhere could not be had.
+        /// An external metric was unavailable.
         FailedGetExternalMetric,
-        /// Above the upper threshold.
+        /// Utilisation was above the upper threshold.
         AboveThreshold,
-        /// Below the lower threshold.
+        /// Utilisation was below the lower threshold.
         BelowThreshold,
-        /// Between the thresholds.
+        /// Utilisation was between the thresholds.
         BetweenThresholds,
-        /// The last change was too recent.
+        /// The cooldown after the last change has not expired.
         Cooldown,
-        /// It is time for so many.
+        /// The schedule determined the count.
         Schedule,
-        /// The load now needs so many.
+        /// The current load determined the count.
         PresentLoad,
-        /// The load to come needs so many.
+        /// The forecast load determined the count.
         Forecast,
-        /// Work has arrived where nobody was.
+        /// Work arrived, so the deployment was scaled up from idle.
         Activated,
-        /// No work for long enough to do without.
+        /// There was no work for the cooldown period, so the deployment was scaled to zero.
         Deactivated,
     }
 }

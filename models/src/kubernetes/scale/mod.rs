@@ -1,9 +1,8 @@
-//! Autoscalers: how many replicas a deployment should have.
+//! Autoscalers: decide how many replicas a deployment should have.
 //!
-//! An autoscaler sees a [`Reading`] once a period and answers with a [`Decision`]. It knows neither
-//! the engine nor the cluster; whoever asks it turns the decision into a command, and the readings
-//! of later periods show what came of it. It takes for granted that its decision is carried out, as
-//! the real controllers do.
+//! Once per period, an autoscaler receives a [`Reading`] and returns a [`Decision`]. It has no access to the engine or
+//! the cluster. The caller turns the decision into a command, and later readings show the effect. Like the real
+//! controllers, an autoscaler assumes that its decisions are applied.
 
 mod bounds;
 mod decision;
@@ -31,15 +30,23 @@ use sim_core::{SettingsError, SimDuration, Time, strategies};
 
 use crate::traffic::Traces;
 
-/// Decides how many replicas a deployment should have.
+/// An autoscaling algorithm: decides how many replicas a deployment should have.
+///
+/// An implementation must be deterministic, and must implement `Clone` so that the simulation can be copied. Attach it
+/// to a replica set with `World::set_autoscaler`. To make it available in scenario files, implement [`Settings`] and
+/// add a variant to [`Autoscaler`].
 pub trait Scale: DynClone {
-    /// The number of replicas from now on; asked once a period.
+    /// Returns the desired replica count at simulated time `now`. Called once per [`period`](Self::period).
+    ///
+    /// The caller does not clamp the result, so the implementation must apply its own minimum and maximum. A count that
+    /// differs from [`Reading::desired`] becomes a command to the control plane, and may take effect after a delay.
     fn decide(&mut self, now: Time, reading: &Reading<'_>) -> Decision;
 
-    /// How often it wants to be asked.
+    /// The time until the next call of [`decide`](Self::decide), and before the first. Must be greater than zero.
     fn period(&self) -> SimDuration;
 
-    /// Whether it looks at the pods of its readings; if not, it need not be shown any.
+    /// Whether the autoscaler uses [`Reading::pods`]. If false, the pods are not scraped and that slice is empty, which
+    /// is faster. The default is true.
     fn looks_at_pods(&self) -> bool {
         true
     }
@@ -47,16 +54,16 @@ pub trait Scale: DynClone {
 
 dyn_clone::clone_trait_object!(Scale);
 
-/// What the surroundings offer to an autoscaler that is being built.
+/// The external data available to [`Settings::build`].
 #[derive(Clone, Debug, Default)]
 pub struct ScaleSurroundings {
-    /// The recordings that settings name, already read.
+    /// The recordings that the settings refer to, already loaded.
     pub traces: Traces,
 }
 
-/// What an autoscaler is set to.
+/// The settings of an autoscaler: validates them, declares the required inputs, and builds the [`Scale`].
 pub trait Settings {
-    /// What is wrong with the settings, if anything is: "field: complaint".
+    /// Validates the settings and returns the first error as `"field: message"`. The default accepts all settings.
     fn check(&self) -> Result<(), String> {
         Ok(())
     }
@@ -66,90 +73,93 @@ pub trait Settings {
         crate::support::refuse::from_check(self.check())
     }
 
-    /// How far and how often it scales; none if it leaves the replicas alone.
+    /// The replica range and the evaluation period. The default, `None`, means that the replica count never changes.
     fn limits(&self) -> Option<Limits> {
         None
     }
 
-    /// Whether it brings replicas where there are none.
+    /// Whether the autoscaler can scale up from zero replicas. The default is true if it has [`limits`](Self::limits).
     fn wakes(&self) -> bool {
         self.limits().is_some()
     }
 
-    /// What must be known of its service and of others, each with its place in the settings.
+    /// The inputs that the autoscaler requires, each with the path of the field that requires it (empty for the
+    /// settings as a whole). Scenario validation reports a missing input at that path. The default is none.
     fn needs(&self) -> Vec<(String, Need<'_>)> {
         Vec::new()
     }
 
-    /// What must be measured for it: the order of [`Reading::signals`].
+    /// The signals to measure, in the order of [`Reading::signals`]. The default takes them from
+    /// [`needs`](Self::needs).
     fn signals(&self) -> Vec<Signal> {
         let needs = self.needs().into_iter();
         needs.filter_map(|(_, need)| if let Need::Signal(signal) = need { Some(signal) } else { None }).collect()
     }
 
-    /// Changes worth trying.
+    /// The candidate changes that `gameday advise` evaluates, with paths relative to these settings. The default
+    /// proposes raising the field `min` to the maximum replica count.
     fn levers(&self) -> Vec<CandidateChange> {
         Vec::from_iter(self.limits().and_then(Limits::all_at_once))
     }
 
-    /// The running autoscaler; the settings have been checked, and their recording has been read.
+    /// Creates the autoscaler. The settings have been validated, and the recordings that they need have been loaded.
     fn build(&self, surroundings: &ScaleSurroundings) -> Box<dyn Scale>;
 }
 
-/// How far and how often an autoscaler scales.
+/// The replica range and evaluation period of an autoscaler.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// The fewest replicas.
+    /// The minimum replica count.
     pub min: u32,
-    /// The most replicas.
+    /// The maximum replica count.
     pub max: u32,
-    /// How often it looks, and the field that says so.
+    /// The name of the field that sets the evaluation period, and its value.
     pub period: (&'static str, SimDuration),
 }
 
 impl Limits {
-    /// To have from the beginning all that there may be.
+    /// The candidate change that raises the minimum to the maximum, unless they are equal.
     fn all_at_once(self) -> Option<CandidateChange> {
-        let about = format!("all {} servers from the beginning", self.max);
+        let about = format!("raise the autoscaler's minimum to {} replicas", self.max);
         (self.min < self.max).then(|| CandidateChange::new("min", self.max, about))
     }
 
-    /// To have them all there while a rush lasts that somebody knew of.
+    /// The candidate change that schedules the maximum replica count for a known traffic peak, from `from` to `until`.
     pub fn in_time(self, from: SimDuration, until: SimDuration) -> CandidateChange {
         let Limits { min, max, .. } = self;
         let window = format!("(from: \"{from}\", until: \"{until}\", replicas: {max})");
         let scheduled = format!("Scheduled(min: {min}, max: {max}, windows: [{window}])");
-        CandidateChange::new("", scheduled, format!("all {max} servers from {from} to {until}"))
+        CandidateChange::new("", scheduled, format!("schedule {max} replicas from {from} to {until}"))
     }
 }
 
-/// What an autoscaler goes by.
+/// An input that an autoscaler requires from the scenario.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Need<'a> {
-    /// How much processor the pods request.
+    /// The CPU request of the service's pods.
     RequestedCpu,
-    /// How much memory they use.
+    /// The memory usage of the service's pods.
     Memory,
-    /// A figure of the world.
+    /// A signal measured outside the pods.
     Signal(Signal),
-    /// A recording.
+    /// A recording of the load before the run.
     History(&'a History),
 }
 
 strategies! {
-    /// How a deployment finds its size.
+    /// The autoscaler that sets a service's replica count.
     pub enum Autoscaler: Settings {
-        /// Keeps the replicas that the file gives.
+        /// No autoscaling: keeps the configured replica count.
         None(Unscaled),
-        /// Kubernetes' HorizontalPodAutoscaler: towards a target by the ratio of usage to it.
+        /// Kubernetes HorizontalPodAutoscaler: scales in proportion to the ratio of usage to its target.
         Hpa(Hpa),
-        /// A step out above one threshold of CPU (and memory), a step in below another, with cooldowns.
+        /// Step scaling: adds replicas above a CPU or memory threshold, removes them below another, with cooldowns.
         Threshold(Threshold),
-        /// As many as the time of day, or of the run, asks for.
+        /// Scheduled scaling: sets the replica count by time of day or time in the run.
         Scheduled(Scheduled),
-        /// Ahead of the load: a forecast from its trend and its seasons.
+        /// Predictive scaling: scales ahead of the load, using a forecast of its trend and seasonality.
         Predictive(Predictive),
-        /// KEDA's rule: by the requests waiting, and to zero when there are none.
+        /// KEDA queue scaling: scales on the number of waiting requests, and to zero when there are none.
         QueueLength(QueueLength),
     }
 }

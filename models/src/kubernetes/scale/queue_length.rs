@@ -1,16 +1,15 @@
-//! KEDA's rule for queues: replicas by the requests waiting, and none when there are none.
+//! KEDA queue scaling: scales on the number of waiting requests, and to zero when there are none.
 //!
-//! Two programs share the work. From one replica up Kubernetes' HPA holds `average` requests a
-//! replica, as an external metric with AverageValue, with its tolerance and stabilisation. KEDA itself
-//! only opens and closes: every `polling`, work where there are no replicas brings the first one; no
-//! work for `cooldown` takes the last ones away, however many they are. The HPA never sees the step to
-//! zero, so neither its window nor its limits hold that one off.
+//! Two controllers share the work. From one replica upwards, a Kubernetes HPA targets `average` requests per replica,
+//! as an external metric with an AverageValue target and the usual tolerance and stabilisation. KEDA only activates and
+//! deactivates the deployment. Every `polling`, it starts the first replica if there is work, and removes all replicas
+//! if there has been none for `cooldown`. Scaling to zero bypasses the HPA's stabilisation window and rate limits.
 //!
-//! Source: kedacore/keda `pkg/scaling/executor/scale_scaledobjects.go` and `pkg/scaling/scale_handler.go`;
+//! As in KEDA, a deployment that has never had work is scaled to zero at the first poll after the run begins, unless
+//! `initial_cooldown` delays that.
+//!
+//! Sources: kedacore/keda `pkg/scaling/executor/scale_scaledobjects.go` and `pkg/scaling/scale_handler.go`;
 //! <https://keda.sh/docs/latest/reference/scaledobject-spec/> for the defaults.
-//!
-//! Like KEDA, it does not wait at the very beginning: a deployment that has never had work is closed at
-//! the first look after the run's beginning, unless `initial_cooldown` holds it.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -22,40 +21,45 @@ use super::hpa::{self, Hpa, Metric};
 use super::{Bounds, Decision, Limits, Need, Reading, Reason, Scale, ScaleSurroundings, Settings, Signal};
 use crate::support::refuse::refuse;
 
-/// Settings of the queue scaler.
+/// A queue-length autoscaler, modelled on a KEDA ScaledObject.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct QueueLength {
-    /// The least replicas; 0 closes the service while there is no work.
+    /// The minimum replica count. Default: 0, which scales to zero while there is no work.
+    /// Upstream: KEDA `spec.minReplicaCount`.
     #[serde(default)]
     pub min: u32,
-    /// The most replicas.
+    /// The maximum replica count. Default: 100. Upstream: KEDA `spec.maxReplicaCount`.
     #[serde(default = "max_default")]
     pub max: u32,
-    /// Requests, waiting or in service, that a replica shall have on average.
+    /// The target number of requests per replica, whether queued or executing.
     pub average: f64,
-    /// The service whose requests count, or the queue or stream whose messages; the own service if empty.
+    /// The name of the service, queue or stream whose backlog is measured. Default: the scaled service.
     #[serde(default)]
     pub queue: String,
-    /// There is work while more than so many wait.
+    /// The activation threshold: there is work while the backlog is greater than this number. Default: 0.
     #[serde(default)]
     pub activation: f64,
-    /// Close to zero replicas in spite of a higher `min`, which then holds only while there is work.
+    /// Whether to scale to zero when there is no work, even though `min` is higher. `min` then applies only while there
+    /// is work. Default: false. Upstream: KEDA `spec.idleReplicaCount`.
     #[serde(default)]
     pub idle: bool,
-    /// How often it is looked whether there is work; whole seconds.
+    /// The time between checks for work, in whole seconds. Default: 30s. Upstream: KEDA `spec.pollingInterval`.
     #[serde(default = "polling_default")]
     pub polling: SimDuration,
-    /// How long there must have been no work before the last replicas go.
+    /// The time without work before scaling to zero. Default: 5min. Upstream: KEDA `spec.cooldownPeriod`.
     #[serde(default = "cooldown_default")]
     pub cooldown: SimDuration,
-    /// The same from the run's beginning, where there was no work yet.
+    /// The time from the start of the run before scaling to zero, if there has been no work yet. Default: 0s.
+    /// Upstream: KEDA `spec.initialCooldownPeriod`.
     #[serde(default)]
     pub initial_cooldown: SimDuration,
-    /// The HPA's limits between one and `max`.
+    /// The scaling behaviour of the HPA, which scales between 1 and `max`. Default: as for `Hpa`.
+    /// Upstream: KEDA `spec.advanced.horizontalPodAutoscalerConfig.behavior`.
     #[serde(default)]
     pub behavior: Option<Behavior>,
-    /// How far back the HPA lets a higher recommendation hold off scaling down.
+    /// The HPA's stabilisation window for scaling down. Default: 5min.
+    /// Upstream: Kubernetes `--horizontal-pod-autoscaler-downscale-stabilization`.
     #[serde(default = "hpa::downscale_stabilization_default")]
     pub downscale_stabilization: SimDuration,
 }
@@ -97,15 +101,19 @@ impl Settings for QueueLength {
         refuse!(
             !(self.activation.is_finite() && self.activation >= 0.0),
             "activation",
-            "{} is no number of requests",
+            "must be a finite number of at least 0, found {}",
             self.activation
         );
-        refuse!(self.idle && self.min == 0, "idle", "with a min of 0 the service is closed without work anyway");
+        refuse!(
+            self.idle && self.min == 0,
+            "idle",
+            "requires a `min` of at least 1; with 0, an idle service already scales to zero"
+        );
         refuse!(
             self.polling == SimDuration::ZERO
                 || !self.polling.as_nanos().is_multiple_of(SimDuration::from_secs(1).as_nanos()),
             "polling",
-            "{} is not a whole number of seconds",
+            "must be a whole number of seconds and at least 1s, found {}",
             self.polling
         );
         self.hpa().validate()

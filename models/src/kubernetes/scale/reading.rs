@@ -1,7 +1,7 @@
-//! What an autoscaler is shown: the deployment's size, its pods, and signals from elsewhere.
+//! The input of an autoscaler: the deployment's size, its pods, and external signals.
 //!
-//! Everything here is what a real controller would read from the API server and the metrics APIs:
-//! samples are averages over a window that ended a while ago, and may be missing.
+//! It contains only what a real controller could read from the API server and the metrics APIs. Samples are averages
+//! over a past window, and may be missing.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,78 +9,77 @@ use sim_core::{Bytes, Cores, SettingsError, SimDuration, Time};
 
 use crate::kubernetes::pod::{Phase, Resources};
 
-/// A deployment as its autoscaler sees it.
+/// The state of a deployment, passed to [`Scale::decide`](super::Scale::decide).
 #[derive(Clone, Copy, Debug)]
 pub struct Reading<'a> {
-    /// How many replicas it is told to have (`spec.replicas`).
+    /// The current desired replica count (`spec.replicas`).
     pub desired: u32,
-    /// How many pods it has (`status.replicas`).
+    /// The number of pods that exist and are not terminating (`status.replicas`).
     pub current: u32,
-    /// These pods, and those that are on their way out.
+    /// The pods of all versions, including terminating ones. Empty if
+    /// [`Scale::looks_at_pods`](super::Scale::looks_at_pods) returns false.
     pub pods: &'a [PodReading],
-    /// The signals that the settings name, in the order of [`Settings::signals`], in thousandths;
-    /// `None` for one that cannot be had.
-    ///
-    /// [`Settings::signals`]: super::Settings::signals
+    /// The values of the signals, in the order of [`Settings::signals`](super::Settings::signals), in thousandths:
+    /// 1,500 means 1.5 requests or 1.5 req/s. `None` if a signal is unavailable.
     pub signals: &'a [Option<i64>],
 }
 
-/// One pod as an autoscaler sees it.
+/// The state of one pod, as an autoscaler sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PodReading {
-    /// Where it is in its life.
+    /// The phase of the pod.
     pub phase: Phase,
-    /// Whether it has been told to go.
+    /// Whether the pod is terminating.
     pub deleting: bool,
-    /// Whether it is ready to serve; `None` before that was ever judged.
+    /// Whether the pod is ready. `None` if its readiness has not been evaluated yet.
     pub ready: Option<bool>,
-    /// When its node took it up.
+    /// The time at which the node started the pod. `None` if it has not.
     pub started: Option<Time>,
-    /// When `ready` last changed.
+    /// The time of the last change of `ready`.
     pub ready_changed: Option<Time>,
-    /// What it requests, all containers together; `None` if one of them requests nothing.
+    /// The total resource requests of the pod's containers. `None` if any container has no request.
     pub requests: Option<Resources>,
-    /// The last that was measured of it.
+    /// The latest metrics sample that is visible to the autoscaler, if there is one.
     pub sample: Option<PodSample>,
 }
 
 impl PodReading {
-    /// Whether it runs and is ready.
+    /// Whether the pod is running and ready.
     pub fn is_ready(&self) -> bool {
         self.phase == Phase::Running && self.ready == Some(true)
     }
 }
 
-/// Averages over a window of time.
+/// The metrics of one pod, averaged over a time window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PodSample {
-    /// When the window ended.
+    /// The time at which the window ended.
     pub at: Time,
-    /// Its length.
+    /// The length of the window.
     pub window: SimDuration,
-    /// Processor used.
+    /// The CPU usage.
     pub cpu: Cores,
-    /// Memory used.
+    /// The memory usage.
     pub memory: Bytes,
-    /// Requests served a second, in thousandths.
+    /// The rate of requests served, in thousandths of a request per second.
     pub requests: i64,
-    /// Requests in service or in line at the pod, in thousandths.
+    /// The number of requests executing or queued at the pod, in thousandths.
     pub in_flight: i64,
 }
 
-/// Something measured outside the pods; the world resolves the name and reports thousandths.
+/// A metric for autoscaling that is measured outside the pods.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Signal {
-    /// Requests a second that reached the service, whatever became of them: the mean since the
-    /// autoscaler was last asked. An empty name is the autoscaler's own service.
+    /// The rate of requests that reached the named service, whatever their outcome, in requests per second. It is
+    /// averaged since the autoscaler's last evaluation. An empty name means the scaled service.
     Rate(String),
-    /// Requests waiting or in service at the service's replicas now, and those that found no
-    /// backend since the autoscaler was last asked (a queue outside would have kept them). An empty
-    /// name is the autoscaler's own service. Of a queue or a stream: messages that are not done.
+    /// The backlog of the named service: requests queued or executing at its replicas, plus those that found no backend
+    /// since the autoscaler's last evaluation (an external queue would have kept them). For a queue or stream, the
+    /// number of unfinished messages. An empty name means the scaled service.
     Waiting(String),
-    /// Requests a second that the workload of this name sent, the mean since the autoscaler was
-    /// last asked.
+    /// The rate of requests sent by the named workload, in requests per second. It is averaged since the autoscaler's
+    /// last evaluation.
     Workload(String),
 }
 
@@ -88,7 +87,9 @@ impl Signal {
     /// What is wrong with it, if anything is.
     pub(super) fn validate(&self) -> Result<(), SettingsError> {
         match self {
-            Signal::Workload(name) if name.is_empty() => Err(SettingsError::new(format_args!("a workload has a name"))),
+            Signal::Workload(name) if name.is_empty() => {
+                Err(SettingsError::new(format_args!("the workload name must not be empty")))
+            }
             _ => Ok(()),
         }
     }

@@ -1,11 +1,10 @@
-//! Replicas by the clock: for load that is known in advance.
+//! Scheduled scaling, for load that is known in advance.
 //!
-//! `steps` hold from their time to the next step's, and start over every `every` if that is given;
-//! before the first of them, and without any, `min` holds (with `every`, what the last step of the
-//! round before asked for). `windows` are once: while one lasts there are at least as many replicas as
-//! it says. The highest of all that apply holds, as with several cron triggers in KEDA.
+//! Each entry of `steps` applies until the next one, and the sequence repeats if `every` is set. Before the first step,
+//! `min` applies, or in later cycles the last step of the previous cycle. Each entry of `windows` applies once and sets
+//! a minimum for its duration. The highest applicable count wins, as with several cron triggers in KEDA.
 //!
-//! A schedule is blind to the load: it is on time or it is not.
+//! A schedule does not react to the actual load.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -16,38 +15,38 @@ use super::hpa::sync_period_default;
 use super::{Bounds, Decision, Limits, Reading, Reason, Scale, ScaleSurroundings, Settings};
 use crate::support::refuse::refuse;
 
-/// Settings of the schedule.
+/// A scheduled autoscaler: sets the replica count by time, regardless of load. Set `steps`, `windows` or both.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Scheduled {
-    /// The least replicas.
+    /// The minimum replica count, which also applies when no step or window does. Default: 1.
     #[serde(default = "min_default")]
     pub min: u32,
-    /// The most replicas.
+    /// The maximum replica count.
     pub max: u32,
-    /// From when on how many replicas; in order.
+    /// Pairs of start time and replica count, in increasing order of time. Each applies until the next. Default: none.
     #[serde(default)]
     pub steps: Vec<(SimDuration, u32)>,
-    /// After how long the steps start over.
+    /// The period after which `steps` repeat. If omitted, they run once.
     #[serde(default)]
     pub every: Option<SimDuration>,
-    /// Times of the run at which there shall be more.
+    /// One-off time windows, each with a minimum replica count. Default: none.
     #[serde(default)]
     pub windows: Vec<Window>,
-    /// How often it looks at the clock.
+    /// The time between evaluations of the schedule. Default: 15s.
     #[serde(default = "sync_period_default")]
     pub period: SimDuration,
 }
 
-/// A time of the run with at least so many replicas.
+/// A time window with a minimum replica count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Window {
-    /// When it begins.
+    /// The start of the window, measured from the start of the run.
     pub from: SimDuration,
-    /// When it is over.
+    /// The end of the window (exclusive), measured from the start of the run.
     pub until: SimDuration,
-    /// How many.
+    /// The minimum replica count during the window.
     pub replicas: u32,
 }
 
@@ -72,9 +71,12 @@ impl Scheduled {
 impl Settings for Scheduled {
     fn validate(&self) -> Result<(), SettingsError> {
         Bounds { min: self.min, max: self.max }.validate()?;
-        refuse!(self.steps.is_empty() && self.windows.is_empty(), "steps", "a schedule needs steps or windows");
+        refuse!(self.steps.is_empty() && self.windows.is_empty(), "steps", "a schedule requires `steps` or `windows`");
         if let Some(pair) = self.steps.windows(2).find(|pair| pair[0].0 >= pair[1].0) {
-            return Err(SettingsError::at("steps", format_args!("{} does not come after {}", pair[1].0, pair[0].0)));
+            return Err(SettingsError::at(
+                "steps",
+                format_args!("times must be strictly increasing, found {} after {}", pair[1].0, pair[0].0),
+            ));
         }
         let last = self.steps.last().map(|&(at, _)| at);
         if let (Some(every), Some(last)) = (self.every, last)
@@ -82,16 +84,16 @@ impl Settings for Scheduled {
         {
             return Err(SettingsError::at(
                 "every",
-                format_args!("the step at {last} never comes in rounds of {every}"),
+                format_args!("must be greater than the time of the last step ({last}), found {every}"),
             ));
         }
         if let Some(window) = self.windows.iter().find(|window| window.from >= window.until) {
             return Err(SettingsError::at(
                 "windows",
-                format_args!("one from {} until {} has no time", window.from, window.until),
+                format_args!("`from` ({}) must be earlier than `until` ({})", window.from, window.until),
             ));
         }
-        refuse!(self.period == SimDuration::ZERO, "period", "it must be longer than zero");
+        refuse!(self.period == SimDuration::ZERO, "period", "must be greater than 0s");
         Ok(())
     }
 

@@ -1,4 +1,4 @@
-//! Each strategy as a script, and what holds for all.
+//! Scripted tests of each autoscaler, and properties that hold for all of them.
 
 use proptest::prelude::*;
 use serde::de::DeserializeOwned;

@@ -1,14 +1,13 @@
-//! Two thresholds, a fixed step and cooldowns: the plain scaler of VM groups and dashboards.
+//! Step scaling with two thresholds and cooldowns, as is common for VM groups.
 //!
-//! One threshold to go out, a lower one to come in (half of the first unless given), so that the
-//! step out does not at once ask for the step back. How long the cooldowns hold is read as follows:
-//! no step out within `cooldown_out` of the last step out; no step in within `cooldown_in` of the last
-//! step in either direction. A step in never delays a step out: too few replicas hurt more than too
-//! many. The first steps of a run wait for nothing.
+//! It scales out above the upper threshold and in below the lower one (by default half the upper), so that a scale-out
+//! does not immediately trigger a scale-in. A scale-out waits for `cooldown_out` after the last scale-out. A scale-in
+//! waits for `cooldown_in` after the last step in either direction. A scale-in never delays a scale-out, because too
+//! few replicas do more harm than too many. No cooldown applies at the start of a run.
 //!
-//! CPU is what the ready pods use of what they request, all together, and so is memory where it is looked at
-//! too: then a step out takes one of them above its threshold, a step in both below theirs, as with several
-//! alarms on one group. Samples are taken as they come, start-up and all; the HPA is warier.
+//! Utilisation is the total usage of the ready pods divided by their total requests. With memory thresholds, a
+//! scale-out needs either resource above its threshold and a scale-in needs both below, as with several alarms on one
+//! group. Unlike the HPA, it does not discard samples taken during startup.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -20,45 +19,46 @@ use super::{Bounds, Decision, Limits, Need, PodSample, Reading, Reason, Scale, S
 use crate::kubernetes::pod::Resources;
 use crate::support::refuse::refuse;
 
-/// Settings of the threshold scaler.
+/// A step autoscaler: adds replicas above an upper utilisation threshold, and removes them below a lower one.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Threshold {
-    /// The least replicas.
+    /// The minimum replica count. Default: 1.
     #[serde(default = "min_default")]
     pub min: u32,
-    /// The most replicas.
+    /// The maximum replica count.
     pub max: u32,
-    /// Above this mean CPU utilisation a step out.
+    /// The mean CPU utilisation above which it scales out, as a percentage of the CPU request. Default: 70%.
     #[serde(default = "above_default")]
     pub above: Ratio,
-    /// Below this a step in; half of `above` if not given.
+    /// The mean CPU utilisation below which it scales in. Default: half of `above`.
     #[serde(default)]
     pub below: Option<Ratio>,
-    /// Thresholds of memory besides; without them only the CPU matters.
+    /// Additional thresholds for memory utilisation. If omitted, only CPU is considered.
     #[serde(default)]
     pub memory: Option<MemoryThresholds>,
-    /// How much a step adds or takes away.
+    /// The number or percentage of replicas added or removed per step. Default: 20%.
     #[serde(default = "step_default")]
     pub step: Step,
-    /// The least time from one step out to the next.
+    /// The minimum time between two scale-outs. Default: 1min.
     #[serde(default = "cooldown_out_default")]
     pub cooldown_out: SimDuration,
-    /// The least time from any step to a step in.
+    /// The minimum time between a step in either direction and a scale-in. Default: 5min.
     #[serde(default = "cooldown_in_default")]
     pub cooldown_in: SimDuration,
-    /// How often it looks.
+    /// The time between evaluations. Default: 15s.
     #[serde(default = "sync_period_default")]
     pub period: SimDuration,
 }
 
-/// Thresholds of the share of requested memory that is in use.
+/// Scaling thresholds for memory utilisation, as a percentage of the memory request.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct MemoryThresholds {
-    /// Above this a step out.
+    /// The memory utilisation above which the autoscaler scales out. Default: 80%.
     pub above: Ratio,
-    /// Below this, and with little use of the CPU, a step in; half of `above` if not given.
+    /// The memory utilisation below which the autoscaler scales in, if CPU is also below its lower threshold.
+    /// Default: half of `above`.
     pub below: Option<Ratio>,
 }
 
@@ -68,13 +68,13 @@ impl Default for MemoryThresholds {
     }
 }
 
-/// How much a step changes.
+/// The size of one scaling step.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Step {
-    /// So many replicas.
+    /// A fixed number of replicas.
     Pods(u32),
-    /// This share of the present replicas, at least one.
+    /// A percentage of the current replica count, and at least one replica.
     Percent(Ratio),
 }
 
@@ -109,14 +109,14 @@ impl Settings for Threshold {
         let memory = self.memory.map(|memory| ("memory.below", memory.above, memory.below));
         for (field, above, below) in std::iter::once(("below", self.above, self.below)).chain(memory) {
             let below = lower(above, below);
-            refuse!(below >= above, field, "{below} is not less than above, {above}");
+            refuse!(below >= above, field, "must be less than `above` ({above}), found {below}");
         }
         refuse!(
             matches!(self.step, Step::Pods(0)) || matches!(self.step, Step::Percent(share) if share == Ratio::ZERO),
             "step",
-            "a step of nothing leads nowhere"
+            "must be greater than 0"
         );
-        refuse!(self.period == SimDuration::ZERO, "period", "it must be longer than zero");
+        refuse!(self.period == SimDuration::ZERO, "period", "must be greater than 0s");
         Ok(())
     }
 

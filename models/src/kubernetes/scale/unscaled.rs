@@ -1,4 +1,4 @@
-//! No autoscaler: the deployment keeps the size that the file gives it.
+//! No autoscaling: the deployment keeps its configured replica count.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -7,7 +7,7 @@ use sim_core::{SimDuration, Time};
 use super::hpa::sync_period_default;
 use super::{Decision, Reading, Reason, Scale, ScaleSurroundings, Settings};
 
-/// Keeps what is desired.
+/// No autoscaling: keeps the configured replica count.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Unscaled {}

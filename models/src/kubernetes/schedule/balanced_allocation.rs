@@ -1,5 +1,7 @@
-//! NodeResourcesBalancedAllocation: better where the shares of all resources in use are alike, so
-//! that none runs out while others lie idle. Source: `noderesources/balanced_allocation.go`.
+//! The NodeResourcesBalancedAllocation plugin: prefers nodes whose resources are evenly allocated, so that one does not
+//! run out while others are idle.
+//!
+//! Source: `noderesources/balanced_allocation.go`.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,11 +13,13 @@ use super::plugin::Score;
 use super::resources_fit::{WeightedResource, cpu_and_memory};
 use crate::place::NodeId;
 
-/// Ranks by how alike the shares in use are: 100 less the standard deviation in percent.
+/// Prefers nodes whose resources are evenly allocated. The score is 100 minus the standard deviation of the allocated
+/// percentages.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct NodeResourcesBalancedAllocation {
-    /// The resources that are compared; their weights do not matter.
+    /// The resources to compare. Their weights are ignored. Default: CPU and memory.
+    /// Upstream: kube-scheduler `NodeResourcesBalancedAllocationArgs.resources`.
     pub resources: Vec<WeightedResource>,
 }
 

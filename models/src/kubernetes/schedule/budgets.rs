@@ -1,5 +1,5 @@
-//! Disruption budgets as the scheduler and the cluster autoscaler see them: of some pods, how many
-//! may be taken away now. Whoever runs the budgets keeps the figures true.
+//! Disruption budgets as the scheduler and the cluster autoscaler see them: how many of a group of pods can be evicted
+//! now. The caller keeps these counts up to date.
 
 use super::class::ClassId;
 use super::cluster::Cluster;

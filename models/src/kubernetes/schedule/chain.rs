@@ -1,4 +1,4 @@
-//! All filters one after the other.
+//! Runs the filter plugins in order.
 
 use super::class::ClassId;
 use super::cluster::Cluster;

@@ -1,8 +1,7 @@
-//! Classes of pods: what all pods of one template have in common, as it is registered.
+//! Pod classes: the scheduling properties that all pods of one template share.
 //!
-//! A scheduler that looks at templates instead of pods resolves every selector once. The fields are
-//! those of a pod's spec; what is left out (volumes, runtime classes, scheduling gates, dynamic
-//! resources) is ready or absent in this world.
+//! Scheduling by template means that each selector is resolved only once. The fields follow the pod spec. Volumes,
+//! runtime classes, scheduling gates and dynamic resources are not modelled, and never block scheduling.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -12,7 +11,7 @@ use super::selector::{Labels, NodeAffinity, Selector};
 use super::taints::Toleration;
 use crate::kubernetes::pod::Resources;
 
-/// A class of pods; counts up from 0 as classes are added.
+/// The ID of a pod class (the pods of one template). IDs count up from 0 in order of registration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ClassId(pub u32);
 
@@ -23,19 +22,19 @@ impl ClassId {
     }
 }
 
-/// A pod, named by whoever asks for its placement; never two at a time with the same key.
+/// The ID of a pod, chosen by the caller. It must be unique among the pods that currently exist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PodKey(pub u64);
 
-/// What containers ask for. An amount that is not stated is none, but counts as 100m or 200 MiB where
-/// nodes are scored.
+/// The resource requests of containers. An unset request is zero for filtering, but counts as 100m of CPU or 200 MiB of
+/// memory for scoring.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Requests {
-    /// Processor.
+    /// The CPU request.
     pub cpu: Option<Cores>,
-    /// Memory.
+    /// The memory request.
     pub memory: Option<Bytes>,
-    /// Any other resource, by its name.
+    /// The requests for extended resources, as pairs of name and amount.
     pub extended: Vec<(String, u64)>,
 }
 
@@ -91,22 +90,23 @@ pub struct PodAffinity {
     pub preferred: Vec<(i64, PodTerm)>,
 }
 
-/// What happens to a pod that would break a spread constraint.
+/// What the scheduler does with a pod that would violate a topology spread constraint.
+/// Upstream: Kubernetes `whenUnsatisfiable`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum WhenUnsatisfiable {
-    /// It waits.
+    /// Leaves the pod pending.
     #[default]
     DoNotSchedule,
-    /// It is placed where it does least harm.
+    /// Schedules the pod anyway, preferring nodes that minimise the skew.
     ScheduleAnyway,
 }
 
-/// Whether something about a node decides if it counts for a spread constraint.
+/// Whether a topology spread constraint takes the pod's node affinity, or the nodes' taints, into account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum NodePolicy {
-    /// Nodes that the pod could not run on for this reason do not count.
+    /// Excludes the nodes that the pod cannot run on for this reason from the skew calculation.
     Honor,
-    /// All nodes count.
+    /// Includes all nodes in the skew calculation.
     Ignore,
 }
 
@@ -158,43 +158,43 @@ pub enum Owner {
     Nobody,
 }
 
-/// All that the pods of one template have in common.
+/// The scheduling properties that all pods of one template share.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ClassSpec {
-    /// Where selectors look for it.
+    /// The namespace of the pods.
     pub namespace: String,
-    /// What selectors look for.
+    /// The labels of the pods, which selectors match.
     pub labels: Labels,
-    /// Pods of a higher one are placed first and may take the place of others.
+    /// The pod priority. Pods with a higher priority are scheduled first and can preempt others.
     pub priority: i32,
-    /// Whether it may take the place of others.
+    /// Whether the pods can preempt pods with a lower priority.
     pub preempts: bool,
-    /// The sum of what its containers ask for.
+    /// The total resource requests of the containers.
     pub requests: Requests,
-    /// Its init containers, in their order.
+    /// The init containers, in order.
     pub init_containers: Vec<InitContainer>,
-    /// What its runtime needs besides.
+    /// The pod overhead: resources that the runtime needs in addition to the containers.
     pub overhead: Requests,
-    /// The nodes it may and would rather run on.
+    /// The nodes that the pods require or prefer.
     pub node_affinity: NodeAffinity,
-    /// The taints it puts up with.
+    /// The tolerations for node taints.
     pub tolerations: Vec<Toleration>,
-    /// The pods it wants near.
+    /// The pod affinity: pods to be co-located with.
     pub pod_affinity: PodAffinity,
-    /// The pods it wants far.
+    /// The pod anti-affinity: pods to be kept apart from.
     pub pod_anti_affinity: PodAffinity,
-    /// How its pods are spread.
+    /// The topology spread constraints.
     pub spread: Vec<SpreadConstraint>,
-    /// The selector of its service or replica set: with it, and without constraints of its own, a
-    /// class follows the default constraints.
+    /// The selector of the owning service or replica set. If it is set and `spread` is empty, the default spread
+    /// constraints apply.
     pub spread_with: Option<Selector>,
-    /// Ports of the node that it occupies.
+    /// The host ports that each pod occupies on its node.
     pub host_ports: Vec<u16>,
-    /// The images of its containers, init containers included.
+    /// The container images, including those of init containers.
     pub images: Vec<String>,
-    /// Who put it there.
+    /// The kind of owner, which determines what happens when the node is drained.
     pub owner: Owner,
-    /// How long it may take to end.
+    /// The termination grace period.
     pub grace: SimDuration,
 }
 

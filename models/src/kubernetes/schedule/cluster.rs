@@ -1,8 +1,8 @@
-//! What the scheduler knows of the cluster: nodes, classes of pods, and which pods lie where.
+//! The scheduler's view of the cluster: nodes, pod classes and pod placements.
 //!
-//! kube-scheduler takes a snapshot of its cache for each pod and counts anew; here all counts are
-//! kept as pods come and go, and a clone is a fork in which others (the cluster autoscaler) may
-//! try things out. Nothing here decides.
+//! kube-scheduler snapshots its cache and recounts for each pod. Here all counts are updated incrementally as pods are
+//! added and removed. A clone is an independent copy, which the cluster autoscaler uses to simulate changes. This
+//! module holds only state and makes no decisions.
 
 use std::sync::Arc;
 
@@ -32,7 +32,8 @@ pub(super) struct Amounts {
     pub(super) requested: Vec<i64>,
 }
 
-/// Nodes, classes of pods, and which pods lie where.
+/// The scheduler's view of the cluster: nodes, pod classes and pod placements. Plugins read it to filter and score
+/// nodes.
 #[derive(Clone, Debug)]
 pub struct Cluster {
     pub(super) nodes: Nodes,
@@ -226,37 +227,37 @@ impl Cluster {
         true
     }
 
-    /// The nodes that are here, zone after zone in turn.
+    /// The nodes in the cluster, interleaved by zone.
     pub fn nodes(&self) -> &[NodeId] {
         self.nodes.order()
     }
 
-    /// Whether a node is here.
+    /// Whether the node is currently in the cluster.
     pub fn has_node(&self, id: NodeId) -> bool {
         self.nodes.here.get(id.0 as usize).copied().unwrap_or(false)
     }
 
-    /// The pods on a node, in the order in which they came.
+    /// The pods on a node, in order of placement.
     pub fn pods(&self, id: NodeId) -> &[Placed] {
         &self.nodes.pods[id.0 as usize]
     }
 
-    /// What the pods of a node may ask for in all.
+    /// The allocatable CPU and memory of a node.
     pub fn allocatable(&self, id: NodeId) -> Resources {
         self.amounts(id, |amounts| &amounts.allocatable)
     }
 
-    /// What the pods of a node ask for.
+    /// The total CPU and memory requests of the pods on a node.
     pub fn requested(&self, id: NodeId) -> Resources {
         self.amounts(id, |amounts| &amounts.requested)
     }
 
-    /// A class as it was registered.
+    /// The specification with which a class was registered.
     pub fn class(&self, class: ClassId) -> &ClassSpec {
         &self.classes[class.index()].spec
     }
 
-    /// What a pod of a class asks for, its init containers considered.
+    /// The effective CPU and memory requests of one pod of a class, including its init containers.
     pub fn requests(&self, class: ClassId) -> Resources {
         let of = |wanted| {
             let found = self.classes[class.index()].requests.iter().find(|(resource, _)| *resource == wanted);

@@ -1,5 +1,4 @@
-//! Labels of nodes, a column a key: the value of a label is a small number, to be compared and
-//! counted by.
+//! Node labels, stored as one column per key. Values are interned as small integers for fast comparison and counting.
 
 use std::collections::BTreeMap;
 

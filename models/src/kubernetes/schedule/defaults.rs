@@ -1,6 +1,6 @@
-//! kube-scheduler's constants that no setting changes; those of settings are in `settings`.
+//! The kube-scheduler constants that are not configurable. The defaults of configurable values are in `settings`.
 //!
-//! From `pkg/scheduler/schedule_one.go` and `framework/plugins/{podtopologyspread,imagelocality}`.
+//! Source: `pkg/scheduler/schedule_one.go` and `framework/plugins/{podtopologyspread,imagelocality}`.
 
 use sim_core::{Bytes, Cores};
 

@@ -1,5 +1,7 @@
-//! ImageLocality: better where large images are already; an image that few nodes have counts less,
-//! or all pods would run to them. Source: `framework/plugins/imagelocality`.
+//! The ImageLocality plugin: prefers nodes that already have the pod's large images. An image on few nodes counts for
+//! less, so that pods do not all concentrate on those nodes.
+//!
+//! Source: `framework/plugins/imagelocality`.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -10,7 +12,7 @@ use super::defaults::{IMAGE_SIZE_MAX, IMAGE_SIZE_MIN, MAX_NODE_SCORE};
 use super::plugin::Score;
 use crate::place::NodeId;
 
-/// Ranks by the images that are there.
+/// Prefers nodes that already have the pod's container images.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ImageLocality {}

@@ -1,4 +1,4 @@
-//! Which nodes have which images.
+//! Tracks which container images are present on each node.
 
 use sim_core::Bytes;
 

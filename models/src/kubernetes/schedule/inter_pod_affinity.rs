@@ -1,8 +1,8 @@
-//! InterPodAffinity: pods want others near or far, and the others want as much of them.
+//! The InterPodAffinity plugin: pod affinity and anti-affinity.
 //!
-//! "Near" is a node with the same value of the term's label. Required terms refuse nodes, in both
-//! directions for anti-affinity; preferred terms rank them, in both directions. A pod that needs
-//! pods like itself and finds none anywhere may be the first.
+//! Two pods are co-located if their nodes have the same value for the term's topology key. Required terms filter nodes,
+//! and required anti-affinity is symmetric. Preferred terms score nodes, counting those of both the incoming pod and
+//! the existing pods. A pod with affinity to its own kind can be scheduled if no such pod exists yet.
 //!
 //! Source: `framework/plugins/interpodaffinity/{filtering,scoring}.go`.
 
@@ -18,13 +18,15 @@ use super::reasons::{Reason, Rejection};
 use super::tally::TallyId;
 use crate::place::NodeId;
 
-/// Refuses and ranks by the pods around.
+/// Filters and scores nodes by pod affinity and anti-affinity.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct InterPodAffinity {
-    /// What the required affinity of a pod that is there adds to the score of nodes near it.
+    /// The score weight of an existing pod's required affinity term that matches the incoming pod. Default: 1.
+    /// Upstream: kube-scheduler `InterPodAffinityArgs.hardPodAffinityWeight`.
     pub hard_pod_affinity_weight: i64,
-    /// Whether the wishes of pods that are there count only for a pod that has wishes itself.
+    /// Whether the preferences of existing pods are ignored unless the incoming pod has preferred terms of its own.
+    /// Default: false. Upstream: kube-scheduler `InterPodAffinityArgs.ignorePreferredTermsOfExistingPods`.
     pub ignore_preferred_terms_of_existing_pods: bool,
     #[serde(skip)]
     may_be_first: bool,

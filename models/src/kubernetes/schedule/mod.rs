@@ -1,12 +1,12 @@
-//! The scheduler: which node a pod runs on.
+//! The Kubernetes scheduler: assigns pods to nodes.
 //!
-//! [`Cluster`] knows nodes, classes of pods and where pods lie; [`Scheduler`] takes waiting pods,
-//! asks the [`Filter`]s which nodes will do and the [`Score`]s which is best, and preempts where none
-//! will. All strings are resolved when a node or a class is registered: placing a pod compares and
-//! adds small numbers, so that a thousand nodes and twenty thousand pods take a fraction of a second.
+//! [`Cluster`] holds the nodes, pod classes and placements. [`Scheduler`] takes pending pods, finds feasible nodes with
+//! the [`Filter`]s, ranks them with the [`Score`]s, and preempts if no node is feasible. Strings are resolved when a
+//! node or class is registered, so placing a pod needs only integer arithmetic. Scheduling 20,000 pods on 1,000 nodes
+//! takes a fraction of a second.
 //!
-//! True to kube-scheduler of release 1.31 and its default profile. Left out: volumes, dynamic
-//! resources, extenders, gates, several profiles.
+//! Follows kube-scheduler 1.31 with its default profile. Not modelled: volumes, dynamic resources, extenders,
+//! scheduling gates and multiple profiles.
 
 mod balanced_allocation;
 mod budgets;

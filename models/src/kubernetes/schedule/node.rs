@@ -1,4 +1,4 @@
-//! Nodes: what a node offers and how it is marked, and the columns in which all nodes are kept.
+//! Nodes as the scheduler sees them: resources, labels and taints, stored in columns.
 
 use sim_core::{Bytes, Time};
 
@@ -61,16 +61,16 @@ impl NodeSpec {
     }
 }
 
-/// A pod on a node.
+/// A pod that is bound to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Placed {
-    /// The pod.
+    /// The ID of the pod.
     pub pod: PodKey,
-    /// Its class.
+    /// The class of the pod.
     pub class: ClassId,
-    /// When it was placed.
+    /// The time at which the pod was bound.
     pub start: Time,
-    /// Since when it has been ending, if it is.
+    /// The time at which the pod started terminating, if it has.
     pub ending: Option<Time>,
 }
 

@@ -1,5 +1,7 @@
-//! NodeAffinity: the pod's node selector and required node affinity decide where it may run, its
-//! preferred terms where it would rather. Source: `framework/plugins/nodeaffinity`.
+//! The NodeAffinity plugin: filters nodes by the pod's node selector and required node affinity, and scores them by its
+//! preferred terms.
+//!
+//! Source: `framework/plugins/nodeaffinity`.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -10,7 +12,7 @@ use super::plugin::{Filter, Score, normalize};
 use super::reasons::{Reason, Rejection};
 use crate::place::NodeId;
 
-/// Refuses and ranks by the labels of nodes.
+/// Filters and scores nodes by the pod's node selector and node affinity.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct NodeAffinityMatch {}

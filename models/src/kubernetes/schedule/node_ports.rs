@@ -1,5 +1,6 @@
-//! NodePorts: a port of the node belongs to one pod. Source: `framework/plugins/nodeports`; host
-//! addresses and protocols are left out.
+//! The NodePorts plugin: only one pod per node can use a host port.
+//!
+//! Source: `framework/plugins/nodeports`. Not modelled: host IP addresses and protocols.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -10,7 +11,7 @@ use super::plugin::Filter;
 use super::reasons::{Reason, Rejection};
 use crate::place::NodeId;
 
-/// Refuses nodes on which a port of the pod is taken.
+/// Rejects nodes on which one of the pod's host ports is in use.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct NodePorts {}

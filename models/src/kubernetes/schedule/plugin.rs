@@ -1,7 +1,7 @@
-//! The two kinds of plug-ins, and the list of them: filters refuse nodes, scores compare the rest.
+//! The scheduler's plugin traits and their registry: filters reject nodes, and scores rank the remaining ones.
 //!
-//! One file and one line add a plug-in. A plug-in looks at many nodes at a call, so that the inner
-//! loop is its own and nothing is looked up twice.
+//! A new plugin needs one file and one entry in [`FilterPlugin`] or [`ScorePlugin`]. Each call handles many nodes, so a
+//! plugin owns its inner loop and does each lookup once.
 
 use dyn_clone::DynClone;
 use sim_core::strategies;
@@ -20,23 +20,27 @@ use super::topology_spread::PodTopologySpread;
 use super::unschedulable::NodeUnschedulable;
 use crate::place::NodeId;
 
-/// Refuses nodes.
+/// A filter plugin: rejects the nodes on which a pod cannot run.
 ///
-/// Contract: after a change of the cluster, `prepare` comes before any `check`; `check` then is the
-/// same until the next change.
+/// After any change to the cluster or the class, the scheduler calls [`prepare`](Self::prepare) before
+/// [`check`](Self::check). The result of `check` must then stay the same until the next change. To make an
+/// implementation available, add a variant to [`FilterPlugin`].
 pub trait Filter: DynClone {
-    /// Looks at a class and the cluster as a whole; `false` if no node will be refused.
+    /// Precomputes state for scheduling a pod of `class`, like kube-scheduler's PreFilter. Returns false if no node can
+    /// be rejected, in which case the filter is skipped.
     fn prepare(&mut self, cluster: &Cluster, class: ClassId) -> bool;
 
-    /// Whether a pod of the class may run on a node.
+    /// Returns `Ok` if a pod of the prepared `class` can run on `node`, and otherwise the reason why it cannot.
     fn check(&self, cluster: &Cluster, class: ClassId, node: NodeId) -> Result<(), Rejection>;
 
-    /// Whether only what is on a node itself counts, so that a change elsewhere changes nothing.
+    /// Whether the result for a node depends only on that node and its pods, and not on the rest of the cluster. The
+    /// default is true. Filters that count pods across nodes must return false.
     fn is_local(&self) -> bool {
         true
     }
 
-    /// Drops the nodes that it refuses.
+    /// Removes the rejected nodes from `nodes`, keeping the order. Override it only for speed: the result must match
+    /// [`check`](Self::check).
     fn retain(&self, cluster: &Cluster, class: ClassId, nodes: &mut Vec<NodeId>) {
         nodes.retain(|&node| self.check(cluster, class, node).is_ok());
     }
@@ -44,13 +48,19 @@ pub trait Filter: DynClone {
 
 dyn_clone::clone_trait_object!(Filter);
 
-/// Compares nodes that no filter refused.
+/// A score plugin: ranks the nodes that passed all filters. The node with the highest weighted sum of scores wins.
+///
+/// To make an implementation available, add a variant to [`ScorePlugin`].
 pub trait Score: DynClone {
-    /// Fills in a score from 0 to 100 for each of `nodes`; `false` if it has none to give (Skip).
+    /// Scores `nodes` for a pod of `class`.
+    ///
+    /// `scores` is empty on entry. Push one score from 0 (worst) to 100 (best) per node, in the order of `nodes`, and
+    /// return true. Return false to contribute nothing for this pod, like kube-scheduler's Skip.
     fn score(&mut self, cluster: &Cluster, class: ClassId, nodes: &[NodeId], scores: &mut Vec<i64>) -> bool;
 
-    /// Whether a node's score is made of the class and the pods on that node alone, so that it holds
-    /// until a pod comes or goes there.
+    /// Whether a node's score depends only on the class and on the pods on that node. If true, the score is cached
+    /// until a pod is added to or removed from the node, so it must not be normalised across `nodes`. The default is
+    /// false.
     fn is_local(&self) -> bool {
         false
     }
@@ -58,9 +68,9 @@ pub trait Score: DynClone {
 
 dyn_clone::clone_trait_object!(Score);
 
-/// A plug-in's settings, which are all that it begins with.
+/// Builds a plugin from its settings. Implemented for every [`Filter`] and [`Score`] that is `Clone`.
 pub trait Plug<T: ?Sized> {
-    /// The running plug-in.
+    /// Creates the plugin, by default as a clone of its settings.
     fn build(&self) -> Box<T>;
 }
 
@@ -77,41 +87,41 @@ impl<T: Score + Clone + 'static> Plug<dyn Score> for T {
 }
 
 strategies! {
-    /// What may refuse a node.
+    /// A kube-scheduler filter plugin, which rejects the nodes on which a pod cannot run.
     pub enum FilterPlugin: Plug<dyn Filter> {
-        /// Nodes that are cordoned.
+        /// Rejects cordoned nodes.
         NodeUnschedulable(NodeUnschedulable),
-        /// Nodes with taints that the pod does not tolerate.
+        /// Rejects nodes with a `NoSchedule` or `NoExecute` taint that the pod does not tolerate.
         TaintToleration(TaintToleration),
-        /// Nodes that the pod's node selector or affinity leaves out.
+        /// Rejects nodes that do not match the pod's node selector or required node affinity.
         NodeAffinity(NodeAffinityMatch),
-        /// Nodes on which a port of the pod is taken.
+        /// Rejects nodes on which one of the pod's host ports is in use.
         NodePorts(NodePorts),
-        /// Nodes without enough of what the pod asks for.
+        /// Rejects nodes without enough free resources for the pod's requests.
         NodeResourcesFit(NodeResourcesFit),
-        /// Nodes where the pod would make the spread too uneven.
+        /// Rejects nodes on which the pod would violate a `DoNotSchedule` topology spread constraint.
         PodTopologySpread(PodTopologySpread),
-        /// Nodes near pods that keep it off, or far from pods that it needs.
+        /// Rejects nodes that violate required pod affinity or anti-affinity.
         InterPodAffinity(InterPodAffinity),
     }
 }
 
 strategies! {
-    /// What may rank nodes.
+    /// A kube-scheduler score plugin, which ranks the feasible nodes.
     pub enum ScorePlugin: Plug<dyn Score> {
-        /// Few soft taints that the pod does not tolerate.
+        /// Prefers nodes with fewer `PreferNoSchedule` taints that the pod does not tolerate.
         TaintToleration(TaintToleration),
-        /// Labels that the pod prefers.
+        /// Prefers nodes that match the pod's preferred node affinity.
         NodeAffinity(NodeAffinityMatch),
-        /// Few pods of the same kind nearby.
+        /// Prefers topology domains with fewer matching pods.
         PodTopologySpread(PodTopologySpread),
-        /// Pods nearby that it prefers, and that prefer it.
+        /// Prefers nodes that satisfy the preferred affinity and anti-affinity of the pod and of existing pods.
         InterPodAffinity(InterPodAffinity),
-        /// Much left of what is asked for, or little, or as a curve says.
+        /// Scores nodes by resource allocation: least allocated, most allocated or a custom curve.
         NodeResourcesFit(NodeResourcesFit),
-        /// Processor and memory used alike.
+        /// Prefers nodes whose CPU and memory are evenly allocated.
         NodeResourcesBalancedAllocation(NodeResourcesBalancedAllocation),
-        /// Large images of the pod that are there already.
+        /// Prefers nodes that already have the pod's large container images.
         ImageLocality(ImageLocality),
     }
 }

@@ -1,9 +1,10 @@
-//! Preemption: a pod that fits nowhere takes the place of pods with a lower priority.
+//! Preemption: a pod that fits on no node evicts pods with a lower priority.
 //!
-//! On each node that refused it for want of room, all weaker pods are taken away in thought, and as
-//! many as possible put back, the most important first, those under a disruption budget before all
-//! others. Then one node is picked. Source: `framework/preemption/preemption.go`,
-//! `plugins/defaultpreemption/default_preemption.go`.
+//! On each node where evictions could help, the scheduler simulates removing all lower-priority pods. It then adds back
+//! as many as possible: first those protected by a disruption budget, then the others, each in order of priority.
+//! Finally it picks one of the candidate nodes.
+//!
+//! Source: `framework/preemption/preemption.go`, `plugins/defaultpreemption/default_preemption.go`.
 
 use std::cmp::Reverse;
 

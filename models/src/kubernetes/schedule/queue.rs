@@ -1,10 +1,11 @@
-//! Pods that wait for a node: ready to be tried, in back-off, or parked until something changes.
+//! The scheduling queue: pending pods are active, in backoff, or parked as unschedulable.
 //!
-//! The three queues of `pkg/scheduler/backend/queue`: the active one goes by priority, then by
-//! arrival; a pod whose attempt failed is parked with the filters that refused it, and returns when
-//! an event may help or after five minutes, not before its back-off is over. Parked pods are kept by
-//! class, so that an event is judged once for all pods of a class. Gates and hints of single
-//! plug-ins are left out.
+//! Models the three queues of `pkg/scheduler/backend/queue`. The active queue is ordered by priority, then by arrival.
+//! A pod that fails to schedule is parked with the filters that rejected it. It returns after a relevant cluster event
+//! or five minutes, but not before its backoff expires. Parked pods are grouped by class, so each event is evaluated
+//! once per class.
+//!
+//! Not modelled: scheduling gates and per-plugin queueing hints.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,7 +1,7 @@
-//! The scores of all plug-ins, added up by weight.
+//! Computes the weighted sum of all score plugins for each node.
 //!
-//! What a node's own pods alone decide is remembered by class and node until a pod comes or goes
-//! there: of the hundreds of nodes that are compared for a pod, few have changed since the last one.
+//! Scores that depend only on a node's own pods are cached per class and node until those pods change. Of the hundreds
+//! of nodes scored for a pod, few have changed since the previous pod.
 
 use super::class::ClassId;
 use super::cluster::Cluster;

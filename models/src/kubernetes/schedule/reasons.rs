@@ -1,34 +1,34 @@
-//! Why a pod cannot be placed, as `kubectl describe pod` would tell it.
+//! The reasons why a pod is unschedulable, worded as in `kubectl describe pod`.
 
 use std::fmt;
 use std::sync::Arc;
 
-/// Why a node was refused.
+/// The reason that a filter rejected a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Reason {
-    /// It is cordoned.
+    /// The node is cordoned.
     Cordoned,
-    /// It has a taint that the pod does not tolerate.
+    /// The node has a taint that the pod does not tolerate.
     UntoleratedTaint,
-    /// The pod's node selector or node affinity leaves it out.
+    /// The node does not match the pod's node selector or node affinity.
     NodeAffinity,
-    /// Not enough of some resources.
+    /// The node has too little of the given resources.
     Insufficient(Resourceless),
-    /// A port is taken.
+    /// One of the pod's host ports is in use on the node.
     HostPorts,
-    /// The spread would be too uneven.
+    /// The pod would exceed the maximum skew of a topology spread constraint.
     TopologySpread,
-    /// A label that the spread goes by is missing.
+    /// The node lacks the topology label of a spread constraint.
     TopologySpreadLabel,
-    /// The pods it wants near are not there.
+    /// The pod's required pod affinity is not satisfied.
     PodAffinity,
-    /// A pod it wants far is there.
+    /// The pod's required anti-affinity matches an existing pod.
     PodAntiAffinity,
-    /// A pod is there that wants it far.
+    /// An existing pod's required anti-affinity matches the pod.
     ExistingPodAntiAffinity,
 }
 
-/// A set of resources that are short on a node, the places for pods among them.
+/// The set of resources that are insufficient on a node, which can include pod slots.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Resourceless(u64);
 
@@ -53,22 +53,22 @@ impl Resourceless {
     }
 }
 
-/// A plug-in's refusal of a node.
+/// A filter's rejection of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rejection {
-    /// Why.
+    /// The reason for the rejection.
     pub reason: Reason,
-    /// Whether it would still be refused if all pods left it.
+    /// Whether the node would be rejected even without any pods on it, so that preemption cannot help.
     pub unresolvable: bool,
 }
 
 impl Rejection {
-    /// A refusal that might be lifted if pods left.
+    /// Creates a rejection that evicting pods might resolve.
     pub fn resolvable(reason: Reason) -> Rejection {
         Rejection { reason, unresolvable: false }
     }
 
-    /// A refusal that no leaving pod would lift.
+    /// Creates a rejection that evicting pods cannot resolve.
     pub fn unresolvable(reason: Reason) -> Rejection {
         Rejection { reason, unresolvable: true }
     }

@@ -1,5 +1,5 @@
-//! Registering a class: every selector is resolved, every count is set up, so that placing one of
-//! its pods compares and adds small numbers only.
+//! Registers a pod class: resolves its selectors and sets up its counters, so that placing one of its pods needs only
+//! integer arithmetic.
 
 use std::collections::BTreeSet;
 

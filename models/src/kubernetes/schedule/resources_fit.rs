@@ -1,8 +1,9 @@
-//! NodeResourcesFit: a node needs room for what the pod asks for; of several that have it, the
-//! emptiest (or, to pack, the fullest, or as a curve says) is best.
+//! The NodeResourcesFit plugin: filters nodes by free resources, and scores them by allocation. It prefers the least
+//! allocated node, the most allocated (bin packing), or follows a custom curve.
+//!
+//! The filter uses the pods' actual requests. The score counts unset requests as 100m of CPU and 200 MiB of memory.
 //!
 //! Source: `noderesources/{fit,least_allocated,most_allocated,requested_to_capacity_ratio}.go`.
-//! The filter goes by what pods ask for; the score counts 100m and 200 MiB for what they do not say.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -16,13 +17,14 @@ use super::reasons::{Reason, Rejection, Resourceless};
 use crate::place::NodeId;
 use crate::support::refuse::refuse;
 
-/// A resource and how much it matters in a score.
+/// A resource and its weight in a node's score.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct WeightedResource {
-    /// "cpu", "memory", or the name of any other resource.
+    /// The name of the resource: `"cpu"`, `"memory"` or an extended resource.
+    /// Upstream: kube-scheduler `resources[].name`.
     pub name: String,
-    /// From 1 to 100.
+    /// The weight of the resource, from 1 to 100. Upstream: kube-scheduler `resources[].weight`.
     pub weight: i64,
 }
 
@@ -31,27 +33,29 @@ pub(super) fn cpu_and_memory() -> Vec<WeightedResource> {
     ["cpu", "memory"].map(|name| WeightedResource { name: name.to_owned(), weight: 1 }).into()
 }
 
-/// Which of the nodes with room is best.
+/// The scoring strategy of the NodeResourcesFit plugin.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum FitStrategy {
-    /// The emptiest.
+    /// Prefers the node with the most free resources, which spreads pods.
     #[default]
     LeastAllocated,
-    /// The fullest.
+    /// Prefers the node with the least free resources (bin packing).
     MostAllocated,
-    /// As a curve says: scores from 0 to 10 at utilizations in percent, rising, with straight lines
-    /// between them.
+    /// Scores nodes by a piecewise linear curve of (utilisation, score) points. Utilisations are increasing percentages
+    /// from 0 to 100, and scores are from 0 to 10.
     RequestedToCapacityRatio(Vec<(i64, i64)>),
 }
 
-/// Refuses nodes without room, ranks by room.
+/// Rejects nodes without enough free resources, and scores the others by their allocation.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct NodeResourcesFit {
-    /// Which of the nodes with room is best.
+    /// The scoring strategy. Default: `LeastAllocated`.
+    /// Upstream: kube-scheduler `NodeResourcesFitArgs.scoringStrategy.type`.
     pub strategy: FitStrategy,
-    /// The resources that are scored.
+    /// The resources to score, with their weights. Default: CPU and memory, each with weight 1.
+    /// Upstream: kube-scheduler `NodeResourcesFitArgs.scoringStrategy.resources`.
     pub resources: Vec<WeightedResource>,
 }
 
@@ -82,7 +86,7 @@ impl NodeResourcesFit {
             let WeightedResource { name, weight } = &self.resources[index];
             return Err(SettingsError::at(
                 &format!("resources[{index}].weight"),
-                format_args!("the weight of {name} is from 1 to 100, not {weight}"),
+                format_args!("the weight of {name} must be between 1 and 100, found {weight}"),
             ));
         }
         match &self.strategy {
@@ -120,7 +124,7 @@ fn check_curve(curve: &[(i64, i64)]) -> Result<(), SettingsError> {
     refuse!(
         curve.is_empty() || !curve.iter().all(within) || !curve.is_sorted_by(|one, next| one.0 < next.0),
         "strategy",
-        "the curve is utilizations from 0 to 100, rising, with scores from 0 to 10"
+        "the curve requires points with increasing utilisations from 0 to 100 and scores from 0 to 10"
     );
     Ok(())
 }

@@ -1,14 +1,13 @@
-//! The scheduler: takes one waiting pod after the other, filters nodes, scores them, binds.
+//! The scheduling loop: takes pending pods one at a time, filters and scores the nodes, and binds each pod.
 //!
 //! ```text
 //! push ──> active ──next──> filter ──> score ──> Bind
 //!             ^                └─ none fits ──> Preempt or Unschedulable ──> parked
-//!             └──── back-off <──── an event that may help <─────────────────────┘
+//!             └──── backoff <───── a relevant cluster event <───────────────────┘
 //! ```
 //!
-//! Source: `pkg/scheduler/schedule_one.go`. Not all nodes of a large cluster are looked at: the
-//! search starts where the last one ended and stops at enough nodes. A pod that is bound counts at
-//! once; binding never fails here.
+//! Source: `pkg/scheduler/schedule_one.go`. In a large cluster, the search resumes where the previous one ended and
+//! stops once it has enough feasible nodes. Binding takes effect immediately and never fails.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
-//! One pod's search for a node: enough that will do, the best of them, or why none does.
+//! The node search for one pod: finds enough feasible nodes and selects the best, or reports why none fits.
 //!
-//! Source: `schedule_one.go`, findNodesThatPassFilters, prioritizeNodes and selectHost. Among equals
-//! one draw decides, which gives each the same chance as the original's draw for each.
+//! Source: `schedule_one.go` (findNodesThatPassFilters, prioritizeNodes and selectHost). Ties are broken with a single
+//! random draw, which gives the same probabilities as upstream's one draw per tied node.
 
 use sim_core::{Draw, Time};
 

@@ -1,8 +1,7 @@
-//! Labels and what selects by them: `app In (web, api)`, `gpu Exists`, `generation Gt 4`.
+//! Labels and label selectors: `app In (web, api)`, `gpu Exists`, `generation Gt 4`.
 //!
-//! The rules of `apimachinery/pkg/labels`: the requirements of a selector are joined by AND, a key
-//! that is missing satisfies `NotIn` and `DoesNotExist` only. Strings are compared when something is
-//! registered, never while a pod is placed.
+//! Follows `apimachinery/pkg/labels`: all requirements of a selector must hold, and a missing key satisfies only
+//! `NotIn` and `DoesNotExist`. Strings are compared when a node or class is registered, never while placing a pod.
 
 use std::collections::BTreeMap;
 
@@ -12,32 +11,33 @@ use serde::{Deserialize, Serialize};
 /// What a pod or a node is called by: keys and values.
 pub type Labels = BTreeMap<String, String>;
 
-/// How a requirement relates a label to its values.
+/// The operator of a label selector requirement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Operator {
-    /// The label's value is one of the values.
+    /// The label's value is one of `values`.
     In,
-    /// The label is missing or has none of the values.
+    /// The label is absent, or its value is not one of `values`.
     NotIn,
-    /// The label is there.
+    /// The label is present.
     Exists,
-    /// The label is missing.
+    /// The label is absent.
     DoesNotExist,
-    /// The label is a whole number above the one value (nodes only).
+    /// The label's value is an integer greater than the single entry of `values` (node labels only).
     Gt,
-    /// The label is a whole number below the one value (nodes only).
+    /// The label's value is an integer less than the single entry of `values` (node labels only).
     Lt,
 }
 
-/// What one label has to be.
+/// A label selector requirement: a condition on one label.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Requirement {
-    /// The label's key.
+    /// The label key. Upstream: Kubernetes `matchExpressions[].key`.
     pub key: String,
-    /// How its value is judged.
+    /// The comparison to apply to the label. Upstream: Kubernetes `matchExpressions[].operator`.
     pub operator: Operator,
-    /// The values to judge by; none for `Exists` and `DoesNotExist`.
+    /// The values to compare with. Omit them for `Exists` and `DoesNotExist`.
+    /// Upstream: Kubernetes `matchExpressions[].values`.
     #[serde(default)]
     pub values: Vec<String>,
 }
@@ -68,13 +68,13 @@ impl Requirement {
     }
 }
 
-/// Which pods are meant, by their labels.
+/// A label selector for pods.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Selector {
-    /// None at all: a selector that is missing.
+    /// Matches no pods, like an omitted selector in Kubernetes.
     #[default]
     Nothing,
-    /// Those that satisfy all of the requirements; with no requirement, every pod.
+    /// Matches the pods that satisfy all requirements. An empty list matches every pod.
     Where(Vec<Requirement>),
 }
 
@@ -93,15 +93,18 @@ impl Selector {
     }
 }
 
-/// Where a pod may or would rather run, by the labels of nodes.
+/// The node selector and node affinity of a pod: the node labels that it requires or prefers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct NodeAffinity {
-    /// Labels that the node must carry, all of them.
+    /// The labels that a node must have. Default: none. Upstream: Kubernetes `spec.nodeSelector`.
     pub selector: Labels,
-    /// Terms of which one must hold, if there are any.
+    /// The required terms, of which a node must match at least one. Each term is a list of requirements that must all
+    /// hold. Default: no restriction.
+    /// Upstream: Kubernetes `nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution`.
     pub required: Vec<NodeTerm>,
-    /// Terms that raise a node's score by their weights.
+    /// The preferred terms, as pairs of weight and term. Each matching term adds its weight to the node's score.
+    /// Default: none. Upstream: Kubernetes `nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution`.
     pub preferred: Vec<(i64, NodeTerm)>,
 }
 

@@ -1,6 +1,7 @@
-//! The scheduler's settings: its profile, as a scenario file would write it.
+//! The scenario settings of the scheduler: its profile, queue and preemption.
 //!
-//! Defaults: `pkg/scheduler/apis/config/v1/{defaults,default_plugins}.go` and `backend/queue/scheduling_queue.go`.
+//! Source of the defaults: `pkg/scheduler/apis/config/v1/{defaults,default_plugins}.go` and
+//! `backend/queue/scheduling_queue.go`.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -15,45 +16,48 @@ use super::plugin::{FilterPlugin, ScorePlugin};
 use super::selector::Selector;
 use crate::support::refuse::refuse;
 
-/// Which of several best nodes is taken.
+/// How the scheduler breaks ties between nodes with the highest score.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Ties {
-    /// Any of them.
+    /// Picks one of the tied nodes at random.
     #[default]
     Random,
-    /// The one with the lowest id.
+    /// Picks the tied node with the lowest ID.
     Name,
 }
 
-/// A score plug-in and its weight.
+/// A score plugin and its weight.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct WeightedScore {
-    /// The plug-in.
+    /// The score plugin.
     pub plugin: ScorePlugin,
-    /// Times which its scores are added.
+    /// The multiplier for the plugin's scores, from 1 to 100.
+    /// Upstream: kube-scheduler `plugins.score.enabled[].weight`.
     pub weight: i64,
 }
 
-/// A spread constraint without a selector: each class brings its own.
+/// A cluster-level default topology spread constraint. It uses the selector of each pod's own service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DefaultConstraint {
-    /// The label.
+    /// The node label whose values define the topology domains, such as zones. Upstream: Kubernetes `topologyKey`.
     pub topology_key: String,
-    /// By how many pods the fullest value may exceed the emptiest.
+    /// The maximum difference in matching pods between any two domains, at least 1. Upstream: Kubernetes `maxSkew`.
     pub max_skew: u32,
-    /// What if not.
+    /// What happens to a pod that would exceed `max_skew`. Upstream: Kubernetes `whenUnsatisfiable`.
     pub when_unsatisfiable: WhenUnsatisfiable,
 }
 
-/// How pods of services without spread constraints of their own are spread.
+/// The default topology spread constraints, for services that define none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum DefaultSpread {
-    /// Softly over hosts (skew 3) and zones (skew 5), on nodes without a zone over hosts alone.
+    /// The built-in Kubernetes defaults: `ScheduleAnyway` with a maximum skew of 3 across hosts and 5 across zones.
+    /// Nodes without a zone are spread across hosts only.
     #[default]
     System,
-    /// By these; none turns spreading off.
+    /// A custom list of constraints. An empty list disables default spreading.
+    /// Upstream: kube-scheduler `PodTopologySpreadArgs.defaultConstraints`.
     List(Vec<DefaultConstraint>),
 }
 
@@ -79,32 +83,39 @@ impl DefaultSpread {
     }
 }
 
-/// The scheduler's profile, its queue and its preemption.
+/// The kube-scheduler configuration: plugins, scheduling queue and preemption.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct SchedulerSettings {
-    /// What may refuse nodes, in the order of asking.
+    /// The filter plugins, in order of evaluation. Default: those of kube-scheduler's default profile.
+    /// Upstream: kube-scheduler `profiles[].plugins.filter`.
     pub filters: Vec<FilterPlugin>,
-    /// What ranks nodes, and with which weight.
+    /// The score plugins and their weights. Default: those of kube-scheduler's default profile.
+    /// Upstream: kube-scheduler `profiles[].plugins.score`.
     pub scores: Vec<WeightedScore>,
-    /// Which of several best nodes is taken.
+    /// How ties between the highest-scoring nodes are broken. Default: `Random`.
     pub ties: Ties,
-    /// The share of nodes in percent to find before the best of them is taken; 0 lets the size of the
-    /// cluster decide.
+    /// The percentage of nodes that must be found feasible before the search stops and scores them. Default: 0, which
+    /// adapts to the size of the cluster. Upstream: kube-scheduler `percentageOfNodesToScore`.
     pub percentage_of_nodes_to_score: u32,
-    /// How pods of services without spread constraints of their own are spread.
+    /// The topology spread constraints for services that define none. Default: `System`.
+    /// Upstream: kube-scheduler `PodTopologySpreadArgs.defaultingType`.
     pub default_spread: DefaultSpread,
-    /// What a pod waits after its first failed attempt; doubles with each.
+    /// The backoff after a pod's first failed scheduling attempt. It doubles with each failure. Default: 1s.
+    /// Upstream: kube-scheduler `podInitialBackoffSeconds`.
     pub pod_initial_backoff: SimDuration,
-    /// What a pod waits at most.
+    /// The maximum backoff between scheduling attempts. Default: 10s. Upstream: kube-scheduler `podMaxBackoffSeconds`.
     pub pod_max_backoff: SimDuration,
-    /// After so long without a helping event, an unschedulable pod is tried again.
+    /// The time after which an unschedulable pod is retried even without a relevant cluster event. Default: 5min.
+    /// Upstream: kube-scheduler `--pod-max-in-unschedulable-pods-duration`.
     pub unschedulable_flush: SimDuration,
-    /// Whether pods may take the place of pods with a lower priority.
+    /// Whether pods can preempt pods with a lower priority. Default: true.
     pub preemption: bool,
-    /// The share of potential nodes in percent on which preemption is tried at least.
+    /// The minimum number of candidate nodes to evaluate for preemption, as a percentage of the nodes where it could
+    /// help. Default: 10. Upstream: kube-scheduler `DefaultPreemptionArgs.minCandidateNodesPercentage`.
     pub min_candidate_nodes_percentage: u32,
-    /// The number of potential nodes on which preemption is tried at least.
+    /// The minimum number of candidate nodes to evaluate for preemption. Default: 100.
+    /// Upstream: kube-scheduler `DefaultPreemptionArgs.minCandidateNodesAbsolute`.
     pub min_candidate_nodes_absolute: u32,
 }
 
@@ -160,32 +171,32 @@ impl SchedulerSettings {
             refuse!(
                 !(1..=100).contains(weight),
                 &format!("scores[{index}].weight"),
-                "the weight of {} is from 1 to 100, not {weight}",
+                "the weight of {} must be between 1 and 100, found {weight}",
                 plugin.name()
             );
             if let ScorePlugin::NodeResourcesFit(fit) = plugin {
                 fit.validate().map_err(|error| error.within(&format!("scores[{index}].plugin")))?;
             }
         }
-        refuse!(self.filters.len() > 32, "filters", "at most 32");
+        refuse!(self.filters.len() > 32, "filters", "must contain at most 32 plugins");
         let percentages = [
             ("percentage_of_nodes_to_score", self.percentage_of_nodes_to_score),
             ("min_candidate_nodes_percentage", self.min_candidate_nodes_percentage),
         ];
         if let Some((name, percentage)) = percentages.into_iter().find(|(_, percentage)| *percentage > 100) {
-            return Err(SettingsError::at(name, format_args!("a percentage is at most 100, not {percentage}")));
+            return Err(SettingsError::at(name, format_args!("must be at most 100, found {percentage}")));
         }
-        refuse!(self.pod_initial_backoff == SimDuration::ZERO, "pod_initial_backoff", "a wait of zero never grows");
+        refuse!(self.pod_initial_backoff == SimDuration::ZERO, "pod_initial_backoff", "must be greater than 0s");
         if self.pod_initial_backoff > self.pod_max_backoff {
             let (first, most) = (self.pod_initial_backoff, self.pod_max_backoff);
             return Err(SettingsError::at(
                 "pod_max_backoff",
-                format_args!("{most} is less than pod_initial_backoff, {first}"),
+                format_args!("must be at least `pod_initial_backoff` ({first}), found {most}"),
             ));
         }
         match &self.default_spread {
             DefaultSpread::List(list) if list.iter().any(|one| one.max_skew == 0) => {
-                Err(SettingsError::at("default_spread", format_args!("max_skew is at least 1")))
+                Err(SettingsError::at("default_spread", format_args!("`max_skew` must be at least 1")))
             }
             _ => Ok(()),
         }

@@ -1,5 +1,7 @@
-//! TaintToleration: no node with a hard taint that the pod does not tolerate; better one with few
-//! such soft taints. Source: `framework/plugins/tainttoleration`.
+//! The TaintToleration plugin: rejects nodes with untolerated hard taints, and prefers nodes with fewer untolerated
+//! `PreferNoSchedule` taints.
+//!
+//! Source: `framework/plugins/tainttoleration`.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,7 +13,7 @@ use super::plugin::{Filter, Score, normalize};
 use super::reasons::{Reason, Rejection};
 use crate::place::NodeId;
 
-/// Refuses by hard taints, ranks by soft ones.
+/// Filters nodes by `NoSchedule` and `NoExecute` taints, and scores them by `PreferNoSchedule` taints.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct TaintToleration {}

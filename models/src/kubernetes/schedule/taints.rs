@@ -1,33 +1,34 @@
-//! Taints keep pods off a node, tolerations let them on.
+//! Taints and tolerations.
 //!
-//! The rules of `k8s.io/component-helpers/scheduling/corev1` and of the plug-in TaintToleration.
-//! Nodes share few different lists of taints: each list is kept once, and each class of pods knows
-//! for each list whether it is kept off and how many of its soft taints it does not tolerate.
+//! Follows `k8s.io/component-helpers/scheduling/corev1` and the TaintToleration plugin. Nodes share few distinct lists
+//! of taints, so each list is stored once. For each list, a pod class records whether it is excluded and how many soft
+//! taints it does not tolerate.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// What a taint does to pods that do not tolerate it.
+/// The effect of a taint on pods that do not tolerate it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 pub enum Effect {
-    /// None is placed there.
+    /// The pods are not scheduled on the node.
     NoSchedule,
-    /// None is placed there if there is a better node.
+    /// The scheduler avoids the node if a better one is available.
     PreferNoSchedule,
-    /// None is placed there, and those that run there leave.
+    /// The pods are not scheduled on the node. Kubernetes also evicts running pods, but here the effect is the same as
+    /// `NoSchedule`.
     NoExecute,
 }
 
-/// A mark on a node that keeps pods off.
+/// A node taint, which repels pods that do not tolerate it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Taint {
-    /// What it is about.
+    /// The key of the taint. Upstream: Kubernetes `spec.taints[].key`.
     pub key: String,
-    /// More of it; may be empty.
+    /// The value of the taint. Default: empty. Upstream: Kubernetes `spec.taints[].value`.
     #[serde(default)]
     pub value: String,
-    /// What it does.
+    /// The effect on pods that do not tolerate the taint. Upstream: Kubernetes `spec.taints[].effect`.
     pub effect: Effect,
 }
 
@@ -38,15 +39,16 @@ impl Taint {
     }
 }
 
-/// Which taints a pod puts up with.
+/// A toleration, which allows a pod to run on nodes with matching taints.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Toleration {
-    /// The taint's key; every key if empty.
+    /// The taint key to match. If empty or omitted, all keys match. Upstream: Kubernetes `spec.tolerations[].key`.
     pub key: String,
-    /// The taint's value; every value if there is none here.
+    /// The taint value to match. If omitted, all values match, like the operator `Exists`.
+    /// Upstream: Kubernetes `spec.tolerations[].value`.
     pub value: Option<String>,
-    /// The taint's effect; every effect if there is none here.
+    /// The taint effect to match. If omitted, all effects match. Upstream: Kubernetes `spec.tolerations[].effect`.
     pub effect: Option<Effect>,
 }
 

@@ -1,7 +1,7 @@
-//! How many pods of some classes lie in each domain: each host, each zone, each value of a label.
+//! Counts of matching pods per topology domain (host, zone or other label value).
 //!
-//! A tally is kept for each spread constraint and each affinity term of a class. It is changed by
-//! the placing and the leaving of a pod, so that no plug-in ever counts pods.
+//! Each spread constraint and affinity term of a class has a tally. It is updated when a pod is placed or removed, so
+//! plugins never have to count pods.
 
 use super::class::ClassId;
 use super::columns::{KeyId, NONE};

@@ -1,4 +1,4 @@
-//! The scheduler as a whole: what it counts against a recount, and its behaviour as stories.
+//! Tests of the whole scheduler: incremental counts against a recount, and scripted scenarios.
 
 use proptest::prelude::*;
 use sim_core::{Bytes, Cores, Seed, SimDuration, Time};

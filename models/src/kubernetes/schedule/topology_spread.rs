@@ -1,11 +1,11 @@
-//! PodTopologySpread: pods of a kind lie evenly over zones and hosts.
+//! The PodTopologySpread plugin: spreads matching pods evenly across zones and hosts.
 //!
-//! A hard constraint refuses a node if its domain would then hold more than `max_skew` pods above
-//! the emptiest; a soft one ranks domains by their pods, each constraint weighted with the logarithm
-//! of the number of its domains, so that few zones are not drowned by many hosts.
+//! A hard constraint rejects a node if its domain would exceed the emptiest domain by more than `max_skew` pods. Soft
+//! constraints score domains by their pod counts. Each is weighted by the logarithm of its number of domains, so that
+//! many hosts do not outweigh a few zones.
 //!
-//! Source: `framework/plugins/podtopologyspread/{filtering,scoring}.go`. Match label keys are left
-//! out: they belong in the selector.
+//! Source: `framework/plugins/podtopologyspread/{filtering,scoring}.go`. Not modelled: `matchLabelKeys`. Put those
+//! labels in the selector instead.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -19,7 +19,7 @@ use super::reasons::{Reason, Rejection};
 use super::register::Spread;
 use crate::place::NodeId;
 
-/// Refuses by hard spread constraints, ranks by soft ones.
+/// Filters nodes by `DoNotSchedule` topology spread constraints, and scores them by `ScheduleAnyway` ones.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct PodTopologySpread {

@@ -1,4 +1,4 @@
-//! NodeUnschedulable: a cordoned node takes no pods but those that tolerate it.
+//! The NodeUnschedulable plugin: a cordoned node accepts only pods that tolerate the unschedulable taint.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,7 +9,7 @@ use super::plugin::Filter;
 use super::reasons::{Reason, Rejection};
 use crate::place::NodeId;
 
-/// Refuses cordoned nodes.
+/// Rejects cordoned nodes, unless the pod tolerates the unschedulable taint.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct NodeUnschedulable {}

@@ -1,17 +1,15 @@
-//! Releases: new versions of a service, each with its own set of pods, and the rollout that decides
-//! between them.
+//! Releases: new versions of a service, each with its own replica set, and the rollout that moves between them.
 //!
 //! ```text
-//! autoscaler ── Scale ──▶ deployment: so many are wanted ─▶ look ─▶ rollout ─▶ plan
-//! pods change ─────────────────────────────────────────▶ look               │
-//!                  Resize (a set) · Route (the traffic) ◀── differences ────┘
+//! autoscaler ── Scale ──▶ deployment: desired replicas ──▶ look ─▶ rollout ─▶ plan
+//! pods change ───────────────────────────────────────────▶ look               │
+//!                    Resize (a set) · Route (the traffic) ◀── differences ────┘
 //! ```
 //!
-//! All versions of a service are one deployment, whose first set is the one it started with: what is said of
-//! that one's size (by an autoscaler, say) is said of all together, and the rollout shares it out. A set is
-//! there from the beginning, without pods until its release, and is used again when somebody goes back to its
-//! version. Versions take turns in the two subsets of their service; where the traffic is not divided the next
-//! version joins the subset of the last.
+//! All versions of a service form one deployment, identified by its initial replica set. Scaling that set, for example
+//! by an autoscaler, sets the total for all versions, and the rollout distributes it. Each set exists from the start of
+//! the run, has no pods until its release, and is reused on a rollback to its version. Versions alternate between the
+//! two subsets of their service. Without a traffic split, a new version joins the subset of the previous one.
 
 mod status;
 mod traffic;

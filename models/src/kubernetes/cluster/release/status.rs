@@ -1,4 +1,4 @@
-//! How a release stands, as a user would ask for it.
+//! The status of a release, as reported to users.
 
 use sim_core::SimDuration;
 

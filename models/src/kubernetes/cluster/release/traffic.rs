@@ -1,11 +1,12 @@
-//! The requests of a service with releases: which version each is for, how that version fared with it,
-//! and whom the release has harmed.
+//! The traffic of a service with releases: routes each request to a version, records metrics per version, and counts
+//! the calls that a release harmed.
 //!
-//! Harmed is a call that failed in the end, or came too late, and of which at least one attempt was spoilt by
-//! the release: the new version had it; its pod went to make room, and the balancer did not know; there was no
-//! pod. What befalls pods from outside (they are killed, their node is lost) is nobody's release's fault, nor is
-//! what an autoscaler does to them when the release is over. Left out: injections that make a version slow or wrong
-//! cannot be told from what it is like by itself.
+//! A call is harmed if it finally failed or was too slow, and the release affected at least one attempt. That is the
+//! case if the new version served the attempt, if its pod was terminated for the rollout before the load balancer knew,
+//! or if there was no pod. External faults (killed pods, lost nodes) and autoscaling after the release are not
+//! attributed to it.
+//!
+//! Limitation: injected faults that make a version slow or incorrect cannot be distinguished from its own defects.
 
 use sim_core::sim::Cx;
 use sim_core::{SimDuration, Time};

@@ -1,4 +1,4 @@
-//! What a rollout is shown, and the sets of a service's versions.
+//! Builds the view that a rollout receives, and lists the replica sets of a service's versions.
 
 use sim_core::Time;
 use sim_core::sim::Cx;

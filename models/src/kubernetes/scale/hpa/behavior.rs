@@ -1,7 +1,7 @@
-//! `behavior`: how fast, how steadily and how readily to scale, for each direction.
+//! The HPA's `behavior` field: rate limits, stabilisation and tolerance for each scaling direction.
 //!
-//! Whoever gives a part of it gets the API server's defaults for the rest; whoever gives none gets
-//! the controller's older, simpler limits.
+//! If any part of it is set, the API server's defaults fill in the rest. If it is omitted, the controller's older,
+//! simpler limits apply.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -19,58 +19,64 @@ pub const STABILIZATION_WINDOW_MAX: SimDuration = SimDuration::from_secs(3_600);
 /// The period of the default policies.
 const POLICY_PERIOD: SimDuration = SimDuration::from_secs(15);
 
-/// Rules for both directions, as a file gives them.
+/// The scaling behaviour of a HorizontalPodAutoscaler in each direction.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Behavior {
-    /// Upwards.
+    /// The rules for scaling up. Default: no stabilisation, and at most 4 pods or 100% per 15s, whichever is more.
+    /// Upstream: Kubernetes `spec.behavior.scaleUp`.
     pub scale_up: Option<ScalingRules>,
-    /// Downwards.
+    /// The rules for scaling down. Default: a window of `downscale_stabilization`, and at most 100% per 15s.
+    /// Upstream: Kubernetes `spec.behavior.scaleDown`.
     pub scale_down: Option<ScalingRules>,
 }
 
-/// Rules for one direction, as a file gives them; what is left out takes the defaults.
+/// The HPA scaling rules for one direction. Omitted fields take the Kubernetes defaults.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ScalingRules {
-    /// How far back recommendations against this direction count; at most an hour.
+    /// The stabilisation window: how long past recommendations hold back scaling in this direction, at most 1h.
+    /// Default: 0s for scaling up, `downscale_stabilization` for scaling down.
+    /// Upstream: Kubernetes `stabilizationWindowSeconds`.
     pub window: Option<SimDuration>,
-    /// What may change how fast.
+    /// The limits on the rate of change. Default: 100% per 15s, and for scaling up also 4 pods per 15s.
+    /// Upstream: Kubernetes `policies`.
     pub policies: Option<Vec<Policy>>,
-    /// Which of the policies holds.
+    /// Which policy applies if there are several. Default: `Max`. Upstream: Kubernetes `selectPolicy`.
     pub select: Option<Select>,
-    /// How far usage may be from its target on this side.
+    /// The relative deviation from the target that is ignored in this direction. Default: the HPA's `tolerance`.
+    /// Upstream: Kubernetes `tolerance`.
     pub tolerance: Option<Ratio>,
 }
 
-/// A limit to the change within a period.
+/// An HPA scaling policy: a limit on the change in replicas per period.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Policy {
-    /// So many pods.
+    /// Limits the change to a number of pods per period.
     Pods {
-        /// How many.
+        /// The maximum number of pods added or removed per period. Upstream: Kubernetes `policies[].value`.
         value: u32,
-        /// In this span, from a second to half an hour.
+        /// The length of the period, from 1s to 30min. Upstream: Kubernetes `policies[].periodSeconds`.
         period: SimDuration,
     },
-    /// Such a share of the pods that there were when the period began.
+    /// Limits the change to a percentage of the replica count at the start of the period.
     Percent {
-        /// What share; upwards it may be more than all.
+        /// The maximum change per period. It can exceed 100% for scaling up. Upstream: Kubernetes `policies[].value`.
         value: Ratio,
-        /// In this span, from a second to half an hour.
+        /// The length of the period, from 1s to 30min. Upstream: Kubernetes `policies[].periodSeconds`.
         period: SimDuration,
     },
 }
 
-/// Which of several policies holds.
+/// Selects which of several HPA scaling policies applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Select {
-    /// The one that allows the largest change.
+    /// Applies the policy that allows the largest change.
     Max,
-    /// The one that allows the smallest change.
+    /// Applies the policy that allows the smallest change.
     Min,
-    /// None: no change in this direction.
+    /// Disables scaling in this direction.
     Disabled,
 }
 
@@ -108,11 +114,11 @@ impl Policy {
             Policy::Pods { value, .. } => value == 0,
             Policy::Percent { value, .. } => value == Ratio::ZERO,
         };
-        refuse!(nothing, "", "a policy that allows nothing; say select: Disabled");
+        refuse!(nothing, "", "`value` must be greater than 0; use `select: Disabled` to disable scaling");
         refuse!(
             self.period() < low || self.period() > high,
             "",
-            "a period of {} is not between {low} and {high}",
+            "`period` must be between {low} and {high}, found {}",
             self.period()
         );
         Ok(())
@@ -123,10 +129,14 @@ impl ScalingRules {
     fn validate(&self) -> Result<(), SettingsError> {
         let max = STABILIZATION_WINDOW_MAX;
         if let Some(window) = self.window.filter(|&window| window > max) {
-            return Err(SettingsError::at("window", format_args!("{window} is more than {max}")));
+            return Err(SettingsError::at("window", format_args!("must be at most {max}, found {window}")));
         }
         let policies = self.policies.as_deref();
-        refuse!(policies.is_some_and(<[Policy]>::is_empty), "policies", "at least one, or leave them out");
+        refuse!(
+            policies.is_some_and(<[Policy]>::is_empty),
+            "policies",
+            "must contain at least one policy; omit it to use the defaults"
+        );
         let mut policies = policies.unwrap_or_default().iter().enumerate();
         policies.try_for_each(|(index, policy)| {
             policy.validate().map_err(|error| error.under(&format!("policies[{index}]")))

@@ -1,8 +1,7 @@
-//! The number of replicas that one metric proposes: replica_calculator.go.
+//! Computes the replica count that one metric proposes. Source: replica_calculator.go.
 //!
-//! In short `ceil(replicas * usage / target)`, but what is not known is filled in against the
-//! direction: where usage is high, pods without a sample count as idle; where it is low, as fully
-//! used. Never does the filling turn the direction round.
+//! The basic formula is `ceil(replicas * usage / target)`. Missing samples are filled in conservatively: those pods
+//! count as idle when scaling up, and as fully used when scaling down. This adjustment never reverses the direction.
 
 use sim_core::Time;
 

@@ -1,4 +1,4 @@
-//! Which changes were made lately: what rate limits count.
+//! The record of recent scaling events, which the rate limits count.
 
 use sim_core::{SimDuration, Time};
 

@@ -1,4 +1,4 @@
-//! One look at a deployment after the other: `reconcileAutoscaler` in horizontal.go.
+//! The HPA's reconcile loop for one deployment. Source: `reconcileAutoscaler` in horizontal.go.
 
 use sim_core::{SimDuration, Time};
 

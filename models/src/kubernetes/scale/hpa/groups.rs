@@ -1,7 +1,7 @@
-//! Which pods' samples count.
+//! Decides which pods' metric samples count.
 //!
-//! A pod that is starting burns CPU that says nothing of its load, and one that is leaving serves no
-//! more. The rules are those of `groupPods` in replica_calculator.go; the first that fits decides.
+//! The CPU usage of a starting pod does not reflect its load, and a terminating pod no longer serves traffic. The rules
+//! follow `groupPods` in replica_calculator.go, and the first match applies.
 
 use sim_core::{SimDuration, Time};
 

@@ -1,8 +1,7 @@
-//! Recent recommendations hold off the next one: stabilisation.
+//! Stabilisation: recent recommendations hold back scaling.
 //!
-//! What is kept is the raw recommendation, never the stabilised one, or the first high one would
-//! hold for ever. The list is that of horizontal.go, slot for slot: the last slot that is too old to
-//! count is used again.
+//! The history stores raw recommendations. If it stored stabilised ones, the first high value would never expire. The
+//! list matches horizontal.go slot for slot, including the reuse of the last expired slot.
 
 use sim_core::{SimDuration, Time};
 

@@ -1,7 +1,7 @@
-//! What a metric measures and where it should be, in the controller's own integers.
+//! Metrics and their targets in the controller's integer units.
 //!
-//! The controller computes in thousandths (of a core, of a request, of a byte) and whole percent;
-//! the settings are turned into these once.
+//! The controller computes in thousandths (of a core, a request or a byte) and in whole percentages. The settings are
+//! converted once.
 
 use std::fmt;
 

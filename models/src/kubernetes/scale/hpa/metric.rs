@@ -1,4 +1,4 @@
-//! Metrics and targets as a scenario file gives them.
+//! HPA metrics and targets, as written in a scenario file.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -8,57 +8,62 @@ use super::measure::{Measure, PodMetric, Resource, Shared, SharedKind};
 use crate::kubernetes::scale::Signal;
 use crate::support::refuse::refuse;
 
-/// What to scale by; of several metrics the one that asks for the most replicas wins.
+/// A metric and target for a HorizontalPodAutoscaler. With several metrics, the highest proposed replica count applies.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Metric {
-    /// The pods' CPU.
+    /// The CPU usage of the pods. Set either `utilization` or `average`.
     Cpu {
-        /// A share of what they request, in whole percent.
+        /// The target usage as a whole percentage of the CPU request.
+        /// Upstream: Kubernetes `resource.target.averageUtilization`.
         #[serde(default)]
         utilization: Option<Ratio>,
-        /// Or so much a pod.
+        /// The target usage per pod, in cores. Upstream: Kubernetes `resource.target.averageValue`.
         #[serde(default)]
         average: Option<Cores>,
     },
-    /// The pods' memory.
+    /// The memory usage of the pods. Set either `utilization` or `average`.
     Memory {
-        /// A share of what they request, in whole percent.
+        /// The target usage as a whole percentage of the memory request.
+        /// Upstream: Kubernetes `resource.target.averageUtilization`.
         #[serde(default)]
         utilization: Option<Ratio>,
-        /// Or so much a pod.
+        /// The target usage per pod, in bytes with a unit. Upstream: Kubernetes `resource.target.averageValue`.
         #[serde(default)]
         average: Option<Bytes>,
     },
-    /// Requests that a pod serves a second.
+    /// The rate of requests served per pod.
     Requests {
-        /// So many a pod.
+        /// The target request rate per pod. Upstream: Kubernetes `pods.target.averageValue`.
         average: Rate,
     },
-    /// Requests in service or in line at a pod.
+    /// The number of requests in flight per pod, whether executing or queued.
     InFlight {
-        /// So many a pod.
+        /// The target number of requests in flight per pod. Upstream: Kubernetes `pods.target.averageValue`.
         average: f64,
     },
-    /// A signal of an object in the cluster, such as requests a second at the ingress.
+    /// A metric of an object in the cluster, such as the request rate at an ingress. Set either `value` or `average`.
     Object {
-        /// What is measured.
+        /// The signal to measure.
         signal: Signal,
-        /// It shall be this: requests, or requests a second.
+        /// The target total, in requests or requests per second depending on the signal.
+        /// Upstream: Kubernetes `object.target.value`.
         #[serde(default)]
         value: Option<f64>,
-        /// Or this for each replica.
+        /// The target per replica, in the unit of the signal. Upstream: Kubernetes `object.target.averageValue`.
         #[serde(default)]
         average: Option<f64>,
     },
-    /// A signal from elsewhere, such as the length of a queue; counts like an object's.
+    /// A metric from outside the cluster, such as a queue length. It is evaluated like `Object`. Set either `value` or
+    /// `average`.
     External {
-        /// What is measured.
+        /// The signal to measure.
         signal: Signal,
-        /// It shall be this: requests, or requests a second.
+        /// The target total, in requests or requests per second depending on the signal.
+        /// Upstream: Kubernetes `external.target.value`.
         #[serde(default)]
         value: Option<f64>,
-        /// Or this for each replica.
+        /// The target per replica, in the unit of the signal. Upstream: Kubernetes `external.target.averageValue`.
         #[serde(default)]
         average: Option<f64>,
     },
@@ -98,7 +103,7 @@ pub(super) fn whole_percent(share: Ratio) -> Result<i32, SettingsError> {
     refuse!(
         whole < 1.0 || (percent - whole).abs() > 1e-9 || whole > f64::from(i32::MAX),
         "utilization",
-        "{share} is not a whole percentage of at least 1%"
+        "must be a whole percentage of at least 1%, found {share}"
     );
     Ok(whole as i32)
 }
@@ -109,7 +114,7 @@ pub(in crate::kubernetes::scale) fn target(field: &str, value: f64) -> Result<i6
     if milli >= 1.0 {
         Ok(milli as i64)
     } else {
-        Err(SettingsError::at(field, format_args!("a target of {value} is not above zero")))
+        Err(SettingsError::at(field, format_args!("must be at least 0.001, found {value}")))
     }
 }
 
@@ -117,7 +122,7 @@ fn resource(resource: Resource, utilization: Option<Ratio>, average: Option<f64>
     match (utilization, average) {
         (Some(share), None) => Ok(Measure::Utilization(resource, whole_percent(share)?)),
         (None, Some(average)) => Ok(Measure::PerPod(PodMetric::Usage(resource), target("average", average)?)),
-        _ => Err(SettingsError::new(format_args!("either utilization or average"))),
+        _ => Err(SettingsError::new(format_args!("requires exactly one of `utilization` and `average`"))),
     }
 }
 
@@ -134,6 +139,6 @@ fn shared(
     match (value, average) {
         (Some(value), None) => Ok(Measure::Value(shared, target("value", value)?)),
         (None, Some(average)) => Ok(Measure::PerReplica(shared, target("average", average)?)),
-        _ => Err(SettingsError::new(format_args!("either value or average"))),
+        _ => Err(SettingsError::new(format_args!("requires exactly one of `value` and `average`"))),
     }
 }

@@ -1,17 +1,18 @@
-//! Kubernetes' HorizontalPodAutoscaler, version 2.
+//! The Kubernetes HorizontalPodAutoscaler (HPA), `autoscaling/v2`.
 //!
-//! Every 15 s each metric proposes `ceil(replicas * usage / target)`, unless usage is within 10 % of
-//! its target; the largest proposal wins. Stabilisation keeps a dip of the last five minutes from
-//! taking replicas away, rate limits keep a spike from adding too many at once.
+//! By default, every 15 s each metric proposes `ceil(replicas * usage / target)`, unless usage is within 10% of its
+//! target. The highest proposal applies. A five-minute stabilisation window keeps a short dip from removing replicas,
+//! and rate limits keep a spike from adding too many at once.
 //!
-//! Source: kubernetes/kubernetes `pkg/controller/podautoscaler`, whose table tests are replayed
-//! against it (families `hpa-*` of the case files). The parts, from the inside out: [`usage`] (the
-//! ratio), [`groups`] (which pods count), [`calculator`] (one metric), [`history`] (stabilisation),
-//! [`behavior`], [`changes`] and [`rates`] (limits), [`controller`] (one look at everything).
+//! Source: kubernetes/kubernetes `pkg/controller/podautoscaler`, whose table tests are replayed by the conformance
+//! families `hpa-*`. The controller's defaults are from `config/v1alpha1/defaults.go`, and the API server's from
+//! `pkg/apis/autoscaling/v2`.
 //!
-//! Defaults: the controller's are in `config/v1alpha1/defaults.go`, the API server's in `pkg/apis/autoscaling/v2`.
+//! The modules, from the innermost: [`usage`] (the usage ratio), [`groups`] (which pods count), [`calculator`] (one
+//! metric), [`history`] (stabilisation), [`behavior`], [`changes`] and [`rates`] (rate limits), and [`controller`] (the
+//! reconcile loop).
 //!
-//! Left out: pods of several containers are measured as a whole (their [`requests`] are not).
+//! Not modelled: usage per container. A pod is measured as a whole, although its [`requests`] are per container.
 
 pub mod behavior;
 pub mod calculator;
@@ -46,43 +47,51 @@ use crate::support::refuse::refuse;
 /// The target where no metric is given: percent of the CPU request.
 pub const CPU_UTILIZATION: i32 = 80;
 
-/// Settings of an HPA, and the controller's flags that concern it.
+/// A Kubernetes HorizontalPodAutoscaler (HPA), with the controller flags that affect it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Hpa {
-    /// The least replicas; 0 needs an `Object` or `External` metric, the only ones that speak where
-    /// there are no pods.
+    /// The minimum replica count. 0 requires an `Object` or `External` metric, because no other metric is available
+    /// without pods. Default: 1. Upstream: Kubernetes `spec.minReplicas`.
     #[serde(default = "min_default")]
     pub min: u32,
-    /// The most replicas.
+    /// The maximum replica count. Upstream: Kubernetes `spec.maxReplicas`.
     pub max: u32,
-    /// Short for the metric `Cpu(utilization: …)`; 80 % if no metric is given at all.
+    /// The target CPU utilisation, as a percentage of the CPU request: shorthand for the metric `Cpu(utilization: …)`.
+    /// Default: 80% if no other metric is set. Upstream: Kubernetes `spec.targetCPUUtilizationPercentage`.
     #[serde(default)]
     #[schemars(example = "70%")]
     pub cpu: Option<Ratio>,
-    /// Short for the metric `Memory(utilization: …)`.
+    /// The target memory utilisation, as a percentage of the memory request: shorthand for the metric
+    /// `Memory(utilization: …)`. Default: none.
     #[serde(default)]
     pub memory: Option<Ratio>,
-    /// What to scale by.
+    /// The metrics to scale on, in addition to `cpu` and `memory`. Default: none. Upstream: Kubernetes `spec.metrics`.
     #[serde(default)]
     pub metrics: Vec<Metric>,
-    /// How fast and how steadily. Without it: at most doubled at a time, never less than the highest
-    /// recommendation of the stabilisation window.
+    /// The rate limits and stabilisation for each direction. If omitted, one step at most doubles the replica count (or
+    /// raises it to 4), and the count never drops below the highest recommendation in the stabilisation window.
+    /// Upstream: Kubernetes `spec.behavior`.
     #[serde(default)]
     pub behavior: Option<Behavior>,
-    /// How far usage may be from its target; `behavior` can set it for each direction.
+    /// The relative deviation from the target that does not trigger scaling. `behavior` can override it per direction.
+    /// Default: 10%. Upstream: Kubernetes `--horizontal-pod-autoscaler-tolerance`.
     #[serde(default = "tolerance_default")]
     pub tolerance: Ratio,
-    /// How often it looks.
+    /// The time between evaluations. Default: 15s. Upstream: Kubernetes `--horizontal-pod-autoscaler-sync-period`.
     #[serde(default = "sync_period_default")]
     pub sync_period: SimDuration,
-    /// How far back a higher recommendation holds off scaling down.
+    /// The stabilisation window for scaling down: how long a higher recommendation holds back a scale-down.
+    /// Default: 5min. Upstream: Kubernetes `--horizontal-pod-autoscaler-downscale-stabilization`.
     #[serde(default = "downscale_stabilization_default")]
     pub downscale_stabilization: SimDuration,
-    /// How long after its start a pod's CPU counts only while it is ready and its sample is young.
+    /// The time after a pod starts during which its CPU sample counts only if the pod is ready and the sample was taken
+    /// after it became ready. Default: 5min.
+    /// Upstream: Kubernetes `--horizontal-pod-autoscaler-cpu-initialization-period`.
     #[serde(default = "cpu_initialization_default")]
     pub cpu_initialization: SimDuration,
-    /// A pod that became unready within this span of its start was never ready.
+    /// An unready pod whose readiness last changed within this time of its start counts as never having been ready.
+    /// Default: 30s. Upstream: Kubernetes `--horizontal-pod-autoscaler-initial-readiness-delay`.
     #[serde(default = "initial_readiness_delay_default")]
     pub initial_readiness_delay: SimDuration,
 }
@@ -178,9 +187,9 @@ impl Settings for Hpa {
         refuse!(
             self.min == 0 && !self.metrics.iter().any(Metric::is_shared),
             "min",
-            "from 0 only an Object or External metric can lead back"
+            "0 requires an `Object` or `External` metric to scale up from zero"
         );
-        refuse!(self.sync_period == SimDuration::ZERO, "sync_period", "it must be longer than zero");
+        refuse!(self.sync_period == SimDuration::ZERO, "sync_period", "must be greater than 0s");
         self.behavior.as_ref().map_or(Ok(()), Behavior::validate)
     }
 
@@ -193,10 +202,10 @@ impl Settings for Hpa {
     fn levers(&self) -> Vec<CandidateChange> {
         let mut levers = Vec::from_iter(self.limits().and_then(Limits::all_at_once));
         if self.cpu.is_some_and(|cpu| cpu > Ratio::new(0.5)) {
-            levers.push(CandidateChange::new("cpu", "50%", "servers half busy"));
+            levers.push(CandidateChange::new("cpu", "50%", "lower the HPA's CPU target to 50%"));
         }
         if self.behavior.is_none() {
-            let patient = "no more servers until they were needed for 3min";
+            let patient = "add a 3min scale-up stabilisation window";
             levers.push(CandidateChange::new("behavior", "(scale_up: (window: \"3min\"))", patient));
         }
         levers

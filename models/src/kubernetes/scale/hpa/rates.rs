@@ -1,7 +1,7 @@
-//! How far one step may go: rate limits and bounds.
+//! Applies the rate limits and the replica bounds to one scaling step.
 //!
-//! The arithmetic is horizontal.go's, in binary floating point: 100 pods and 10 % more are 111, for
-//! 1.1 is a little more than it says and is rounded up.
+//! The arithmetic matches horizontal.go, including its floating-point error: 100 pods plus 10% gives 111, because 1.1
+//! is stored as slightly more than 1.1 and the result is rounded up.
 
 use sim_core::Time;
 

@@ -1,7 +1,7 @@
-//! What a pod requests of a resource: `calculateRequests` in replica_calculator.go.
+//! Computes a pod's request for a resource. Source: `calculateRequests` in replica_calculator.go.
 //!
-//! The containers' requests together, those of init containers that keep running (sidecars)
-//! included; a request of the pod itself stands for all of them; of a single container, its own.
+//! It is the sum over all containers, including sidecars (init containers that keep running). A pod-level request
+//! replaces the sum. A metric for a single container uses that container's request.
 
 /// A container's name and what it requests, if anything.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,5 +1,5 @@
-//! Settings, several looks in a row, and another simulator's trace. What one look decides is held
-//! against Kubernetes' own tests by the conformance families `hpa-*`.
+//! Tests of HPA settings, sequences of evaluations, and a trace from another simulator. The conformance families
+//! `hpa-*` check single evaluations against the Kubernetes test suite.
 
 use sim_core::{Bytes, Cores, Ratio, Time};
 

@@ -1,7 +1,7 @@
-//! The ratio of what is used to what should be.
+//! The ratio of current usage to the target.
 //!
-//! Percentages and averages are cut to whole numbers before the division by the target, as in
-//! metrics/utilization.go: 65.9 % counts as 65 %.
+//! As in metrics/utilization.go, percentages and averages are truncated to whole numbers before the division by the
+//! target: 65.9% counts as 65%.
 
 use super::measure::Failure;
 

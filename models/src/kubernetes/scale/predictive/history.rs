@@ -1,4 +1,4 @@
-//! A recording of the load before the run.
+//! A recording of the load before the run, used to train the forecast.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -6,20 +6,20 @@ use sim_core::{Ratio, SettingsError, SimDuration, forward_check};
 
 use crate::traffic::{CountTrace, Traces, counts};
 
-/// Which recording tells of the time before the run.
+/// A recording of the load before the run, used to train the forecast.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct History {
-    /// The CSV file with requests per interval, as for recorded traffic.
+    /// The path of a CSV file with request counts per interval, in the same format as recorded traffic.
     pub file: String,
-    /// The column with the counts.
+    /// The name of the column that holds the counts. Default: `"requests"`.
     #[serde(default = "counts::column_default")]
     pub column: String,
-    /// How much of what was recorded; the same as the traffic's, where that is recorded too.
+    /// The factor applied to the recorded counts. If the workload replays a recording too, use the same scale.
+    /// Default: 100%.
     #[serde(default = "counts::scale_default")]
     pub scale: Ratio,
-    /// The time in the recording at which the run begins; its end if not given. What comes after is
-    /// not looked at.
+    /// The time in the recording at which the run begins. Later data is ignored. Default: the end of the recording.
     #[serde(default)]
     pub until: Option<SimDuration>,
 }
@@ -28,13 +28,14 @@ impl History {
     /// Whether the recording has been read and reaches so far.
     pub fn validate(&self, traces: &Traces) -> Result<(), SettingsError> {
         let trace = traces.counts(&self.file, &self.column);
-        let trace =
-            trace.ok_or_else(|| SettingsError::at("file", format_args!("{:?} has not been read", self.file)))?;
+        let trace = trace
+            .ok_or_else(|| SettingsError::at("file", format_args!("recording {:?} has not been loaded", self.file)))?;
         let length = length(trace);
         match self.until {
-            Some(until) if until > length => {
-                Err(SettingsError::at("until", format_args!("{:?} is only {length} long", self.file)))
-            }
+            Some(until) if until > length => Err(SettingsError::at(
+                "until",
+                format_args!("must be within the recording {:?}, which lasts {length}", self.file),
+            )),
             _ => Ok(()),
         }
     }

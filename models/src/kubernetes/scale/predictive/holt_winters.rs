@@ -1,11 +1,11 @@
-//! Exponential smoothing with trend and season.
+//! Holt-Winters forecasting: exponential smoothing with trend and seasonality.
 //!
-//! Until a whole season has been seen, Holt's linear method (1957): a level and a trend, each
-//! smoothed. From then on the multiplicative method of Holt and Winters (1960): the same, with an
-//! index for each step of the season by which the level is multiplied, for traffic swings in
-//! proportion to its size. Formulas as in Hyndman and Athanasopoulos, Forecasting: Principles and
-//! Practice, 3rd edition, sections 8.2 and 8.3. The first season sets the indices (each step's value by
-//! the season's mean) and the level; the trend then starts level.
+//! Until a whole season has been observed, it uses Holt's linear method (1957), with a smoothed level and trend. After
+//! that it uses the multiplicative Holt-Winters method (1960), which multiplies the level by an index for each step of
+//! the season, because traffic varies in proportion to its volume. The first season initialises the level and the
+//! indices (each step's value divided by the season's mean), and the trend restarts at zero.
+//!
+//! Source: Hyndman and Athanasopoulos, Forecasting: Principles and Practice, 3rd edition, sections 8.2 and 8.3.
 
 /// How much of each new error is believed, between 0 and 1.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -1,14 +1,13 @@
-//! Ahead of the load: replicas for what is forecast, not only for what is.
+//! Predictive autoscaling: provisions replicas for the forecast load as well as the current load.
 //!
-//! New replicas take minutes to be of use; whoever waits for the load to arrive is late by that much.
-//! This scaler watches the load in steps of `step`, forecasts it for `horizon` ahead and asks for
-//! `ceil(load / per_replica)`. The forecast follows the trend until it has seen a whole season (in the
-//! run or in a recording of the time before it), and then the season, scaled to the present level. It
-//! may be wrong: never are there fewer replicas than the present load needs, and only the highest need
-//! of the last `hold` lets replicas go.
+//! New replicas can take minutes to become useful, so a reactive autoscaler lags by that long. This one averages the
+//! load over intervals of `step`, forecasts it `horizon` ahead, and requests `ceil(load / per_replica)` replicas. The
+//! forecast follows the trend until a whole season has been observed, in the run or in a recording. It then follows the
+//! seasonal pattern, scaled to the current level. Because forecasts can be wrong, the count never drops below what the
+//! current load needs, or below the highest recommendation within `hold`.
 //!
-//! Sources: [`holt_winters`] names the method's. Scaling ahead by forecast is what AWS predictive scaling
-//! and Google's predictive autoscaling do for VM groups, holding the highest recent need as well.
+//! Sources: see [`holt_winters`] for the method. AWS predictive scaling and Google's predictive autoscaling scale VM
+//! groups ahead of a forecast in the same way, and also hold the highest recent recommendation.
 
 mod history;
 mod holt_winters;
@@ -28,45 +27,46 @@ use super::hpa::sync_period_default;
 use super::{Bounds, Decision, Forecast, Limits, Need, Reading, Reason, Scale, ScaleSurroundings, Settings, Signal};
 use crate::support::refuse::refuse;
 
-/// Settings of the predictive scaler.
+/// A predictive autoscaler: scales ahead of the load, using a Holt-Winters forecast.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Predictive {
-    /// The least replicas.
+    /// The minimum replica count. Default: 1.
     #[serde(default = "min_default")]
     pub min: u32,
-    /// The most replicas.
+    /// The maximum replica count.
     pub max: u32,
-    /// What one replica shall carry.
+    /// The target request rate per replica.
     pub per_replica: Rate,
-    /// The load to forecast: what reaches the own service, unless told otherwise.
+    /// The signal to forecast. Default: the request rate of the scaled service.
     #[serde(default = "load_default")]
     pub load: Signal,
-    /// How far ahead: as long as a new replica takes to be of use, and a little more.
+    /// How far ahead to forecast. Set it slightly above the time that a new replica needs to become ready.
+    /// Default: 5min.
     #[serde(default = "horizon_default")]
     pub horizon: SimDuration,
-    /// After how long the load repeats itself; a multiple of `step`.
+    /// The period after which the load pattern repeats. Must be a multiple of `step`. Default: 24h.
     #[serde(default = "season_default")]
     pub season: SimDuration,
-    /// The steps in which the load is averaged; at least `period`.
+    /// The interval over which the load is averaged. Must be at least `period`. Default: 1min.
     #[serde(default = "step_default")]
     pub step: SimDuration,
-    /// What is known of the load before the run.
+    /// A recording of the load before the run. If omitted, the forecast learns only from the run itself.
     #[serde(default)]
     pub history: Option<History>,
-    /// How much of a new error the level takes in.
+    /// The smoothing factor of the level (alpha). Higher values adapt faster. Default: 50%.
     #[serde(default = "level_default")]
     pub level: Ratio,
-    /// How much the trend takes in.
+    /// The smoothing factor of the trend (beta). Default: 10%.
     #[serde(default = "tenth")]
     pub trend: Ratio,
-    /// How much the season takes in.
+    /// The smoothing factor of the seasonal indices (gamma). Default: 10%.
     #[serde(default = "tenth")]
     pub seasonality: Ratio,
-    /// For how long the highest need keeps its replicas.
+    /// The stabilisation window: how long the highest recommendation holds back a scale-down. Default: 5min.
     #[serde(default = "hold_default")]
     pub hold: SimDuration,
-    /// How often it looks.
+    /// The time between evaluations. Default: 15s.
     #[serde(default = "sync_period_default")]
     pub period: SimDuration,
 }
@@ -117,24 +117,30 @@ impl Settings for Predictive {
     fn validate(&self) -> Result<(), SettingsError> {
         Bounds { min: self.min, max: self.max }.validate()?;
         self.load.validate().map_err(|error| error.under("load"))?;
-        refuse!(self.per_replica.as_per_second() <= 0.0, "per_replica", "a replica that carries nothing is no use");
-        refuse!(self.period == SimDuration::ZERO, "period", "it must be longer than zero");
-        refuse!(self.step < self.period, "step", "{} is less than period, {}", self.step, self.period);
+        refuse!(self.per_replica.as_per_second() <= 0.0, "per_replica", "must be greater than 0/s");
+        refuse!(self.period == SimDuration::ZERO, "period", "must be greater than 0s");
+        refuse!(
+            self.step < self.period,
+            "step",
+            "{} is too short; must be at least `period` ({})",
+            self.step,
+            self.period
+        );
         refuse!(
             self.season < self.step || !self.season.as_nanos().is_multiple_of(self.step.as_nanos()),
             "season",
-            "{} is not a multiple of step, {}",
+            "{} must be a positive multiple of `step` ({})",
             self.season,
             self.step
         );
         refuse!(
             self.season.as_nanos() / self.step.as_nanos() > SEASON_STEPS_MAX,
             "season",
-            "{} has more than {SEASON_STEPS_MAX} steps",
+            "must span at most {SEASON_STEPS_MAX} steps, found {}",
             self.season
         );
         for (field, share) in [("level", self.level), ("trend", self.trend), ("seasonality", self.seasonality)] {
-            refuse!(share > Ratio::ONE, field, "{share} is more than 100%");
+            refuse!(share > Ratio::ONE, field, "must be at most 100%, found {share}");
         }
         Ok(())
     }
