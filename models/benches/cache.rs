@@ -1,6 +1,7 @@
-//! Look-ups a second of CPU time in a full cache of a million keys, by policy: `cargo bench -p models --bench cache`.
+//! Benchmarks cache lookups per CPU second for each eviction policy: `cargo bench -p models --bench cache`.
 //!
-//! Keys have Zipf's popularity, so that about nine in ten are found; who is not is kept at once.
+//! The cache is full and holds a million keys. Key popularity follows a Zipf distribution, which gives a hit ratio of
+//! about 90%. A missed key is inserted immediately.
 
 #![expect(clippy::print_stdout, reason = "a benchmark shows its result")]
 

@@ -1,8 +1,10 @@
-//! What a Raft group costs, with and without checks: `cargo bench -p models --bench raft`.
+//! Benchmarks a Raft group, with and without invariant checks: `cargo bench -p models --bench raft`.
 //!
-//! Five members of one data centre. Sixty-four clients propose a command each, and the next one a little after theirs is
-//! applied, so that each command travels by itself or with whatever else came meanwhile; the same without a pause, so that
-//! all go together; a group with nothing to do, heartbeat by heartbeat; elections after a crash.
+//! The group has five members in one data centre. The cases are:
+//! - 64 clients that each propose a command shortly after their previous one is applied, so batches are small;
+//! - the same clients without a pause, so all commands share a batch;
+//! - an idle group that only sends heartbeats;
+//! - elections after a crash.
 
 #![expect(clippy::print_stdout, reason = "a benchmark shows its result")]
 

@@ -1,8 +1,7 @@
-//! CPU time to place, heal and scale 20,000 pods on 1,000 nodes: `cargo bench -p models`.
+//! Benchmarks the CPU time to schedule, reschedule and scale 20,000 pods on 1,000 nodes: `cargo bench -p models`.
 //!
-//! Twenty services with the default spread over hosts and three zones. All of their pods are placed,
-//! a tenth of the nodes dies and its pods are placed again, then a quarter of all pods leaves and
-//! comes back.
+//! Twenty services use the default spread over hosts and three zones. All pods are scheduled, then 10% of the nodes
+//! fail and their pods are rescheduled, then 25% of all pods are removed and added again.
 
 #![expect(clippy::print_stdout, reason = "a benchmark shows its result")]
 

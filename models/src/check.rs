@@ -1,11 +1,11 @@
-//! Invariants: what must hold of every world, whatever happens in it.
+//! Invariants that must hold in every simulation.
 //!
-//! Two kinds. [`World::check`] counts again what the world keeps count of, and looks for what cannot
-//! be: work on dead servers, pods on nodes that are gone, pods that nobody will ever start. It may be
-//! asked between any two events. [`Ledger`] is an observer that adds up what the world tells, and
-//! compares: requests, decisions of autoscalers, healings.
+//! [`World::check`] recomputes the world's counters and looks for impossible states, such as work on a dead replica, a
+//! pod on a removed node, or a pod that will never start. It can be called between any two events. [`Ledger`] is an
+//! observer that totals the emitted facts about requests, autoscaler decisions and recoveries, and compares them with
+//! the world's state.
 //!
-//! Neither is for production runs: each check takes as long as there is world.
+//! Both are meant for tests: each check takes time proportional to the size of the world.
 
 use sim_core::{Observer, SimDuration, Time};
 
@@ -20,7 +20,7 @@ use crate::world::{Fact, World};
 impl World {
     /// Panics unless the world is consistent with itself; to be called between two events.
     pub fn check(&self) {
-        assert!(self.agenda.is_empty(), "what follows at once has been done");
+        assert!(self.agenda.is_empty(), "the agenda must be empty between events");
         self.servers.services().ids().for_each(|id| self.check_service(id));
         self.servers.replicas().ids().for_each(|id| self.check_replica(id));
         self.cluster.replica_sets().ids().for_each(|id| self.check_deployment(id));
@@ -36,28 +36,41 @@ impl World {
     fn check_chaos(&self) {
         let active: Vec<InjectionId> = self.active_injections().collect();
         let lasts = |injection: &InjectionId| active.contains(injection);
-        assert!(self.chaos.links().injections().all(|injection| lasts(&injection)), "links are disturbed by nobody");
+        assert!(
+            self.chaos.links().injections().all(|injection| lasts(&injection)),
+            "a network rule outlived its injection"
+        );
         for replica in self.servers.replicas() {
             let own = replica.condition.as_ref().map_or(&replica.settings, |condition| condition.base());
             if let Some(pod) = replica.pod {
                 let replica_set = self.cluster[pod].replica_set;
                 let template = &self.cluster[replica_set].template;
                 let wanted = (template.speed * template.cpu_share, template.error_rate);
-                assert_eq!((own.speed, own.error_rate), wanted, "a healed replica is as it was");
+                assert_eq!(
+                    (own.speed, own.error_rate),
+                    wanted,
+                    "a replica's base settings differ from its pod template"
+                );
             }
             if let Some(condition) = &replica.condition {
-                assert!(replica.pod.is_some(), "nobody runs here, and suffers");
-                assert!(condition.injections().all(|injection| lasts(&injection)), "a strike is over, not what it did");
+                assert!(replica.pod.is_some(), "a replica without a pod has fault effects");
+                assert!(condition.injections().all(|injection| lasts(&injection)), "an effect outlived its injection");
             }
         }
         for node in self.cluster.nodes().iter().filter(|node| !node.removed) {
-            assert_eq!(node.alive, node.outages.is_empty(), "a machine is dead as long as a strike holds it");
-            assert!(node.outages.iter().chain(&node.cordons).all(lasts), "a machine is held by nobody");
+            assert_eq!(node.alive, node.outages.is_empty(), "a node must be down exactly while it has an outage");
+            assert!(
+                node.outages.iter().chain(&node.cordons).all(lasts),
+                "a node's outage or cordon outlived its injection"
+            );
         }
         let troubled = self.councils().flat_map(|(_, council)| council.injections());
-        assert!(troubled.into_iter().all(|injection| lasts(&injection)), "members are troubled by nobody");
+        assert!(
+            troubled.into_iter().all(|injection| lasts(&injection)),
+            "a Raft member's fault outlived its injection"
+        );
         let closed = self.cluster.is_anything_closed();
-        assert!(!(closed && active.is_empty()), "places are closed by nobody");
+        assert!(!(closed && active.is_empty()), "a zone or pool is closed without an active injection");
     }
 
     /// What a service's replicas do together is the sum of what each does.
@@ -90,33 +103,36 @@ impl World {
         // Who was let in under other settings stays.
         let was_resized = self.chaos.has_resized(replica.service);
         if !was_resized {
-            assert!(replica.busy <= replica.workers, "{id:?} has more at work than workers");
-            assert!(replica.line.len() <= replica.room(), "the line of {id:?} is too long");
+            assert!(replica.busy <= replica.workers, "{id:?} has more requests in service than workers");
+            assert!(replica.line.len() <= replica.room(), "the queue of {id:?} exceeds its capacity");
         }
         assert!(replica.held() <= replica.held_max, "{id:?} holds more than fits into its memory");
         let served = replica.busy > 0 || replica.is_paused();
-        assert!(served || replica.line.is_empty(), "somebody waits at {id:?} for nobody");
+        assert!(served || replica.line.is_empty(), "{id:?} is idle but has queued requests");
         if let Some(cores) = replica.cores(settings).filter(|_| !was_resized) {
             assert!(replica.working.value() <= u64::from(cores), "{id:?} works on more cores than it has");
         }
         if let Processor::PerWorker = replica.processor {
-            assert!(replica.working.value() <= u64::from(replica.busy), "{id:?} works for nobody");
+            assert!(
+                replica.working.value() <= u64::from(replica.busy),
+                "{id:?} uses more cores than it has requests in service"
+            );
         }
         let runs = match replica.pod {
             Some(pod) => {
                 let record = self.cluster.pod(pod).unwrap_or_else(|| panic!("the pod of {id:?} is gone"));
-                assert_eq!(record.replica, Some(id), "a pod knows its replica");
+                assert_eq!(record.replica, Some(id), "a pod must refer to its replica");
                 matches!(record.container, Container::Running | Container::Stopping)
             }
             // Without a pod, only those run that no replica set ever had.
             None => !self.cluster.replica_sets().iter().any(|one| one.service == replica.service),
         };
         if !runs {
-            assert_ne!(replica.reachability, Reachability::Listening, "nobody listens at {id:?}");
-            assert_eq!((replica.held(), replica.working.value()), (0, 0), "a dead {id:?} holds nothing");
+            assert_ne!(replica.reachability, Reachability::Listening, "{id:?} listens but is not running");
+            assert_eq!((replica.held(), replica.working.value()), (0, 0), "stopped replica {id:?} holds requests");
         }
         if replica.reachability == Reachability::Unreachable {
-            assert_eq!(replica.held(), 0, "a lost {id:?} holds nothing");
+            assert_eq!(replica.held(), 0, "unreachable replica {id:?} holds requests");
         }
     }
 
@@ -130,7 +146,10 @@ impl World {
             active += u32::from(record.is_active());
             ready += u32::from(record.ready && record.deleting.is_none());
             marked += u32::from(record.marked);
-            assert!(!(record.marked && record.deleting.is_some()), "{pod:?} is ending, and to end");
+            assert!(
+                !(record.marked && record.deleting.is_some()),
+                "{pod:?} is terminating but still marked for deletion"
+            );
             if record.node.is_none() {
                 self.check_waiting(pod);
             }
@@ -141,30 +160,30 @@ impl World {
                 let rests = matches!(record.container, Container::Waiting | Container::Terminated);
                 assert!(node.alive || rests, "{pod:?} runs on a dead node");
                 match record.container {
-                    Container::Waiting => assert!(!node.alive || record.timer.is_some(), "nobody starts {pod:?}"),
-                    Container::Stopping => assert!(record.timer.is_some(), "nobody ends {pod:?}"),
-                    Container::Terminated => assert!(!node.alive, "nobody takes care of {pod:?}"),
-                    Container::Running => assert!(record.deleting.is_none(), "nobody stops {pod:?}"),
+                    Container::Waiting => assert!(!node.alive || record.timer.is_some(), "{pod:?} has no start timer"),
+                    Container::Stopping => assert!(record.timer.is_some(), "{pod:?} has no termination timer"),
+                    Container::Terminated => assert!(!node.alive, "{pod:?} is left terminated on a live node"),
+                    Container::Running => assert!(record.deleting.is_none(), "{pod:?} is deleted but still running"),
                 }
             }
         }
         let kept = (replica_set.active, replica_set.ready, replica_set.marked);
-        assert_eq!(kept, (active, ready, marked), "active, ready and doomed pods of {id:?}");
+        assert_eq!(kept, (active, ready, marked), "active, ready and marked pods of {id:?}");
         let placed = replica_set.pods.iter().filter(|&&pod| self.cluster[pod].node.is_some()).count();
         let spread: u32 = replica_set.spread.iter().flatten().sum();
-        assert!(replica_set.spread.is_empty() || spread as usize == placed, "{id:?} knows where its pods are");
+        assert!(replica_set.spread.is_empty() || spread as usize == placed, "the spread counts of {id:?} are wrong");
         self.check_commands(id);
     }
 
     /// A pod without a node waits for one, or is on its way there.
     fn check_waiting(&self, pod: PodId) {
         let record = &self.cluster[pod];
-        assert!(record.deleting.is_none(), "{pod:?} ends, and is nowhere");
+        assert!(record.deleting.is_none(), "{pod:?} is terminating without a node");
         let is_bound = |issued: &Issued| matches!(issued.command, Command::Bind { pod: of, .. } if of == pod);
         let waits = self.cluster.waits_for_node(pod);
         let comes = self.cluster.issued().any(is_bound);
-        assert!(waits || comes, "nobody finds a node for {pod:?}");
-        assert!(!(waits && comes), "{pod:?} has a node, and waits for one");
+        assert!(waits || comes, "{pod:?} is neither queued for scheduling nor being bound");
+        assert!(!(waits && comes), "{pod:?} is both queued for scheduling and being bound");
     }
 
     /// What is commanded is on its way, and makes the replica set what it shall be.
@@ -172,25 +191,31 @@ impl World {
         let replica_set = &self.cluster[id];
         let commands: Vec<Command> = self.cluster.issued().map(|issued| issued.command).collect();
         let creates = commands.iter().filter(|command| **command == Command::Create { replica_set: id }).count();
-        assert_eq!(replica_set.creating as usize, creates, "pods of {id:?} that are commanded");
+        assert_eq!(replica_set.creating as usize, creates, "pending create commands of {id:?}");
         let is_coming =
             |pod| commands.iter().any(|command| matches!(command, Command::Delete { pod: of, .. } if *of == pod));
         for &pod in replica_set.pods.iter().filter(|&&pod| self.cluster[pod].marked) {
-            assert!(is_coming(pod), "nobody deletes {pod:?}, which is doomed");
+            assert!(is_coming(pod), "{pod:?} is marked but has no delete command");
         }
         if replica_set.creating + replica_set.marked == 0 {
-            assert_eq!(replica_set.active, replica_set.desired, "{id:?} at rest has what it shall have");
+            assert_eq!(
+                replica_set.active, replica_set.desired,
+                "{id:?} has no pending commands but not its desired size"
+            );
         }
     }
 
     fn check_node(&self, id: NodeId) {
         let node = &self.cluster[id];
         assert!(!node.removed || node.pods.is_empty(), "{id:?} is gone, with pods on it");
-        assert!(!node.removed || node.incident.or(node.drain).is_none(), "{id:?} is gone, and still ill");
+        assert!(
+            !node.removed || node.incident.or(node.drain).is_none(),
+            "removed node {id:?} has an open incident or drain"
+        );
         let (mut cpu, mut memory) = (0, 0);
         for &pod in &node.pods {
             let record = self.cluster.pod(pod).unwrap_or_else(|| panic!("{pod:?} on {id:?} is gone"));
-            assert_eq!(record.node, Some(id), "a pod knows its node");
+            assert_eq!(record.node, Some(id), "a pod must refer to its node");
             let asked = self.cluster[record.replica_set].template.requests;
             let asked = asked.unwrap_or_default();
             (cpu, memory) = (cpu + asked.cpu.as_milli(), memory + asked.memory.count());
@@ -300,11 +325,7 @@ impl World {
                 // Who ends stands in where nobody else is ready.
                 let may_serve = record.deleting.is_none() || upstream.ready_endpoints == 0;
                 let serves = record.ready && may_serve && replica_set.selected;
-                assert_eq!(
-                    upstream.pool.backends().is_up(replica.backend),
-                    serves,
-                    "what the balancer knows of {pod:?}"
-                );
+                assert_eq!(upstream.pool.backends().is_up(replica.backend), serves, "the balancer's view of {pod:?}");
             }
         }
     }
@@ -330,7 +351,7 @@ impl World {
             Affected::Pod(replica_set, _) => self.cluster[replica_set].template.down,
             Affected::Node(_) => false,
         };
-        assert_eq!(self.incidents().find(|incident| !is_down(incident)), None, "somebody is still ill");
+        assert_eq!(self.incidents().find(|incident| !is_down(incident)), None, "an incident is still open");
         self.components.iter().for_each(|component| component.check_recovered(now, long));
     }
 }
@@ -366,10 +387,10 @@ impl Ledger {
         assert_eq!(self.arrived, world.requests());
         let (ended, in_flight) = (self.ended.iter().sum::<u64>(), world.requests_in_flight() as u64);
         assert_eq!(self.arrived, ended + in_flight, "requests are conserved");
-        assert_eq!(self.ended[Outcome::Cancelled as usize], 0, "nobody cancels a customer");
-        assert!(self.mended <= self.struck, "what is mended was broken");
+        assert_eq!(self.ended[Outcome::Cancelled as usize], 0, "a workload request was cancelled");
+        assert!(self.mended <= self.struck, "more reverts than injections");
         let active = world.active_injections().count() as u64;
-        assert!(active <= self.struck - self.mended, "what is active was not healed");
+        assert!(active <= self.struck - self.mended, "a reverted injection is still active");
     }
 
     fn scaled(&mut self, replica_set: ReplicaSetId, to: u32) {
@@ -388,14 +409,14 @@ impl Observer<World> for Ledger {
             Fact::Returned { customer: Some(_), outcome, .. } => self.ended[*outcome as usize] += 1,
             Fact::Scaled { replica_set, to, .. } => self.scaled(*replica_set, *to),
             Fact::Component { component, reading, .. } => {
-                assert!(!self.never.contains(&(*component, *reading)), "{component:?} breaks a promise");
+                assert!(!self.never.contains(&(*component, *reading)), "{component:?} violates an invariant");
             }
             Fact::Injected { .. } => self.struck += 1,
             Fact::Reverted { .. } => self.mended += 1,
             Fact::Counted { active, ready, .. } => assert!(ready <= active, "{ready} of {active} pods are ready"),
-            Fact::Broken { rule, .. } => panic!("members break a promise: {}", rule.label()),
+            Fact::Broken { rule, .. } => panic!("a Raft invariant is violated: {}", rule.label()),
             Fact::Recovered(recovery) => {
-                assert!(recovery.incident.since <= now, "healed before it fell ill");
+                assert!(recovery.incident.since <= now, "an incident ended before it started");
                 assert_eq!(recovery.took, now.since(recovery.incident.since));
             }
             _ => {}

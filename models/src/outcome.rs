@@ -1,4 +1,4 @@
-//! How a call ends.
+//! The outcomes of a call.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -6,66 +6,65 @@ use serde::{Deserialize, Serialize};
 use crate::support::labelled::labelled;
 
 labelled! {
-    /// How a call, or one attempt of it, ended. A simulated failure is a value, never an `Err`.
+    /// The outcome of a call or of one attempt: a success or a kind of failure.
     #[derive(Serialize, Deserialize, JsonSchema)]
     pub enum Outcome {
-        /// It was answered.
+        /// The call succeeded.
         Ok = "ok",
-        /// The server answered with an error of its own.
+        /// The replica returned an error of its own.
         Error = "error",
-        /// The server's queue had no room.
+        /// The call was rejected because the queue was full, or it timed out in a proxy's queue.
         QueueFull = "queue_full",
-        /// The server took it up after its deadline, and dropped it.
+        /// The call's deadline passed, so the replica dropped it or the caller stopped waiting.
         DeadlineExceeded = "deadline_exceeded",
-        /// No answer came within the caller's limit.
+        /// No response arrived within the caller's timeout.
         Timeout = "timeout",
-        /// The connection was refused: nothing listens there.
+        /// The connection was refused, for example because no process was listening.
         Refused = "refused",
-        /// The connection broke: the server died while it had the request.
+        /// The connection was reset, for example because the replica exited while it held the request.
         Reset = "reset",
-        /// The network lost it more often than the transport tries.
+        /// The network lost the message, and the transport stopped retransmitting it.
         Lost = "lost",
-        /// There was no backend to send it to.
+        /// No replica was available for the call.
         NoBackend = "no_backend",
-        /// A call further down failed, and this endpoint could not do without it.
+        /// A required downstream call failed.
         Dependency = "dependency",
-        /// The caller no longer wanted it: it timed out or ended further up. No failure of the server.
+        /// The caller abandoned the call because it timed out or ended upstream. This is not a failure of the replica.
         Cancelled = "cancelled",
-        /// A limit on requests turned it away before it was sent.
+        /// A rate or concurrency limit rejected the call before it was sent.
         Throttled = "throttled",
-        /// A circuit breaker is open: the call was not tried.
+        /// An open circuit breaker rejected the call before it was sent.
         CircuitOpen = "circuit_open",
-        /// It was answered with less than was asked for: something stale, or a default.
+        /// The call succeeded with a degraded response, such as stale data or a default value.
         Degraded = "degraded",
-        /// The request itself was wrong: no failure of the server, and no reason to ask again.
+        /// The request was invalid (a client error). This is not a failure of the replica and is not retried.
         Invalid = "invalid",
-        /// The server turned it away to have time for others.
+        /// The replica rejected the call to shed load.
         Shed = "shed",
-        /// It was answered, and the answer is wrong; who asked cannot tell.
+        /// The call returned an incorrect response, which the caller cannot detect.
         Wrong = "wrong",
     }
 }
 
 impl Outcome {
-    /// Whether the caller got an answer it can use.
+    /// Returns whether the caller got a response that it can use: `Ok`, `Degraded` or `Wrong`.
     #[inline]
     pub fn is_ok(self) -> bool {
         matches!(self, Outcome::Ok | Outcome::Degraded | Outcome::Wrong)
     }
 
-    /// Whether the server did its part: it answered, if only that the request was wrong. Goals of availability count so.
+    /// Returns whether the call counts as a success for availability: [`is_ok`](Self::is_ok), or `Invalid`.
     #[inline]
     pub fn is_served(self) -> bool {
         self.is_ok() || self == Outcome::Invalid
     }
 
-    /// Whether the server had no room or no time for it, and may say when to come back.
+    /// Returns whether the replica rejected the call because of overload, in which case it may send a retry delay.
     pub fn is_refusal(self) -> bool {
         matches!(self, Outcome::QueueFull | Outcome::Shed)
     }
 
-    /// Whether this counts against the server that was called: neither success nor a call that ended
-    /// for a reason of the caller's.
+    /// Returns whether the call counts as a failure: it was neither [served](Self::is_served) nor cancelled.
     pub fn is_failure(self) -> bool {
         !self.is_served() && self != Outcome::Cancelled
     }

@@ -1,4 +1,4 @@
-//! Where things are: regions hold zones, zones hold nodes.
+//! Locations: regions contain zones, and zones contain nodes.
 
 /// A region's index, in the scenario's order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -1,29 +1,29 @@
-//! What parts of a system tell of themselves: components and policies, each what it has.
+//! Descriptions of the metrics that components and policies report.
 
 use sim_core::figure::Better;
 
-/// One thing that a part tells of itself.
+/// The description of a metric that a component or policy reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Reading {
-    /// Its name in results: "hit_ratio".
+    /// The metric's name in results, such as "hit_ratio".
     pub name: &'static str,
-    /// What the values that are told add up to.
+    /// How the reported values are aggregated.
     pub kind: Kind,
-    /// Which way is better.
+    /// Whether higher or lower values are better.
     pub better: Better,
 }
 
-/// What the values of a reading add up to.
+/// How the values of a metric are aggregated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// Their sum: so many of these.
+    /// A counter: the values are summed. The string is the unit.
     Count(&'static str),
-    /// Their sum, of data that is gone though somebody was told that it is kept: a run says that first.
+    /// A counter of acknowledged data that was lost, which the run summary reports first. The string is the unit.
     Loss(&'static str),
-    /// The share of them that are 1 rather than 0.
+    /// A ratio: the fraction of the values that are 1 rather than 0.
     Share,
-    /// A distribution of spans, told in nanoseconds.
+    /// A distribution of durations, reported in nanoseconds.
     Span,
-    /// Each holds until the next is told: so many of these.
+    /// A gauge: each value holds until the next is reported. The string is the unit.
     Level(&'static str),
 }

@@ -1,8 +1,8 @@
-//! The world: what can happen in it, what is told of it, and who handles what. No logic of its own.
+//! The simulated world: it owns all subsystems and dispatches each event to the one that handles it.
 //!
-//! A network without latency costs no events: what follows at once is done at once. Where that could
-//! nest without end (a task's calls, their ends, retries without a wait) it goes through the agenda,
-//! in order, so that no chain of calls grows the stack.
+//! A network without latency needs no events, so immediate consequences are handled within the current event. Those
+//! that could nest without bound, such as a task's calls, their completions and retries without backoff, are queued on
+//! an agenda and run in order. This keeps the stack depth constant.
 
 mod event;
 mod fact;
@@ -83,7 +83,7 @@ pub(crate) enum Transit {
     Drawn,
 }
 
-/// Everything there is. A clone goes on as the original does.
+/// The complete state of a simulated system. A clone continues exactly as the original would.
 #[derive(Clone)]
 pub struct World {
     pub(crate) network: Network,
@@ -103,9 +103,9 @@ pub struct World {
 }
 
 impl World {
-    /// A world with these services' endpoints but without replicas and workloads.
+    /// Creates a world with the endpoints of `plan`, and no replicas or workloads.
     ///
-    /// Gauges are sampled, and CPU readings refreshed, each `sample_every`; panics if that is zero.
+    /// Gauges and CPU metrics are sampled every `sample_every`. Panics if that is zero.
     pub fn new(network: Network, plan: Plan, sample_every: SimDuration) -> World {
         assert!(sample_every > SimDuration::ZERO, "sampling needs an interval");
         World {
@@ -131,16 +131,16 @@ impl World {
         World { cluster: Cluster::new(settings, seed), ..self }
     }
 
-    /// Adds the next service, whose calls `pool` spreads.
+    /// Adds a service whose calls are balanced by `pool`. Services get their ids in the order of adding.
     pub fn add_service(&mut self, settings: ServiceSettings, pool: Pool) -> ServiceId {
         assert!(settings.workers != Some(0), "a replica needs a worker");
         self.servers.add_service(Service::new(settings, pool))
     }
 
-    /// Adds a replica of `service` that no pod runs, with its share of the traffic relative to the
-    /// others, and the identity that hashing balancers know it by.
+    /// Adds a replica of `service` that is not managed by a pod. `weight` is its relative share of traffic, and
+    /// `identity` identifies it to hashing balancers.
     ///
-    /// To be called before the world starts.
+    /// Call this before the world starts.
     pub fn add_replica(
         &mut self,
         service: ServiceId,
@@ -163,9 +163,9 @@ impl World {
         (service.data, service.regions) = (Some(of), regions);
     }
 
-    /// Spreads the calls of `service` by a balancer of the caller's own.
+    /// Replaces the balancer of `service` with a custom one.
     ///
-    /// To be called before the world starts.
+    /// Call this before the world starts.
     pub fn set_balancer(&mut self, service: ServiceId, balancer: Box<dyn Balance>) {
         self.servers.exchange_balancer(Time::ZERO, service, balancer);
     }
@@ -180,12 +180,12 @@ impl World {
         self.effects = Some(listener);
     }
 
-    /// Adds the next workload.
+    /// Adds a workload. Workloads get their ids in the order of adding.
     pub fn add_workload(&mut self, workload: Workload) -> WorkloadId {
         self.requests.add_workload(workload)
     }
 
-    /// Schedules what begins at time zero; to be called once, before the first event.
+    /// Schedules the initial events. Call this once, before the first event.
     pub fn start(&mut self, cx: &mut Cx<'_, World>) {
         self.start_unless(cx, &|| false);
     }
@@ -244,12 +244,12 @@ impl World {
         cx.halt();
     }
 
-    /// Calls that have begun and not ended, customers' requests among them; one that is under way twice counts once.
+    /// Returns the number of calls in flight, including workload requests. A hedged call counts once.
     pub fn calls_in_flight(&self) -> usize {
         self.requests.calls().iter().filter(|call| !matches!(call.origin, Origin::Fork(..))).count()
     }
 
-    /// Customers' requests that have begun and not ended.
+    /// Returns the number of workload requests in flight.
     pub fn requests_in_flight(&self) -> usize {
         self.open_requests().count()
     }
@@ -301,7 +301,7 @@ impl World {
         policies.filter_map(|(policy, running)| Some(Fact::Policy { policy, report: running.report()? }))
     }
 
-    /// Customers' requests that have begun since time zero.
+    /// Returns the number of workload requests that have started since time zero.
     pub fn requests(&self) -> u64 {
         self.requests.begun()
     }

@@ -1,18 +1,18 @@
-//! The lowest of a score over several signals: CPU, memory, latency, errors, connections.
+//! Load balancing by the lowest weighted score over CPU, memory, latency, errors and connections.
 //!
-//! Each signal becomes a number from 0 (good) to 1, the score is their weighted sum:
+//! Each signal is normalised to a value from 0 (best) to 1, and the score is their weighted sum:
 //!
-//! - CPU and memory: the share in use, as last scraped (so they lag);
-//! - latency: l / (l + L), where l is the backend's recent mean and L that of all; 0.5 is average;
-//! - errors: the recent share of failed calls;
-//! - connections: c / (c + C), where c is (calls in flight + 1) / weight and C the mean of all.
+//! - CPU and memory: utilisation at the last scrape, so these signals lag.
+//! - Latency: l / (l + L), where l is the backend's recent mean and L the mean over all backends; 0.5 is average.
+//! - Errors: the recent error rate.
+//! - Connections: c / (c + C), where c is (calls in flight + 1) / weight and C is the mean over all backends.
 //!
-//! "Recent" fades with `tau`. A backend counts as if it had one more sample, average in latency and
-//! without error; as its own samples fade it drifts back to that, and is tried again. Latencies and errors
-//! are those that callers of the same region met. Only answers
-//! and timeouts enter latency: a fast refusal is no merit. The scheme is this project's own, in the
-//! spirit of the multi-signal balancers of Netflix (2018) and Prequal (2024); there is no reference
-//! to match.
+//! Recent values decay with time constant `tau`. Each backend has one extra sample with average latency and no error.
+//! As its real samples decay, its score returns to that prior and it is tried again. Latency and errors are tracked per
+//! caller region. Only successes and timeouts count towards latency, so fast rejections do not improve a score.
+//!
+//! The algorithm is specific to gameday and has no reference implementation. It is inspired by the multi-signal
+//! balancers of Netflix (2018) and Prequal (2024).
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -27,24 +27,24 @@ use crate::outcome::Outcome;
 use crate::place::RegionId;
 use crate::support::refuse::refuse;
 
-/// The lowest of a weighted score over CPU, memory, latency, errors and connections.
+/// Load balancing by the lowest weighted score over CPU, memory, latency, errors and connections.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Adaptive {
-    /// Weight of the share of cores in use, 0 or more. Default 1.
+    /// Weight of CPU utilisation in the score, 0 or more. Default: 1.
     pub cpu: f64,
-    /// Weight of the share of memory in use, 0 or more. Default 0.25.
+    /// Weight of memory utilisation in the score, 0 or more. Default: 0.25.
     pub memory: f64,
-    /// Weight of recent latency relative to all, 0 or more. Default 1.
+    /// Weight of recent latency, relative to the mean of all replicas, 0 or more. Default: 1.
     pub latency: f64,
-    /// Weight of the recent share of failures, 0 or more. Default 2.
+    /// Weight of the recent error rate in the score, 0 or more. Default: 2.
     pub errors: f64,
-    /// Weight of calls in flight relative to all, 0 or more. Default 1.
+    /// Weight of calls in flight, relative to the mean of all replicas, 0 or more. Default: 1.
     pub connections: f64,
-    /// How many different backends are drawn and compared, 1 to 16; `None` compares all, which
-    /// herds on whoever looked best at the last scrape. Default Some(2).
+    /// Number of distinct replicas sampled and compared per call, 1 to 16. `None` compares all replicas, which herds
+    /// traffic onto the one that looked best at the last scrape. Default: 2.
     pub choices: Option<u32>,
-    /// Time in which latencies and errors fade to 1/e. Default 10s.
+    /// Time constant in which latency and error samples decay to 1/e of their weight. Default: 10s.
     pub tau: SimDuration,
 }
 
@@ -74,7 +74,7 @@ impl Settings for Adaptive {
         if let Some((name, weight)) = weights.iter().find(|(_, weight)| !weight.is_finite() || *weight < 0.0) {
             return Err(SettingsError::new(format_args!("the weight of {name} must be 0 or more, found {weight}")));
         }
-        refuse!(weights.iter().all(|(_, weight)| *weight == 0.0), "", "all weights are 0: there is nothing to go by");
+        refuse!(weights.iter().all(|(_, weight)| *weight == 0.0), "", "at least one weight must be greater than 0");
         check_tau(self.tau)?;
         self.choices.map_or(Ok(()), check_choices)
     }

@@ -1,12 +1,13 @@
-//! All regions have one address, and the network leads each customer to the nearest.
+//! Anycast routing: all regions share one address, and the network routes each client to the nearest region.
 //!
-//! When a region is lost its routes are withdrawn, and within seconds everybody is led to the next one: nobody
-//! remembers an answer.
+//! When a region fails, its routes are withdrawn and all clients move to the next nearest region within seconds,
+//! because nothing is cached.
 //!
-//! Source: "An Empirical Characterization of Anycast Convergence Time" (ANRW 2024): four fifths of the Internet
-//! have converged after about ten seconds. Left out: the slow rest, and routes that do not lead to the nearest
-//! region. Where a region's neighbours notice its silence only when BGP's hold time is over, 90 s by RFC 4271,
-//! that comes on top.
+//! Source: "An Empirical Characterization of Anycast Convergence Time" (ANRW 2024), in which 80% of the Internet
+//! converges in about ten seconds.
+//!
+//! Not modelled: the slower 20%, and routes that do not lead to the nearest region. If peers detect a failure only when
+//! the BGP hold time expires (90 s in RFC 4271), add that to the convergence time.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -16,13 +17,13 @@ use super::directions::Directions;
 use super::geographic::{ByRegion, above_regions};
 use super::{Balance, Balancer, BuildContext, Regions, RoundRobin, Settings};
 
-/// Routes lead to the nearest region, and away from a lost one within seconds; inside, another balancer.
+/// Anycast routing to the nearest region, with failover in seconds. A second balancer picks the replica.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Anycast {
-    /// From a region's loss, or its return, until routes lead away from it, or there. Default 10s.
+    /// Time for routes to converge after a region fails or recovers. Default: 10s.
     pub convergence: SimDuration,
-    /// Who chooses inside the region. Default `RoundRobin()`.
+    /// Balancer that picks a replica within the region. Default: `RoundRobin()`.
     pub inner: Box<Balancer>,
 }
 

@@ -1,8 +1,8 @@
-//! What a balancer knows of its backends, kept so that the common picks need no search.
+//! The backend state that a balancer sees, indexed so that common picks need no search.
 //!
-//! The open backends stand in a sorted list, so "one of them at random" and "the next one" cost one
-//! index. A retry must not go where it went before: a draw that hits a tried backend is repeated,
-//! and after a few misses the exact list of what is left is drawn from, so no backend is favoured.
+//! Open backends are kept in a sorted list, so a random or round-robin pick costs one lookup. A retry may have to avoid
+//! backends that it has tried. A draw that hits one is repeated, and after a few misses the draw uses the exact list of
+//! remaining backends, so the choice stays unbiased.
 
 use sim_core::Draw;
 
@@ -12,22 +12,26 @@ use crate::place::{Place, Reachability, RegionId, ZoneId};
 /// Draws that may miss before the exact, slower way is taken.
 const MISSES_MAX: u32 = 8;
 
-/// What is known of the backends: parallel vectors, indexed by [`BackendId`].
+/// The backends that a balancer chooses from, as parallel vectors indexed by [`BackendId`].
+///
+/// A backend is usually a replica. In the upper tiers of [`Tiers`](super::Tiers) it stands for a group, such as a
+/// region. A backend is *in service* if it is up and has a weight above 0, and *open* if it is also not ejected by
+/// passive health checks or outlier detection.
 #[derive(Clone, Debug, Default)]
 pub struct Backends {
-    /// Share of traffic relative to the others; 0 takes it out.
+    /// Each backend's traffic weight relative to the others. A weight of 0 takes it out of service.
     pub weights: Vec<u32>,
-    /// Calls in flight from this balancer.
+    /// The number of calls in flight from this balancer to each backend, including persistent connections.
     pub connections: Vec<u32>,
-    /// Where each is.
+    /// Each backend's region.
     pub regions: Vec<RegionId>,
-    /// Where in its region each is.
+    /// Each backend's zone.
     pub zones: Vec<ZoneId>,
-    /// A stable identity, for hashing.
+    /// Each backend's stable identity, for hashing.
     pub identities: Vec<u64>,
-    /// Share of its cores in use, as last scraped; 0 to 1.
+    /// Each backend's CPU utilisation at the last scrape, from 0 to 1.
     pub cpu: Vec<f64>,
-    /// Share of its memory in use, as last scraped; 0 to 1.
+    /// Each backend's memory utilisation at the last scrape, from 0 to 1.
     pub memory: Vec<f64>,
     /// Of those that stand for several: how many of them are open, and in service.
     pub(super) members: Vec<(u32, u32)>,
@@ -47,62 +51,62 @@ pub struct Backends {
 }
 
 impl Backends {
-    /// How many there are, open or not.
+    /// Returns the number of backends, open or not.
     pub fn len(&self) -> usize {
         self.weights.len()
     }
 
-    /// Whether there are none at all.
+    /// Returns whether there are no backends.
     pub fn is_empty(&self) -> bool {
         self.weights.is_empty()
     }
 
-    /// Those that may get calls, in ascending order; brought up to date before each pick.
+    /// Returns the open backends in ascending order. The list is refreshed before each pick.
     pub fn open_ids(&self) -> &[BackendId] {
         &self.open_ids
     }
 
-    /// Whether the backend is up, has weight, and is not shut out by passive health.
+    /// Returns whether the backend is in service and not ejected.
     pub fn is_open(&self, id: BackendId) -> bool {
         self.open[id.index()]
     }
 
-    /// Who leads, where a leader is elected and there is one.
+    /// Returns the current leader, if the service uses leader election and has one.
     pub fn elected(&self) -> Option<BackendId> {
         self.elected
     }
 
-    /// Whether the backend is up and has weight, shut out by passive health or not.
+    /// Returns whether the backend is up and has a weight above 0, even if it is ejected.
     pub fn is_in_service(&self, id: BackendId) -> bool {
         self.up[id.index()] && self.weights[id.index()] > 0
     }
 
-    /// Whether a call that was sent to the backends `tried` may go to this one.
+    /// Returns whether the backend is open and not in `tried`, so that [`pick`](super::Balance::pick) may return it.
     pub fn is_candidate(&self, id: BackendId, tried: &[BackendId]) -> bool {
         self.open[id.index()] && !tried.contains(&id)
     }
 
-    /// Where a call may go that was sent to the backends `tried`, in ascending order.
+    /// Returns the open backends that are not in `tried`, in ascending order.
     pub fn candidates<'a>(&'a self, tried: &'a [BackendId]) -> impl Iterator<Item = BackendId> + Clone + 'a {
         self.open_ids.iter().copied().filter(move |id| !tried.contains(id))
     }
 
-    /// Whether all of [`Backends::open_ids`] have the same weight.
+    /// Returns whether all open backends have the same weight.
     pub fn weights_are_equal(&self) -> bool {
         self.weight_sums.is_empty()
     }
 
-    /// The sum of the weights of [`Backends::open_ids`].
+    /// Returns the total weight of the open backends.
     pub fn open_weight(&self) -> u64 {
         self.open_weight
     }
 
-    /// Calls in flight to all of them.
+    /// Returns the number of calls in flight to all backends.
     pub fn in_flight(&self) -> u64 {
         self.in_flight
     }
 
-    /// One of the candidates that are not in `taken`, all equally likely.
+    /// Draws uniformly from the candidates that are not in `taken`. Returns `None` if there are none.
     pub fn draw(&self, choice: &mut Choice<'_>, taken: &[BackendId]) -> Option<BackendId> {
         if self.open_ids.is_empty() {
             return None;
@@ -119,7 +123,7 @@ impl Backends {
         if count == 0 { None } else { left.nth(choice.draws.below(count)) }
     }
 
-    /// One of the candidates, each in proportion to its weight.
+    /// Draws a candidate with probability proportional to its weight. Returns `None` if there are none.
     pub fn draw_weighted(&self, choice: &mut Choice<'_>) -> Option<BackendId> {
         if self.weights_are_equal() {
             return self.draw(choice, &[]);

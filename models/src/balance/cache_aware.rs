@@ -1,10 +1,12 @@
-//! Texts that begin alike go to the same server: a language model there has read the beginning, and keeps it.
+//! Prefix-cache-aware routing for language models: prompts with a common prefix go to the replica that has cached it.
 //!
-//! The balancer remembers what it has sent where. The next text goes to whoever was sent the longest part of it, if that is
-//! enough of it, and else to the least busy. So that one popular text does not bury a server under calls, the least busy gets the
-//! next whatever it is once the calls are spread too unevenly. After sglang's router (0.3.2), recorded and read.
+//! The balancer records which prompts it sent to each replica. A new prompt goes to the replica with the longest
+//! matching prefix if the match is long enough, and otherwise to the least loaded replica. When load is too unbalanced,
+//! every prompt goes to the least loaded replica, so that one popular prefix cannot overload a replica.
 //!
-//! Left out: that it forgets old texts when there are too many, and which of several equals its map of servers names first.
+//! Source: SGLang's router 0.3.2, from its source code and recorded runs.
+//!
+//! Not modelled: eviction of old prompts from the router's memory, and the order in which its server map breaks ties.
 
 use std::collections::BTreeMap;
 
@@ -16,18 +18,21 @@ use sim_core::{Ratio, SettingsError, Time, forward_check};
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Settings};
 use crate::support::refuse::refuse;
 
-/// The server that has read most of the text, unless the calls are spread too unevenly.
+/// Prefix-cache-aware routing: picks the replica with the longest matching prompt prefix, unless load is unbalanced.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct CacheAware {
-    /// A server has to know more than this share of a text. Default 30%.
+    /// Percentage of a prompt that a replica's cached prefix must exceed to count as a match. Default: 30%. Upstream:
+    /// SGLang `cache_threshold`.
     pub cache_threshold: Ratio,
-    /// Calls are spread too unevenly if the busiest server has so many more than the idlest. Default 64.
+    /// Load is unbalanced if the busiest replica exceeds the least busy by more than this many calls in flight, and
+    /// `balance_rel_threshold` is also exceeded. Default: 64. Upstream: SGLang `balance_abs_threshold`.
     pub balance_abs_threshold: u32,
-    /// And more than so many times as many. Default 1.5.
+    /// Load is unbalanced if the ratio of calls in flight between the busiest and the least busy replica is above this
+    /// value, and `balance_abs_threshold` is also exceeded. Default: 1.5. Upstream: SGLang `balance_rel_threshold`.
     pub balance_rel_threshold: f64,
-    /// How much of their texts calls with the same key have in common. Default the `prefix` of the Llm that they use, as a share of an
-    /// average prompt; all where there is none.
+    /// Percentage of the prompt that calls with the same key have in common. Default: the `prefix` of the Llm component
+    /// that they use, as a percentage of the mean prompt length, or 100% if there is none.
     pub shared: Option<Ratio>,
 }
 
@@ -44,12 +49,8 @@ impl Default for CacheAware {
 
 impl Settings for CacheAware {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.cache_threshold > Ratio::ONE, "cache_threshold", "nobody knows more than the whole text");
-        refuse!(
-            self.shared.is_some_and(|shared| shared > Ratio::ONE),
-            "shared",
-            "texts have no more in common than all"
-        );
+        refuse!(self.cache_threshold > Ratio::ONE, "cache_threshold", "must be at most 100%");
+        refuse!(self.shared.is_some_and(|shared| shared > Ratio::ONE), "shared", "must be at most 100%");
         let fits = self.balance_rel_threshold.is_finite() && self.balance_rel_threshold >= 1.0;
         refuse!(!fits, "balance_rel_threshold", "must be at least 1, found {}", self.balance_rel_threshold);
         Ok(())

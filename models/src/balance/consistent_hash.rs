@@ -1,20 +1,21 @@
-//! The same key goes to the same backend, and stays there when others come and go.
+//! Consistent hashing: a key always maps to the same backend, and few keys move when backends are added or removed.
 //!
-//! For backends that remember: caches, sessions, shards. The table that maps keys to backends is
-//! one of three, which trade evenness against movement:
+//! It suits stateful backends such as caches, session stores and shards. Three lookup tables trade even load against
+//! key movement:
 //!
-//! - `Ring`: each backend stands at a fixed number of points on a circle, and a key belongs to the
-//!   next point (Karger et al. 1997; nginx and ketama 160 points a backend), or to the nearest (HAProxy,
-//!   16 points for each unit of weight). No key moves between two backends that stay.
-//! - `SharedRing`: the ring has a smallest total size, of which each backend gets its share, rounded
-//!   up (Envoy). A change in their number changes everybody's points: some more keys move.
-//! - `Maglev`: each backend fills a table along its own permutation, in turns (Eisenbud et al.
-//!   2016). Nearly perfectly even; a few more keys move.
+//! - `Ring`: each backend has a fixed number of points on a ring. A key belongs to the next point (Karger et al. 1997;
+//!   nginx and ketama use 160 points per backend) or to the nearest point (HAProxy, 16 points per unit of weight). No
+//!   key moves between two backends that remain.
+//! - `SharedRing`: the ring has a minimum total size, and each backend gets its share, rounded up (Envoy). Changing the
+//!   number of backends changes every backend's point count, so more keys move.
+//! - `Maglev`: backends take turns filling a table, each along its own permutation (Eisenbud et al. 2016). Load is
+//!   almost perfectly even, and slightly more keys move.
 //!
-//! With a load bound, a backend that has its share of the calls in flight times the bound passes
-//! the call on to the next (Mirrokni, Thorup, Zadimoghaddam 2018). A backend shut out by passive
-//! health keeps its place, and its keys go to the next; one that is down loses it. The hash itself
-//! is this project's own, so a key's backend is not the one a real proxy would name.
+//! With a load bound, a backend whose calls in flight reach its fair share times the bound passes the call to the next
+//! backend (Mirrokni, Thorup and Zadimoghaddam 2018). A backend ejected by passive health checks stays in the table
+//! while its keys go to the next backend. A backend that is down is removed from the table.
+//!
+//! The hash function is gameday's own, so a key does not map to the same backend as in a real proxy.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -26,42 +27,42 @@ use super::hash_table::HashTable;
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Settings, WhenFull};
 use crate::support::refuse::refuse;
 
-/// The same key to the same backend, by consistent hashing.
+/// Consistent hashing: requests with the same key go to the same replica.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ConsistentHash {
-    /// How keys map to backends. Default `Ring(points: 160)` (nginx).
+    /// Lookup table that maps keys to replicas. Default: `Ring(points: 160)`, as in nginx.
     pub table: Table,
-    /// The most calls in flight that a backend may have, relative to its share of all; 100 % or
-    /// more. Default none (HAProxy `hash-balance-factor`, off unless set).
+    /// Bounded load: the most calls in flight that a replica may have, as a percentage of its fair share; at least
+    /// 100%. If omitted, load is not bounded. Upstream: HAProxy `hash-balance-factor`.
     pub load_bound: Option<Ratio>,
 }
 
-/// How keys map to backends.
+/// The lookup table that maps keys to replicas in consistent hashing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Table {
-    /// A ring with as many points for each backend.
+    /// A hash ring with a fixed number of points per unit of weight, as in nginx and HAProxy.
     Ring {
-        /// Points of a backend of weight 1, 1 to 100,000. Default 160 (nginx, ketama).
+        /// Ring points for a replica of weight 1, from 1 to 100,000. Default: 160, as in nginx and ketama.
         #[serde(default = "ketama_points")]
         points: u32,
-        /// Whether a key belongs to the nearest point on either side (HAProxy), which is more even,
-        /// instead of the next. Default false (nginx, ketama).
+        /// Whether a key belongs to the nearest point in either direction, as in HAProxy, instead of the next point.
+        /// This spreads load more evenly. Default: false, as in nginx and ketama.
         #[serde(default)]
         nearest: bool,
     },
-    /// A ring of a smallest size that the backends share.
+    /// A hash ring with a minimum total size, divided among the replicas by weight, as in Envoy.
     SharedRing {
-        /// Points of all together, at least; 1 to 8,388,608. Default 1024 (Envoy
-        /// `minimum_ring_size`).
+        /// Minimum number of points on the ring, from 1 to 8,388,608. Default: 1024. Upstream: Envoy
+        /// `minimum_ring_size`.
         #[serde(default = "envoy_points")]
         points_min: u32,
     },
-    /// A lookup table that the backends fill in turns.
+    /// Maglev hashing: a lookup table that the replicas fill in turns.
     Maglev {
-        /// Entries, a prime up to 5,000,011, well above the number of backends. Default 65537
-        /// (Envoy `table_size`).
+        /// Number of table entries: a prime up to 5,000,011, well above the number of replicas. Default: 65537.
+        /// Upstream: Envoy `table_size`.
         #[serde(default = "maglev_size")]
         size: u32,
     },

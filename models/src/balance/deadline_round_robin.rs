@@ -1,8 +1,7 @@
-//! Weighted round robin in Envoy's order.
+//! Weighted round robin with Envoy's earliest-deadline-first ordering.
 //!
-//! Earliest deadline first: {4,2,1} becomes ABAACBA where nginx's rule gives ABACABA. The shares are
-//! the same; the order is what differs. Envoy starts the cycle at a random place, this at its
-//! beginning.
+//! Weights {4,2,1} give ABAACBA, where nginx gives ABACABA: the shares are the same and only the order differs. Envoy
+//! starts at a random position in the cycle; this model starts at the beginning.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,7 +10,7 @@ use sim_core::Time;
 use super::deadlines::Deadlines;
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Settings};
 
-/// Each in turn in proportion to its weight, in Envoy's order.
+/// Weighted round robin with Envoy's earliest-deadline-first ordering.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct DeadlineRoundRobin {}

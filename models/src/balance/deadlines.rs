@@ -1,9 +1,10 @@
-//! Earliest deadline first, as Envoy turns weights into an order.
+//! The earliest-deadline-first schedule that Envoy uses to turn weights into an order.
 //!
-//! Each backend has a deadline; the earliest is taken, time moves there, and the backend comes back
-//! 1 / weight later. Weights may change with load: then the schedule is least request with weights.
-//! Source: Envoy's edf_scheduler.h. Unlike Envoy, a schedule outlives changes of the backends: who
-//! comes joins it, who goes leaves it, instead of all starting anew.
+//! Each backend has a deadline. A pick takes the earliest, advances the schedule's clock to it, and reschedules that
+//! backend 1 / weight later. With weights that depend on load, this is weighted least request.
+//!
+//! Source: Envoy's `edf_scheduler.h`. Envoy rebuilds the schedule when backends change; here backends join and leave
+//! the existing schedule.
 
 use super::min_tree::MinTree;
 use super::{BackendId, Backends};

@@ -1,7 +1,7 @@
-//! Forgetting at a rate of real time: what was seen `age` ago counts for exp(-age / tau).
+//! Exponential decay over time: a sample of age `age` has weight exp(-age / tau).
 //!
-//! Samples come at uneven intervals, so their weight must follow the clock, not their number
-//! (Eckner, Algorithms for Unevenly Spaced Time Series).
+//! Samples arrive at uneven intervals, so their weight must depend on elapsed time, not on the sample count (Eckner,
+//! "Algorithms for Unevenly Spaced Time Series").
 
 use sim_core::SimDuration;
 

@@ -1,13 +1,13 @@
-//! Customers who go where they were told to, whoever is there by now: what [`GeoDns`](super::GeoDns) and
-//! [`Anycast`](super::Anycast) have in common.
+//! Region routing on stale information, shared by [`GeoDns`](super::GeoDns) and [`Anycast`](super::Anycast).
 //!
-//! Somebody watches the regions, and knows of a loss or a return some time after it. Who asks from then on is
-//! sent elsewhere; who has asked before goes by the old answer until it is over, and so do all retries. Where all
-//! machines of a region are dead, whoever is sent there hears nothing; where only the programs are gone, there is
-//! no backend.
+//! A region's failure or recovery is detected after a delay. Lookups after that return the new route, but earlier
+//! results stay in use until they expire, for retries too. A call to a region whose nodes are all down gets no
+//! response. If only the processes are down, the call fails with no backend.
 //!
-//! A region is there as long as somebody of the service listens in it. A loss or a return counts from the first
-//! call after it. Left out: links that are cut while servers are well, and clients that try a second address.
+//! A region counts as up while any replica of the service listens in it. The detection delay starts at the first call
+//! after the change.
+//!
+//! Not modelled: links that are cut while replicas are healthy, and clients that try a second address.
 
 use sim_core::rng::hash_words;
 use sim_core::{Draw, RequestRng, SimDuration, Time};

@@ -1,12 +1,11 @@
-//! Weighted round robin in HAProxy's order.
+//! Weighted round robin with HAProxy's ordering.
 //!
-//! Positions on a line: a backend of weight w among weights that sum to W is due every W / w
-//! positions, the remainder carried over, and whoever is due first gets the position; whoever is
-//! not yet on the line is let into any gap, the heaviest first. When a stretch of W positions is
-//! used up, all start over. The share of each is its weight; {4,2,1,1} becomes ABACABAD.
+//! With total weight W, a backend of weight w is due every W / w positions, and the remainder carries over. Each
+//! position goes to the backend that is due first. Backends without a position fill the gaps, heaviest first. The cycle
+//! restarts after W positions. Weights {4,2,1,1} give ABACABAD.
 //!
-//! Source: HAProxy, lb_fwrr.c, with its scale of 16 positions for each unit of weight. A backend
-//! whose weight changes leaves and joins again, where HAProxy moves it along.
+//! Source: HAProxy's `lb_fwrr.c`, with its scale of 16 positions per unit of weight. A backend whose weight changes
+//! leaves the cycle and rejoins it, whereas HAProxy repositions it.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -15,7 +14,7 @@ use sim_core::Time;
 use super::min_tree::MinTree;
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Settings};
 
-/// Each in turn in proportion to its weight, in HAProxy's order.
+/// Weighted round robin with HAProxy's ordering.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct FastWeightedRoundRobin {}

@@ -1,16 +1,17 @@
-//! DNS names the region, and resolvers remember what it said.
+//! Geographic DNS routing: DNS returns a region, and resolvers cache the record.
 //!
-//! When a region is lost, customers go on asking it: first until the provider's health checks have failed often
-//! enough, then until their resolver's answer is over. Both together are minutes, where a balancer needs seconds.
+//! After a region fails, clients keep calling it until enough health checks have failed and their resolver's record has
+//! expired. Failover therefore takes minutes, where a load balancer takes seconds. Each request and its retries use one
+//! of a very large number of resolvers.
 //!
-//! Sources: Route 53's developer guide for the checks. Its checkers ask each by itself, and a region is taken for
-//! well while more than 18 % of them find it so; where none is well, all are answered with. Bhowmick et al., "TTL
-//! Violation of DNS Resolvers in the Wild" (PAM 2023): 8.74 % of resolvers keep answers for longer than they may.
-//! For how long is our guess.
+//! Sources:
+//! - The Route 53 developer guide. Health checkers are independent, and a region is healthy while more than 18% of them
+//!   report it healthy. If no region is healthy, all are returned.
+//! - Bhowmick et al., "TTL Violation of DNS Resolvers in the Wild" (PAM 2023): 8.74% of resolvers cache records beyond
+//!   the TTL. How long they do so is an assumption of this model.
 //!
-//! Each request asks through one of very many resolvers, and so do its retries. Left out: resolvers that so few
-//! people ask that they know nothing, those so large that many customers change their region at one instant, and
-//! resolvers that are far from those who ask them.
+//! Not modelled: resolvers with so little traffic that their cache is empty, resolvers so large that many clients
+//! switch region at once, and resolvers far from their clients.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -24,23 +25,25 @@ use crate::support::refuse::refuse;
 /// The share of checkers that have to find a region well.
 const WELL: f64 = 0.18;
 
-/// DNS answers with a region, and customers go by that until their resolver asks again; inside, another balancer.
+/// Geographic DNS routing with health checks and TTL caching. A second balancer picks the replica.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct GeoDns {
-    /// Which of the regions that health checks find well is the answer. Default `Nearest`.
+    /// Routing policy that chooses among the healthy regions. Default: `Nearest`.
     pub regions: Regions,
-    /// How long resolvers keep an answer. Default 60s.
+    /// Time for which resolvers cache a DNS record. Default: 60s. Upstream: Route 53 `TTL`.
     pub ttl: SimDuration,
-    /// The share of resolvers that keep it for longer. Default 9%.
+    /// Percentage of resolvers that cache records beyond the TTL. Default: 9%.
     pub extended: Ratio,
-    /// For how long these do. Default 5min, or `ttl` if that is longer.
+    /// Time for which resolvers that ignore the TTL cache a record. Default: 5min, or `ttl` if that is longer.
     pub extended_ttl: SimDuration,
-    /// How often each of many health checkers asks a region (Route 53: 30s or 10s). Default 30s.
+    /// Interval between health checks from each checker; Route 53 offers 10s or 30s. Default: 30s. Upstream: Route 53
+    /// `RequestInterval`.
     pub request_interval: SimDuration,
-    /// Checks in a row that a region has to fail, or to pass. Default 3.
+    /// Consecutive checks that a region must fail or pass to change status. Default: 3. Upstream: Route 53
+    /// `FailureThreshold`.
     pub failure_threshold: u32,
-    /// Who chooses inside the region. Default `RoundRobin()`.
+    /// Balancer that picks a replica within the region. Default: `RoundRobin()`.
     pub inner: Box<Balancer>,
 }
 
@@ -61,9 +64,9 @@ impl Default for GeoDns {
 impl Settings for GeoDns {
     fn validate(&self) -> Result<(), SettingsError> {
         self.regions.validate()?;
-        refuse!(self.extended > Ratio::ONE, "extended", "at most 100%, all of them");
-        refuse!(self.request_interval == SimDuration::ZERO, "request_interval", "there is no time between two checks");
-        refuse!(self.failure_threshold == 0, "failure_threshold", "it takes at least one check to find out");
+        refuse!(self.extended > Ratio::ONE, "extended", "must be at most 100%");
+        refuse!(self.request_interval == SimDuration::ZERO, "request_interval", "must be longer than 0s");
+        refuse!(self.failure_threshold == 0, "failure_threshold", "must be at least 1");
         self.inner.validate()
     }
 

@@ -1,8 +1,8 @@
-//! The caller's own region first, and the next nearest when nothing is open there.
+//! Geographic routing: the caller's region first, then the nearest region with an open backend.
 //!
-//! Distance is the network latency between regions. Nearest is best for latency and worst for
-//! load: a region gets all of its own peak, and when it fails its neighbour gets both. Weights for
-//! regions spread calls without regard to where they come from.
+//! Distance is the network latency between regions. Nearest-region routing minimises latency but does not spread load:
+//! each region takes its full local peak, and takes its neighbour's too if that fails. Region weights spread calls
+//! regardless of their origin.
 
 use std::collections::BTreeMap;
 
@@ -14,24 +14,24 @@ use super::tree::Tree;
 use super::{BackendId, Backends, Balance, Balancer, BuildContext, Choice, Follows, RoundRobin, Settings, Split};
 use crate::place::RegionId;
 
-/// The nearest region with open backends, or regions by weight; inside, another balancer.
+/// Geographic routing to the nearest available region, or by region weights. A second balancer picks the replica.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Geographic {
-    /// Which region gets the call. Default `Nearest`.
+    /// Routing policy that chooses the region. Default: `Nearest`.
     pub regions: Regions,
-    /// Who chooses inside the region. Default `RoundRobin()`.
+    /// Balancer that picks a replica within the region. Default: `RoundRobin()`.
     pub inner: Box<Balancer>,
 }
 
-/// How geographic balancing chooses the region.
+/// The routing policy that chooses a region.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Regions {
-    /// The one nearest to the caller that has an open backend.
+    /// The region nearest to the caller that has an available replica.
     #[default]
     Nearest,
-    /// By chance, with a weight for each region named; the others weigh nothing. When no region of
-    /// some weight is open, the nearest one.
+    /// A random region, weighted by region name. Unlisted regions have weight 0. If no region with a weight above 0 is
+    /// available, the nearest available region is used.
     Weights(BTreeMap<String, u32>),
 }
 
@@ -47,7 +47,7 @@ impl Regions {
     pub(super) fn validate(&self) -> Result<(), SettingsError> {
         match self {
             Regions::Weights(weights) if weights.values().all(|&weight| weight == 0) => {
-                Err(SettingsError::new(format_args!("all regions weigh 0: no call could go anywhere")))
+                Err(SettingsError::new(format_args!("at least one region must have a weight greater than 0")))
             }
             _ => Ok(()),
         }

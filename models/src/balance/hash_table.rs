@@ -1,4 +1,4 @@
-//! The tables of consistent hashing, brought up to date when who is in service, or a weight, changes.
+//! Lookup tables for consistent hashing, updated when a backend enters or leaves service or changes weight.
 
 use sim_core::rng::hash_words;
 

@@ -1,13 +1,13 @@
-//! Passive health: a backend that keeps failing calls gets none for a while.
+//! Passive health checks: a backend that keeps failing is ejected temporarily.
 //!
-//! nginx's rule (ngx_http_upstream_round_robin.c): `max_fails` failures shut a backend out until
-//! `fail_timeout` has passed since the last; then one call tries it, and it stays shut to the
-//! others until that call has succeeded. A success also forgets failures older than `fail_timeout`.
-//! The only backend of its pool is never shut out.
+//! After `max_fails` failures, a backend is ejected until `fail_timeout` has passed since the last one. One trial call
+//! is then let through, and other calls avoid the backend until it succeeds. A success also clears failures older than
+//! `fail_timeout`. A pool's only backend is never ejected.
 //!
-//! All of it goes by nginx's clock, which knows whole seconds only: backends that were shut out within the
-//! same second come back together. After a cascade that decides whether they can share the load, or are
-//! drowned one by one as they return.
+//! Times are truncated to whole seconds, like nginx's clock, so backends ejected in the same second return together.
+//! After a cascading failure, this decides whether they share the load or are overloaded one by one as they return.
+//!
+//! Source: nginx's `ngx_http_upstream_round_robin.c`.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -16,16 +16,17 @@ use sim_core::{SimDuration, Time};
 use super::BackendId;
 use crate::outcome::Outcome;
 
-/// How a pool judges its backends by the calls that fail.
+/// Passive health checks, as in nginx: temporarily ejects replicas whose calls fail.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct PassiveHealth {
-    /// Failures that shut a backend out; 0 never does. Default 1 (nginx `max_fails`).
+    /// Number of failures that ejects a replica; 0 disables ejection. Default: 1. Upstream: nginx `max_fails`.
     pub max_fails: u32,
-    /// How long it is shut out, and for how long failures are remembered. Default 10s (nginx
-    /// `fail_timeout`).
+    /// How long a replica stays ejected, and how long failures are remembered. Default: 10s. Upstream: nginx
+    /// `fail_timeout`.
     pub fail_timeout: SimDuration,
-    /// What counts as a failure. Default `NoAnswer` (nginx `proxy_next_upstream error timeout`).
+    /// Which outcomes count as failures. Default: `NoAnswer`, which corresponds to `error timeout` in nginx. Upstream:
+    /// nginx `proxy_next_upstream`.
     pub counts: FailureKind,
 }
 
@@ -47,13 +48,13 @@ impl PassiveHealth {
     }
 }
 
-/// Which ends of a call count as failures of the backend.
+/// The outcomes that passive health checks count as failures of a replica.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum FailureKind {
-    /// No answer at all: refused, reset, timed out, or lost.
+    /// Calls that get no response: refused, reset, timed out or lost.
     #[default]
     NoAnswer,
-    /// Error answers too.
+    /// All failures, including error responses.
     Any,
 }
 

@@ -1,8 +1,9 @@
-//! Any idle backend, and any at all when none is idle.
+//! Join-Idle-Queue: picks an idle backend, or a random one if none is idle (Lu et al. 2011).
 //!
-//! Backends that run dry report to the balancer, which needs to ask nobody on a call's way (Lu et
-//! al. 2011). Nearly as good as the shortest queue while there are idle ones; under heavy load it
-//! falls back to chance. Here the balancer knows who is idle at once.
+//! Backends notify the balancer when they become idle, so it does not query them per call. This is almost as good as
+//! joining the shortest queue while some backends are idle, and degrades to random selection under heavy load.
+//!
+//! Not modelled: the delay of idle notifications.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,7 +12,7 @@ use sim_core::Time;
 use super::levels::Levels;
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Picked, Settings, Settled};
 
-/// Any idle backend; if none is, any in proportion to its weight.
+/// Join-Idle-Queue: picks an idle replica, or a weighted random one if none is idle.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct JoinIdleQueue {}

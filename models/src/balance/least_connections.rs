@@ -1,15 +1,15 @@
-//! The backend with the fewest calls in flight for its weight.
+//! Least connections: picks the backend with the fewest calls in flight per unit of weight.
 //!
-//! A slow backend keeps its calls longer, so it gets fewer: the feedback that round robin lacks.
-//! "Fewest" leaves open what happens on ties, and there the proxies differ:
+//! A slow backend holds its calls longer and so receives fewer, a feedback that round robin lacks. Implementations
+//! differ in how they break ties:
 //!
-//! - nginx (ngx_http_upstream_least_conn_module.c) compares calls / weight exactly, and lets smooth
-//!   weighted round robin decide among the tied, with credit for them alone. There a pick costs a scan;
-//!   here, where many weigh the same, it does not.
-//! - HAProxy (lb_fwlc.c) keeps a queue by a rounded key, 0 when idle and else
-//!   (calls + 1) * 4096 / (16 * weight), and takes the first of those queued longest under the
-//!   lowest key. A backend is queued anew whenever its key changes, also by a call that ends.
-//! - Queueing theory's "join the shortest queue" draws one of the tied at random.
+//! - nginx (`ngx_http_upstream_least_conn_module.c`) compares calls / weight exactly and runs smooth weighted round
+//!   robin among the tied backends only. nginx scans all backends per pick; this model avoids the scan when many have
+//!   the same weight.
+//! - HAProxy (`lb_fwlc.c`) orders backends by a rounded key: 0 when idle, otherwise (calls + 1) * 4096 / (16 * weight).
+//!   It picks the backend that has had the lowest key longest. A backend is requeued whenever its key changes,
+//!   including when a call ends.
+//! - Join-the-shortest-queue, from queueing theory, picks one of the tied backends at random.
 
 use std::cmp::Ordering;
 
@@ -23,23 +23,23 @@ use super::ranks::Ranks;
 use super::smooth::Credits;
 use super::{BackendId, Backends, Balance, BuildContext, Choice, PassiveHealth, Picked, Settings, Settled};
 
-/// The backend with the fewest calls in flight for its weight.
+/// Least connections: picks the replica with the fewest calls in flight per unit of weight.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct LeastConnections {
-    /// Who gets the call when several have the fewest. Default `Nginx`.
+    /// How to break ties between equally loaded replicas. Default: `Nginx`.
     pub ties: Ties,
 }
 
-/// How least connections breaks ties.
+/// How least connections breaks ties between equally loaded replicas.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Ties {
-    /// Smooth weighted round robin among the tied, as nginx.
+    /// Smooth weighted round robin among the tied replicas, as in nginx.
     #[default]
     Nginx,
-    /// The one whose load changed longest ago, as HAProxy.
+    /// The tied replica whose load changed least recently, as in HAProxy.
     HaProxy,
-    /// Any of them: "join the shortest queue".
+    /// A random tied replica (join the shortest queue).
     Random,
 }
 

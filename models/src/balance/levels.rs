@@ -1,5 +1,5 @@
-//! The open backends sorted by calls in flight, one list a number: "any of the least loaded" at the
-//! cost of one draw, however many backends there are.
+//! Open backends bucketed by calls in flight, so that picking a random least loaded backend takes one draw at any pool
+//! size.
 
 use sim_core::Draw;
 

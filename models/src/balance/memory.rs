@@ -1,7 +1,7 @@
-//! What callers remember of backends; those of each region have a memory of their own.
+//! Per-backend statistics, kept separately for each caller region.
 //!
-//! In truth every client balances for itself and knows the latency that it met itself. With one memory for
-//! all, customers in Tokyo would take the servers for as near as customers in New York find them.
+//! Real client-side balancers know only the latency that they observe themselves. With one shared set of statistics,
+//! clients in Tokyo would act on latencies measured from New York.
 
 use super::{BackendId, BuildContext};
 use crate::place::RegionId;

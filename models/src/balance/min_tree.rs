@@ -1,7 +1,6 @@
-//! A tournament: the smallest of n keys, kept up to date in log n steps when one of them changes.
+//! A tournament tree: tracks the minimum of n keys, with O(log n) updates.
 //!
-//! A heap would need to find a key before it can move it; here a key's place is its index. Nothing
-//! is allocated once the size is known.
+//! Unlike a heap, it addresses each key by index, so an update needs no search. It does not allocate once it is sized.
 
 /// The smallest of a fixed number of optional keys.
 #[derive(Clone, Debug, Default)]

@@ -1,8 +1,9 @@
-//! Load balancers: which backend gets the next call.
+//! Load balancers, which choose the backend for each call.
 //!
-//! A balancer sees [`Backends`] (what a real one would know: weights, health, its own connections,
-//! delayed readings of CPU and memory) and answers with one of them. [`Pool`] keeps that knowledge
-//! true, adds passive health, and is what the world talks to.
+//! A balancer implements [`Balance`]. It chooses from [`Backends`], which holds what a real balancer would know:
+//! weights, health, its own calls in flight, and delayed CPU and memory metrics. [`Pool`] keeps that state current,
+//! applies passive health checks and outlier detection, and is the interface that the simulation uses. [`Balancer`]
+//! lists the built-in algorithms.
 
 mod adaptive;
 mod anycast;
@@ -66,59 +67,66 @@ use sim_core::{Ratio, RequestRng, SettingsError, SimDuration, Time, strategies};
 use crate::outcome::Outcome;
 use crate::place::RegionId;
 
-/// A backend's index among its service's replicas; stable for the whole run.
+/// The index of a backend in its pool. It is stable for the whole run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BackendId(pub u32);
 
 impl BackendId {
-    /// No backend: who is sent there is not served.
+    /// A placeholder for no backend. A call routed to it fails.
     pub const NOBODY: BackendId = BackendId(u32::MAX);
 
-    /// The index into the vectors of [`Backends`].
+    /// Returns the index into the vectors of [`Backends`].
     pub const fn index(self) -> usize {
         self.0 as usize
     }
 }
 
-/// Chooses a backend for each call.
+/// A load-balancing algorithm, which chooses a backend for each call.
 ///
-/// [`Pool`] keeps the contract's other half: `changed` comes before the first pick and before the
-/// first pick after any change. Who follows calls hears of each pick in a `sent`, and each `sent` meets
-/// exactly one `settled`.
+/// Only [`pick`](Self::pick) is required, but most balancers should also implement [`duplicate`](Self::duplicate).
+/// Install one with [`World::set_balancer`](crate::world::World::set_balancer). Take all randomness from
+/// [`Choice::draws`], so that runs stay deterministic.
+///
+/// [`Pool`] calls [`changed`](Self::changed) before the first pick and before the first pick after any change. With
+/// [`Follows::Calls`], it calls [`sent`](Self::sent) for every call that it sends, and [`settled`](Self::settled)
+/// exactly once for each of them.
 pub trait Balance {
-    /// What it needs to know of calls under way; nobody tells it more.
+    /// Returns how much the balancer needs to know about calls in flight. The default is [`Follows::Calls`]; a lower
+    /// level skips the notifications and runs faster.
     fn follows(&self) -> Follows {
         Follows::Calls
     }
 
-    /// The backend for this call, or `None` if no backend is a candidate.
+    /// Returns the backend for this call, or `None` if there is no candidate.
     ///
-    /// Only backends for which [`Backends::is_candidate`] holds may be chosen (or, where a [part panics](Balance::panicking), any in
-    /// service), and one of them must
-    /// be whenever there is any, unless the caller was told to go where there is none ([`GeoDns`], [`Anycast`]).
+    /// The result must satisfy [`Backends::is_candidate`] for [`Choice::tried`], and must not be `None` while a
+    /// candidate exists. There are two exceptions: any in-service backend may be chosen from a group in [panic
+    /// mode](Balance::panicking), and stale routing may lead to a region without candidates ([`GeoDns`], [`Anycast`]).
     fn pick(&mut self, now: Time, choice: &mut Choice<'_>, backends: &Backends) -> Option<BackendId>;
 
-    /// What a call does whose backend is full, where each takes only so many.
+    /// Returns what a call does when its backend is at the [`Proxy::maxconn`] limit. The default is
+    /// [`WhenFull::Another`].
     fn when_full(&self) -> WhenFull {
         WhenFull::Another
     }
 
-    /// The picked call was sent; `backends` counts it already.
+    /// Called after a call is sent. `backends` already counts it as in flight.
     fn sent(&mut self, _now: Time, _picked: Picked, _backends: &Backends) {}
 
-    /// A call ended; `backends` no longer counts it.
+    /// Called after a call ends. `backends` no longer counts it as in flight.
     fn settled(&mut self, _now: Time, _picked: Picked, _settled: &Settled, _backends: &Backends) {}
 
-    /// Backends were added, opened or closed, or weights or readings changed.
+    /// Called after backends are added, opened or closed, or their weights or metrics change. Resize per-backend state
+    /// here.
     fn changed(&mut self, _now: Time, _backends: &Backends) {}
 
-    /// Of balancers above others: the parts of which all that is in service is asked, healthy or not.
+    /// Returns the groups in panic mode, for a balancer in an upper tier. All in-service backends of these groups
+    /// receive traffic, even if ejected. The default is none.
     fn panicking(&self) -> &[BackendId] {
         &[]
     }
 
-    /// A backend came into service, perhaps as another server than it was before: what is remembered
-    /// of its calls is of another time.
+    /// Called when a backend returns to service, possibly as a different replica. Discard its statistics here.
     fn renewed(&mut self, _backend: BackendId) {}
 
     /// An independent copy, usually `Some(Box::new(self.clone()))`.
@@ -140,46 +148,47 @@ impl Clone for Box<dyn Balance> {
     }
 }
 
-/// What a call does whose backend is full.
+/// What a call does when its backend is at the [`Proxy::maxconn`] limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WhenFull {
-    /// It goes to another that has room.
+    /// The call goes to another backend with spare capacity, and queues only if there is none.
     Another,
-    /// It waits for any of them.
+    /// The call queues for the first backend that has capacity.
     Wait,
-    /// It waits for that one.
+    /// The call queues for the chosen backend.
     WaitForIt,
 }
 
-/// What a balancer needs to know of calls under way.
+/// How much a balancer needs to know about calls in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Follows {
-    /// Nothing.
+    /// Nothing. In an upper tier, [`Backends::connections`] is then not maintained.
     Nothing,
-    /// How many there are to each backend, when it picks.
+    /// Only the counts in [`Backends::connections`].
     Connections,
-    /// Each one: that it was sent, and how it ended.
+    /// The counts, and a call of [`Balance::sent`] and [`Balance::settled`] for each call.
     Calls,
 }
 
-/// What a balancer knows of the call it places.
+/// The call for which a balancer chooses a backend.
 #[derive(Debug)]
 pub struct Choice<'a> {
-    /// The call's key, for hashing balancers.
+    /// The request key, for hashing balancers.
     pub key: u64,
-    /// The region the call comes from.
+    /// The caller's region.
     pub region: RegionId,
-    /// Backends this call was sent to before and shall not be sent to again.
+    /// Backends that must not be chosen: those that a retry or hedge avoids, and those at their connection limit.
     pub tried: &'a [BackendId],
-    /// The call's own randomness.
+    /// The call's random number generator.
     pub draws: &'a mut RequestRng,
-    /// The number of the request that it is part of, the same each time it is tried. Names are looked up by that.
+    /// The request's random identifier, which is the same for all its attempts. DNS routing derives the resolver from
+    /// it.
     pub request: u64,
     via: u32,
 }
 
 impl<'a> Choice<'a> {
-    /// A call to place, of a request that is tried once.
+    /// Creates the choice for a request with a single attempt. The request identifier is taken from `draws`.
     pub fn new(key: u64, region: RegionId, tried: &'a [BackendId], draws: &'a mut RequestRng) -> Choice<'a> {
         Choice { key, region, tried, request: draws.number(), draws, via: 0 }
     }
@@ -191,42 +200,43 @@ impl<'a> Choice<'a> {
     }
 }
 
-/// Where a call was sent: kept by the caller, and handed back when the call ends.
+/// The result of a pick. The caller keeps it and passes it to [`Pool::settle`] when the call ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Picked {
-    /// The backend.
+    /// The chosen backend.
     pub backend: BackendId,
     /// Which of several balancers side by side chose it; 0 where there is only one.
     via: u32,
 }
 
-/// How a call to a backend ended, as the balancer sees it.
+/// The result of a call to a backend, as the balancer sees it.
 #[derive(Clone, Copy, Debug)]
 pub struct Settled {
-    /// The end.
+    /// How the call ended. [`Outcome::Cancelled`] is not a failure of the backend.
     pub outcome: Outcome,
-    /// From sending to the end.
+    /// The time from sending the call until it ended.
     pub latency: SimDuration,
-    /// The region the call came from.
+    /// The caller's region.
     pub from: RegionId,
 }
 
-/// What the surroundings offer to a balancer that is being built.
+/// The parts of the scenario that [`Settings::build`] can use.
 #[derive(Clone, Debug, Default)]
 pub struct BuildContext {
-    /// How the pool judges backends by their failures, if it does.
+    /// The pool's passive health check settings, if it has any.
     pub health: Option<PassiveHealth>,
-    /// The regions' names, indexed by [`RegionId`].
+    /// The region names, indexed by [`RegionId`].
     pub regions: Vec<String>,
     /// One-way network latency between regions, `distances[from][to]`, indexed by [`RegionId`].
     pub distances: Vec<Vec<SimDuration>>,
-    /// How much of their texts calls with the same key have in common, where models read that only once.
+    /// The fraction of a prompt that calls with the same key have in common, if the service's language model caches
+    /// prefixes.
     pub shared: Option<Ratio>,
 }
 
-/// What a balancer is set to.
+/// The settings of a balancer: they validate themselves and build a [`Balance`].
 pub trait Settings {
-    /// What is wrong with the settings, if anything is: "field: complaint".
+    /// Validates the settings and returns any error as `field: message`. The default accepts all settings.
     fn check(&self) -> Result<(), String> {
         Ok(())
     }
@@ -236,56 +246,57 @@ pub trait Settings {
         crate::support::refuse::from_check(self.check())
     }
 
-    /// The names of the regions that they speak of, which must exist.
+    /// Returns the region names that the settings refer to, so that the scenario can check that they exist.
     fn regions(&self) -> Vec<&str> {
         Vec::new()
     }
 
-    /// Whether this is a fleet in tiers, or holds one: its calls carry the mark of their way.
+    /// Returns whether the balancer is or contains [`Tiers`]. Tiers cannot be nested, because a call records only one
+    /// route through them.
     fn has_tiers(&self) -> bool {
         false
     }
 
-    /// The running balancer; the settings have been checked.
+    /// Builds the balancer. The settings must have been validated.
     fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance>;
 }
 
 strategies! {
-    /// How a service spreads its calls.
+    /// The load-balancing algorithm that distributes calls over a service's replicas.
     pub enum Balancer: Settings {
-        /// Any backend, in proportion to its weight.
+        /// Weighted random: picks a replica with probability proportional to its weight.
         Random(Random),
-        /// Each backend in turn; weights are ignored.
+        /// Round robin: picks each replica in turn and ignores weights.
         RoundRobin(RoundRobin),
-        /// Each in turn in proportion to its weight, evenly interleaved, in nginx's order.
+        /// Smooth weighted round robin, with nginx's ordering.
         SmoothWeightedRoundRobin(SmoothWeightedRoundRobin),
-        /// Each in turn in proportion to its weight, in Envoy's order.
+        /// Weighted round robin, with Envoy's earliest-deadline-first ordering.
         DeadlineRoundRobin(DeadlineRoundRobin),
-        /// Each in turn in proportion to its weight, in HAProxy's order.
+        /// Weighted round robin, with HAProxy's ordering.
         FastWeightedRoundRobin(FastWeightedRoundRobin),
-        /// The backend with the fewest calls in flight for its weight.
-        LeastConnections(LeastConnections) => "fewest calls in flight first",
-        /// Regions in order of priority: the next is asked as `outliers` takes servers out of the one before (Envoy).
+        /// Least connections: picks the replica with the fewest calls in flight per unit of weight.
+        LeastConnections(LeastConnections) => "use least-connections load balancing",
+        /// Envoy priority levels: traffic spills over to the next regions as `outliers` ejects replicas.
         Priorities(Priorities),
-        /// Any idle backend; if none is, any in proportion to its weight.
+        /// Join-Idle-Queue: picks an idle replica, or a weighted random one if none is idle.
         JoinIdleQueue(JoinIdleQueue),
-        /// The less loaded of a few backends drawn at random.
-        PowerOfChoices(PowerOfChoices) => "the less busy of two",
-        /// The backend that should answer soonest, by remembered latency and calls in flight.
-        PeakEwma(PeakEwma) => "whoever should answer soonest",
-        /// The lowest of a weighted score over CPU, memory, latency, errors and connections.
+        /// Power of two choices (P2C): picks the least loaded of a few randomly sampled replicas.
+        PowerOfChoices(PowerOfChoices) => "use power-of-two-choices load balancing",
+        /// Peak EWMA: picks the replica with the lowest expected latency, given its calls in flight.
+        PeakEwma(PeakEwma) => "use peak EWMA load balancing",
+        /// Picks the replica with the lowest weighted score over CPU, memory, latency, errors and connections.
         Adaptive(Adaptive),
-        /// The same key to the same backend, by consistent hashing.
+        /// Consistent hashing: requests with the same key go to the same replica.
         ConsistentHash(ConsistentHash),
-        /// Whoever was sent the longest part of the same text, for language models (sglang).
+        /// Prefix-cache-aware routing for language models, as in SGLang: picks the longest prompt prefix match.
         CacheAware(CacheAware),
-        /// The nearest region with open backends, or regions by weight; inside, another balancer.
+        /// Geographic routing to the nearest available region, or by region weights.
         Geographic(Geographic),
-        /// DNS answers with a region, and customers go by that until their resolver asks again.
+        /// Geographic DNS routing: clients keep using a region until their resolver's record expires.
         GeoDns(GeoDns),
-        /// Routes lead to the nearest region, and away from a lost one within seconds; inside, another balancer.
+        /// Anycast routing to the nearest region, with failover in seconds.
         Anycast(Anycast),
-        /// Balancers above balancers, as DNS above global above regional ones.
+        /// Multi-tier load balancing, such as DNS, then global balancers, then regional balancers.
         Tiers(Tiers),
     }
 }

@@ -1,9 +1,11 @@
-//! Outlier detection: a backend that does far worse than the others is left alone for a while.
+//! Outlier detection: temporarily ejects backends that perform far worse than the rest.
 //!
-//! Envoy's rules (`outlier_detection_impl.cc`). So many failures in a row eject a backend at once. At the end of each
-//! interval those are ejected that fail far more often than the others, and those come back whose time is over: longer
-//! each time, and shorter again after a while without trouble. Never are more than a share of the backends ejected; with its
-//! 10 % nothing is ever ejected from fewer than ten.
+//! Consecutive failures eject a backend immediately. At the end of each interval, backends with an unusually low
+//! success rate are ejected, and those whose ejection has expired return. The ejection time grows with each ejection
+//! and shrinks again while the backend is healthy. The percentage of ejected backends is capped, so the default of 10%
+//! never ejects from a pool of fewer than ten.
+//!
+//! Source: Envoy's `outlier_detection_impl.cc`.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -13,27 +15,35 @@ use super::BackendId;
 use crate::outcome::Outcome;
 use crate::support::refuse::refuse;
 
-/// When a backend is an outlier.
+/// Envoy outlier detection: temporarily ejects replicas that perform far worse than the rest.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Outliers {
-    /// Failures in a row that eject it; 0 never does. Default 5.
+    /// Number of consecutive failures that ejects a replica; 0 disables this rule. Default: 5. Upstream: Envoy
+    /// `consecutive_5xx`.
     pub in_a_row: u32,
-    /// How often all are judged, and may come back. Default 10s.
+    /// Interval between sweeps, which compare success rates and return ejected replicas. Default: 10s. Upstream: Envoy
+    /// `outlier_detection.interval`.
     pub interval: SimDuration,
-    /// How long it is ejected, times how often it was lately. Default 30s.
+    /// Base ejection time, multiplied by the replica's number of recent ejections. Default: 30s. Upstream: Envoy
+    /// `base_ejection_time`.
     pub ejection: SimDuration,
-    /// The longest. Default 5min.
+    /// Maximum ejection time. Default: 5min. Upstream: Envoy `max_ejection_time`.
     pub ejection_max: SimDuration,
-    /// How many of the backends may be ejected at a time. Default 10%.
+    /// Maximum percentage of replicas that may be ejected at once. Default: 10%. Upstream: Envoy
+    /// `max_ejection_percent`.
     pub share_max: Ratio,
-    /// How many standard deviations below the mean success rate make an outlier; 0 does not look at that. Default 1.9.
+    /// Number of standard deviations below the mean success rate at which a replica is ejected; 0 disables this rule.
+    /// Envoy gives the value in thousandths. Default: 1.9. Upstream: Envoy `success_rate_stdev_factor`.
     pub deviations: f64,
-    /// A share of failures that makes an outlier, whatever the others do. Default none.
+    /// Error rate at which a replica is ejected, regardless of the other replicas. If omitted, this rule is disabled.
+    /// Upstream: Envoy `failure_percentage_threshold`.
     pub failures: Option<Ratio>,
-    /// How many backends must have had enough requests for rates to be compared. Default 5.
+    /// Number of replicas that must reach `requests_min` before success and error rates are evaluated. Default: 5.
+    /// Upstream: Envoy `success_rate_minimum_hosts`.
     pub backends_min: u32,
-    /// What is enough in an interval. Default 100.
+    /// Number of requests that a replica must handle in an interval for its rates to be evaluated. Default: 100.
+    /// Upstream: Envoy `success_rate_request_volume`.
     pub requests_min: u32,
 }
 
@@ -56,19 +66,19 @@ impl Default for Outliers {
 impl Outliers {
     /// Says what is wrong with the settings, if anything.
     pub fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.interval == SimDuration::ZERO, "interval", "at least some time");
-        refuse!(self.ejection == SimDuration::ZERO, "ejection", "who is ejected for no time is not ejected");
+        refuse!(self.interval == SimDuration::ZERO, "interval", "must be longer than 0s");
+        refuse!(self.ejection == SimDuration::ZERO, "ejection", "must be longer than 0s");
         refuse!(
             self.ejection_max < self.ejection,
             "ejection_max",
-            "{} is less than an ejection, {}",
+            "{} must be at least `ejection` ({})",
             self.ejection_max,
             self.ejection
         );
-        refuse!(self.share_max > Ratio::ONE, "share_max", "{} is more than all of them", self.share_max);
-        refuse!(self.share_max == Ratio::ZERO, "share_max", "at 0% nothing is ever ejected");
-        refuse!(!(self.deviations.is_finite() && self.deviations >= 0.0), "deviations", "zero or more");
-        refuse!(self.failures == Some(Ratio::ZERO), "failures", "at 0% all are outliers");
+        refuse!(self.share_max > Ratio::ONE, "share_max", "must be at most 100%, found {}", self.share_max);
+        refuse!(self.share_max == Ratio::ZERO, "share_max", "must be greater than 0%");
+        refuse!(!(self.deviations.is_finite() && self.deviations >= 0.0), "deviations", "must be 0 or more");
+        refuse!(self.failures == Some(Ratio::ZERO), "failures", "must be greater than 0%");
         Ok(())
     }
 

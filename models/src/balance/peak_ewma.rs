@@ -1,12 +1,14 @@
-//! The backend that should answer soonest, by remembered latency and calls in flight.
+//! Peak EWMA: picks the backend with the lowest expected latency, given its calls in flight.
 //!
-//! Each backend has a cost that jumps to any higher latency at once and falls back slowly; the load
-//! is cost * (calls in flight + 1), and the lower of a few random backends gets the call. A backend
-//! that turns slow is left within one answer; since cost also fades with no traffic, it is tried
-//! again later. One without any history that has a call in flight is avoided until it answers. The
-//! callers of each region remember for themselves.
-//! Source: Finagle, PeakEwma.scala and P2C. Failures count with the time they took, so a backend
-//! that fails fast looks good: passive health must take it out. Weights are ignored.
+//! A backend's cost jumps to any higher latency sample and then decays. Its load is cost * (calls in flight + 1), and
+//! the call goes to the least loaded of a few random backends. One slow response is enough to shift traffic away. The
+//! cost also decays without traffic, so the backend is tried again later. A backend with no samples and a call in
+//! flight is avoided until it responds. Costs are tracked per caller region, and weights are ignored.
+//!
+//! Failures count with their latency, so a backend that fails fast attracts traffic unless passive health checks eject
+//! it.
+//!
+//! Source: Finagle's `PeakEwma.scala` and P2C.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -20,13 +22,13 @@ use super::{BackendId, Backends, Balance, BuildContext, Choice, Picked, Sampling
 /// What a backend without history costs while its first call is in flight (Finagle: 2^63 / 2^16).
 const PENALTY: f64 = (1u64 << 47) as f64;
 
-/// The backend that should answer soonest, by remembered latency and calls in flight.
+/// Peak EWMA, as in Finagle: picks the replica with the lowest expected latency, given its calls in flight.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct PeakEwma {
-    /// Time in which a memory fades to 1/e. Default 10s (Finagle).
+    /// Time constant in which the latency estimate decays to 1/e. Default: 10s. Upstream: Finagle `decayTime`.
     pub tau: SimDuration,
-    /// How many different backends are drawn and compared, 1 to 16. Default 2 (Finagle).
+    /// Number of distinct replicas sampled and compared per call, 1 to 16. Default: 2, as in Finagle.
     pub choices: u32,
 }
 

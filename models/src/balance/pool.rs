@@ -1,7 +1,7 @@
-//! A service's backends and the balancer in front of them: what the world talks to.
+//! A service's backends together with their balancer: the interface that the simulation uses.
 //!
-//! The pool counts connections, applies passive health, and tells the balancer what changed, at
-//! most once between two picks however much did.
+//! The pool counts calls in flight and applies passive health checks and outlier detection. It batches changes, so the
+//! balancer is notified at most once between two picks.
 
 use sim_core::{SimDuration, Time};
 

@@ -1,13 +1,12 @@
-//! The less loaded of a few backends drawn at random.
+//! Power of two choices (P2C): picks the least loaded of a few randomly sampled backends.
 //!
-//! Two choices instead of one shorten the longest queue from about log n to log log n (Mitzenmacher
-//! 2001; Vvedenskaya, Dobrushin, Karpelevich 1996), at the cost of looking at two backends, and
-//! many balancers with stale views do not herd as they do on "the least of all". With unequal
-//! weights this does as Envoy's least request: an earliest-deadline-first schedule in which a
-//! backend's weight is weight / (calls in flight + 1), with no draws.
+//! Sampling two backends instead of one shortens the longest queue from about log n to log log n (Mitzenmacher 2001;
+//! Vvedenskaya, Dobrushin and Karpelevich 1996). It also avoids the herding that occurs when many balancers with stale
+//! data all pick the least loaded backend. With unequal weights, the model follows Envoy's least request and draws
+//! nothing: it uses an earliest-deadline-first schedule with weight / (calls in flight + 1).
 //!
-//! HAProxy's `random` draws points of its hash ring, on which ten servers of weight 1 have from 7 to 13 % instead of 10 % each:
-//! [`Sampling::Ring`]. The ring is `lb_chash.c`'s, its hash one of Bob Jenkins'.
+//! [`Sampling::Ring`] models HAProxy's `random`, which samples points on its hash ring. Ten servers of weight 1 then
+//! get 7% to 13% each instead of 10%. The ring follows `lb_chash.c` and uses one of Bob Jenkins's hash functions.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -16,13 +15,14 @@ use sim_core::{Draw, SettingsError, Time, forward_check};
 use super::deadlines::Deadlines;
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Follows, Settings, WhenFull};
 
-/// The less loaded of a few backends drawn at random.
+/// Power of two choices (P2C): picks the least loaded of a few randomly sampled replicas.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct PowerOfChoices {
-    /// How many are drawn, 1 to 16. Default 2 (Envoy, Finagle, gRPC).
+    /// Number of replicas sampled per call, 1 to 16. Default: 2, as in Envoy, Finagle and gRPC. Upstream: Envoy
+    /// `choice_count`.
     pub choices: u32,
-    /// Whether one may be drawn twice. Default `Distinct` (Finagle); Envoy and gRPC repeat.
+    /// How replicas are sampled. Default: `Distinct`, as in Finagle; Envoy and gRPC use `Repetition`.
     pub sampling: Sampling,
 }
 
@@ -32,15 +32,16 @@ impl Default for PowerOfChoices {
     }
 }
 
-/// Whether a backend may be drawn twice for one call.
+/// How power of two choices samples replicas.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Sampling {
-    /// All drawn are different.
+    /// Sampling without replacement: all sampled replicas are different.
     #[default]
     Distinct,
-    /// Each draw is from all; the same may come again.
+    /// Sampling with replacement: a replica may be sampled more than once.
     Repetition,
-    /// The same, on HAProxy's ring, which has 16 points for each unit of weight: only with weights of 100 or so is it even.
+    /// Sampling with replacement on HAProxy's hash ring, which has 16 points per unit of weight. It is even only with
+    /// weights of about 100.
     Ring,
 }
 

@@ -1,12 +1,15 @@
-//! Regions in order: the next gets traffic as the one before loses servers, and where too many are ill all are asked.
+//! Priority levels: traffic spills over to lower-priority regions as replicas become unhealthy.
 //!
-//! Envoy's priority levels (`load_balancer_impl.cc`). A level is taken to be well as long as it has 72 % of its servers: it could
-//! take 1.4 times what it does. Below that what it lacks goes to the next one. If all levels together are not
-//! well, those with fewer than half of their servers left panic: health checks may be wrong, and few servers would be drowned, so all
-//! get traffic, healthy or not. Within a level regions share by weight, less what they have lost.
+//! With the default overprovisioning factor of 1.4, a level keeps all its traffic while at least 72% of its replicas
+//! are healthy. Below that, the shortfall goes to the next level. If all levels together lack capacity, each level with
+//! fewer than half of its replicas healthy enters panic mode and sends traffic to all of them, because the health data
+//! may be wrong and the few healthy replicas would be overloaded. Within a level, regions share traffic by weight,
+//! reduced by their unhealthy fraction.
 //!
-//! Who is ill is said by `outliers`. A server that is not ready is none of its level's at all, as where Kubernetes names the endpoints: a level
-//! of which one server is left is whole.
+//! Health comes from `outliers`. An unready replica is not a member of its level, as when Kubernetes supplies the
+//! endpoints, so a level with one ready replica left counts as fully healthy.
+//!
+//! Source: Envoy's `load_balancer_impl.cc`.
 
 use std::collections::BTreeMap;
 
@@ -18,19 +21,23 @@ use super::tree::Tree;
 use super::{BackendId, Backends, Balance, Balancer, BuildContext, Choice, Follows, RoundRobin, Settings, Split};
 use crate::support::refuse::refuse;
 
-/// Regions in order of priority; inside, another balancer.
+/// Envoy priority levels: fails over between regions in priority order. A second balancer picks the replica.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Priorities {
-    /// The regions of each level, the first choice first. Default all in one.
+    /// The regions of each priority level, highest priority first. Unlisted regions form a last level. Default: all
+    /// regions in one level.
     pub levels: Vec<Vec<String>>,
-    /// How much more than the others a region of its level gets. Default as much as it has healthy servers.
+    /// Weight of each region within its level. Default: the region's number of healthy replicas. Upstream: Envoy
+    /// `load_balancing_weight`.
     pub weights: BTreeMap<String, u32>,
-    /// Below this share of healthy servers all of a level are asked; 0% never. Default 50%.
+    /// Panic threshold: below this percentage of healthy replicas, a level sends traffic to all its replicas, healthy
+    /// or not. 0% disables panic mode. Default: 50%. Upstream: Envoy `healthy_panic_threshold`.
     pub panic: Ratio,
-    /// How much more than its share a server can take. Default 1.4 times.
+    /// Overprovisioning factor: the multiple of its normal load that a replica can take. Envoy gives the value in
+    /// percent. Default: 1.4. Upstream: Envoy `overprovisioning_factor`.
     pub spare: f64,
-    /// Who chooses inside a region. Default `RoundRobin()`.
+    /// Balancer that picks a replica within the region. Default: `RoundRobin()`.
     pub inner: Box<Balancer>,
 }
 
@@ -43,12 +50,17 @@ impl Default for Priorities {
 
 impl Settings for Priorities {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.panic > Ratio::ONE, "panic", "at most 100%, always");
-        refuse!(!(self.spare.is_finite() && self.spare >= 1.0), "spare", "at least 1, no more than its share");
-        refuse!(self.levels.iter().any(Vec::is_empty), "levels", "one of them has no region");
+        refuse!(self.panic > Ratio::ONE, "panic", "must be at most 100%");
+        refuse!(!(self.spare.is_finite() && self.spare >= 1.0), "spare", "must be at least 1");
+        refuse!(self.levels.iter().any(Vec::is_empty), "levels", "each level must have at least one region");
         let all: Vec<&String> = self.levels.iter().flatten().collect();
         let twice = all.iter().enumerate().find(|(at, region)| all[..*at].contains(region));
-        refuse!(twice.is_some(), "levels", "{} is there twice", twice.map_or("", |(_, region)| region));
+        refuse!(
+            twice.is_some(),
+            "levels",
+            "region {} must not be listed twice",
+            twice.map_or("", |(_, region)| region)
+        );
         self.inner.validate()
     }
 

@@ -1,14 +1,14 @@
-//! What a proxy does besides choosing a server, as HAProxy: it sends each of them only so many requests at once and keeps the others in
-//! a line of its own, and it finds out by itself who listens.
+//! HAProxy's connection limits, request queue and active health checks.
 //!
-//! A place at a server is taken from when a request sets out until its answer is back, on both ways too. Who waits in the line goes to
-//! whichever server has room first; a hashing balancer lets it wait for its own, and HAProxy's random choice for anybody, even where
-//! others are idle.
+//! The proxy limits concurrent requests per replica and queues the rest. A request holds its slot from when it is sent
+//! until the response returns, network time included. A queued request goes to the first replica with a free slot. With
+//! a hashing balancer, it waits for its own replica. With HAProxy's `random`, it queues for any replica when the
+//! sampled one is at its limit, even if others are idle.
 //!
-//! The place stays taken when whoever asked has given up, until the server answers; and who gave up in the line is sent on all the same.
+//! If the client gives up, the slot stays occupied until the replica responds, and a queued request is still sent.
 //!
-//! Left out: a proxy that forgets those who have gone (`option abortonclose`), checks that ask a program how it is (`option httpchk`),
-//! priorities in the line, and limits that grow with the load (`minconn`).
+//! Not modelled: dropping abandoned requests (`option abortonclose`), HTTP health checks (`option httpchk`), queue
+//! priorities, and limits that grow with load (`minconn`).
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -16,28 +16,30 @@ use sim_core::{Draw, SettingsError, SimDuration, forward_check};
 
 use crate::support::refuse::refuse;
 
-/// What the proxy in front of a service's servers does besides choosing one.
+/// An HAProxy-style proxy in front of a service: connection limits, a request queue and active health checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Proxy {
-    /// Requests that each server gets at once, those on their way included; the others wait in the proxy's own line (HAProxy
-    /// `maxconn`). Default any number.
+    /// Maximum concurrent requests per replica, including those in transit. Further requests wait in the proxy's queue.
+    /// Default: no limit. Upstream: HAProxy `maxconn`.
     pub maxconn: Option<u32>,
-    /// How long one waits there before it ends with `QueueFull` (HAProxy `timeout queue`). Default 5s.
+    /// Maximum time in the proxy's queue, after which a request fails with `QueueFull`. Default: 5s. Upstream: HAProxy
+    /// `timeout queue`.
     pub queue_timeout: SimDuration,
-    /// The proxy finds out by itself who listens, rather than from the cluster. Default none.
+    /// Active health checks, which the proxy uses instead of the cluster's readiness information. Default: none.
+    /// Upstream: HAProxy `check`.
     pub check: Option<Checks>,
 }
 
-/// A proxy connects to each server again and again.
+/// Active TCP health checks: the proxy periodically connects to each replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Checks {
-    /// How often. Default 2s.
+    /// Interval between health checks. Default: 2s. Upstream: HAProxy `inter`.
     pub inter: SimDuration,
-    /// Failures in a row that take a server out. Default 3.
+    /// Number of consecutive failed checks that marks a replica down. Default: 3. Upstream: HAProxy `fall`.
     pub fall: u32,
-    /// Successes in a row that take it in again. Default 2.
+    /// Number of consecutive successful checks that marks a replica up. Default: 2. Upstream: HAProxy `rise`.
     pub rise: u32,
 }
 
@@ -56,16 +58,16 @@ impl Default for Proxy {
 impl Proxy {
     /// Says what is wrong with the settings, if anything.
     pub fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.maxconn == Some(0), "maxconn", "no server would ever get a request");
+        refuse!(self.maxconn == Some(0), "maxconn", "must be at least 1");
         refuse!(
             self.maxconn.is_none() && self.queue_timeout != Proxy::default().queue_timeout,
             "queue_timeout",
-            "nobody waits without maxconn"
+            "requires `maxconn`"
         );
-        refuse!(self.queue_timeout == SimDuration::ZERO, "queue_timeout", "who waits for no time does not wait");
+        refuse!(self.queue_timeout == SimDuration::ZERO, "queue_timeout", "must be longer than 0s");
         let Some(Checks { inter, fall, rise }) = self.check else { return Ok(()) };
-        refuse!(inter == SimDuration::ZERO, "check.inter", "there is no time between two checks");
-        refuse!(fall == 0 || rise == 0, "check", "it takes at least one check to find out");
+        refuse!(inter == SimDuration::ZERO, "check.inter", "must be longer than 0s");
+        refuse!(fall == 0 || rise == 0, "check", "`fall` and `rise` must be at least 1");
         Ok(())
     }
 

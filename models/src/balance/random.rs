@@ -1,8 +1,7 @@
-//! A backend at random, in proportion to its weight.
+//! Weighted random load balancing.
 //!
-//! Needs no knowledge and no state, so a thousand balancers that know nothing of each other do as
-//! well as one. The price is chance itself: some backend always has a streak of bad luck, and n
-//! queues fed at random behave like n separate M/M/1.
+//! It is stateless, so many independent balancers perform as well as one. Load is uneven over short periods: n randomly
+//! fed queues behave like n separate M/M/1 queues.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -10,7 +9,7 @@ use sim_core::Time;
 
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Settings};
 
-/// Any backend, in proportion to its weight.
+/// Weighted random: picks a replica with probability proportional to its weight.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Random {}

@@ -1,9 +1,8 @@
-//! The open backends by calls in flight, and in each rank by credit: least connections with smooth turns among the
-//! tied, without looking through all of them.
+//! An index for least connections with smooth round-robin tie-breaking that avoids scanning all backends.
 //!
-//! Each pick gives all candidates of the lowest rank their weight in credit and charges the chosen one the sum, as
-//! [`Credits`](super::smooth::Credits) does one by one. Where all weigh the same, what is given to all is a number of
-//! the rank.
+//! Open backends are ranked by calls in flight, and ordered by credit within each rank. As in
+//! [`Credits`](super::smooth::Credits), a pick credits every candidate of the lowest rank with its weight and charges
+//! the total to the chosen one. All weights are equal, so the credit is stored once per rank.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;

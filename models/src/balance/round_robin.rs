@@ -1,8 +1,8 @@
-//! Each backend in turn.
+//! Round robin: picks each backend in turn.
 //!
-//! Counts stay equal to within one, so each backend sees more regular arrivals than at random; but
-//! it is blind to what the calls cost and to how fast each backend is. Weights are ignored:
-//! [`SmoothWeightedRoundRobin`](super::SmoothWeightedRoundRobin) heeds them.
+//! Call counts differ by at most one, so arrivals at each backend are more regular than with random selection. The
+//! algorithm ignores call cost, backend speed and weights. For weights, use
+//! [`SmoothWeightedRoundRobin`](super::SmoothWeightedRoundRobin).
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -10,7 +10,7 @@ use sim_core::Time;
 
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Settings};
 
-/// Each backend in turn; weights are ignored.
+/// Round robin: picks each replica in turn and ignores weights.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct RoundRobin {}

@@ -1,9 +1,10 @@
-//! Smooth weighted round robin, in nginx's order.
+//! Smooth weighted round robin, with nginx's ordering.
 //!
-//! Each pick gives every candidate its weight in credit, takes the one with the most, and charges
-//! it all that was given out: {5,1,1} becomes AABACAA rather than AAAAABC. A failure lowers a
-//! backend's effective weight by weight / max_fails, and each pick restores 1, so a backend that
-//! recovers is eased back in (nginx, ngx_http_upstream_round_robin.c).
+//! Each pick credits every candidate with its weight, chooses the one with the most credit, and charges it the total.
+//! Weights {5,1,1} give AABACAA rather than AAAAABC. A failure lowers a backend's effective weight by weight /
+//! max_fails and each pick restores 1, so traffic to a recovering backend ramps up gradually.
+//!
+//! Source: nginx's `ngx_http_upstream_round_robin.c`.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,7 +12,7 @@ use sim_core::Time;
 
 use super::{BackendId, Backends, Balance, BuildContext, Choice, PassiveHealth, Picked, Settings, Settled};
 
-/// Each in turn in proportion to its weight, evenly interleaved, in nginx's order.
+/// Smooth weighted round robin, with nginx's ordering.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct SmoothWeightedRoundRobin {}

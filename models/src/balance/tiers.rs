@@ -1,8 +1,8 @@
-//! A fleet balanced in tiers: DNS, then a global balancer, then regional ones, then the servers.
+//! Multi-tier load balancing, such as DNS, then global balancers, then regional balancers, then replicas.
 //!
-//! Each tier says into which parts the next choice is made, and how. Its balancers know only what
-//! went through them: three copies of a global balancer each count their own calls, as three
-//! machines would.
+//! Each tier defines how backends are grouped and which algorithm chooses among the groups. A balancer sees only the
+//! calls that pass through it: three instances of a global balancer each count their own calls, as three machines
+//! would.
 //!
 //! ```text
 //! Tiers([
@@ -21,35 +21,35 @@ use super::tree::Tree;
 use super::{Balance, Balancer, BuildContext, PowerOfChoices, RoundRobin, Settings};
 use crate::support::refuse::refuse;
 
-/// Balancers above balancers, as DNS above global above regional ones.
+/// Multi-tier load balancing, such as DNS, then global balancers, then regional balancers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Tiers(
-    /// From the first choice to the last; the last one, and no other, splits into `Backends`.
-    /// Default: by region in turn, then power of two choices.
+    /// The tiers, from the first choice to the last. The last tier, and no other, must split into `Backends`. Default:
+    /// round robin over regions, then power of two choices.
     pub Vec<Tier>,
 );
 
-/// One choice on the way to a backend.
+/// One tier of a multi-tier load balancer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Tier {
-    /// Into what this tier cuts what is below it. Default `Backends`.
+    /// How this tier groups the replicas below it. Default: `Backends`.
     pub split: Split,
-    /// How it chooses among these parts. Default `RoundRobin()`.
+    /// Balancer that chooses among the groups. Default: `RoundRobin()`.
     pub balancer: Balancer,
 }
 
-/// What the parts are among which a tier chooses.
+/// The groups among which a load-balancing tier chooses.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Split {
-    /// So many copies of the next tier, each in front of everything.
+    /// This many independent instances of the next tier, each in front of all replicas.
     Copies(u32),
-    /// A part for each region.
+    /// One group per region.
     Region,
-    /// A part for each zone.
+    /// One group per zone.
     Zone,
-    /// The backends themselves.
+    /// The individual replicas.
     #[default]
     Backends,
 }
@@ -87,7 +87,7 @@ impl Settings for Tiers {
                 return Err(which(format!("copies must be from 1 to 1000, found {copies}")));
             }
             if tier.balancer.has_tiers() {
-                return Err(which("a tier's balancer cannot have tiers itself; add them to this list".to_owned()));
+                return Err(which("tiers cannot be nested; add the inner tiers to this list".to_owned()));
             }
             tier.balancer.validate().map_err(|error| which(error.into()))?;
         }

@@ -1,15 +1,14 @@
-//! Balancers above balancers: the engine of `Tiers` and `Geographic`.
+//! A tree of balancers, which implements `Tiers` and `Geographic`.
 //!
-//! A node cuts the backends below it into parts and has a balancer that sees each part as one
-//! backend: open if any member is, as heavy as its open members together, as busy as they are on
-//! average, with the calls in flight that went through this node. The nodes of the last tier see
-//! the backends themselves.
+//! Each node groups the backends below it, and its balancer sees each group as one backend. A group is open if any
+//! member is. It has the total weight and mean utilisation of its open members, and the calls in flight that passed
+//! through this node. Nodes in the last tier see the real backends.
 //!
-//! Only who goes by [directions](super::directions) may choose a part that is not open. If its machines are
-//! dead, one of them gets the call, and the caller hears nothing.
+//! Only [stale routing](super::directions) may choose a group that is not open. If the group's machines are down, one
+//! of them gets the call and never responds.
 //!
-//! Where a part is a copy, several nodes of the last tier share a backend, so a call remembers
-//! through which of them it went.
+//! Below a `Copies` tier, several last-tier nodes share a backend, so each call records the node that it passed
+//! through.
 
 use std::rc::Rc;
 

@@ -1,7 +1,9 @@
-//! Messages share a link of limited rate: each waits until those before it are through.
+//! Bandwidth limit: messages share a rate-limited link and queue behind each other.
 //!
-//! A message that finds the buffer full is lost, and sent again by the transport. Each direction has a
-//! link of its own. All messages are of one size. Left out: that TCP slows down before the link is full.
+//! A message that finds the buffer full is dropped and retransmitted. Each direction has its own link, and all messages
+//! have the same size.
+//!
+//! Not modelled: TCP congestion control, which slows senders before the link saturates.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -13,19 +15,19 @@ use super::{Disrupt, Hits, Injection, Settings};
 use crate::support::refuse::refuse;
 use crate::world::World;
 
-/// The link.
+/// Bandwidth limit: messages share a rate-limited link with a finite buffer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Bandwidth {
-    /// What it carries in a second.
+    /// Link bandwidth, in bytes per second.
     pub per_second: Bytes,
-    /// The size of a message. Default 10kB.
+    /// Size of each message. Default: 10kB.
     #[serde(default = "message_default")]
     pub message: Bytes,
-    /// How much may wait. Default 1MB.
+    /// Buffer size. Messages that do not fit are dropped and retransmitted. Default: 1MB.
     #[serde(default = "buffer_default")]
     pub buffer: Bytes,
-    /// Whether the way back is limited too. Default false.
+    /// Whether the reverse direction is also limited. Default: false.
     #[serde(default)]
     pub both_ways: bool,
 }
@@ -47,8 +49,12 @@ impl Bandwidth {
 
 impl Settings for Bandwidth {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.per_second.count() == 0, "per_second", "a link that carries nothing is a Partition");
-        refuse!(self.message.count() == 0, "message", "what has no size needs no bandwidth");
+        refuse!(
+            self.per_second.count() == 0,
+            "per_second",
+            "must be greater than 0; use Partition to block all messages"
+        );
+        refuse!(self.message.count() == 0, "message", "must be greater than 0");
         Ok(())
     }
 

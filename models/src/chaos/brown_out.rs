@@ -1,7 +1,7 @@
-//! A service is slow and fails now and then: what a dependency in trouble looks like from outside.
+//! Brownout: a service is slow and fails intermittently, as a degraded dependency does.
 //!
-//! The trouble is behind the service, so that pods that come while it lasts have it too, unless its
-//! victims are drawn by number.
+//! The cause lies behind the service, so pods that start during the fault are also affected, unless the target selects
+//! a random subset.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -12,13 +12,13 @@ use super::{Disrupt, Hits, Injection, Settings, check_factor, check_share};
 use crate::service::Effect;
 use crate::world::World;
 
-/// How bad it is.
+/// Brownout: a service is slow and fails intermittently.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct BrownOut {
-    /// Work takes so many times as long. Default 5.
+    /// Factor by which service time increases; greater than 1. Default: 5.
     pub slow: f64,
-    /// This share of answers are errors. Default 10%.
+    /// Percentage of responses that are errors. Default: 10%.
     pub errors: Ratio,
 }
 

@@ -1,8 +1,7 @@
-//! Machines are gone, and none can be had in their place: the provider has run out of them.
+//! Capacity loss: nodes fail and the provider has no replacements. AWS FIS calls this insufficient capacity.
 //!
-//! The target says whose machines, and how many of them go ("30%" of a zone, say). Until it is over, no
-//! machine can be had in all of those places, or of that pool: neither for pods that wait nor by the
-//! cluster autoscaler, whose orders come to nothing. (AWS FIS calls this insufficient capacity.)
+//! The target selects the nodes that fail, for example 30% of a zone. Until the fault ends, no new node is available in
+//! any of the target's zones or in its pool, either for pending pods or for the cluster autoscaler.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,7 +10,7 @@ use sim_core::sim::Cx;
 use super::{Disrupt, Hits, Injection, Settings};
 use crate::world::World;
 
-/// Loses its victims, and closes where they were.
+/// Capacity loss: the target nodes fail, and no replacements are available in their zones or pool.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct CapacityLoss {}

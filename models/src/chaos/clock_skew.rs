@@ -1,9 +1,10 @@
-//! Clocks of some pods are wrong: ahead or behind, and drifting.
+//! Clock skew: the clocks of the target pods are offset, drift, or both.
 //!
-//! A deadline travels as a time of day. A server whose clock is ahead drops requests that still have
-//! time; one whose clock is behind works on what nobody waits for any more. Durations are measured by
-//! another, monotonic clock and stay right. (Jepsen's bumps and strobes; Chaos Mesh's TimeChaos.) Members of a store have
-//! one clock only: they wait for a leader, and trust in a lease, by the wrong one.
+//! Deadlines propagate as wall-clock times. A replica whose clock is ahead drops requests that still have time, and one
+//! whose clock is behind processes requests that have expired. Durations use a monotonic clock and are unaffected.
+//! Members of a store have only one clock, so their election timeouts and leases are affected too.
+//!
+//! Comparable tools: Jepsen's clock bumps and strobes, and Chaos Mesh's TimeChaos.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -15,17 +16,17 @@ use crate::council::MemberFault;
 use crate::service::Effect;
 use crate::world::World;
 
-/// How wrong the clocks are.
+/// Clock skew: the target's clocks are offset, drift, or both.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ClockSkew {
-    /// By how much at the beginning. Default not at all.
+    /// Initial clock offset. Default: 0s. Upstream: Chaos Mesh `timeOffset`.
     #[serde(default)]
     pub offset: SimDuration,
-    /// By how much more with time, as a share of it. Default 0%.
+    /// Clock drift, as a percentage of the time since the injection. Default: 0%.
     #[serde(default)]
     pub drift: Ratio,
-    /// Whether they are behind, not ahead. Default false.
+    /// Whether the clocks are behind instead of ahead. Default: false.
     #[serde(default)]
     pub behind: bool,
 }
@@ -46,7 +47,7 @@ impl Settings for ClockSkew {
     fn validate(&self) -> Result<(), SettingsError> {
         match self.offset > SimDuration::ZERO || self.drift > Ratio::ZERO {
             true => Ok(()),
-            false => Err(SettingsError::new(format_args!("a clock without offset and drift is right"))),
+            false => Err(SettingsError::new(format_args!("`offset` or `drift` must be greater than 0"))),
         }
     }
 

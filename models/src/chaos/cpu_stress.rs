@@ -1,8 +1,9 @@
-//! Another program takes a share of some pods' cores, as Chaos Mesh's and Litmus' stressors do.
+//! CPU stress: another process takes a percentage of the target pods' CPU, like the stressors of Chaos Mesh and Litmus.
 //!
-//! A stressor as greedy as the service gets half. Where requests share the cores there are fewer of
-//! them; where each worker has a core of its own, each core is slower. Left out: what the stressor
-//! itself uses, which readings of CPU do not show.
+//! A stressor that competes equally with the service takes 50%. If requests share cores, fewer cores are available. If
+//! each worker has its own core, each core is slower.
+//!
+//! Not modelled: the stressor's own usage does not appear in CPU metrics.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -13,7 +14,7 @@ use super::{Disrupt, Hits, Injection, Settings};
 use crate::service::Effect;
 use crate::world::World;
 
-/// This share of the cores is taken; written `CpuStress("50%")`.
+/// CPU stress: another process takes this percentage of the CPU, as in `CpuStress("50%")`.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct CpuStress(pub Ratio);
@@ -23,7 +24,7 @@ impl Settings for CpuStress {
         match self.0 > Ratio::ZERO && self.0 < Ratio::ONE {
             true => Ok(()),
             false => {
-                Err(SettingsError::new(format_args!("{} of the cores; it is more than none and less than all", self.0)))
+                Err(SettingsError::new(format_args!("must be greater than 0% and less than 100%, found {}", self.0)))
             }
         }
     }

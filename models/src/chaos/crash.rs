@@ -1,6 +1,6 @@
-//! Programs end at once, as by `kill -9`: the kubelet starts their containers again where they were.
+//! Process crash, as with `kill -9`: the kubelet restarts the container on the same node.
 //!
-//! Chaos Monkey's and Chaos Mesh's "container kill". What the program had in hand is reset.
+//! Requests in flight on the process are reset. This corresponds to the container kill of Chaos Monkey and Chaos Mesh.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -10,7 +10,7 @@ use super::{Disrupt, Hits, Injection, Settings};
 use crate::kubernetes::incident::Cause;
 use crate::world::World;
 
-/// Ends the programs of its victims.
+/// Container kill: the target pods' processes exit immediately and are restarted in place.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Crash {}
@@ -21,7 +21,7 @@ impl Settings for Crash {
     }
 
     fn at_once(&self) -> Option<&'static str> {
-        Some("there is nothing to heal: pods come back by themselves; remove this")
+        Some("a crash is instantaneous and containers restart automatically; remove this field")
     }
 }
 

@@ -1,4 +1,4 @@
-//! Pods are deleted as by `kubectl delete pod`: with all grace, and others take their place.
+//! Pod deletion, as with `kubectl delete pod`: the pods terminate gracefully and are replaced.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -8,7 +8,7 @@ use super::{Disrupt, Hits, Injection, Replaced, Settings};
 use crate::kubernetes::incident::Cause;
 use crate::world::World;
 
-/// Deletes its victims.
+/// Pod deletion: the target pods terminate gracefully and are replaced.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct DeletePods {}
@@ -19,7 +19,7 @@ impl Settings for DeletePods {
     }
 
     fn at_once(&self) -> Option<&'static str> {
-        Some("there is nothing to heal: pods come back by themselves; remove this")
+        Some("deletion is instantaneous and pods are replaced automatically; remove this field")
     }
 
     fn replaced(&self) -> Replaced {

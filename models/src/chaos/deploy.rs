@@ -1,6 +1,6 @@
-//! A bad deploy: somebody releases a version in the middle of it all.
+//! Deployment as a fault: starts a release, typically a bad one, during the run.
 //!
-//! What follows is the release's own: its strategy finds out or does not, and goes back or does not.
+//! The release's rollout strategy decides whether a problem is detected and whether the release is rolled back.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -10,7 +10,7 @@ use super::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
 use crate::ids::ReleaseId;
 use crate::world::World;
 
-/// A release begins; written `Deploy("shop v2")`, by the service and its version.
+/// Starts a release, named by its service and version, as in `Deploy("shop v2")`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Deploy(pub String);
@@ -29,7 +29,7 @@ impl Settings for Deploy {
     }
 
     fn at_once(&self) -> Option<&'static str> {
-        Some("a release goes its own way, and back if its strategy says so; leave this out")
+        Some("a release is promoted or rolled back by its rollout strategy; remove this field")
     }
 }
 

@@ -1,7 +1,8 @@
-//! Clients and pools that stay connected are cut off, and the servers go on as if nothing had been: a proxy in front of them that starts
-//! again, a firewall that forgets, a load balancer that drops what was idle for long.
+//! Disconnection: persistent client and pool connections are closed while the replicas keep running.
 //!
-//! Left out: requests under way, which would be reset too.
+//! Typical causes are a proxy restart, a firewall that loses its state, or a load balancer's idle timeout.
+//!
+//! Not modelled: the reset of requests in flight on those connections.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -10,7 +11,7 @@ use sim_core::sim::Cx;
 use super::{Disrupt, Hits, Injection, Settings};
 use crate::world::World;
 
-/// Cuts off all clients and pools that are connected to its victims.
+/// Closes all persistent client and pool connections to the target pods.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Disconnect {}
@@ -21,7 +22,7 @@ impl Settings for Disconnect {
     }
 
     fn at_once(&self) -> Option<&'static str> {
-        Some("there is nothing to heal: clients come back by themselves; remove this")
+        Some("a disconnection is instantaneous and clients reconnect automatically; remove this field")
     }
 }
 

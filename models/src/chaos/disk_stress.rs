@@ -1,7 +1,7 @@
-//! The disks of some pods are slow: whatever waits without using the processor waits longer.
+//! Slow disks: I/O waits on the target pods take longer.
 //!
-//! A step `Sleep` stands for waiting of this kind. A wait that has begun keeps its length. Members of a store take longer
-//! until what they promise is safe.
+//! `Sleep` steps represent I/O waits. A wait that has already started keeps its duration. Members of a store take
+//! longer to persist their writes.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -13,7 +13,7 @@ use crate::council::MemberFault;
 use crate::service::Effect;
 use crate::world::World;
 
-/// Waiting takes so many times as long; written `DiskStress(10.0)`.
+/// Slow disks: I/O waits (`Sleep` steps) take longer by this factor, as in `DiskStress(10.0)`.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct DiskStress(pub f64);

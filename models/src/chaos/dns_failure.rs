@@ -1,7 +1,9 @@
-//! A share of new calls fails at once, because the name of the service is not resolved.
+//! DNS failure: a percentage of new calls fail immediately because the service name does not resolve.
 //!
-//! Calls in flight go on. Callers see it as having no backend. Left out: callers' caches of names, which
-//! would bridge a short failure; those are where names depend on the [API](crate::kubernetes::api).
+//! Callers see the outcome `NoBackend`. Calls in flight are unaffected.
+//!
+//! Not modelled: client-side DNS caches, which would hide a short failure. Caching is modelled only where DNS depends
+//! on the [Kubernetes API](crate::api).
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -13,11 +15,11 @@ use super::links::Disturbance;
 use super::{Disrupt, Hits, Injection, Settings, check_share};
 use crate::world::World;
 
-/// How many calls fail.
+/// DNS failure: new calls fail because the service name does not resolve.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct DnsFailure {
-    /// The share of new calls that fail. Default 100%.
+    /// Percentage of new calls that fail. Default: 100%.
     pub share: Ratio,
 }
 

@@ -1,5 +1,6 @@
-//! Nodes are cordoned and emptied, as `kubectl drain` does it and as budgets allow. Healed, they take
-//! pods again, unless another drain holds them or they are to go.
+//! Node drain, as with `kubectl drain`: nodes are cordoned and their pods evicted, subject to PodDisruptionBudgets.
+//!
+//! When the fault ends, the nodes are uncordoned, unless another drain holds them or they are being removed.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,7 +10,7 @@ use super::{Disrupt, Hits, Injection, Settings};
 use crate::kubernetes::incident::Cause;
 use crate::world::World;
 
-/// Drains its victims.
+/// Node drain: cordons the target nodes and evicts their pods, subject to PodDisruptionBudgets.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Drain {}

@@ -1,7 +1,10 @@
-//! Requests arrive twice and are executed twice: an at-least-once transport, a proxy that tries again.
+//! Request duplication: requests are delivered and executed twice, as with an at-least-once transport or a retrying
+//! proxy.
 //!
-//! The caller takes the first answer and ignores the second. What costs is the second execution, with
-//! all calls further down. Answers that arrive twice cost nothing and are left out.
+//! The caller uses the first response and ignores the second. The cost is the second execution and its downstream
+//! calls.
+//!
+//! Not modelled: duplicate responses, which cost nothing.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -12,7 +15,7 @@ use super::links::Disturbance;
 use super::{Disrupt, Hits, Injection, Settings, check_share};
 use crate::world::World;
 
-/// This share of requests arrives twice; written `Duplication("10%")`.
+/// Request duplication: this percentage of requests is delivered twice, as in `Duplication("10%")`.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Duplication(pub Ratio);

@@ -1,7 +1,7 @@
-//! A share of the answers of some pods are errors, after all the work for them.
+//! Error injection: a percentage of the target pods' responses become errors, after the work is done.
 //!
-//! It comes on top of what these pods fail by themselves: of 10 % and 10 % become 19 %. Probes that ask an
-//! endpoint fail as well, and take such pods out.
+//! Injected errors are independent of a pod's own error rate: 10% and 10% combine to 19%. Probes that call an endpoint
+//! fail too, which can take the pods out of service.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -12,7 +12,7 @@ use super::{Disrupt, Hits, Injection, Settings, check_share};
 use crate::service::Effect;
 use crate::world::World;
 
-/// This share of answers are errors; written `Errors("20%")`.
+/// Error injection: this percentage of responses are errors, as in `Errors("20%")`.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Errors(pub Ratio);

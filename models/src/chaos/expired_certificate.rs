@@ -1,7 +1,7 @@
-//! A certificate, or a secret, has expired: new calls are refused until it is rotated.
+//! Expired certificate or secret: new calls are refused until it is rotated.
 //!
-//! The handshake fails after a round trip. Requests that are being served are not touched, nor are
-//! probes, which kubelets make without verifying anything. Pods that come meanwhile have the same secret.
+//! The handshake fails after one round trip. Requests in progress are unaffected, as are probes, because kubelets do
+//! not verify certificates. Pods that start during the fault use the same secret.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,7 +11,7 @@ use super::links::Disturbance;
 use super::{Disrupt, Hits, Injection, Settings};
 use crate::world::World;
 
-/// Lets new calls be refused.
+/// Expired certificate: new calls to the target are refused until the fault ends.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ExpiredCertificate {}

@@ -1,5 +1,7 @@
-//! A component loses what it holds: a cache is cold, a queue is empty, and fills again by itself. The tables of a database are dropped: every
-//! copy follows at once, and only a backup brings them back.
+//! Flush: a component loses its contents.
+//!
+//! A cache goes cold and a queue is emptied; both refill with use. A database's tables are dropped on all its replicas
+//! at once, and only a restore from backup recovers them.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,7 +11,7 @@ use super::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
 use crate::ids::ComponentId;
 use crate::world::World;
 
-/// Empties a component; written `Flush("pages")`, by its name.
+/// Empties the named component, as in `Flush("pages")`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Flush(pub String);
@@ -28,7 +30,7 @@ impl Settings for Flush {
     }
 
     fn at_once(&self) -> Option<&'static str> {
-        Some("what is lost is lost at once, and comes back by use or from a backup; leave this out")
+        Some("a flush is instantaneous and data returns only with use or from a backup; remove this field")
     }
 }
 

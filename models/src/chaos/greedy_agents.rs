@@ -1,7 +1,9 @@
-//! A program comes to every node and asks the API for more than it can bear: telemetry that lists all pods, say.
+//! API server overload from an agent on every node, such as a telemetry agent that lists all pods.
 //!
-//! What each of them asks grows with the cluster, and so does their number. To heal it, somebody asks for the program to
-//! be removed, and it goes on until that has got through the same API. (OpenAI's outage of 11 December 2024.)
+//! Both the number of agents and the cost of each request grow with the cluster. Removing the agents is a command to
+//! the same overloaded API, so the fault continues until that command succeeds.
+//!
+//! Source: OpenAI's outage of 11 December 2024.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -14,17 +16,17 @@ use crate::kubernetes::api::Level;
 use crate::support::refuse::refuse;
 use crate::world::World;
 
-/// What the program on each node asks.
+/// API server overload: an agent on each node repeatedly lists pods.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct GreedyAgents {
-    /// From one list to the next. Default 30s.
+    /// Interval between each agent's list requests. Default: 30s.
     pub every: SimDuration,
-    /// Whether it lists the pods of its own node, not of all. Default false.
+    /// Whether each agent lists only the pods on its own node, instead of all pods. Default: false.
     pub own_node: bool,
-    /// The share of nodes that it comes to. Default 100%.
+    /// Percentage of nodes that run the agent. Default: 100%.
     pub nodes: Ratio,
-    /// Whose share of the API it uses. Default Workloads.
+    /// API priority level that the agents' requests use. Default: `Workloads`.
     pub level: Level,
 }
 
@@ -36,7 +38,7 @@ impl Default for GreedyAgents {
 
 impl Settings for GreedyAgents {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.every == SimDuration::ZERO, "every", "even a greedy program takes a breath");
+        refuse!(self.every == SimDuration::ZERO, "every", "must be longer than 0s");
         check_share("nodes", self.nodes)
     }
 

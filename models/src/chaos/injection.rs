@@ -1,4 +1,4 @@
-//! Injections: a fault begins, has its victims, and is healed of exactly what it broke.
+//! The life cycle of an injection: selecting its victims, applying the fault, and reverting exactly its own effects.
 
 use sim_core::rng::hash_name;
 use sim_core::sim::Cx;
@@ -15,7 +15,7 @@ use crate::place::{NodeId, ZoneId};
 use crate::service::Effect;
 use crate::world::{Event, Fact, World};
 
-/// One time that a fault breaks something.
+/// One occurrence of a fault or operator action, with the pods and nodes selected for it.
 #[derive(Clone, Debug)]
 pub struct Injection {
     id: InjectionId,
@@ -36,27 +36,27 @@ pub struct Injection {
 }
 
 impl Injection {
-    /// Its number.
+    /// Returns the injection's id, which is unique within the run.
     pub fn id(&self) -> InjectionId {
         self.id
     }
 
-    /// Of which fault.
+    /// Returns the fault that this injection belongs to.
     pub fn fault(&self) -> FaultId {
         self.fault
     }
 
-    /// Where it may hit.
+    /// Returns the target from which the victims were selected.
     pub fn target(&self) -> &Target {
         &self.target
     }
 
-    /// The pods it hit, or those at whose end messages are hit.
+    /// Returns the affected pods. For a network fault, these are the pods at the target end.
     pub fn pods(&self) -> &[PodId] {
         &self.pods
     }
 
-    /// The nodes it hit.
+    /// Returns the affected nodes.
     pub fn nodes(&self) -> &[NodeId] {
         &self.nodes
     }
@@ -66,7 +66,8 @@ impl Injection {
         hits.are_members() || self.target.component.is_some()
     }
 
-    /// Lets pods of its target that come while it lasts suffer too, unless its victims were drawn.
+    /// Extends the injection's effects to matching pods that start while it is active, unless the target selects a
+    /// random subset.
     pub fn meets_newcomers(&mut self) {
         self.newcomers = !self.target.is_drawn();
     }
@@ -94,9 +95,9 @@ impl Chaos {
 }
 
 impl World {
-    /// Adds a fault.
+    /// Adds a fault or operator action.
     ///
-    /// To be called before the world starts.
+    /// Call this before the world starts.
     pub fn add_fault(&mut self, fault: Fault) -> FaultId {
         self.chaos.faults.push(fault)
     }
@@ -362,8 +363,8 @@ impl World {
 }
 
 impl Fault {
-    /// Something that strikes at `schedule`, everywhere, and is never healed; its chance comes from streams
-    /// of `seed` under this name.
+    /// Creates a fault that follows `schedule`, targets everything and never ends. Its random streams derive from
+    /// `seed` and `name`.
     pub fn new(
         name: &str,
         disruption: &dyn super::Settings,
@@ -391,13 +392,13 @@ impl Fault {
 }
 
 impl Fault {
-    /// The same, healed as soon as this happens, if anything is named.
+    /// Ends each injection when `trigger` fires, if one is given.
     pub fn until(mut self, trigger: Option<&Trigger>, surroundings: &super::BuildContext) -> Fault {
         self.until = trigger.map(|trigger| trigger.resolve(surroundings));
         self
     }
 
-    /// The same, done by people, who take a while to notice and to decide.
+    /// Makes this an operator action. `takes` is the operator's time to detect the problem and decide.
     pub fn by_people(mut self, deed: &dyn Act, takes: Sampler) -> Fault {
         self.people = Some(People { takes, command: deed.is_command() });
         self.ends_by_command = deed.is_command();
@@ -411,7 +412,7 @@ impl Fault {
 }
 
 impl Injection {
-    /// Lets its disruption go on after this span, unless it is over by then.
+    /// Schedules a call of [`Disrupt::advance`] after `span`. It is skipped if the injection has ended by then.
     pub fn advance_after(&self, cx: &mut Cx<'_, World>, span: SimDuration) {
         cx.after(span, Event::Advance(self.id));
     }

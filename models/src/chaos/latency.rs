@@ -1,7 +1,7 @@
-//! Messages take longer: `tc netem delay`, toxiproxy's latency, Netflix's Latency Monkey.
+//! Network latency injection, like `tc netem delay`, Toxiproxy's latency toxic or Netflix's Latency Monkey.
 //!
-//! Each message that is hit takes a time of its own more; a distribution is delay and jitter in one.
-//! By default the way there alone is slow, so that calls take longer by this once.
+//! Each affected message draws its own extra delay, so the distribution expresses both delay and jitter. By default
+//! only one direction is affected, so a call is delayed once.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -12,16 +12,16 @@ use super::links::Disturbance;
 use super::{Build, BuildContext, Disrupt, Hits, Injection, Settings, check_share};
 use crate::world::World;
 
-/// How much longer, and how many of them.
+/// Network latency injection: delays messages to the target.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Latency {
-    /// What is added to a message's time.
+    /// Distribution of the delay added to each affected message. Upstream: Chaos Mesh `delay.latency`.
     pub delay: Distribution,
-    /// The share of messages that are hit. Default 100%.
+    /// Percentage of messages that are delayed. Default: 100%.
     #[serde(default = "all")]
     pub share: Ratio,
-    /// Whether the way back is slow too. Default false.
+    /// Whether the reverse direction is also delayed. Default: false.
     #[serde(default)]
     pub both_ways: bool,
 }

@@ -1,11 +1,10 @@
-//! Links: what injections do to messages between two sides.
+//! Network faults, stored as rules that give a source, a destination and an effect on messages.
 //!
-//! A rule says from whom, to whom, and what. While there is none, a message costs one branch; while
-//! there are some, each message is held against each of them: a few comparisons of small numbers, with
-//! nothing kept that could be out of date when pods come and go. Chance comes from the request itself,
-//! branched by the fault's name, so that a rule more shifts no other draws.
+//! Without rules, a message costs one branch. Otherwise each message is matched against every rule with a few integer
+//! comparisons. Nothing is cached, so nothing goes stale when pods change. Random draws come from the request's
+//! generator, branched by the fault's name, so adding a rule does not shift other draws.
 //!
-//! Probes of kubelets stay on their node and are never hit.
+//! Kubelet probes stay on their node and are never affected.
 
 use sim_core::rng::hash_words;
 use sim_core::sim::Cx;

@@ -1,8 +1,8 @@
-//! The control plane, or a store, loses its leader: the machine of the member that leads falls silent, and boots when it is over.
+//! Loss of Raft members: machines of the control plane or a store fail, leader first, and reboot when the fault ends.
 //!
-//! What it had promised is on its disk, and a torn write there is cut off. The others elect a new leader if they are enough; if
-//! not, nothing is decided until it is back. One whose disk is gone does not come back by itself: [`council`](crate::council)
-//! says why.
+//! Synced writes survive on disk, and a torn write is truncated. The remaining members elect a new leader if they have
+//! a quorum; otherwise nothing commits until enough members return. A member that loses its disk does not rejoin by
+//! itself; see [`council`](crate::council).
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -13,23 +13,24 @@ use crate::council::MemberFault;
 use crate::raft::Loss;
 use crate::world::World;
 
-/// Loses members of the control plane, or of the target's `component`, the leader first: one, unless the target says how many.
+/// Loss of Raft members of the control plane, or of the target's `component`, leader first. One member fails unless the
+/// target gives a count.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct LoseMembers {
-    /// What is on their disks when they are back. Default Synced.
+    /// State of the members' disks after the failure. Default: `Synced`.
     pub disk: Disk,
 }
 
-/// What the loss of a machine leaves on its disk.
+/// The state of a Raft member's disk after its machine fails.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Disk {
-    /// What was safe there: all that the member has promised.
+    /// All synced writes survive, which covers everything that the member acknowledged.
     #[default]
     Synced,
-    /// That, and the first entry of the write that was under way.
+    /// Torn write: synced writes survive, plus the first entry of the write in progress.
     Torn,
-    /// Nothing: the member stays away until it is replaced.
+    /// The disk is lost. The member stays down until it is replaced.
     Empty,
 }
 
@@ -40,7 +41,7 @@ impl Settings for LoseMembers {
 
     fn at_once(&self) -> Option<&'static str> {
         (self.disk == Disk::Empty)
-            .then_some("who has lost its disk stays away until somebody does `Replace`; leave this out")
+            .then_some("a member that loses its disk stays down until a `Replace` action; remove this field")
     }
 }
 

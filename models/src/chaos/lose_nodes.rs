@@ -1,7 +1,7 @@
-//! Machines lose power or network: silence. Healed, they boot again.
+//! Node failure: nodes lose power or network and stop responding. They reboot when the fault ends.
 //!
-//! Where it takes all machines of a place, none can be had there until it is over: that is a zone's or
-//! a region's loss. A machine that two injections took is back when both are over.
+//! If the target is a whole zone or region, no new nodes are available there until the fault ends. A node affected by
+//! several injections returns when all of them have ended.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -10,7 +10,7 @@ use sim_core::sim::Cx;
 use super::{Disrupt, Hits, Injection, Settings};
 use crate::world::World;
 
-/// Loses its victims.
+/// Node failure: the target nodes stop responding, and reboot when the fault ends.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct LoseNodes {}

@@ -1,5 +1,6 @@
-//! A region goes dark, drawn from those of the target, as Chaos Kong does it: all machines of all its zones
-//! fall silent, and none can be had there until it is over. Its customers stay, and ask elsewhere.
+//! Region outage, as in Chaos Kong: all nodes in a random region of the target fail.
+//!
+//! No new nodes are available there until the fault ends. The region's clients keep sending requests, to other regions.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -10,7 +11,7 @@ use crate::council::MemberFault;
 use crate::raft::Loss;
 use crate::world::World;
 
-/// Loses whole regions: one, unless the target says how many.
+/// Region outage: all nodes in a region fail. One region fails unless the target gives a count or percentage.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct LoseRegion {}

@@ -1,5 +1,6 @@
-//! A zone goes dark, drawn from those of the target, as Chaos Gorilla does it: all its machines fall
-//! silent, and none can be had there until it is over.
+//! Zone outage, as in Chaos Gorilla: all nodes in a random zone of the target fail.
+//!
+//! No new nodes are available there until the fault ends.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -10,7 +11,7 @@ use crate::council::MemberFault;
 use crate::raft::Loss;
 use crate::world::World;
 
-/// Loses whole zones: one, unless the target says how many.
+/// Zone outage: all nodes in a zone fail. One zone fails unless the target gives a count or percentage.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct LoseZone {}

@@ -1,7 +1,6 @@
-//! Messages get lost: the transport sends them again after 200 ms and more, twice as long each time.
+//! Packet loss: lost messages are retransmitted after at least 200 ms, with exponential backoff.
 //!
-//! As on any route of the network, what callers see of loss is time; only after many minutes does the
-//! transport give up.
+//! Callers see loss as latency, because the transport gives up only after many minutes.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -12,13 +11,13 @@ use super::links::Disturbance;
 use super::{Disrupt, Hits, Injection, Settings, check_share};
 use crate::world::World;
 
-/// How many are lost.
+/// Packet loss: messages to the target are lost and retransmitted.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Loss {
-    /// The share of transmissions that are lost.
+    /// Percentage of transmissions that are lost; less than 100%. Upstream: Chaos Mesh `loss.loss`.
     pub share: Ratio,
-    /// Whether on the way back too. Default false.
+    /// Whether the reverse direction is also affected. Default: false.
     #[serde(default)]
     pub both_ways: bool,
 }
@@ -28,7 +27,7 @@ impl Settings for Loss {
         match self.share {
             Ratio::ONE => Err(SettingsError::at(
                 "share",
-                format_args!("all messages are lost in a Partition, which heals as one does"),
+                format_args!("must be less than 100%; use Partition to block all messages"),
             )),
             share => check_share("share", share),
         }

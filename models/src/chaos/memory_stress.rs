@@ -1,8 +1,7 @@
-//! Another program takes memory in some pods' containers.
+//! Memory stress: another process takes memory in the target pods' containers.
 //!
-//! What follows is left to what is there anyway: the limit's OOM kill, again after each restart while
-//! too little is left, and the kubelet's eviction where the node runs short. Without a known memory of
-//! the service there is nothing to take.
+//! The usual mechanisms then apply: an OOM kill at the memory limit, repeated after each restart while too little
+//! memory is left, and kubelet eviction under node memory pressure. The service must declare its memory.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -13,7 +12,7 @@ use super::{Disrupt, Hits, Injection, Replaced, Settings};
 use crate::service::Effect;
 use crate::world::World;
 
-/// Takes so much memory of each victim; written `MemoryStress("300MiB")`.
+/// Memory stress: another process takes this much memory in each target pod, as in `MemoryStress("300MiB")`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct MemoryStress(pub Bytes);

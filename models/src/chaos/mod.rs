@@ -1,22 +1,21 @@
-//! Chaos: what breaks, where, when, for how long; and whether the system still did what it shall.
+//! Fault injection: faults, their targets and schedules, and steady-state checks.
 //!
 //! ```text
-//! schedule ──▶ strike ──▶ victims, drawn by the target ──▶ a condition, an outage, a link ──▶ mend
-//!    ▲            │                                                                            ▲
-//!    └── cue ◀────┴── facts of the world, checks of the steady state ──▶ guard ────────────────┘
+//! schedule ──▶ inject ──▶ victims from the target ──▶ pod, node or link effects ──▶ revert
+//!    ▲                                                                               ▲
+//!    └── trigger ◀── occurrences, steady-state checks ──▶ guard ─────────────────────┘
 //! ```
 //!
-//! A fault strikes once or many times; each injection has its own victims, drawn with chance of the
-//! fault's own when it begins, and its own end, at which exactly that is healed which it broke. What
-//! several injections did to one victim lies on a stack (`condition.rs`, a node's outages, `links.rs`):
-//! each takes back its own, in any order. Faults act on machines, processes and messages, never on
-//! what controllers decide: what follows is left to them.
+//! A fault ([`Disrupt`]) is injected one or more times according to its schedule ([`Recur`]). Each [`Injection`]
+//! selects its victims when it starts, using the fault's own random stream, and reverts only its own effects when it
+//! ends. Overlapping effects are stacked (`service/condition.rs`, a node's outages, `links.rs`), so injections can end
+//! in any order. Faults act on machines, processes and messages, never on controller decisions; controllers react on
+//! their own.
 //!
-//! Who comes while an injection lasts: a new pod is spared by what is injected into pods (Chaos Mesh,
-//! Litmus: the victims are chosen at the beginning), and met by what is so of a place, a service or a
-//! route between them, unless victims were drawn by number.
+//! Faults injected into pods do not affect pods that start later, as in Chaos Mesh and Litmus. Faults of a location, a
+//! service or a network route do affect new pods, unless the target selects a random subset.
 //!
-//! Left out: faults inside of what is not modelled (disks' contents, caches).
+//! Not modelled: faults inside parts that the simulator does not represent, such as the contents of disks and caches.
 
 mod bandwidth;
 mod brown_out;
@@ -107,10 +106,10 @@ use crate::ids::{ComponentId, ReleaseId, ServiceId, WorkloadId};
 use crate::support::table::Table;
 use crate::world::World;
 
-/// What a fault breaks.
+/// The kind of object that a fault affects. It decides how victims are selected from the [`Target`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Hits {
-    /// Pods whose container runs.
+    /// Pods with a running container.
     Pods,
     /// Nodes.
     Nodes,
@@ -118,45 +117,55 @@ pub enum Hits {
     Zones,
     /// Whole regions.
     Regions,
-    /// Messages from one side to the other.
+    /// Messages between a source and the target.
     Messages,
     /// New calls to a service.
     Calls,
-    /// Members of the control plane or of a component, the leader first.
+    /// Raft members of the control plane or of a component, leader first.
     Members,
-    /// The places of such members: those first whose member is gone, and the leader's last.
+    /// Raft membership slots: those of lost members first, and the leader's last.
     Seats,
-    /// What it names itself: a release, a component.
+    /// An object named in the fault's own settings, such as a release or a component. No victims are selected.
     Named,
 }
 
 impl Hits {
-    /// Whether it is about members of the control plane or of a component.
+    /// Returns whether the victims are Raft members or their slots.
     pub fn are_members(self) -> bool {
         matches!(self, Hits::Members | Hits::Seats)
     }
 }
 
-/// Breaks something.
+/// The behaviour of a fault or operator action.
 ///
-/// What it does to victims through [`Injection`], and to links, is taken back by itself when the injection
-/// ends; [`Disrupt::revert`] is for all else.
+/// Only [`inject`](Self::inject) is required. To use an implementation, also implement [`Settings`], create a [`Fault`]
+/// and pass it to [`World::add_fault`]. One instance serves all injections of a fault, and they may overlap, so key any
+/// state by [`Injection::id`].
+///
+/// Pod effects, node outages and network rules recorded for an injection are reverted automatically when it ends. Undo
+/// anything else in [`revert`](Self::revert).
+///
+/// The helpers that record those effects are private to this crate. An external implementation is limited to the public
+/// methods of [`World`] and to the events that it schedules with [`Cx`].
 pub trait Disrupt: DynClone {
-    /// Breaks the victims of `injection`.
+    /// Applies the fault. `injection` holds the selected victims, and `cx` gives the time and schedules events.
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection);
 
-    /// Goes on with what it has begun; it has [asked](Injection::advance_after) to be woken for that.
+    /// Runs the next stage of an injection, as scheduled by [`Injection::advance_after`].
     fn advance(&mut self, _world: &mut World, _cx: &mut Cx<'_, World>, _injection: &Injection) {}
 
-    /// Heals what this injection broke.
+    /// Undoes the injection when it ends. It is not called for an [instantaneous](Settings::at_once) fault.
     fn revert(&mut self, _world: &mut World, _cx: &mut Cx<'_, World>, _injection: &Injection) {}
 }
 
 dyn_clone::clone_trait_object!(Disrupt);
 
-/// Makes what runs of its settings, which have been checked; as a rule they are it themselves.
+/// Builds a fault or schedule from its settings.
+///
+/// A type that implements `Clone` and [`Disrupt`] or [`Recur`] gets an implementation that clones it. Implement this
+/// trait for separate settings that must resolve names or recordings first.
 pub trait Build<T: ?Sized> {
-    /// The running disruption or schedule.
+    /// Builds the fault or schedule. The settings must have been validated.
     fn build(&self, surroundings: &BuildContext) -> Box<T>;
 }
 
@@ -172,9 +181,10 @@ impl<T: Recur + Clone + 'static> Build<dyn Recur> for T {
     }
 }
 
-/// What a disruption is set to.
+/// The settings of a fault: they validate themselves and describe what the fault needs. Only [`hits`](Self::hits) is
+/// required.
 pub trait Settings: Build<dyn Disrupt> {
-    /// What is wrong with the settings, if anything is: "field: complaint".
+    /// Validates the settings and returns any error as `field: message`. The default accepts all settings.
     fn check(&self) -> Result<(), String> {
         Ok(())
     }
@@ -184,25 +194,27 @@ pub trait Settings: Build<dyn Disrupt> {
         crate::support::refuse::from_check(self.check())
     }
 
-    /// What its victims are.
+    /// Returns the kind of object that the fault affects.
     fn hits(&self) -> Hits;
 
-    /// What it names, besides its target.
+    /// Returns the scenario object that the settings refer to, apart from the target, so that it can be validated.
     fn names(&self) -> Named<'_> {
         Named::Nothing
     }
 
-    /// Why there is nothing to heal, if there is nothing: what it does is over at once.
+    /// Returns `Some` if the fault is instantaneous and has nothing to revert. The text is the error shown if a
+    /// scenario sets `lasts` or `until`, in the form `reason; advice`.
     fn at_once(&self) -> Option<&'static str> {
         None
     }
 
-    /// Whether it is over only when the control plane has heard that it shall be.
+    /// Returns whether ending the fault is a command to the control plane, and so waits until that is available.
     fn ends_by_command(&self) -> bool {
         false
     }
 
-    /// Who comes in the place of its victims: without their machines, others for all pods.
+    /// Returns what is created to replace the victims. The default is [`Replaced::Pods`] for faults of nodes, zones and
+    /// regions, and otherwise [`Replaced::Nobody`].
     fn replaced(&self) -> Replaced {
         match self.hits() {
             Hits::Nodes | Hits::Zones | Hits::Regions => Replaced::Pods,
@@ -210,70 +222,70 @@ pub trait Settings: Build<dyn Disrupt> {
         }
     }
 
-    /// Whether it can befall members that keep a component.
+    /// Returns whether the fault can target the Raft members of a component.
     fn befalls_members(&self) -> bool {
         self.hits().are_members()
     }
 
-    /// Whether it has to be known how much memory there is.
+    /// Returns whether the target services must declare their memory.
     fn needs_memory(&self) -> bool {
         false
     }
 
-    /// What it draws from, if that may be recorded.
+    /// Returns the distribution that the fault samples, if any, so that a recording behind it can be loaded.
     fn distribution(&self) -> Option<&Distribution> {
         None
     }
 }
 
-/// What a disruption names in its settings, and a scenario has to have.
+/// A scenario object that a fault's settings refer to, and that must exist.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Named<'a> {
-    /// Nothing.
+    /// No object.
     Nothing,
-    /// A release that begins.
+    /// A release to start.
     Release(&'a str),
-    /// A fault that ends.
+    /// A fault to end.
     Fault(&'a str),
-    /// A component that loses what it holds.
+    /// A component to flush.
     Emptied(&'a str),
-    /// A component whose shards get their part.
+    /// A component to reshard.
     Divided(&'a str),
-    /// A component that gets back what a backup has.
+    /// A component to restore from a backup.
     Restored(&'a str),
-    /// A workload, in the field `workload`.
+    /// A workload, given in the field `workload`.
     Workload(&'a str),
-    /// A workload of which more or fewer arrive.
+    /// A workload whose arrival rate is scaled.
     Arrivals(&'a str),
-    /// A service, in the field `service`, and how many replicas it shall have, in `to`.
+    /// A service, given in the field `service`, and its desired replica count, given in `to`.
     Scaled(&'a str, u32),
-    /// Settings of the scenario, and their new values.
+    /// Scenario settings and their new values.
     Values(&'a people::Set),
 }
 
-/// Who comes in the place of a disruption's victims, with a number of its own.
+/// What is created, under a new number, to replace a fault's victims.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Replaced {
-    /// Nobody.
+    /// Nothing.
     Nobody,
-    /// Other pods.
+    /// New pods.
     Pods,
-    /// Other nodes, and other pods on them.
+    /// New nodes, with new pods on them.
     Nodes,
 }
 
-/// What the surroundings offer to a fault or a schedule that is being built.
+/// The parts of the scenario that [`Build::build`] can use. A name's index in its list is the object's id.
 #[derive(Clone, Default)]
 pub struct BuildContext {
-    /// What empirical distributions draw from.
+    /// The recorded samples for empirical distributions.
     pub recordings: Recordings,
     /// The names of all services, in the scenario's order.
     pub services: Vec<String>,
     /// The names of all workloads, in the scenario's order.
     pub workloads: Vec<String>,
-    /// The names of all faults, and behind them of all that people do.
+    /// The names of all faults, followed by those of all operator actions.
     pub faults: Vec<String>,
-    /// The names of all checks of the steady state.
+    /// The names of all steady-state checks.
     pub checks: Vec<String>,
     /// The names of all releases.
     pub releases: Vec<String>,
@@ -281,7 +293,7 @@ pub struct BuildContext {
     pub components: Vec<String>,
     /// The names of all alerts that could fire.
     pub alerts: Vec<String>,
-    /// What new settings change.
+    /// The resolved changes of each [`Set`](people::Set) action.
     pub changes: people::Changes,
 }
 
@@ -321,103 +333,103 @@ fn index(list: &[String], name: &str) -> u16 {
 }
 
 strategies! {
-    /// What breaks.
+    /// The type of fault to inject.
     pub enum Disruption: Settings {
-        /// Programs end at once: their containers are started again where they were (kill a pod's process).
+        /// Container kill: the target pods' processes exit immediately and are restarted in place.
         Crash(Crash),
-        /// Pods are deleted, with all grace: others take their place.
+        /// Pod deletion: the target pods terminate gracefully and are replaced.
         DeletePods(DeletePods),
-        /// Clients who stay connected are cut off, and the servers go on: a proxy starts again, a firewall forgets.
+        /// Closes persistent connections while the replicas keep running, as after a proxy restart.
         Disconnect(Disconnect),
-        /// Programs stand still (SIGSTOP, a long garbage collection): work waits, arrivals queue, probes time out.
+        /// Process pause (SIGSTOP, long garbage collection): work stops, requests queue and probes time out.
         Pause(Pause),
-        /// All work takes so many times as long.
+        /// Slowdown: service time increases by this factor.
         Slow(Slow),
-        /// A share of answers are errors.
+        /// Error injection: a percentage of responses are errors.
         Errors(Errors),
-        /// Answers fail by script, pod by pod: the first two, say, and then no more.
+        /// Scripted errors: each pod fails responses in a fixed sequence, such as only the first two.
         Script(Script),
-        /// Another program takes a share of the cores.
+        /// CPU stress: another process takes a percentage of the CPU.
         CpuStress(CpuStress),
-        /// Another program takes memory: what follows is left to limits and kubelets.
+        /// Memory stress: another process takes memory, which can cause OOM kills and evictions.
         MemoryStress(MemoryStress),
-        /// Disks are slow: waiting without using the processor takes so many times as long.
+        /// Slow disks: I/O waits (`Sleep` steps) take longer by this factor.
         DiskStress(DiskStress),
-        /// Clocks are ahead or behind, or drift: servers misjudge deadlines.
+        /// Clock skew: clocks are offset or drift, so replicas misjudge deadlines.
         ClockSkew(ClockSkew),
-        /// A service is slow and fails now and then, all pods of it alike.
+        /// Brownout: all pods of a service are slow and fail intermittently.
         BrownOut(BrownOut),
-        /// Machines lose power or network: silence. Healed, they boot again.
+        /// Node failure: nodes lose power or network, and reboot when the fault ends.
         LoseNodes(LoseNodes),
-        /// A zone drawn at random goes dark, as Chaos Gorilla does it: none of its machines, and no new ones.
+        /// Zone outage (Chaos Gorilla): all nodes in a random zone fail, and no new ones are available there.
         LoseZone(LoseZone),
-        /// A region drawn at random goes dark, as Chaos Kong does it.
+        /// Region outage (Chaos Kong): all nodes in a random region fail, and no new ones are available there.
         LoseRegion(LoseRegion),
-        /// The leader of the control plane, or of a store, falls silent, or several members, the leader first.
+        /// Loss of Raft members of the control plane or a store, leader first.
         LoseMembers(LoseMembers),
-        /// A program on every node asks the API for more than it can bear, until it is removed.
+        /// API server overload: an agent on each node repeatedly lists pods until it is removed.
         GreedyAgents(GreedyAgents),
-        /// Machines are gone, and none can be had in their place until it is over.
+        /// Capacity loss: nodes fail, and no replacements are available until the fault ends.
         CapacityLoss(CapacityLoss),
-        /// Nodes are cordoned and emptied, as budgets allow. Healed, they take pods again.
+        /// Node drain: cordons nodes and evicts their pods, subject to PodDisruptionBudgets, until the fault ends.
         Drain(Drain),
-        /// The provider takes nodes back: after a notice they are gone for good.
+        /// Spot interruption: the provider permanently reclaims nodes after a notice period.
         Reclaim(Reclaim),
-        /// Messages take longer (Latency Monkey).
+        /// Network latency injection (Latency Monkey): delays messages.
         Latency(Latency),
-        /// Messages get lost: the transport sends them again, later and later.
+        /// Packet loss: lost messages are retransmitted with exponential backoff.
         Loss(Loss),
-        /// Requests arrive twice and are executed twice; the second answer is ignored.
+        /// Request duplication: requests are delivered and executed twice, and the second response is ignored.
         Duplication(Duplication),
-        /// A share of messages is held back, so that later ones overtake them.
+        /// Message reordering: a percentage of messages is delayed, so that later ones overtake them.
         Reordering(Reordering),
-        /// No message gets through, one way or both, until it is healed.
+        /// Network partition: blocks all messages in one or both directions until the fault ends.
         Partition(Partition),
-        /// Messages share a link of limited rate and buffer.
+        /// Bandwidth limit: messages share a rate-limited link with a finite buffer.
         Bandwidth(Bandwidth),
-        /// A share of new calls fails because the service's name is not resolved.
+        /// DNS failure: a percentage of new calls fail because the service name does not resolve.
         DnsFailure(DnsFailure),
-        /// New calls are refused until a certificate, or a secret, is rotated.
+        /// Expired certificate or secret: new calls are refused until the fault ends.
         ExpiredCertificate(ExpiredCertificate),
-        /// A new version is released (a bad deploy): one of `releases`, by its name, such as "shop v2".
+        /// Bad deployment: starts one of the `releases` by name, such as "shop v2".
         Deploy(Deploy),
-        /// A component loses what it holds, by its name, such as "pages": a cache is cold, a queue empty, a table dropped.
+        /// Empties a component by name, such as "pages": flushes a cache, purges a queue or drops a database's tables.
         Flush(Flush),
     }
 }
 
-/// Something that breaks.
+/// A fault or operator action, with its target and schedule. Create one with [`Fault::new`].
 #[derive(Clone)]
 pub struct Fault {
-    /// What.
+    /// The fault's behaviour.
     pub disruption: Box<dyn Disrupt>,
-    /// What its victims are.
+    /// The kind of object that it affects.
     pub hits: Hits,
-    /// Whether each injection is over at once.
+    /// Whether each injection is instantaneous.
     pub at_once: bool,
-    /// Whether the control plane has to hear of its end.
+    /// Whether ending an injection is a command to the control plane.
     pub ends_by_command: bool,
-    /// Where.
+    /// The objects from which victims are selected.
     pub target: Target,
-    /// Where the messages come from that it concerns; everywhere, if it concerns messages at all.
+    /// The source of the affected messages, for a network fault. The default is all sources.
     pub from: Target,
-    /// When.
+    /// When the fault is injected.
     pub schedule: Box<dyn Recur>,
-    /// After how long each injection is healed; `None` is never.
+    /// The duration of each injection, or `None` for no time limit.
     pub lasts: Option<SimDuration>,
-    /// What heals it before that, if it happens.
+    /// An occurrence that ends an injection early.
     pub until: Option<Awaited>,
-    /// Who does it, if it is people.
+    /// The operator, if this is an operator action.
     pub people: Option<People>,
-    /// What the chance of messages goes by: a hash of its name.
+    /// A hash of the fault's name, which separates its per-message random draws from those of other faults.
     pub identity: u64,
-    /// What its victims are drawn with.
+    /// The random stream for selecting victims.
     pub rng: Rng,
-    /// What its times are drawn with.
+    /// The random stream for injection times and operator delays.
     pub times: Rng,
 }
 
-/// People who do something.
+/// The operator behind an action. See [`Fault::by_people`].
 #[derive(Clone, Debug)]
 pub struct People {
     /// How long they take to notice and to decide.
@@ -468,16 +480,16 @@ impl Chaos {
 fn check_factor(factor: f64) -> Result<(), SettingsError> {
     match factor.is_finite() && factor > 1.0 {
         true => Ok(()),
-        false => Err(SettingsError::new(format_args!("a factor of {factor} makes nothing worse; it is more than 1"))),
+        false => Err(SettingsError::new(format_args!("the factor must be greater than 1, found {factor}"))),
     }
 }
 
 /// A share of something that is hit.
 fn check_share(place: &str, share: sim_core::Ratio) -> Result<(), SettingsError> {
     match share {
-        sim_core::Ratio::ZERO => Err(SettingsError::at(place, format_args!("none of them is hit by 0%"))),
+        sim_core::Ratio::ZERO => Err(SettingsError::at(place, format_args!("must be greater than 0%"))),
         share if share > sim_core::Ratio::ONE => {
-            Err(SettingsError::at(place, format_args!("{share} is more than all of them")))
+            Err(SettingsError::at(place, format_args!("must be at most 100%, found {share}")))
         }
         _ => Ok(()),
     }

@@ -1,8 +1,8 @@
-//! No message gets through, both ways or one way, until it is healed.
+//! Network partition: blocks all messages in one or both directions until the fault ends.
 //!
-//! The transport keeps trying: after the end, what somebody still waits for arrives with its next
-//! retransmission, which after a minute of silence may be another minute away. Members of a control plane or a store on
-//! two sides of it do not reach each other either.
+//! The transport keeps retransmitting. After the partition ends, a message that is still awaited arrives with its next
+//! retransmission, which can be another minute away after a one-minute partition. The partition also separates Raft
+//! members of the control plane or a store.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -12,12 +12,12 @@ use super::links::Disturbance;
 use super::{Disrupt, Hits, Injection, Settings};
 use crate::world::World;
 
-/// Which way.
+/// Network partition: blocks all messages between the source and the target.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Partition {
-    /// Whether only what goes to the target is lost: with the requests of those who call it, the answers
-    /// to its own calls. Default false: neither way.
+    /// Whether only messages to the target are blocked: incoming requests, and responses to its own calls. Default:
+    /// false, which blocks both directions.
     pub one_way: bool,
 }
 

@@ -1,9 +1,10 @@
-//! Programs stand still and go on afterwards: SIGSTOP, a long garbage collection, a frozen machine.
+//! Process pause, as with SIGSTOP, a long garbage collection or a frozen machine.
 //!
-//! Work in progress stops where it is and goes on from there. The kernel still accepts connections, so
-//! arrivals queue and probes that only connect succeed, while those that want an answer time out.
-//! TERM waits with everything else, KILL does not. It is the process that is stopped: a container that
-//! starts again runs. Left out: a stopped caller's own timeouts, which go on running here.
+//! Work in progress stops and later resumes where it was. The kernel still accepts connections, so requests queue and
+//! TCP probes succeed, while probes that need a response time out. SIGTERM is deferred but SIGKILL is not. The pause
+//! applies to the process, so a restarted container runs normally.
+//!
+//! Not modelled: a paused caller's own timeouts, which keep running here.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -13,7 +14,7 @@ use super::{Disrupt, Hits, Injection, Settings};
 use crate::service::Effect;
 use crate::world::World;
 
-/// Stops the programs of its victims.
+/// Process pause: suspends the target pods' processes until the fault ends.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Pause {}

@@ -1,5 +1,4 @@
-//! The provider takes nodes back, as it does with spot nodes: after a notice, in which they are drained,
-//! they are gone for good.
+//! Spot interruption: the provider reclaims nodes. They are drained during the notice period, then removed permanently.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,7 +8,7 @@ use sim_core::sim::Cx;
 use super::{Disrupt, Hits, Injection, Replaced, Settings};
 use crate::world::World;
 
-/// Takes its victims back after this notice; written `Reclaim("2min")`.
+/// Spot interruption: reclaims the target nodes after this notice period, as in `Reclaim("2min")`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Reclaim(pub SimDuration);
@@ -20,7 +19,7 @@ impl Settings for Reclaim {
     }
 
     fn at_once(&self) -> Option<&'static str> {
-        Some("nodes that are taken back are gone for good; remove this")
+        Some("reclaimed nodes are removed permanently; remove this field")
     }
 
     fn replaced(&self) -> Replaced {

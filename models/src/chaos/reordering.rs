@@ -1,4 +1,4 @@
-//! A share of messages is held back for a while, so that those sent later overtake them.
+//! Message reordering: a percentage of messages is delayed, so that later ones overtake them.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -10,22 +10,22 @@ use super::{Disrupt, Hits, Injection, Settings, check_share};
 use crate::support::refuse::refuse;
 use crate::world::World;
 
-/// How many are held back, and for how long.
+/// Message reordering: delays a percentage of messages, so that later ones overtake them.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Reordering {
-    /// The share that is held back.
+    /// Percentage of messages that are delayed.
     pub share: Ratio,
-    /// For how long.
+    /// Delay added to each affected message.
     pub gap: SimDuration,
-    /// Whether on the way back too. Default false.
+    /// Whether the reverse direction is also affected. Default: false.
     #[serde(default)]
     pub both_ways: bool,
 }
 
 impl Settings for Reordering {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.gap == SimDuration::ZERO, "gap", "what is held back for no time is not overtaken");
+        refuse!(self.gap == SimDuration::ZERO, "gap", "must be longer than 0s");
         check_share("share", self.share)
     }
 

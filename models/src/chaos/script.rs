@@ -1,7 +1,7 @@
-//! Answers fail by script: "fail the first two, then succeed" is what shows whether retries work.
+//! Scripted errors: responses fail in a fixed sequence. "Fail twice, then succeed" tests whether retries work.
 //!
-//! Each victim counts its own answers from the beginning of the injection, those to probes not among them. After the last entry all
-//! pass, or the script starts over.
+//! Each target pod counts its own responses from the start of the injection, excluding probes. After the last entry,
+//! the script either repeats or lets all responses pass.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -12,23 +12,23 @@ use super::{Disrupt, Hits, Injection, Settings};
 use crate::service::Effect;
 use crate::world::World;
 
-/// What becomes of an answer.
+/// The scripted result of one response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Answer {
-    /// It is an error.
+    /// The response is an error.
     Fail,
-    /// It is what it would be.
+    /// The response is unchanged.
     Pass,
 }
 
-/// The answers of each victim, one after the other.
+/// Scripted errors: each target pod fails its responses in a fixed sequence.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Script {
-    /// What becomes of the first, the second, ...
+    /// Results of each pod's successive responses. At least one must be `Fail`.
     pub answers: Vec<Answer>,
-    /// Whether it starts over after the last. Default false.
+    /// Whether the script repeats after its last entry. Default: false.
     #[serde(default)]
     pub repeat: bool,
 }
@@ -45,7 +45,7 @@ impl Settings for Script {
     fn validate(&self) -> Result<(), SettingsError> {
         match self.answers.contains(&Answer::Fail) {
             true => Ok(()),
-            false => Err(SettingsError::at("answers", format_args!("a script in which nothing fails breaks nothing"))),
+            false => Err(SettingsError::at("answers", format_args!("must contain at least one Fail"))),
         }
     }
 

@@ -1,6 +1,6 @@
-//! All work of some pods takes longer: a bad neighbour, a throttled processor, a debug build.
+//! Slowdown: work on the target pods takes longer, as with a noisy neighbour, CPU throttling or a debug build.
 //!
-//! Work that has begun keeps its pace. Those pods alone are slow: pods that come later are not.
+//! Work that has already started keeps its speed. Pods that start later are unaffected.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,7 +11,7 @@ use super::{Disrupt, Hits, Injection, Settings, check_factor};
 use crate::service::Effect;
 use crate::world::World;
 
-/// Work takes so many times as long; written `Slow(5.0)`.
+/// Slowdown: service time increases by this factor, as in `Slow(5.0)`.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Slow(pub f64);

@@ -1,9 +1,9 @@
-//! The steady state: what a system shall do whatever breaks, judged in the world as it runs.
+//! Steady-state checks, evaluated during the run: the hypothesis of a chaos experiment ("Principles of Chaos
+//! Engineering").
 //!
-//! The hypothesis of every chaos experiment ("Principles of Chaos Engineering"): a share of requests is
-//! answered well and in time, over a sliding window; so many replicas are ready. Requests are counted
-//! in tenths of the window as they end, and judged at the end of each tenth; ready replicas are judged
-//! at the beginning and whenever one more or one less is ready. A window without requests is steady.
+//! A check requires either a fraction of good requests over a sliding window, or a minimum number of ready replicas.
+//! Requests are counted on completion, in buckets of a tenth of the window, and evaluated at the end of each bucket. A
+//! window without requests passes. Ready replicas are evaluated at the start and whenever their number changes.
 
 use sim_core::sim::Cx;
 use sim_core::{SimDuration, Time};

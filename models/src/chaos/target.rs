@@ -1,4 +1,4 @@
-//! Targets: which of all pods, nodes and places a fault may hit; each condition leaves fewer.
+//! Targets, which select the pods, nodes and locations that a fault may affect.
 
 use sim_core::rng::hash_words;
 use sim_core::{Draw, RequestRng, Rng};
@@ -11,30 +11,30 @@ use crate::raft::MemberId;
 use crate::service::Servers;
 use crate::world::World;
 
-/// Which of all there are; without any condition, all.
+/// A selector for the victims of a fault. All conditions that are set must hold; the default selects everything.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Target {
-    /// Only pods of this service, and the nodes that they are on.
+    /// Selects the pods of this service, and their nodes.
     pub service: Option<ServiceId>,
-    /// Only pods of these replica sets: those that have the labels asked for.
+    /// Selects the pods of these replica sets, which are the result of a label selector.
     pub replica_sets: Option<Vec<ReplicaSetId>>,
-    /// Only the pod with this number of its replica set.
+    /// Selects the pod with this number in its replica set.
     pub pod: Option<u32>,
-    /// Only customers, those of this workload.
+    /// Selects the clients of this workload.
     pub workload: Option<WorkloadId>,
-    /// Only members that keep this component.
+    /// Selects the Raft members of this component.
     pub component: Option<ComponentId>,
-    /// Only in this region.
+    /// Restricts the selection to this region.
     pub region: Option<RegionId>,
-    /// Only in this zone.
+    /// Restricts the selection to this zone.
     pub zone: Option<ZoneId>,
-    /// Only nodes of this pool, and pods on them.
+    /// Selects the nodes of this pool, and their pods.
     pub pool: Option<PoolId>,
-    /// Only this node.
+    /// Selects this node.
     pub node: Option<NodeId>,
-    /// Of those, so many, drawn at random.
+    /// Selects this many of the matches at random.
     pub count: Option<u32>,
-    /// Of those, this share, rounded up, drawn at random.
+    /// Selects this fraction of the matches at random, from 0 to 1, rounded up.
     pub share: Option<f64>,
 }
 

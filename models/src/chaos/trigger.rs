@@ -1,7 +1,8 @@
-//! Cues: what happens in the world that a fault may wait for.
+//! Triggers: simulation events that start or end a fault.
 //!
-//! An [`Occurrence`] is what happened; a [`Trigger`] is what a scenario file waits for, by names. Parts of the
-//! world tell of them through [`World::occurred`]; where no fault waits for any, that is one branch.
+//! An [`Occurrence`] is an event that has happened. A [`Trigger`] is a condition in a scenario file, which refers to
+//! objects by name. Subsystems report occurrences through `Chaos::occurred`, which costs one branch if there are no
+//! faults.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -14,63 +15,64 @@ use crate::ids::{AlertId, CheckId, FaultId, PolicyId, ReleaseId, ServiceId};
 use crate::policy::Turn;
 use crate::world::{Event, Fact, World};
 
-/// Something that has happened.
+/// A simulation event that a schedule can react to in [`Recur::occurred`](super::Recur::occurred).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "a number that was `from` and is `to`")]
 pub enum Occurrence {
-    /// A service's number of ready replicas has changed.
+    /// A service's number of ready replicas changed.
     Ready { service: ServiceId, from: u32, to: u32 },
-    /// A service shall have another number of replicas.
+    /// A service's desired replica count changed.
     Scaled(ServiceId),
-    /// A node has fallen silent.
+    /// A node failed.
     NodeLost,
-    /// The new version's share of the traffic, or where no router divides it of the ready pods, has changed; in percent.
+    /// The new version's percentage of traffic changed, or its percentage of ready pods if no router splits traffic.
     Share { release: ReleaseId, from: u32, to: u32 },
-    /// A release has come so far.
+    /// A release entered this phase.
     Phase(ReleaseId, Phase),
-    /// An injection of a fault has begun.
+    /// An injection of the fault started.
     Begun(FaultId),
-    /// An injection of a fault has ended.
+    /// An injection of the fault ended.
     Ended(FaultId),
-    /// A check of the steady state has broken.
+    /// A steady-state check started failing.
     Broken(CheckId),
-    /// It holds again.
+    /// A steady-state check passes again.
     Holds(CheckId),
-    /// A breaker around calls to a service turns.
+    /// A circuit breaker on calls to the service changed state.
     Turned(ServiceId, Turn),
-    /// An alert begins to fire.
+    /// An alert started firing.
     Rang(AlertId),
 }
 
-/// Something to wait for.
+/// An event that starts or ends a fault or an operator action.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Trigger {
-    /// A service's ready replicas come to be at least so many.
+    /// The named service's number of ready replicas rises to at least this value.
     ReadyAbove(String, u32),
-    /// They come to be fewer than so many.
+    /// The named service's number of ready replicas falls below this value.
     ReadyBelow(String, u32),
-    /// A service was scaled, out or in.
+    /// The named service scales out or in.
     Scaled(String),
-    /// A node has fallen silent.
+    /// A node fails.
     NodeLost,
-    /// A release ("shop v2") reaches this share of the traffic; of the ready pods, where no router divides it.
+    /// The named release, such as "shop v2", reaches this percentage of traffic, or of ready pods if no router splits
+    /// traffic.
     Share(String, Ratio),
-    /// A release has come so far: `Promoted`, say, or `Aborting`.
+    /// The named release enters this phase, such as `Promoted` or `Aborting`.
     Phase(String, Phase),
-    /// Another fault has struck.
+    /// The named fault is injected.
     Begins(String),
-    /// An injection of another fault is over.
+    /// An injection of the named fault ends.
     Ends(String),
-    /// A check of the steady state breaks.
+    /// The named steady-state check starts failing.
     Breaks(String),
-    /// It holds again.
+    /// The named steady-state check passes again.
     Holds(String),
-    /// A circuit breaker opens around calls to a service.
+    /// A circuit breaker on calls to the named service opens.
     Opens(String),
-    /// One closes.
+    /// A circuit breaker on calls to the named service closes.
     Closes(String),
-    /// An alert of `monitoring` begins to fire.
+    /// The named alert from `monitoring` starts firing.
     Alert(String),
 }
 
@@ -96,16 +98,16 @@ impl Trigger {
     }
 }
 
-/// A [`Trigger`] whose names are numbers.
+/// A [`Trigger`] with its names resolved to ids.
 #[derive(Clone, Debug)]
 pub enum Awaited {
-    /// A service's ready replicas come to be at least so many.
+    /// The service's number of ready replicas rises to at least this value.
     ReadyAbove(ServiceId, u32),
-    /// They come to be fewer than so many.
+    /// The service's number of ready replicas falls below this value.
     ReadyBelow(ServiceId, u32),
-    /// A release reaches so many percent.
+    /// The release reaches this percentage.
     Share(ReleaseId, u32),
-    /// Exactly this happens.
+    /// Exactly this occurrence happens.
     This(Occurrence),
 }
 

@@ -1,17 +1,16 @@
-//! Cities that regions can be placed in, and the latency between them.
+//! Cities in which regions can be placed, and the latency between them. One-way latency is half the round-trip time.
 //!
-//! One way is half a round trip. Between fourteen cities, round trips are medians over the year to 8 April
-//! 2022 of TCP connects between AWS regions, as cloudping.co published them, the two directions averaged,
-//! in steps of 0.1 ms; San Francisco is us-west-1. They include the detours that traffic really takes: Cape
-//! Town reaches São Paulo by way of the northern hemisphere, five times as slowly as a straight cable would.
-//! New York and Toronto are as far from everywhere as Ashburn and Montreal, whose regions are near.
+//! A table covers fourteen cities. Its values are median TCP connect times between AWS regions, published by
+//! cloudping.co for the year to 8 April 2022, averaged over both directions and rounded to 0.1 ms. San Francisco is
+//! us-west-1. The values include real routing detours: Cape Town reaches São Paulo via the northern hemisphere, five
+//! times slower than a direct cable. New York and Toronto use the values of nearby Ashburn and Montreal.
 //!
-//! No cloud has a region in Lagos. Its row is the great-circle distance at 100 km/ms, half the speed
-//! of light in glass; for London that gives a round trip of 100 ms, where 99 ms are measured.
+//! Lagos has no cloud region, so its row is the great-circle distance at 100 km/ms, half the speed of light in fibre.
+//! That gives a round trip of 100 ms to London, against 99 ms measured.
 //!
-//! The others are where AWS, Google Cloud and Azure have regions, and answer to those regions' names too.
-//! Between two cities that nobody measured, light takes the same detour as between the measured ones
-//! nearest to them; within the reach of one of these, a way of twice the distance.
+//! The other cities host AWS, Google Cloud or Azure regions, whose names are accepted as aliases. Their latency is the
+//! great-circle distance at the effective speed between the nearest measured cities. If both are nearest to the same
+//! measured city, the route is assumed to be twice the distance.
 
 use std::fmt;
 

@@ -1,13 +1,11 @@
-//! The network: how long a message takes from one place to another.
+//! The network model: the latency of a message between two locations.
 //!
-//! Latency grows with distance in four steps: same node, same zone, same region, another region.
-//! A pair of places is reduced to a [`Route`] once; a message on it takes the route's latency, plus
-//! jitter, plus the pauses before retransmissions if it gets lost. Where nothing is random the
-//! latency is a constant, which the world can schedule through a FIFO lane; where it is zero there
-//! need not be an event at all.
+//! There are four distance classes: same node, same zone, same region and different regions. A pair of locations maps
+//! to a [`Route`]. A message takes the route's latency, plus jitter, plus retransmission timeouts if it is lost. A
+//! route without randomness has a constant latency and uses a FIFO event lane. A route with zero latency needs no
+//! event.
 //!
-//! Left out: bandwidth and congestion (messages do not slow each other down), and order between
-//! messages of one connection.
+//! Not modelled: bandwidth and congestion (messages do not delay each other), and message order within a connection.
 
 mod city;
 mod settings;

@@ -1,10 +1,13 @@
-//! Regions and the network between them, as a scenario file writes them.
+//! Scenario settings for regions and the network between them.
 //!
-//! Defaults of the latency to another node, one way: 20 us on the same node (a loopback round trip
-//! through the kernel takes some 40 us); 100 us in the same zone (round trips of 90 us, IBM Cloud's
-//! published average within a zone of 2024, to 500 us, the classic "within a datacenter" of Jeff
-//! Dean's numbers); 500 us between zones of a region (round trips of 0.3 to 1.5 ms between AWS
-//! zones as FlashGrid measured them in 2023, up to 2.2 ms at IBM). Between cities: [`City`].
+//! The default one-way latencies are:
+//! - Same node: 20 µs. A loopback round trip through the kernel takes about 40 µs.
+//! - Same zone: 100 µs. Round trips range from 90 µs (IBM Cloud's published average, 2024) to 500 µs ("within a
+//!   datacenter" in Jeff Dean's latency numbers).
+//! - Same region: 500 µs. FlashGrid measured round trips of 0.3 to 1.5 ms between AWS zones in 2023, and IBM's reach
+//!   2.2 ms.
+//!
+//! For latency between regions, see [`City`].
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -15,13 +18,14 @@ use sim_core::{SettingsError, SimDuration, forward_check};
 use super::City;
 use crate::support::refuse::refuse;
 
-/// A region: zones near each other.
+/// A region: a group of nearby availability zones.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Region {
-    /// Where it is, for the latency to other regions: a [`City`], or a region of a cloud there.
+    /// Location of the region, which sets its latency to other regions: a city name, or a cloud region name such as
+    /// `us-east-1`. If omitted, `network.wan` must give the latencies.
     pub city: Option<String>,
-    /// How many zones it has.
+    /// Number of availability zones. Default: 3.
     pub zones: u16,
 }
 
@@ -31,32 +35,33 @@ impl Default for Region {
     }
 }
 
-/// Latencies, one way, and what goes wrong on the way.
+/// Network settings: one-way latencies, jitter and packet loss.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct NetworkSettings {
-    /// Between two pods of a node.
+    /// One-way latency between pods on the same node. Default: 20us.
     pub same_node: Distribution,
-    /// Between two nodes of a zone.
+    /// One-way latency between nodes in the same zone. Default: 100us.
     pub same_zone: Distribution,
-    /// Between two zones of a region.
+    /// One-way latency between zones in the same region. Default: 500us.
     pub same_region: Distribution,
-    /// Between two regions, where it is not to follow from their cities.
+    /// Explicit latencies between pairs of regions. These override the latencies derived from their cities.
     pub wan: Vec<Link>,
-    /// The mean of an exponential delay on top of each latency, as a share of it: queues in routers.
+    /// Jitter from router queues: the mean of an exponentially distributed extra delay, as a percentage of each
+    /// latency. Default: 0%.
     pub jitter: Ratio,
-    /// The share of messages that get lost and have to be sent again, as TCP does: after 200 ms and a
-    /// round trip, then after pauses that double.
+    /// Packet loss: the percentage of transmissions that are lost. As in TCP, a message is retransmitted after 200 ms
+    /// plus one round trip, then with exponential backoff. Default: 0%.
     pub loss: Ratio,
 }
 
-/// The latency between two regions, the same in both directions.
+/// The latency between two regions, equal in both directions.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Link {
-    /// The regions, by name.
+    /// Names of the two regions.
     pub between: (String, String),
-    /// One way.
+    /// One-way latency.
     pub latency: Distribution,
 }
 
@@ -83,7 +88,7 @@ impl NetworkSettings {
         for (name, latency) in distances {
             latency.validate().map_err(|error| error.under(&format!("network.{name}")))?;
         }
-        refuse!(self.loss > Ratio::ONE, "network.loss", "{} is more than everything", self.loss);
+        refuse!(self.loss > Ratio::ONE, "network.loss", "must be at most 100%, found {}", self.loss);
         for (index, link) in self.wan.iter().enumerate() {
             link.validate(regions).map_err(|error| error.within(&format!("network.wan[{index}]")))?;
         }
@@ -99,7 +104,7 @@ impl NetworkSettings {
                 refuse!(
                     self.between(name, other).is_none() && (region.city.is_none() || other_region.city.is_none()),
                     "regions",
-                    "how far is {other:?} from {name:?}? Give each a city, or add \
+                    "the latency between {other:?} and {name:?} is unknown; give each a city, or add \
                      (between: ({other:?}, {name:?}), latency: …) to network.wan"
                 );
             }
@@ -123,13 +128,17 @@ impl Link {
         for name in [one, other] {
             refuse!(!regions.iter().any(|(known, _)| known == name), "between", "unknown region {name:?}");
         }
-        refuse!(one == other, "between", "{one:?} twice; see network.same_region");
+        refuse!(
+            one == other,
+            "between",
+            "must name two different regions, found {one:?} twice; use network.same_region within a region"
+        );
         self.latency.validate().map_err(|error| error.under("latency"))
     }
 }
 
 fn check_region((name, region): &(String, Region)) -> Result<(), SettingsError> {
-    refuse!(region.zones == 0, &format!("regions.{name}.zones"), "a region needs at least one zone");
+    refuse!(region.zones == 0, &format!("regions.{name}.zones"), "must be at least 1");
     match region.city.as_deref() {
         Some(city) if City::named(city).is_none() => {
             Err(SettingsError::at(&format!("regions.{name}.city"), format_args!("unknown city {city:?}")))

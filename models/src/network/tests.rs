@@ -102,12 +102,15 @@ fn mistakes_are_named_with_their_place() {
     let check = |settings: &NetworkSettings, regions: &[(String, Region)]| settings.check(regions).unwrap_err();
     let plain = NetworkSettings::default();
     let unzoned = ("us".to_owned(), Region { city: None, zones: 0 });
-    assert!(check(&plain, &[unzoned]).starts_with("regions.us.zones: a region needs"));
+    assert!(check(&plain, &[unzoned]).starts_with("regions.us.zones: must be at least 1"));
     let lost = check(&plain, &[region("us", Some("new-yrok"))]);
     assert_eq!(lost, "regions.us.city: unknown city \"new-yrok\"");
     let far = check(&plain, &[region("us", None), region("eu", Some("paris"))]);
-    assert!(far.starts_with("regions: how far is \"us\" from \"eu\"?"), "{far}");
-    assert!(check(&NetworkSettings { loss: Ratio::new(1.01), ..plain.clone() }, &[]).starts_with("network.loss: 101%"));
+    assert!(far.starts_with("regions: the latency between \"us\" and \"eu\" is unknown"), "{far}");
+    assert!(
+        check(&NetworkSettings { loss: Ratio::new(1.01), ..plain.clone() }, &[])
+            .starts_with("network.loss: must be at most 100%, found 101%")
+    );
     let link = Link { between: ("us".to_owned(), "moon".to_owned()), latency: constant(1_280) };
     let moon = check(&NetworkSettings { wan: vec![link], ..plain }, &[region("us", None)]);
     assert_eq!(moon, "network.wan[0].between: unknown region \"moon\"");

@@ -1,11 +1,11 @@
-//! What a lost message costs: TCP sends it again, after a pause that doubles.
+//! TCP retransmission, which turns a lost message into a delay.
 //!
-//! The first pause is the round trip plus 200 ms: RFC 6298 adds four times the round trip's
-//! variation, and Linux counts that as at least `TCP_RTO_MIN`, 200 ms. Each further pause is twice
-//! as long, up to 120 s (`TCP_RTO_MAX`). After 15 retransmissions (`tcp_retries2`) the sender gives
-//! up; on a short path that is 924.6 s after the first, the figure in Linux's ip-sysctl.
+//! The first timeout is the round-trip time plus 200 ms: RFC 6298 adds four times the round-trip variation, and Linux
+//! sets that to at least `TCP_RTO_MIN`. Each further timeout doubles, up to 120 s (`TCP_RTO_MAX`). The sender gives up
+//! after 15 retransmissions (`tcp_retries2`). On a short path that takes 924.6 s, the value in Linux's ip-sysctl
+//! documentation.
 //!
-//! Left out: fast retransmit, which needs more data behind the lost segment than a call has.
+//! Not modelled: fast retransmit, which needs more data after the lost segment than a call sends.
 
 use sim_core::{Draw, SimDuration, Time};
 

@@ -1,10 +1,11 @@
-//! A timeout that follows the calls: some times what most of them take.
+//! Adaptive timeout: a multiple of a recent latency percentile.
 //!
-//! A fixed limit is too long for a fast service and too short for one that has become slow by a bit. This one is learnt from
-//! what each lesson's calls took; those that it has ended count as long as they were waited for. So where a service becomes
-//! slower for good the limit follows, by its factor with each lesson at most, and never beyond its bounds. The percentile is
-//! that of the nearest rank, within the precision of a histogram, 1 %. Left out: each server learns for itself; here those of a
-//! service learn together.
+//! A fixed timeout is too long for a fast service and too short for one that has slowed slightly. This one is
+//! recomputed after each batch of calls, where timed-out calls count with the time that they waited. If a service slows
+//! permanently, the timeout follows it, by at most its factor per batch and within its bounds. The percentile uses the
+//! nearest rank, with a histogram precision of 1%.
+//!
+//! Not modelled: per-replica estimates. All calling replicas of a service share one.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -18,19 +19,19 @@ use crate::outcome::Outcome;
 use crate::reading::{Kind, Reading};
 use crate::support::refuse::refuse;
 
-/// Ends a call that takes far longer than most.
+/// Adaptive timeout: a multiple of a recent latency percentile.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct AdaptiveTimeout {
-    /// Which of the calls counts. Default 95%: most are faster.
+    /// Latency percentile on which the timeout is based. Default: 95%.
     pub percentile: Ratio,
-    /// So many times what it took. Default 1.5.
+    /// Factor by which the percentile is multiplied, at least 1. Default: 1.5.
     pub times: f64,
-    /// The shortest limit. Default 10ms.
+    /// Minimum timeout. Default: 10ms.
     pub min: SimDuration,
-    /// The longest, and that before the first lesson. Default 30s.
+    /// Maximum timeout, which also applies until the first update. Default: 30s.
     pub max: SimDuration,
-    /// How many calls make a lesson. Default 100.
+    /// Number of calls between updates of the timeout. Default: 100.
     pub calls: u32,
 }
 
@@ -48,14 +49,10 @@ impl Default for AdaptiveTimeout {
 
 impl Settings for AdaptiveTimeout {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.percentile > Ratio::ONE, "percentile", "at most 100%, the slowest");
-        refuse!(
-            !(self.times.is_finite() && self.times >= 1.0),
-            "times",
-            "less than 1 ends calls that are as fast as most"
-        );
-        refuse!(self.calls == 0, "calls", "nothing is learnt from none");
-        refuse!(self.min > self.max, "min", "{} is more than max, {}", self.min, self.max);
+        refuse!(self.percentile > Ratio::ONE, "percentile", "must be at most 100%");
+        refuse!(!(self.times.is_finite() && self.times >= 1.0), "times", "must be at least 1");
+        refuse!(self.calls == 0, "calls", "must be at least 1");
+        refuse!(self.min > self.max, "min", "{} must be at most `max` ({})", self.min, self.max);
         check_limit(self.min).map_err(|error| error.under("min"))
     }
 
@@ -72,7 +69,7 @@ impl Settings for AdaptiveTimeout {
         vec![CandidateChange::new(
             "times",
             2.0 * self.times,
-            format!("a timeout of {} times what most take", 2.0 * self.times),
+            format!("raise the adaptive timeout factor to {}", 2.0 * self.times),
         )]
     }
 

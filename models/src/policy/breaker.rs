@@ -1,21 +1,21 @@
-//! A circuit breaker: a service that fails too often is left alone for a while, so that callers fail at once and it can
-//! recover.
+//! Circuit breaker: stops calling a failing service for a while, so that callers fail fast and the service can recover.
 //!
 //! ```text
-//!              too many failures                  the wait is over, and somebody calls
-//! CLOSED ───────────────────────────▶ OPEN ───────────────────────────────────────────▶ HALF_OPEN
-//!    ▲                                  ▲          too many trials fail                     │
-//!    │                                  └───────────────────────────────────────────────────┤
-//!    └──────────────────────────────────────────────────────────────────────────────────────┘
-//!                                           enough trials go well
+//!         threshold reached          first call after the wait
+//! CLOSED ───────────────────▶ OPEN ───────────────────────────▶ HALF_OPEN
+//!   ▲                          ▲       trial calls fail           │
+//!   │                          └──────────────────────────────────┤
+//!   └─────────────────────────────────────────────────────────────┘
+//!                         trial calls succeed
 //! ```
 //!
-//! It goes by the share of calls that failed, or were slow, of the last so many or of the last seconds. What ends counts,
-//! not what begins; a call that ends after the breaker has opened changes nothing. Source: resilience4j's state machine,
-//! of which `circuit-breaker-timelines` are recordings. Others go by failures in a row, and close after as many good trials, none
-//! of which may fail ([`Window::InARow`]).
+//! The breaker tracks the percentages of failed and slow calls over a count-based or time-based window. Calls count
+//! when they complete, and a call that completes after the breaker has opened changes nothing. With [`Window::InARow`],
+//! it opens on consecutive failures instead, and closes only if all trial calls succeed.
 //!
-//! Left out: breakers that open half by themselves; whatever else may be forced on one by hand.
+//! Source: resilience4j's state machine, recorded in the `circuit-breaker-timelines` cases.
+//!
+//! Not modelled: the automatic transition to half-open, and manually forced states.
 
 use std::collections::VecDeque;
 
@@ -30,36 +30,41 @@ use crate::outcome::Outcome;
 use crate::reading::{Kind, Reading};
 use crate::support::refuse::refuse;
 
-/// When a service is left alone, and for how long.
+/// Circuit breaker, as in resilience4j: fails calls immediately while a service has too many failed or slow calls.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct CircuitBreaker {
-    /// Which calls it looks back on. Default the last 100.
+    /// Sliding window of calls that the breaker evaluates. Default: the last 100 calls. Upstream: resilience4j
+    /// `slidingWindowSize`.
     pub window: Window,
-    /// So many must have ended before it judges. Default 100.
+    /// Number of completed calls required before the breaker can open. Default: 100. Upstream: resilience4j
+    /// `minimumNumberOfCalls`.
     pub minimum_calls: u32,
-    /// It opens when this share of them failed. Default 50%.
+    /// Error rate at which the breaker opens. Default: 50%. Upstream: resilience4j `failureRateThreshold`.
     pub failures: Ratio,
-    /// It opens when this share of them was slow. Default 100%.
+    /// Percentage of slow calls at which the breaker opens. Default: 100%. Upstream: resilience4j
+    /// `slowCallRateThreshold`.
     pub slow_calls: Ratio,
-    /// What takes longer is slow. Default 1min.
+    /// Latency above which a call counts as slow. Default: 1min. Upstream: resilience4j `slowCallDurationThreshold`.
     pub slow: SimDuration,
-    /// How long it stays open. Default 1min.
+    /// Time for which the breaker stays open before it allows trial calls. Default: 1min. Upstream: resilience4j
+    /// `waitDurationInOpenState`.
     pub wait: SimDuration,
-    /// How many calls may then try whether all is well. Default 10.
+    /// Number of trial calls allowed in the half-open state. Default: 10. Upstream: resilience4j
+    /// `permittedNumberOfCallsInHalfOpenState`.
     pub trials: u32,
 }
 
-/// Calls that a breaker looks back on.
+/// The window of calls that a circuit breaker evaluates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Window {
-    /// The last so many.
+    /// Count-based window: the last N calls.
     Calls(u32),
-    /// Those of so many whole seconds, the present one included.
+    /// Time-based window: the calls of the last N whole seconds, including the current one.
     Seconds(u32),
-    /// Those since the last that went well: so many failures open it, and a single one while it tries again. Shares of calls and
-    /// how long they took say nothing then.
+    /// Consecutive failures: N failures in a row open the breaker, as does one failure while half-open. Error rates and
+    /// slow calls are ignored.
     InARow(u32),
 }
 
@@ -83,22 +88,22 @@ impl Settings for CircuitBreaker {
         refuse!(
             matches!(self.window, Window::Calls(0) | Window::Seconds(0) | Window::InARow(0)),
             "window",
-            "no call is ever looked at"
+            "the size must be at least 1"
         );
         let CircuitBreaker { window, wait, trials, .. } = *self;
         refuse!(
             matches!(window, Window::InARow(_))
                 && *self != CircuitBreaker { window, wait, trials, ..Default::default() },
             "window",
-            "who counts failures in a row needs `wait` and `trials` and nothing else"
+            "InARow can only be combined with `wait` and `trials`"
         );
-        refuse!(self.minimum_calls == 0, "minimum_calls", "nothing can be said of no calls; at least 1");
-        refuse!(self.failures == Ratio::ZERO, "failures", "at 0% it opens though nothing fails");
-        refuse!(self.slow_calls == Ratio::ZERO, "slow_calls", "at 0% it opens though nothing is slow");
-        refuse!(self.failures > Ratio::ONE, "failures", "{} is more than all of them", self.failures);
-        refuse!(self.slow_calls > Ratio::ONE, "slow_calls", "{} is more than all of them", self.slow_calls);
-        refuse!(self.wait == SimDuration::ZERO, "wait", "who is left alone for no time is not left alone");
-        refuse!(self.trials == 0, "trials", "without any it never closes again");
+        refuse!(self.minimum_calls == 0, "minimum_calls", "must be at least 1");
+        refuse!(self.failures == Ratio::ZERO, "failures", "must be greater than 0%");
+        refuse!(self.slow_calls == Ratio::ZERO, "slow_calls", "must be greater than 0%");
+        refuse!(self.failures > Ratio::ONE, "failures", "must be at most 100%, found {}", self.failures);
+        refuse!(self.slow_calls > Ratio::ONE, "slow_calls", "must be at most 100%, found {}", self.slow_calls);
+        refuse!(self.wait == SimDuration::ZERO, "wait", "must be longer than 0s");
+        refuse!(self.trials == 0, "trials", "must be at least 1");
         Ok(())
     }
 
@@ -117,7 +122,11 @@ impl Settings for CircuitBreaker {
     }
 
     fn levers(&self) -> Vec<CandidateChange> {
-        vec![CandidateChange::new("wait", self.wait / 4, format!("a breaker that tries again after {}", self.wait / 4))]
+        vec![CandidateChange::new(
+            "wait",
+            self.wait / 4,
+            format!("shorten the circuit breaker's open time to {}", self.wait / 4),
+        )]
     }
 
     fn build(&self) -> Box<dyn Policy> {

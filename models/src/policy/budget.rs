@@ -1,8 +1,10 @@
-//! Budgets for retries: when much fails, trying again makes it worse, so only some of it is tried again.
+//! Retry budgets, which limit retries so that they do not amplify an outage.
 //!
-//! A budget knows the calls of a client, or of all of them, and says whether one more attempt is within it. What is not is
-//! not put off but dropped: the failure goes to the caller. Sources: Envoy's retry budget and `max_retries`; Brooker, "Fixing retries with token buckets and
-//! circuit breakers" (2022), whose published program `retry-strategies-brooker` is from; gRPC's A6 (retry throttling);
+//! A budget tracks the calls of one client or of all clients, and decides whether another attempt is allowed. A retry
+//! over budget is dropped, not delayed, and the failure goes to the caller.
+//!
+//! Sources: Envoy's retry budget and `max_retries`; Brooker, "Fixing retries with token buckets and circuit breakers"
+//! (2022), whose published program produced the `retry-strategies-brooker` cases; gRPC's A6 (retry throttling);
 //! Finagle's `RetryBudget`.
 
 use schema_derive::JsonSchema;
@@ -11,34 +13,36 @@ use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use crate::support::refuse::refuse;
 
-/// How many retries there may be.
+/// A retry budget, which limits the number of retries.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Budget {
-    /// Each call brings a share of a token, a retry costs one: one for ten calls at "10%", and so many more in the beginning.
+    /// Token bucket: each call adds part of a token and each retry costs one, so "10%" allows one retry per ten calls.
     Tokens {
-        /// What a call brings.
+        /// Percentage of a token that each call adds.
         per_call: Ratio,
-        /// The most that can be saved up, and what there is in the beginning.
+        /// Bucket capacity and initial number of tokens, at least 2.
         size: u32,
     },
-    /// Each failure costs a token, each success brings a share of one; below half of them nothing is tried again (gRPC).
+    /// gRPC retry throttling: a failure costs a token, a success adds part of one, and retries stop at half capacity.
     Throttle {
-        /// What a success brings.
+        /// Percentage of a token that each success adds. Upstream: gRPC `retryThrottling.tokenRatio`.
         per_success: Ratio,
-        /// The most there can be, and what there is in the beginning.
+        /// Bucket capacity and initial number of tokens, at least 2. Upstream: gRPC `retryThrottling.maxTokens`.
         size: u32,
     },
-    /// So many retries for the calls of the last 10 s, and 10 a second more (Finagle).
+    /// Finagle retry budget: allows retries for this percentage of the calls in the last 10 s, plus 10 per second.
     Share(Ratio),
-    /// None while more than this share of all attempts so far has failed.
+    /// Stops retries while more than this percentage of all attempts so far have failed.
     Failures(Ratio),
-    /// So many under way at once: this share of all calls that are, and some in any case (Envoy).
+    /// Envoy retry budget: limits concurrent retries to a percentage of the calls in flight, with a minimum.
     AtOnce {
-        /// The share. Default 20%.
+        /// Maximum concurrent retries, as a percentage of the calls in flight. Default: 20%. Upstream: Envoy
+        /// `retry_budget.budget_percent`.
         #[serde(default = "a_fifth")]
         share: Ratio,
-        /// How many in any case. Default 3.
+        /// Number of concurrent retries that is always allowed. Default: 3. Upstream: Envoy
+        /// `retry_budget.min_retry_concurrency`.
         #[serde(default = "three")]
         min: u32,
     },
@@ -68,14 +72,14 @@ impl Budget {
         | Budget::Share(share)
         | Budget::AtOnce { share, .. }
         | Budget::Failures(share)) = *self;
-        refuse!(share > Ratio::ONE, "budget", "{share} is more than a retry for each call");
+        refuse!(share > Ratio::ONE, "budget", "must be at most 100%, found {share}");
         if let Budget::AtOnce { min: 1.., .. } = self {
             return Ok(());
         }
-        refuse!(share == Ratio::ZERO, "budget", "with 0% there are no retries; leave them out instead");
+        refuse!(share == Ratio::ZERO, "budget", "must be greater than 0%; to disable retries, remove the Retry policy");
         let (Budget::Tokens { size, .. } | Budget::Throttle { size, .. }) = *self else { return Ok(()) };
         if size < 2 {
-            let error = SettingsError::at("size", format_args!("{size} is too little for a single retry; at least 2"));
+            let error = SettingsError::at("size", format_args!("must be at least 2 to allow a retry, found {size}"));
             return Err(error.under("budget"));
         }
         Ok(())

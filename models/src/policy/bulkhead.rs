@@ -1,8 +1,10 @@
-//! A bulkhead: only so many calls are under way at once, so that one slow service does not take all who could serve others.
+//! Bulkhead: limits concurrent calls, so that one slow dependency cannot occupy all of a caller's workers.
 //!
-//! Who comes when all places are taken waits in a line, or is refused. More important calls overtake others there, and
-//! where the line is full the least important has to leave it, the last that came of those. Sources: resilience4j's `Bulkhead`,
-//! whose line is as long as there are callers and as patient as `wait`; Polly's `maxQueuingActions`.
+//! Calls over the limit queue or are rejected. The queue is ordered by priority. When it is full, the newest call of
+//! the lowest priority is rejected.
+//!
+//! Sources: resilience4j's `Bulkhead`, whose queue is unbounded and limited only by `wait`; Polly's
+//! `maxQueuingActions`.
 
 use std::collections::BTreeMap;
 
@@ -18,15 +20,15 @@ use crate::outcome::Outcome;
 use crate::reading::{Kind, Reading};
 use crate::support::refuse::refuse;
 
-/// How many calls there may be.
+/// Bulkhead: limits concurrent calls, and queues or rejects the rest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Bulkhead {
-    /// So many at once. Default 25.
+    /// Maximum number of concurrent calls. Default: 25. Upstream: resilience4j `maxConcurrentCalls`.
     pub at_once: u32,
-    /// So many more may wait. Default 0.
+    /// Maximum number of queued calls. Default: 0. Upstream: Polly `maxQueuingActions`.
     pub queue: u32,
-    /// How long one waits at most. Default as long as it takes.
+    /// Maximum time in the queue. Default: no limit. Upstream: resilience4j `maxWaitDuration`.
     pub wait: Option<SimDuration>,
 }
 
@@ -38,13 +40,13 @@ impl Default for Bulkhead {
 
 impl Settings for Bulkhead {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.at_once == 0, "at_once", "nobody ever gets through");
+        refuse!(self.at_once == 0, "at_once", "must be at least 1");
         refuse!(
             self.wait == Some(SimDuration::ZERO),
             "wait",
-            "who waits for no time does not wait; set the queue to 0"
+            "must be longer than 0s; to reject calls immediately, remove it and set `queue` to 0"
         );
-        refuse!(self.wait.is_some() && self.queue == 0, "wait", "nobody waits without a queue");
+        refuse!(self.wait.is_some() && self.queue == 0, "wait", "requires a `queue` of at least 1");
         Ok(())
     }
 
@@ -68,7 +70,7 @@ impl Settings for Bulkhead {
 
     fn levers(&self) -> Vec<CandidateChange> {
         let half = (self.at_once / 2).max(1);
-        vec![CandidateChange::new("at_once", half, format!("at most {half} calls at once"))]
+        vec![CandidateChange::new("at_once", half, format!("limit concurrency to {half}"))]
     }
 
     fn build(&self) -> Box<dyn Policy> {

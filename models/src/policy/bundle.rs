@@ -1,4 +1,4 @@
-//! A stack of policies under one name. What it stands for is said elsewhere: whoever builds policies looks it up first.
+//! A reference to a named stack of policies. It must be expanded before the policies are built.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -6,7 +6,7 @@ use sim_core::{SettingsError, forward_check};
 
 use super::{Policy, Settings};
 
-/// The name of a stack; written `Bundle("resilience4j")`.
+/// A named stack of policies, as in `Bundle("resilience4j")`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Bundle(pub String);

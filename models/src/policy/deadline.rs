@@ -1,7 +1,7 @@
-//! A limit that travels with the call, as gRPC's deadlines do.
+//! Deadline propagation, as in gRPC.
 //!
-//! The caller gives up when it has passed, and so does every server further down: a server that takes
-//! up a call after its deadline drops it instead of working on it, and calls it makes inherit what is left.
+//! The caller and every downstream replica give up when the deadline passes. A replica drops an expired call instead of
+//! processing it, and the calls that it makes inherit the remaining time.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,8 +11,7 @@ use sim_core::{SettingsError, SimDuration, Time, forward_check};
 use super::{Admit, CallContext, CallState, Policy, Settings, Settle, Wake, check_limit, other_limits};
 use crate::outcome::Outcome;
 
-/// Ends a call with [`Outcome::DeadlineExceeded`] after this span, here and further down; written
-/// `Deadline("250ms")`.
+/// A timeout that propagates to downstream calls and fails them with `DeadlineExceeded`, as in `Deadline("250ms")`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Deadline(pub SimDuration);

@@ -1,10 +1,12 @@
-//! A second attempt beside a slow first one: the first good answer wins.
+//! Hedged requests: sends a second attempt when the first is slow, and uses the first successful response.
 //!
-//! As in Dean and Barroso's "The Tail at Scale" (2013), a call that takes longer than most is sent once more, which cuts
-//! the tail for a few per cent more load. How long most take is fixed, or learnt from the calls themselves. Hedges do not
-//! spoil what is learnt: an answer to one comes after the limit too. As with gRPC, a failure sends the next attempt at
-//! once, and the server that lost is told: it drops what still waits for a worker. Left out: gRPC's throttle, so near its
-//! limits a service is pushed over them; and stopping work that has begun.
+//! Hedging cuts tail latency for a few percent of extra load (Dean and Barroso, "The Tail at Scale", 2013). The delay
+//! is fixed or is an observed latency percentile. Hedges do not bias that estimate, because their responses also arrive
+//! after the delay. As in gRPC, a failure sends the next attempt immediately, and losing attempts are cancelled if they
+//! have not reached a worker.
+//!
+//! Not modelled: cancelling work that has started, and gRPC's throttling, so hedging can overload a service that is
+//! near capacity.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -17,17 +19,18 @@ use crate::outcome::Outcome;
 use crate::reading::{Kind, Reading};
 use crate::support::refuse::refuse;
 
-/// Sends a slow call again and goes on waiting for both.
+/// Hedged requests: sends further attempts of a slow call, and uses the first successful response.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Hedge {
-    /// How long to wait before each further attempt. Default as long as `share` of the calls take.
+    /// Delay before each further attempt. Default: the observed latency percentile given by `share`. Upstream: gRPC
+    /// `hedgingPolicy.hedgingDelay`.
     pub after: Option<SimDuration>,
-    /// The share of calls that are fast enough, learnt from each thousand of them. Default 95%.
+    /// Latency percentile used as the delay if `after` is omitted, recomputed every 1,000 calls. Default: 95%.
     pub share: Ratio,
-    /// Attempts in all. Default 2.
+    /// Maximum number of attempts, including the first. Default: 2. Upstream: gRPC `hedgingPolicy.maxAttempts`.
     pub attempts: u16,
-    /// Whether the replicas that have it already are avoided. Default true.
+    /// Whether further attempts avoid replicas that already have the call. Default: true.
     pub elsewhere: bool,
 }
 
@@ -47,12 +50,12 @@ impl Settings for Hedge {
         refuse!(
             !(2..=ATTEMPTS_MAX).contains(&self.attempts),
             "attempts",
-            "a hedge makes 2 to {ATTEMPTS_MAX}, the first one included"
+            "must be from 2 to {ATTEMPTS_MAX}, including the first attempt"
         );
         refuse!(
             self.share == Ratio::ZERO || self.share >= Ratio::ONE,
             "share",
-            "{} of the calls cannot be the fast ones",
+            "must be greater than 0% and less than 100%, found {}",
             self.share
         );
         self.after.map_or(Ok(()), check_limit)

@@ -1,18 +1,19 @@
-//! What surrounds a call: timeouts, deadlines, retries, hedges, breakers, bulkheads, limits.
+//! Client-side resilience policies: timeouts, deadlines, retries, hedging, circuit breakers, bulkheads and limits.
 //!
-//! Policies are layers, outermost first as a file lists them. A call passes down through
-//! [`Policy::admit`] of each; the bottom sends one attempt to a backend. Its end climbs back up
-//! through [`Policy::settle`], where a layer may deliver it or send the call down once more. A layer
-//! that asked to be woken may end everything below it, or send the call down once more beside what is under way: a
-//! fork. The shape follows tower's layers.
+//! Policies are layers, as in tower, listed outermost first. A call passes down through each layer's [`Policy::admit`],
+//! and then one attempt is sent to a backend. The outcome passes back up through [`Policy::settle`], where a layer
+//! delivers it or retries. A layer that has set a timer can use [`Policy::wake`] to end the call, or to send a parallel
+//! attempt, called a fork.
 //!
-//! **Contract.** Each passage down through a layer (an admit that passed, or a retry it asked for)
-//! meets exactly one settle of that layer; the outcome is [`Outcome::Cancelled`] if a layer further
-//! out gave up, and then the answer is ignored. A retry that waits is a passage too. A fork is one as well, until
-//! the layer that sent it delivers: that ends what else it has under way, and it is not told of each.
+//! # Contract
 //!
-//! A policy is shared by all calls of its call site, or by those of one server if it goes by what it has seen of others; what
-//! belongs to one call is kept in its [`CallState`].
+//! Each pass down through a layer, whether an admitted call or a retry, gets exactly one `settle` on that layer. This
+//! includes a retry that is still in its backoff. If an outer layer gives up, the outcome is [`Outcome::Cancelled`] and
+//! the return value is ignored. A fork also gets a `settle`, until the layer that sent it delivers an outcome.
+//! Delivering cancels the layer's other attempts without further calls of `settle`.
+//!
+//! One policy instance serves all calls of a call site, or of one calling replica if [`Settings::is_per_caller`] is
+//! true. Per-call state belongs in [`CallState`].
 
 mod adaptive_timeout;
 mod breaker;
@@ -49,36 +50,43 @@ use crate::ids::CallId;
 use crate::outcome::Outcome;
 use crate::reading::Reading;
 
-/// A layer around calls.
+/// A resilience policy: a layer around calls. See the [module documentation](self) for the contract.
+///
+/// Only [`admit`](Self::admit) and [`settle`](Self::settle) are required. Install policies with
+/// [`Plan::site`](crate::requests::plan::Plan::site). Take all randomness from [`CallContext::draws`].
 pub trait Policy: DynClone {
-    /// What it does to every call that goes well, if that is always the same: then it is not asked.
+    /// Declares that the policy treats all successful calls alike, so that the simulator can skip `admit` and their
+    /// `settle`. It is read once, when the policy is installed. The default skips nothing.
     fn habit(&self) -> FastPathHint {
         FastPathHint::None
     }
 
-    /// The call comes down to this layer.
+    /// Called when a call reaches this layer. Returns whether and when it proceeds.
     fn admit(&mut self, now: Time, call: &mut CallContext<'_>) -> Admit;
 
-    /// What this layer let pass has ended.
+    /// Called when an attempt that this layer admitted or retried ends. Returns what to do with the outcome.
     fn settle(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome) -> Settle;
 
-    /// The time has come that this layer asked for.
+    /// Called when the timer that this layer set for the call expires. The default does nothing.
     fn wake(&mut self, _now: Time, _call: &mut CallContext<'_>) -> Wake {
         Wake::Stay
     }
 
-    /// What its [readings](Settings::readings) read, if it has any.
+    /// Returns the current values of the metrics in [`Settings::readings`], or `None` if there are none.
     fn report(&self) -> Option<Report> {
         None
     }
 
-    /// Has other settings for this share of callers from now on, which may be the next stage of the change before. False if it
-    /// cannot.
+    /// Switches the fraction `share` of callers, from 0 to 1, to the policy `new`. `is_next_stage` is true if this
+    /// extends the previous change to more callers.
+    ///
+    /// The default returns false, and the simulator then wraps the policy in one that handles the switch.
     fn exchange(&mut self, _new: Box<dyn Policy>, _share: f64, _is_next_stage: bool) -> bool {
         false
     }
 
-    /// The deadline that a call had before this layer changed it, if it has.
+    /// Returns the call's deadline from before this layer changed it, so that a fork from an outer layer can start from
+    /// that. Only policies that change [`CallContext::deadline`] need this.
     fn deadline_before(&self, _memo: &CallState) -> Option<Time> {
         None
     }
@@ -86,12 +94,12 @@ pub trait Policy: DynClone {
 
 dyn_clone::clone_trait_object!(Policy);
 
-/// What a policy's [readings](Settings::readings) read: those that count, in all so far, and the others now, each in their order.
+/// The current values of a policy's metrics. Each array follows the order of [`Settings::readings`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Report {
-    /// Of the kind `Count`.
+    /// The totals since the start of the run, for metrics of kind [`Count`](crate::reading::Kind::Count).
     pub counts: [u64; 2],
-    /// All others.
+    /// The current values of the other metrics. Durations are in nanoseconds.
     pub levels: [u64; 2],
 }
 
@@ -104,54 +112,55 @@ impl std::ops::Add for Report {
     }
 }
 
-/// What a layer does to calls that go well.
+/// How a policy treats successful calls, if that is always the same. See [`Policy::habit`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FastPathHint {
-    /// It has to be asked.
+    /// The policy must be called for every call.
     None,
-    /// It lets all pass, and hands on that they went well.
+    /// The policy admits every call and delivers every success unchanged.
     Passes,
-    /// The same, and it wants to be woken after this span.
+    /// As `Passes`, and the policy sets a timer of this duration for every call.
     Wakes(SimDuration),
 }
 
-/// Whether a call may pass a layer.
+/// The decision of [`Policy::admit`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Admit {
-    /// It may.
+    /// The call proceeds immediately.
     Pass,
-    /// It may, and the layer wants to be woken after this span unless it has settled by then.
+    /// The call proceeds immediately. [`Policy::wake`] is called after this duration, unless the call has settled.
     PassThenWake(SimDuration),
-    /// It may after this span.
+    /// The call proceeds after this delay.
     PassAfter(SimDuration),
-    /// It waits until it is [freed](Effect::Frees); the layer wants to be woken if that takes longer than this.
+    /// The call waits until it is [released](Effect::Frees). If a duration is given and passes first, [`Policy::wake`]
+    /// is called.
     Hold(Option<SimDuration>),
-    /// It may not; it ends so.
+    /// The call fails with this outcome. This layer's [`Policy::settle`] is not called.
     Reject(Outcome),
 }
 
-/// What a layer's answer means for others than the call.
+/// A side effect of a policy's decision, pushed to [`CallContext::effects`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Another call that it has held goes on now, or is refused so.
+    /// Releases a call that this layer holds. It proceeds, or fails with the outcome if one is given.
     Frees(CallId, Option<Outcome>),
-    /// A breaker is in another state.
+    /// Reports that a circuit breaker changed state.
     Turns(Turn),
 }
 
-/// How a breaker turns.
+/// A state transition of a circuit breaker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Turn {
-    /// It lets nobody pass.
+    /// The breaker opens and rejects all calls.
     Opens,
-    /// It lets a few try again.
+    /// The breaker becomes half-open and allows trial calls.
     OpensHalf,
-    /// It lets everybody pass.
+    /// The breaker closes and allows all calls.
     Closes,
 }
 
 impl Turn {
-    /// As a journal has it.
+    /// Returns the transition's value in the fault log.
     pub const fn label(self) -> &'static str {
         match self {
             Turn::Opens => "opens",
@@ -161,86 +170,86 @@ impl Turn {
     }
 }
 
-/// What a layer does that was woken.
+/// The decision of [`Policy::wake`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wake {
-    /// Nothing.
+    /// The call continues unchanged.
     Stay,
-    /// It ends all below it with that outcome.
+    /// The inner layers are cancelled, and this layer's [`Policy::settle`] is called with this outcome.
     End(Outcome),
-    /// It sends the call down once more, beside what is under way.
+    /// A parallel attempt is sent through the inner layers.
     Fork {
-        /// When it wants to be woken again, if at all.
+        /// The delay until the next call of [`Policy::wake`], if any.
         then: Option<SimDuration>,
-        /// Whether the backends that have it already are avoided.
+        /// Whether the attempt avoids backends that already have the call.
         elsewhere: bool,
     },
 }
 
-/// What becomes of an end that climbs up.
+/// The decision of [`Policy::settle`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Settle {
-    /// It goes on to the next layer, perhaps changed.
+    /// Passes this outcome to the next outer layer. It may differ from the one received.
     Deliver(Outcome),
-    /// It goes no further: something else that this layer sent is still under way.
+    /// Discards the outcome and waits for another attempt that this layer has in flight.
     Wait,
-    /// The call goes down from this layer once more.
+    /// Sends the call through the inner layers again.
     Retry {
-        /// How long to wait before; where a fork has ended, the next one is sent at once.
+        /// The backoff before the retry. It is ignored when the attempt that ended was a fork.
         after: SimDuration,
-        /// Where it goes.
+        /// The backend for the retry.
         to: To,
-        /// Whether a server that had no room or no time may say how long.
+        /// Whether the service's `retry_after` replaces the backoff after an overload rejection.
         is_told: bool,
     },
 }
 
-/// Where a call goes that is sent once more.
+/// The backend to which a retry is sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum To {
-    /// Where the balancer sends it.
+    /// Any backend that the balancer picks.
     Any,
-    /// The same, but not to a backend that it has tried.
+    /// A backend that the balancer picks from those that the call has not tried.
     Another,
-    /// To the backend that had it last.
+    /// The backend of the previous attempt.
     TheSame,
 }
 
-/// A call as a policy sees it.
+/// The call that a [`Policy`] method is handling.
 #[derive(Debug)]
 pub struct CallContext<'a> {
-    /// The call.
+    /// The call's id, which is valid until the call ends.
     pub id: CallId,
-    /// Which server makes it; 0 for customers.
+    /// A number above 0 that identifies the calling replica, or 0 for a workload's clients.
     pub caller: u32,
-    /// How much it matters; higher is more.
+    /// The request's priority. Higher values are more important.
     pub priority: u8,
-    /// Which client calls: a user's number in a closed workload, otherwise 0.
+    /// The user's number in a closed workload, otherwise 0.
     pub client: u32,
-    /// The key of the customer's request.
+    /// The request key.
     pub key: u64,
-    /// The instant after which nobody wants the answer; travels with the call.
+    /// The deadline, which propagates to downstream calls. It is [`Time::MAX`] if there is none.
     pub deadline: &'a mut Time,
-    /// The call's own randomness.
+    /// The call's random number generator.
     pub draws: &'a mut RequestRng,
-    /// What this layer remembers of this call; default when the call begins.
+    /// This layer's state for the call. It is reset each time that the call enters the layer.
     pub memo: &'a mut CallState,
-    /// What this means for others.
+    /// The list to which the policy pushes its side effects.
     pub effects: &'a mut Vec<Effect>,
 }
 
-/// What a layer remembers of one call.
+/// A layer's state for one call. The policy decides what the fields mean.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CallState {
-    /// A number, such as attempts so far.
+    /// A counter, such as the number of attempts so far.
     pub count: u32,
-    /// A span, such as the last wait.
+    /// A duration, such as the last backoff.
     pub span: SimDuration,
 }
 
-/// What a policy is set to.
+/// The settings of a policy: they validate themselves, describe the policy and build a [`Policy`].
 pub trait Settings {
-    /// What is wrong with the settings, if anything is: "field: complaint".
+    /// Validates the settings and returns any error as `field: message`.
     fn check(&self) -> Result<(), String>;
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
@@ -248,62 +257,62 @@ pub trait Settings {
         crate::support::refuse::from_check(self.check())
     }
 
-    /// How many times a call goes down from here at most.
+    /// Returns the maximum number of attempts that this layer makes per call. The default is 1.
     fn attempts_max(&self) -> u32 {
         1
     }
 
-    /// Whether it tells calls apart by their keys.
+    /// Returns whether the policy depends on request keys.
     fn needs_keys(&self) -> bool {
         false
     }
 
-    /// Whether it lets only so many calls be under way at once: then slow answers make it turn others away.
+    /// Returns whether the policy limits concurrent calls, so that slow responses cause rejections.
     fn limits_concurrency(&self) -> bool {
         false
     }
 
-    /// Whether it goes by what has become of other calls, of which each server knows its own.
+    /// Returns whether each calling replica needs its own instance, because the policy keeps state across calls.
     fn is_per_caller(&self) -> bool {
         false
     }
 
-    /// All that it tells of itself, at most as much as a [`Report`] has room for: two counts, and two others.
+    /// Returns the policy's metrics. A [`Report`] holds at most two counters and two other values.
     fn readings(&self) -> &'static [Reading] {
         &[]
     }
 
-    /// Changes worth trying.
+    /// Returns the candidate changes for `gameday advise`, with paths relative to these settings.
     fn levers(&self) -> Vec<CandidateChange> {
         Vec::new()
     }
 
-    /// The running policy; the settings have been checked.
+    /// Builds the policy. The settings must have been validated.
     fn build(&self) -> Box<dyn Policy>;
 }
 
 strategies! {
-    /// What surrounds a call, outermost first.
+    /// A resilience policy on a call. Policies are listed outermost first.
     pub enum CallPolicy: Settings {
-        /// Ends the call with `timeout` after a span; the server is not told.
+        /// Fails the call with `timeout` after a duration. The replica is not notified and keeps working.
         Timeout(Timeout),
-        /// Like a timeout, at some times what most calls take.
+        /// A timeout that adapts to a multiple of a recent latency percentile.
         AdaptiveTimeout(AdaptiveTimeout),
-        /// Like a timeout, but the limit travels with the call: servers drop what is overdue.
+        /// A timeout that propagates downstream, so that replicas drop expired calls.
         Deadline(Deadline),
-        /// Sends the call again after a failure, with back-off and jitter.
+        /// Retries failed calls, with exponential backoff and jitter.
         Retry(Retry),
-        /// Sends a slow call again without giving up the first attempt, and a failed one at once; the first good answer wins.
+        /// Hedged requests: sends another attempt when a call is slow or fails, and uses the first success.
         Hedge(Hedge),
-        /// Leaves a service alone that fails too often: calls fail at once, and now and then one tries again.
+        /// Fails calls immediately while a service has too many failures, and periodically allows trial calls.
         CircuitBreaker(CircuitBreaker),
-        /// Lets so many calls be under way at once; the others wait, or are refused.
+        /// Limits concurrent calls, and queues or rejects the rest.
         Bulkhead(Bulkhead),
-        /// The same with a limit that finds itself: by how quick the answers are.
+        /// Limits concurrent calls, and adjusts the limit to the observed latency.
         AdaptiveConcurrency(AdaptiveConcurrency),
-        /// Lets so many calls go on in a time; the others wait for their turn, or are refused.
+        /// Limits the rate of calls, and delays or rejects the rest.
         RateLimit(RateLimit),
-        /// A whole stack of these by its name: one of `bundles`, or of those in `gameday list bundles`.
+        /// A named stack of policies, from `bundles` or `gameday list bundles`.
         Bundle(Bundle),
     }
 }
@@ -318,15 +327,16 @@ impl CallPolicy {
 
 /// Half and twice a `limit` of that name.
 fn other_limits(name: &str, limit: SimDuration) -> [CandidateChange; 2] {
-    let lever =
-        |span| CandidateChange::new("", format!("{name}(\"{span}\")"), format!("a {} of {span}", name.to_lowercase()));
+    let lever = |span| {
+        CandidateChange::new("", format!("{name}(\"{span}\")"), format!("set the {} to {span}", name.to_lowercase()))
+    };
     [limit / 2, limit * 2].map(lever)
 }
 
 /// A span after which a call ends.
 fn check_limit(limit: SimDuration) -> Result<(), SettingsError> {
     match limit {
-        SimDuration::ZERO => Err(SettingsError::new(format_args!("a limit of zero ends every call before it begins"))),
+        SimDuration::ZERO => Err(SettingsError::new(format_args!("must be longer than 0s"))),
         _ => Ok(()),
     }
 }

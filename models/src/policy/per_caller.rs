@@ -1,8 +1,9 @@
-//! What a policy has learnt belongs to the program that has it: each server that calls knows of its own calls only.
+//! Gives each calling replica its own instance of a stateful policy.
 //!
-//! So a breaker opens in one server and not in the next, and eight servers with a limit of 50 a second let 400 through.
-//! Customers are one caller: their calls pass the same gateway, or are made by the same program. Left out: a server that starts
-//! anew goes on with what the one before it knew.
+//! A circuit breaker can therefore open on one replica and not on another, and eight replicas limited to 50/s each
+//! allow 400/s in total. A workload's clients count as one caller, as if they shared a gateway or a process.
+//!
+//! Not modelled: loss of this state on restart. A restarted replica keeps its predecessor's state.
 
 use std::ops::Add;
 

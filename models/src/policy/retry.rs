@@ -1,10 +1,14 @@
-//! Retries with back-off and jitter.
+//! Retries with exponential backoff and jitter.
 //!
-//! The wait before retry n (from 1) is `first * factor^(n-1)`, at most `max`, then spread by jitter
-//! so that clients who failed together do not return together. Sources: Brooker, "Exponential
-//! Backoff and Jitter" (AWS, 2015), whose base 5 ms is `first: "10ms"` here because its first wait
-//! is already doubled; gRPC A6 (+-20 % applied after the cap); resilience4j (cap after the jitter);
-//! nginx's proxy_next_upstream (`elsewhere`, no wait).
+//! The backoff before retry n (from 1) is `first * factor^(n-1)`, capped at `max`. Jitter then randomises it, so that
+//! clients that failed together do not retry together.
+//!
+//! Sources:
+//! - Brooker, "Exponential Backoff and Jitter" (AWS, 2015). Its base of 5 ms is `first: "10ms"` here, because its first
+//!   backoff is already doubled.
+//! - gRPC A6: ±20% jitter, applied after the cap.
+//! - resilience4j: the cap is applied after the jitter.
+//! - nginx's `proxy_next_upstream`: `elsewhere`, without backoff.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -18,69 +22,74 @@ use crate::outcome::Outcome;
 use crate::reading::{Kind, Reading};
 use crate::support::refuse::refuse;
 
-/// Sends a call again after a failure.
+/// Retries failed calls, with exponential backoff and jitter.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Retry {
-    /// Attempts in total, the first included.
+    /// Maximum number of attempts, including the first. Default: 3. Upstream: gRPC `retryPolicy.maxAttempts`.
     pub attempts: u32,
-    /// The wait before the first retry.
+    /// Backoff before the first retry. Default: 100ms. Upstream: gRPC `retryPolicy.initialBackoff`.
     pub first: SimDuration,
-    /// How much longer each further wait is; 1 keeps it fixed.
+    /// Factor by which the backoff grows after each retry; 1 keeps it constant. Default: 2. Upstream: gRPC
+    /// `retryPolicy.backoffMultiplier`.
     pub factor: f64,
-    /// The longest wait.
+    /// Maximum backoff. Default: 10s. Upstream: gRPC `retryPolicy.maxBackoff`.
     pub max: SimDuration,
-    /// How a wait is spread.
+    /// Jitter that randomises each backoff. Default: `Full`.
     pub jitter: Jitter,
-    /// Whether `max` bounds the wait before or after the jitter.
+    /// Whether `max` is applied before or after the jitter. Default: `BeforeJitter`.
     pub cap: CapAt,
-    /// Whether decorrelated jitter remembers the last wait for a call or for its client; and whether all customers share the
-    /// budget, as those behind one gateway, or each client has one. Only `users` can be told apart.
+    /// Scope of the retry state. With `PerClient`, each client has its own budget and keeps its decorrelated jitter
+    /// between calls. With `PerCall`, clients share one budget, as behind a gateway. Only the `users` of a closed
+    /// workload are distinct clients. Default: `PerCall`.
     pub memory: Memory,
-    /// How many retries there may be; each server that calls has a budget of its own. Default any number.
+    /// Retry budget. Each calling replica has its own. If omitted, only `attempts` limits retries.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub budget: Option<Budget>,
-    /// The outcomes that are tried again.
+    /// Outcomes that are retried. Default: Error, QueueFull, Shed, Timeout, Refused, Reset, Lost, NoBackend and
+    /// Dependency. Upstream: gRPC `retryPolicy.retryableStatusCodes`.
     pub on: Vec<Outcome>,
-    /// How many retries ask the same server again before the balancer chooses anew, as HAProxy's do before it redispatches. Default 0.
+    /// Number of retries sent to the same replica before the balancer picks again, as in HAProxy before a redispatch.
+    /// Default: 0.
     pub same_server: u32,
-    /// Whether a retry avoids the backends this call has tried.
+    /// Whether a retry avoids replicas that the call has already tried. Default: false.
     pub elsewhere: bool,
-    /// Whether it keeps to the time that a server names (`retry_after`). Default true.
+    /// Whether to use the service's `retry_after` delay instead of the backoff when it rejects a call. Default: true.
     pub retry_after: bool,
 }
 
-/// How a wait `w` is spread.
+/// The jitter applied to a retry backoff `w`.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Jitter {
-    /// Exactly `w`.
+    /// No jitter: exactly `w`.
     None,
-    /// Uniform in 0 to `w`.
+    /// Full jitter: uniform between 0 and `w`.
     Full,
-    /// Half of `w`, and uniform in 0 to the other half.
+    /// Equal jitter: uniform between half of `w` and `w`.
     Equal,
-    /// Uniform in `first` to three times the last wait, which begins as `first`; `factor` is not used.
+    /// Decorrelated jitter: uniform between `first` and three times the previous backoff, which starts at `first`.
+    /// `factor` is ignored.
     Decorrelated,
-    /// Uniform in `w` less to `w` plus this share of it.
+    /// Proportional jitter: uniform within `w` plus or minus this percentage.
     PlusMinus(Ratio),
 }
 
-/// Where the longest wait is applied.
+/// When the maximum retry backoff is applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum CapAt {
-    /// Before the jitter, which may then exceed it, as gRPC does.
+    /// Before the jitter, as in gRPC. The result can exceed the maximum.
     BeforeJitter,
-    /// After the jitter, as resilience4j does.
+    /// After the jitter, as in resilience4j.
     AfterJitter,
 }
 
-/// What remembers the last wait of decorrelated jitter.
+/// The scope of retry state: decorrelated jitter and the retry budget.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Memory {
-    /// Each call begins anew.
+    /// Decorrelated jitter restarts with each call, and clients share one budget.
     PerCall,
-    /// A client's next call goes on where its last ended, as in AWS's program.
+    /// Each client has its own budget, and keeps its decorrelated jitter between calls, as in AWS's backoff simulator.
     PerClient,
 }
 
@@ -146,30 +155,24 @@ impl Retry {
 
 impl Settings for Retry {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.attempts == 0, "attempts", "the first one counts too, so it is at least 1");
-        refuse!(self.attempts > ATTEMPTS_MAX, "attempts", "{} attempts are more than {ATTEMPTS_MAX}", self.attempts);
-        refuse!(
-            self.first > self.max,
-            "first",
-            "{} is more than max, {}, which would cut it short",
-            self.first,
-            self.max
-        );
-        refuse!(!(self.factor.is_finite() && self.factor >= 0.0), "factor", "a wait cannot grow by {}", self.factor);
+        refuse!(self.attempts == 0, "attempts", "must be at least 1, because it includes the first attempt");
+        refuse!(self.attempts > ATTEMPTS_MAX, "attempts", "must be at most {ATTEMPTS_MAX}, found {}", self.attempts);
+        refuse!(self.first > self.max, "first", "{} must be at most `max` ({})", self.first, self.max);
+        refuse!(!(self.factor.is_finite() && self.factor >= 0.0), "factor", "must be 0 or more, found {}", self.factor);
         refuse!(
             matches!(self.jitter, Jitter::PlusMinus(share) if share > Ratio::ONE),
             "jitter",
-            "more than 100% would make waits negative"
+            "must be at most 100%"
         );
         refuse!(
             self.on.iter().any(|outcome| !outcome.is_failure()),
             "on",
-            "only failures can be retried, neither Ok nor Cancelled"
+            "must list only failures, not Ok, Degraded, Wrong, Invalid or Cancelled"
         );
         refuse!(
             self.same_server >= self.attempts.max(1),
             "same_server",
-            "{} retries are more than attempts leaves, {}",
+            "{} must be at most the number of retries that `attempts` allows ({})",
             self.same_server,
             self.attempts - 1
         );
@@ -194,15 +197,19 @@ impl Settings for Retry {
     }
 
     fn levers(&self) -> Vec<CandidateChange> {
-        let mut levers = vec![CandidateChange::new("attempts", 1, "no retries")];
+        let mut levers = vec![CandidateChange::new("attempts", 1, "disable retries")];
         if self.attempts > 2 {
-            levers.push(CandidateChange::new("attempts", 2, "one retry only"));
+            levers.push(CandidateChange::new("attempts", 2, "retry only once"));
         }
         for wait in [SimDuration::from_secs(1), self.max].into_iter().filter(|wait| *wait > self.first) {
-            levers.push(CandidateChange::new("first", format!("\"{wait}\""), format!("{wait} before the first retry")));
+            levers.push(CandidateChange::new(
+                "first",
+                format!("\"{wait}\""),
+                format!("raise the initial retry backoff to {wait}"),
+            ));
         }
         if !self.elsewhere {
-            levers.push(CandidateChange::new("elsewhere", true, "retries that go to another server").of_choice());
+            levers.push(CandidateChange::new("elsewhere", true, "retry on another replica").of_choice());
         }
         levers
     }

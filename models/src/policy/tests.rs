@@ -1,4 +1,4 @@
-//! Policies against naive twins, which keep everything and count it anew each time.
+//! Tests policies against naive reference implementations that store every call and recount each time.
 
 use proptest::prelude::{Strategy, any, prop_assert_eq, proptest};
 use proptest::{collection, option};

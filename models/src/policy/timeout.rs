@@ -1,7 +1,8 @@
-//! A limit on how long a call may take, known to the caller alone.
+//! A client-side timeout.
 //!
-//! When it strikes, the caller goes on; the server is not told and works on in vain, which is what
-//! makes overload feed itself. Around a retry it limits all attempts together, inside one each of them.
+//! When it expires, the caller moves on, but the replica is not notified and keeps working. This wasted work can make
+//! an overload self-sustaining. A timeout outside a retry policy limits all attempts together; inside one, it limits
+//! each attempt.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,7 +12,7 @@ use sim_core::{SettingsError, SimDuration, Time, forward_check};
 use super::{Admit, CallContext, FastPathHint, Policy, Settings, Settle, Wake, check_limit, other_limits};
 use crate::outcome::Outcome;
 
-/// Ends a call with [`Outcome::Timeout`] after this span; written `Timeout("250ms")`.
+/// Client-side timeout: fails a call with `Timeout` after this duration, as in `Timeout("250ms")`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Timeout(pub SimDuration);
@@ -24,7 +25,7 @@ impl Settings for Timeout {
     forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
-        let travels = "a deadline that travels along";
+        let travels = "propagate the timeout as a deadline";
         let deadline = CandidateChange::new("", format!("Deadline(\"{}\")", self.0), travels);
         std::iter::once(deadline).chain(other_limits("Timeout", self.0)).collect()
     }

@@ -1,4 +1,4 @@
-//! Calls on the caller's side: down through the policies, out to a backend, back up again.
+//! The caller's side of a call: passing it through its policies, sending it to a backend and handling the response.
 
 mod fork;
 mod line;

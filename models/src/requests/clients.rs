@@ -1,15 +1,15 @@
-//! Clients who stay connected: where each is, what cuts them off, and how they come back.
+//! Clients with persistent connections: placement, disconnection and reconnection.
 //!
-//! A connection begins as a request like any other: the balancer chooses a replica, and connecting costs what the steps of
-//! the endpoint cost, a login say. If it is answered well, the client stays with that replica, whoever comes or goes beside
-//! it; until the program there ends, or somebody cuts it off. Then each client waits and asks anew. While nothing happens a
-//! client is a number in a list, and there is no event.
+//! A connection starts as an ordinary request: the balancer picks a replica, and the endpoint's steps model the cost of
+//! connecting, such as a login. On success, the client stays on that replica until its process exits or the connection
+//! is closed, even if other replicas are added or removed. The client then waits and reconnects. An idle client is one
+//! list entry and generates no events.
 //!
-//! A server that is told to stop does not wait for them, as Go's `http.Server.Shutdown` does not for WebSockets. A machine
-//! that falls silent is noticed by each client's next sign of life.
+//! A terminating replica does not wait for its clients, just as Go's `http.Server.Shutdown` does not wait for
+//! WebSockets. Each client detects a failed node at its next heartbeat.
 //!
-//! Left out: what is sent over the connections (a workload of its own can stand for that), and messages that are lost on
-//! the way: a partition keeps clients from connecting, and cuts nobody off.
+//! Not modelled: traffic over the connections (use a separate workload), and message loss on them. A partition prevents
+//! new connections but does not close existing ones.
 
 use std::collections::BTreeMap;
 

@@ -1,10 +1,10 @@
-//! Connections that pools keep: where each leads, and whose calls go over it.
+//! Pooled connections: their replicas, and the calls that use them.
 //!
-//! A connection takes a place on one replica for as long as it is open. A request that comes over it is in that place, and
-//! needs none of its own. A task that has a connection calls that very replica over it, past the balancer: so a server that
-//! was added gets nothing before somebody opens connections anew. If the other end is gone, such calls fail at once.
+//! An open connection occupies one connection slot on its replica, and a request that arrives over it uses the same
+//! slot. A task that holds a connection calls that replica directly, bypassing the balancer, so a new replica gets no
+//! traffic until new connections are opened. If the replica has gone, such calls fail immediately.
 //!
-//! Left out: that a connection does one thing at a time. What is sent beside goes over it too.
+//! Not modelled: the limit of one request at a time per connection. Parallel calls share it.
 
 use std::collections::BTreeMap;
 

@@ -1,9 +1,9 @@
-//! Requests: who asks, what is called on whose behalf, and what has come of it so far.
+//! The request path: workloads, the calls that they cause, and the tasks that serve those calls.
 //!
 //! ```text
-//! workload ──▶ call ──▶ policies ──▶ balancer ──▶ network ──▶ replica ──▶ task ──▶ (calls …)
-//!    ▲          ▲──────── settle ◀───────────── network ◀───────┘
-//!    └─ answer ─┘
+//! workload ──▶ call ──▶ policies ──▶ balancer ──▶ network ──▶ replica ──▶ task ──▶ (downstream calls)
+//!               ▲                                                          │
+//!               └────── policies ◀────────────── network ◀─── response ◀───┘
 //! ```
 
 pub mod call;

@@ -1,6 +1,6 @@
-//! What endpoints do, compiled: a flat list of operations, and the call sites they use.
+//! The compiled form of all endpoints: a flat list of operations, and the call sites that they use.
 //!
-//! An endpoint's steps may nest (branches); flattened, a task needs to remember only where it is.
+//! An endpoint's steps can nest, as in branches. Flattening them lets a task store only its position.
 
 use sim_core::dist::Sampler;
 use sim_core::stats::answers::Skill;

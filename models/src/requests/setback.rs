@@ -1,12 +1,13 @@
-//! Setbacks: what a request is put down to that fails or comes late.
+//! Attributes each failed or slow request to a cause.
 //!
-//! Whatever holds a call up or makes it fail leaves a note on its trail, and a call that ends hands what it met to the one
-//! that it was made for. A failure is put down to what spoilt the first attempt, however far down that was. A limit that
-//! expires and an answer that is late are put down to what took the most time beyond the request's own work: the critical path,
-//! as tracing finds it. A failure that a retry or a fallback has made good counts only by the time that it cost.
+//! Every delay or failure is recorded on the call's trail, and a call passes its findings to its parent when it ends. A
+//! failure is attributed to whatever failed the first attempt, at any depth. A timeout or slow response is attributed
+//! to the largest delay beyond the request's own work, like the critical path of a trace. A failure hidden by a retry
+//! or fallback counts only by the time that it cost.
 //!
-//! Nothing here changes what happens, and a call that meets nothing has no trail. Left out: what hedges meet, beside the attempt
-//! that they follow.
+//! Attribution never affects the simulation, and a call without delays or failures has no trail.
+//!
+//! Not tracked: the delays and failures of hedged attempts. Only the original attempt counts.
 
 mod census;
 

@@ -1,4 +1,4 @@
-//! Tasks: attempts on the server's side, from reaching a replica to the answer.
+//! Tasks: the replica's side of an attempt, from its arrival to the response.
 
 mod end;
 mod hearing;

@@ -1,6 +1,7 @@
-//! How long prompts and their answers are, in tokens.
+//! Prompt and output lengths for language models, in tokens. A token is about four characters.
 //!
-//! A prompt has its length wherever it is read: it is drawn from the request's own chance. A token is about four characters.
+//! Lengths are drawn from the request's own random number generator, so every replica sees the same length for a
+//! request.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,13 +10,13 @@ use sim_core::{RequestRng, SettingsError, SimDuration};
 
 use crate::support::refuse::refuse;
 
-/// How many tokens, as a distribution with a long tail (LogNormal).
+/// A log-normal distribution of token counts.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Tokens {
-    /// The mean.
+    /// Mean number of tokens.
     pub mean: u32,
-    /// Standard deviation over mean. Default 0: always the same.
+    /// Coefficient of variation (standard deviation divided by mean), from 0 to 100. Default: 0, a constant length.
     #[serde(default)]
     pub cv: f64,
 }
@@ -31,8 +32,8 @@ impl Tokens {
 
     /// What is wrong with it.
     pub fn validate(self) -> Result<(), SettingsError> {
-        refuse!(self.mean == 0, "mean", "there is at least one token");
-        refuse!(!(0.0..=100.0).contains(&self.cv), "cv", "{} is not between 0 and 100", self.cv);
+        refuse!(self.mean == 0, "mean", "must be at least 1");
+        refuse!(!(0.0..=100.0).contains(&self.cv), "cv", "must be from 0 to 100, found {}", self.cv);
         Ok(())
     }
 

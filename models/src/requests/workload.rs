@@ -1,8 +1,7 @@
-//! Workloads: who asks, from where, for what, and with which key.
+//! Workloads: the sources of requests, with their origin regions, target endpoints and keys.
 //!
-//! A request's own number is drawn from its workload's stream in arrival order; its origin, target,
-//! key and all that happens to it derive from that number. Strategies that are compared thus face
-//! the same customers.
+//! Each request draws a seed from its workload's stream, in arrival order. Its origin, target, key and all later random
+//! draws derive from that seed, so compared strategies see identical traffic (common random numbers).
 
 use sim_core::dist::Sampler;
 use sim_core::sim::Cx;

@@ -1,9 +1,9 @@
-//! The condition of a replica: what injections do to it at present, and what it is like without them.
+//! The effects of active faults on a replica.
 //!
-//! Each injection lays its effects on a stack. What holds is computed anew from the replica's own settings
-//! whenever one comes or goes: factors multiply, shares of what is left are taken one after the other,
-//! and a program stands still while any injection holds it. So overlapping injections may end in any order.
-//! A replica without effects has no condition, which is what the hot path looks at.
+//! Each injection pushes its effects onto a stack. Whenever the stack changes, the replica's state is recomputed from
+//! its base settings: slowdown factors multiply, percentages apply in turn to what remains, and the process is paused
+//! while any injection pauses it. Overlapping injections can therefore end in any order. A replica without effects has
+//! no `Condition`, which is all that the fast path checks.
 
 use sim_core::sim::Cx;
 use sim_core::{SimDuration, Time};

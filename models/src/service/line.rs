@@ -1,4 +1,4 @@
-//! A bounded waiting line, in the order of its discipline.
+//! A replica's bounded request queue, ordered by its queue discipline.
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -1,9 +1,8 @@
-//! Services and their replicas: workers, a bounded line, processors that are shared or not.
+//! Services and their replicas: workers, a bounded queue, and dedicated or shared CPU cores.
 //!
-//! A worker serves one request from beginning to end and is held while the request waits for calls
-//! further down, as a thread is. What waits for a worker stands in a bounded line; a full line
-//! refuses. Under [`Discipline::Sharing`] the requests in service share the cores; otherwise each
-//! worker has a core of its own.
+//! Like a thread, a worker handles one request from start to finish, and is blocked during downstream calls. Requests
+//! wait for a worker in a bounded queue, and are rejected when it is full. With [`Discipline::Sharing`], requests in
+//! service share the cores; otherwise each worker has its own core.
 
 mod condition;
 mod line;
@@ -35,33 +34,33 @@ use crate::outcome::Outcome;
 use crate::place::{Place, Reachability, RegionId};
 use crate::requests::call::Queued;
 
-/// In which order a replica takes up what waits.
+/// Queue discipline: the order in which a replica serves waiting requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Discipline {
-    /// First come, first served.
+    /// First in, first out.
     #[default]
     Fifo,
-    /// Last come, first served: under overload some are served in time rather than all too late.
+    /// Last in, first out. Under overload, some requests are served in time instead of all being late.
     Lifo,
-    /// Highest priority first. Where the queue is full the least important goes, the newest of them first.
+    /// Highest priority first. When the queue is full, the newest request of the lowest priority is rejected.
     Priority,
-    /// All requests in service share `cores` evenly.
+    /// Processor sharing: all requests in service share `cores` equally.
     Sharing {
-        /// Cores to share.
+        /// Number of CPU cores per replica.
         cores: u32,
     },
 }
 
-/// The memory of a replica: what it takes when idle, and for each request that it holds.
+/// A replica's memory: its idle usage, its usage per request, and its limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Memory {
-    /// Taken when idle.
+    /// Memory used by an idle replica.
     pub base: Bytes,
-    /// Taken by each request in service or waiting.
+    /// Memory used by each request that is in service or queued.
     pub per_request: Bytes,
-    /// All there is.
+    /// Memory limit, above which the replica is OOM-killed. Upstream: Kubernetes `resources.limits.memory`.
     pub limit: Bytes,
 }
 
@@ -71,7 +70,7 @@ impl Memory {
         if self.limit.count() == 0 || self.base > self.limit {
             return Err(SettingsError::at(
                 "limit",
-                format_args!("{} is too little for the base of {}", self.limit, self.base),
+                format_args!("{} must be greater than 0 and at least `base` ({})", self.limit, self.base),
             ));
         }
         Ok(())

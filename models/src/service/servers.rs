@@ -1,4 +1,4 @@
-//! All services and their replicas.
+//! Storage for all services and their replicas.
 
 use sim_core::sim::Cx;
 use sim_core::{SimDuration, Time};

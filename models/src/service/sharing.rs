@@ -1,8 +1,10 @@
-//! Processor sharing: all work on a replica shares its cores evenly.
+//! Processor sharing: all jobs on a replica share its cores equally.
 //!
-//! With n jobs on c cores each advances at rate min(1, c/n). Rather than touch every job whenever n
-//! changes, one clock counts the work that a job present all along would have received; a job ends
-//! when that clock has advanced by its work. (Kleinrock, Queueing Systems II, 4.4.)
+//! With n jobs on c cores, each progresses at rate min(1, c/n). To avoid updating every job when n changes, a virtual
+//! clock counts the work that a permanently present job would have received. A job ends when that clock has advanced by
+//! the job's work.
+//!
+//! Source: Kleinrock, Queueing Systems II, section 4.4.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;

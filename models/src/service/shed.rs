@@ -1,9 +1,9 @@
-//! Load shedding: a server turns away what has waited too long, to be in time for the others.
+//! Load shedding: a replica rejects requests that have queued too long, so that it can serve the others in time.
 //!
-//! An answer that comes after its caller has gone is work for nothing, and behind a long line all answers do. Whether to
-//! shed is decided when a worker is free and takes up the next. [`Shedding::CoDel`] is the rule of RFC 8289: a line is no
-//! harm while it empties now and then; where even the shortest wait of an interval is too long, one is dropped, and then ever
-//! more often. Facebook's "Fail at Scale" (2015) does the like for requests.
+//! Behind a long queue, every response arrives after its caller has given up, so all work is wasted. The decision to
+//! shed is made when a worker dequeues a request. [`Shedding::CoDel`] follows RFC 8289: a queue that drains regularly
+//! is harmless, but if even the shortest wait in an interval exceeds the target, requests are dropped at an increasing
+//! rate. Facebook's "Fail at Scale" (2015) applies a similar rule to requests.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,18 +11,19 @@ use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use crate::support::refuse::refuse;
 
-/// What a server turns away though it could take it up.
+/// Load shedding: which queued requests a replica rejects instead of serving.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Shedding {
-    /// Whatever has waited for longer than this.
+    /// Rejects requests that have queued for longer than this duration.
     Waited(SimDuration),
-    /// So much of it that the wait stays short, by the rule of CoDel.
+    /// Controlled Delay (RFC 8289): rejects requests at an increasing rate while queueing delay stays above a target.
     CoDel {
-        /// How long a request may wait where there is always a line. Default 5ms.
+        /// Acceptable standing queue delay. Default: 5ms. Upstream: Linux `tc codel target`.
         #[serde(default = "target")]
         target: SimDuration,
-        /// How long a longer wait is borne: some times what a request takes. Default 100ms.
+        /// Time for which the delay may exceed `target` before shedding starts. Use a few times the request latency.
+        /// Default: 100ms. Upstream: Linux `tc codel interval`.
         #[serde(default = "interval")]
         interval: SimDuration,
     },
@@ -40,10 +41,10 @@ impl Shedding {
     /// Says what is wrong with the settings, if anything.
     pub fn validate(&self) -> Result<(), SettingsError> {
         match *self {
-            Shedding::Waited(span) => refuse!(span == SimDuration::ZERO, "", "who waited for no time has not waited"),
+            Shedding::Waited(span) => refuse!(span == SimDuration::ZERO, "", "must be longer than 0s"),
             Shedding::CoDel { target, interval } => {
-                refuse!(target == SimDuration::ZERO, "target", "at least some time");
-                refuse!(target >= interval, "target", "{target} is no less than the interval, {interval}");
+                refuse!(target == SimDuration::ZERO, "target", "must be longer than 0s");
+                refuse!(target >= interval, "target", "{target} must be less than `interval` ({interval})");
             }
         }
         Ok(())

@@ -1,8 +1,8 @@
-//! The versions of a service with releases: two subsets of its replicas, and who is sent to which.
+//! Traffic splitting between the stable and canary versions of a service.
 //!
-//! As with two subsets in Istio or two upstreams in nginx, the share of the canary is drawn first, and then
-//! its own balancer chooses among its own pods; if it has none, the request fails. The draw is the request's
-//! own and stays the same when it is tried again. Versions take turns in the two subsets.
+//! As with two Istio subsets or two nginx upstreams, the subset is chosen first by weight, and then its own balancer
+//! picks a pod. If the subset has no pods, the request fails. The choice uses the request's own random draw, so retries
+//! go to the same subset. Successive versions alternate between the two subsets.
 
 use sim_core::rng::hash_words;
 use sim_core::{Draw, RequestRng, SimDuration};

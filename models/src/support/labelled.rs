@@ -1,4 +1,4 @@
-//! Closed lists whose entries have a name in results.
+//! A macro for enums whose variants have a label in results.
 
 /// Declares an enum with a list of all that it can be, and what each is called in results: itself, unless it says more.
 macro_rules! labelled {

@@ -1,8 +1,7 @@
-//! Storage for things that come and go by the million: slots that are reused, with generations.
+//! A generational arena for short-lived objects, such as calls and tasks.
 //!
-//! An id holds the slot's index and its generation. Freeing a slot raises the generation, so an id
-//! that outlives its thing finds nothing rather than a stranger. Nothing is allocated while the
-//! number of living things stays below its highest.
+//! An id holds a slot index and a generation. Freeing a slot increments its generation, so a stale id finds nothing
+//! instead of the slot's next occupant. The arena allocates only when the number of live objects reaches a new peak.
 
 use std::marker::PhantomData;
 use std::num::NonZeroU32;

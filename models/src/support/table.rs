@@ -1,4 +1,4 @@
-//! Tables: things under ids that were given out in a row and stay for the whole run.
+//! Append-only tables, indexed by sequential ids that are valid for the whole run.
 
 use std::marker::PhantomData;
 use std::ops::{Deref, DerefMut, Index, IndexMut};

@@ -1,12 +1,11 @@
 //! Bursty arrivals: a Markov-modulated Poisson process (Heffes and Lucantoni 1986).
 //!
-//! The workload passes through phases in turn, and around again; each lasts an exponential time and
-//! multiplies the rate by its factor. The factors are scaled so that their mean over time is 1: the
-//! profile still gives the mean rate, and burstiness can be changed without changing the load. The
-//! run begins in a random phase, as a process that has always been going on would be found.
+//! The workload cycles through phases. Each lasts an exponentially distributed time and multiplies the rate by its
+//! factor. The factors are normalised to a time average of 1, so the profile still gives the mean rate and burstiness
+//! is independent of load. The run starts in a random phase, drawn from the stationary distribution.
 //!
-//! Left out: phases that follow each other at random; two or three in turn fit the measured
-//! variance and correlation of most traffic.
+//! Not modelled: a random order of phases. A cycle of two or three phases fits the measured variance and correlation of
+//! most traffic.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -18,21 +17,21 @@ use super::curve::Clock;
 use super::{Arrive, BuildContext, Settings, clock};
 use crate::support::refuse::refuse;
 
-/// Settings of bursty arrivals.
+/// Bursty arrivals: a Markov-modulated Poisson process with the workload's rate as its mean.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Bursty {
-    /// The phases, in the order in which they follow each other.
+    /// The phases, which repeat in this order.
     pub phases: Vec<Phase>,
 }
 
-/// A phase of bursty arrivals.
+/// One phase of a bursty arrival process.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Phase {
-    /// The rate of this phase, relative to the others: only their proportions matter.
+    /// Arrival rate during this phase, relative to the other phases. Only the ratios between phases matter.
     pub factor: Ratio,
-    /// How long it lasts, on average.
+    /// Mean duration of the phase, which is exponentially distributed.
     pub mean: SimDuration,
 }
 
@@ -108,14 +107,14 @@ impl Arrive for Running {
 
 impl Settings for Bursty {
     fn validate(&self, _: &BuildContext) -> Result<(), SettingsError> {
-        refuse!(self.phases.is_empty(), "phases", "at least one is needed");
+        refuse!(self.phases.is_empty(), "phases", "must have at least one phase");
         if let Some(index) = self.phases.iter().position(|phase| phase.mean == SimDuration::ZERO) {
             return Err(SettingsError::at(&format!("phases[{index}].mean"), format_args!("must be longer than 0s")));
         }
         refuse!(
             self.phases.iter().all(|phase| phase.factor == Ratio::ZERO),
             "phases",
-            "one of them must have a factor above 0%"
+            "at least one phase must have a factor greater than 0%"
         );
         Ok(())
     }

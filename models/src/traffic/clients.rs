@@ -1,6 +1,6 @@
-//! Clients who stay connected: phones that wait for messages, browsers with a WebSocket, agents of a fleet.
+//! Settings for clients with persistent connections, such as mobile push clients, WebSocket browsers and fleet agents.
 //!
-//! They cost next to nothing while nothing happens, and all come at once when something does.
+//! These clients cause almost no load while connected, but reconnect in a thundering herd after a failure.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -12,17 +12,17 @@ use sim_core::{SettingsError, SimDuration, forward_check};
 use crate::reading::{Kind, Reading};
 use crate::support::refuse::refuse;
 
-/// Clients who each hold a connection to one replica, and ask for another when it is lost.
+/// Persistent connections: each client stays connected to one replica, and reconnects if it is disconnected.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Clients {
-    /// How many there are. All for whom there is room are connected when the run begins.
+    /// Number of clients. They start the run connected, as far as the replicas have capacity.
     pub count: u32,
-    /// How long one waits that has lost its connection, or got none, before it asks for one; after an answer that took no
-    /// time, 1 ms at least. Default 1s, for all of them.
+    /// Delay before a client reconnects after a disconnection or a failed attempt. It is at least 1ms after an attempt
+    /// that took no time. Default: a constant 1s.
     #[serde(default = "a_second")]
     pub wait: Distribution,
-    /// How often each asks its server for a sign of life: so it notices when a machine has fallen silent. Default 30s.
+    /// Interval between each client's heartbeats, by which it detects a failed node. Default: 30s.
     #[serde(default = "half_a_minute")]
     pub heartbeat: SimDuration,
 }
@@ -46,12 +46,12 @@ impl Clients {
 
     /// Changes worth trying.
     pub fn levers(&self) -> Vec<CandidateChange> {
-        vec![CandidateChange::new("wait", r#"Uniform(low: "0s", high: "1min")"#, "reconnections spread over 1min")]
+        vec![CandidateChange::new("wait", r#"Uniform(low: "0s", high: "1min")"#, "spread reconnections over 1min")]
     }
 
     /// Says what is wrong with the settings, if anything.
     pub fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.count == 0, "count", "there has to be somebody who stays connected");
+        refuse!(self.count == 0, "count", "must be at least 1");
         self.wait.validate().map_err(|error| error.under("wait"))
     }
 

@@ -1,15 +1,14 @@
-//! Requests per interval, as access logs are published, turned back into arrivals.
+//! Generates arrivals from recorded request counts per interval, the form in which access logs are often published.
 //!
-//! Within an interval the rate is two straight lines, from edge to middle to edge, that hold exactly
-//! the interval's count. At an edge both neighbours agree on a rate (their mean, but at most twice
-//! the smaller, so that the middle never falls below zero): no steps, unlike spreading each count
-//! evenly, which would make every minute a small shock.
+//! Within an interval, the rate is two linear segments that meet in the middle and integrate to the interval's count.
+//! At each boundary the rate is the mean of the two neighbours, capped at twice the smaller so that it never goes
+//! negative. The rate is therefore continuous, whereas spreading each count evenly would cause a step at every
+//! boundary.
 //!
-//! Given its count, the arrivals of a Poisson process within an interval are that many independent
-//! draws from the interval's density. They are drawn in order, without storing or sorting: of n
-//! uniform numbers the smallest leaves a share V^(1/n) of the interval beyond it, the next of the
-//! n - 1 in that share, and so on (Bentley and Saxe 1980); each is put through the inverse of the
-//! density's integral. Every interval gets exactly its count.
+//! Given their count, Poisson arrivals in an interval are independent draws from its density. They are generated in
+//! order, without storage or sorting (Bentley and Saxe 1980): the smallest of n uniform values leaves a fraction
+//! V^(1/n) of the interval, which holds the other n - 1, and so on. Each value is then mapped through the inverse
+//! cumulative density. Every interval gets exactly its count.
 
 use std::sync::Arc;
 
@@ -27,22 +26,22 @@ use crate::support::refuse::refuse;
 /// A float counts no further.
 const REQUESTS_MAX: f64 = (1_u64 << 53) as f64;
 
-/// Settings of recorded counts.
+/// Arrivals generated from recorded request counts per interval.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Counts {
-    /// The CSV file: a header, a time column (`t_s`, `t_ms`, `t_us` or `t_ns`) with the beginning of
-    /// each interval, and the counts.
+    /// Path of the CSV file. It needs a header, a time column (`t_s`, `t_ms`, `t_us` or `t_ns`) with the start of each
+    /// interval, and a column of counts.
     pub file: String,
-    /// The column with the counts.
+    /// Name of the column with the counts. Default: `requests`.
     #[serde(default = "column_default")]
     pub column: String,
-    /// How much of the recorded traffic. The total is scaled and rounded; what an interval rounds
-    /// off is carried to the next.
+    /// Percentage of the recorded traffic to generate. Rounding remainders carry over to the next interval. Default:
+    /// 100%.
     #[serde(default = "scale_default")]
     pub scale: Ratio,
-    /// How far into the recording the run begins. In the middle of an interval, that interval's
-    /// arrivals are drawn and those before `from` are left out.
+    /// Offset in the recording at which the run starts. If it falls inside an interval, that interval's earlier
+    /// arrivals are skipped. Default: 0s.
     #[serde(default)]
     pub from: SimDuration,
 }
@@ -181,12 +180,12 @@ impl Settings for Counts {
         let trace =
             trace.ok_or_else(|| SettingsError::at("file", format_args!("{:?} has not been read", self.file)))?;
         let length = trace.interval * trace.counts.len() as u64;
-        refuse!(self.from >= length, "from", "{:?} is only {length} long", self.file);
+        refuse!(self.from >= length, "from", "must be before the end of {:?} ({length})", self.file);
         let total = trace.counts.iter().sum::<u64>() as f64 * self.scale.fraction();
         refuse!(
             total > REQUESTS_MAX,
             "scale",
-            "{} of {:?} are more requests than can be counted",
+            "{} of {:?} exceeds the maximum of 2^53 requests",
             self.scale,
             self.file
         );

@@ -1,11 +1,12 @@
-//! A rate laid out as straight pieces, and the clock that runs along them.
+//! A piecewise-linear rate, and a clock that converts expected arrivals into time.
 //!
-//! A Poisson process of any rate is one of rate 1 on a warped time axis: walk until the area under
-//! the rate has grown by an exponential draw (Çınlar 1975, inversion). On a straight piece that is a
-//! quadratic with a closed form, so nothing is thinned or iterated. Constants, steps, ramps and
-//! spikes are straight already. A wave is replaced by 256 chords a period, which are off by at most
-//! 75 millionths of its amplitude and have its exact mean over a period; products of slopes are cut
-//! as finely.
+//! A Poisson process with a varying rate is a unit-rate process on a rescaled time axis: the next arrival occurs when
+//! the integral of the rate has grown by an exponential draw (inversion, Çınlar 1975). On a linear piece this is a
+//! quadratic with a closed-form solution, so no thinning or iteration is needed.
+//!
+//! Constants, steps, ramps and spikes are already piecewise linear. A wave is approximated by 256 chords per period,
+//! with an error of at most 75 millionths of its amplitude and an exact mean over each period. Products of slopes are
+//! divided equally finely.
 
 use sim_core::Time;
 

@@ -1,7 +1,6 @@
-//! Evenly spaced arrivals: the k-th comes when the area under the rate reaches k.
+//! Evenly spaced arrivals: the k-th occurs when the integral of the rate reaches k. No randomness is used.
 //!
-//! It is what most load generators send, and kinder than any users: a queue that is not overloaded
-//! hardly forms. Draws nothing.
+//! Most load generators send this pattern. It causes less queueing than real users do: below saturation, almost none.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -10,7 +9,7 @@ use sim_core::{Rng, Time};
 use super::curve::Clock;
 use super::{Arrive, BuildContext, Settings, clock};
 
-/// Settings of evenly spaced arrivals: none.
+/// Evenly spaced arrivals at the workload's rate. There are no settings.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Deterministic {}

@@ -1,6 +1,6 @@
-//! Everybody at once: an expired cache, a push message, cron jobs at midnight.
+//! Thundering herd: many requests arrive together, as after a cache expiry, a push notification or midnight cron jobs.
 //!
-//! What was set to the same moment comes at the same moment. Spread over a while it is nothing; at once it is a line.
+//! A number of requests that is harmless when spread over time builds a queue when it arrives at once.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -13,37 +13,37 @@ use crate::support::refuse::refuse;
 const COUNT_MAX: u32 = 10_000_000;
 const TIMES_MAX: u64 = 1_000_000;
 
-/// So many at a time, and perhaps again.
+/// Thundering herd: a burst of requests at a given time, optionally repeated.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Herd {
-    /// When they come.
+    /// Time of the first burst.
     pub at: SimDuration,
-    /// How many.
+    /// Number of requests per burst.
     pub count: u32,
-    /// Over how long they are spread. Default not at all.
+    /// Duration over which each burst is spread at random. Default: 0s, so all requests arrive at once.
     #[serde(default)]
     pub within: SimDuration,
-    /// After how long they come again. Default never.
+    /// Interval between bursts. If omitted, there is one burst.
     #[serde(default)]
     pub every: Option<SimDuration>,
 }
 
 impl Settings for Herd {
     fn validate(&self, surroundings: &BuildContext) -> Result<(), SettingsError> {
-        refuse!(self.count == 0, "count", "nobody comes");
-        refuse!(self.count > COUNT_MAX, "count", "{} at once are more than {COUNT_MAX}", self.count);
+        refuse!(self.count == 0, "count", "must be at least 1");
+        refuse!(self.count > COUNT_MAX, "count", "must be at most {COUNT_MAX}, found {}", self.count);
         let left = surroundings.end.map(|end| end.since(Time::ZERO + self.at));
-        refuse!(left == Some(SimDuration::ZERO), "at", "{} never comes in this run", self.at);
+        refuse!(left == Some(SimDuration::ZERO), "at", "{} must be before the end of the run", self.at);
         if let (Some(left), Some(every)) = (left, self.every.filter(|every| *every > SimDuration::ZERO)) {
             let times = left.as_nanos() / every.as_nanos();
-            refuse!(times > TIMES_MAX, "every", "{every} would be {times} times in this run, more than {TIMES_MAX}");
+            refuse!(times > TIMES_MAX, "every", "{every} gives {times} bursts in this run; the maximum is {TIMES_MAX}");
         }
-        refuse!(self.every == Some(SimDuration::ZERO), "every", "they would come for ever at once");
+        refuse!(self.every == Some(SimDuration::ZERO), "every", "must be longer than 0s");
         refuse!(
             self.every.is_some_and(|every| every < self.within),
             "within",
-            "they come again before all have come; `every` is less"
+            "must be at most `every`, so that bursts do not overlap"
         );
         Ok(())
     }

@@ -1,13 +1,12 @@
-//! Traffic: when requests arrive.
+//! Traffic models, which decide when requests arrive.
 //!
-//! A [`Profile`] says how many to expect, an arrival process says when they come. Open processes do
-//! not care how the system fares: users of a site do not wait for each other. Closed loops
-//! ([`Users`]) do, and thereby hide overload. Every process is a generator of absolute times that
-//! never go back; it owns no randomness but draws from its workload's stream in arrival order, so
-//! two strategies face the very same arrivals.
+//! A [`Profile`] gives the expected rate over time, and an arrival process ([`Arrive`]) gives the individual times.
+//! Open-loop arrivals are independent of the system's responses, like the visitors of a website. Closed loops
+//! ([`Users`]) slow down with the system, which hides overload. An arrival process draws only from its workload's
+//! random stream, in arrival order, so compared strategies see identical arrivals.
 //!
-//! Left out: what a request asks for and where it comes from. That is the workload's business. Only recordings may
-//! know what each request cost ([`Works`]).
+//! A request's target and origin are set by its [workload](crate::requests::workload). Only recordings can also supply
+//! each request's service time ([`Works`]).
 
 mod bursty;
 mod clients;
@@ -38,12 +37,16 @@ pub use profile::{Profile, Shape};
 pub use times::Times;
 pub use traces::{CountTrace, TimeTrace, Traces, Works};
 
-/// A stream of arrivals.
+/// An arrival process, which generates the arrival times of an open workload.
+///
+/// Wrap it in an [`ArrivalStream`](crate::requests::workload::ArrivalStream) to use it in a workload. Times are
+/// generated in batches ahead of the simulation, so they cannot depend on its state.
 pub trait Arrive: DynClone {
-    /// The next arrival, not before the one that preceded it; `None` when there will be no more.
+    /// Returns the absolute time of the next arrival, or `None` if there are no more. Times must not decrease. Take all
+    /// randomness from `rng`.
     fn next(&mut self, rng: &mut Rng) -> Option<Time>;
 
-    /// Appends the next arrivals to `to`, `count` of them if there are so many.
+    /// Appends up to `count` arrivals to `to`. The default calls [`next`](Self::next) repeatedly.
     fn extend(&mut self, rng: &mut Rng, to: &mut Vec<Time>, count: usize) {
         to.extend(std::iter::from_fn(|| self.next(rng)).take(count));
     }
@@ -51,20 +54,20 @@ pub trait Arrive: DynClone {
 
 dyn_clone::clone_trait_object!(Arrive);
 
-/// What an arrival process is built from, besides its own settings.
+/// The parts of the scenario that an arrival process is validated against and built from.
 #[derive(Clone, Debug, Default)]
 pub struct BuildContext {
-    /// The workload's rate.
+    /// The workload's rate profile, if it has one.
     pub profile: Option<Profile>,
-    /// What has been read of the files that workloads name.
+    /// The recordings loaded from the files that workloads refer to.
     pub traces: Traces,
-    /// When the run ends, if it does: nobody needs what would come later.
+    /// The end of the run, if known. Later arrivals need not be generated.
     pub end: Option<Time>,
 }
 
-/// What an arrival process is set to.
+/// The settings of an arrival process: they validate themselves and build an [`Arrive`].
 pub trait Settings {
-    /// What is wrong with the settings themselves, if anything is: "field: complaint".
+    /// Validates the settings and returns any error as `field: message`. The default accepts all settings.
     fn check(&self, _surroundings: &BuildContext) -> Result<(), String> {
         Ok(())
     }
@@ -74,44 +77,45 @@ pub trait Settings {
         crate::support::refuse::from_check(self.check(surroundings))
     }
 
-    /// Whether they are recorded, rather than drawn at the workload's rate.
+    /// Returns whether the process defines its own times. If so, the workload must have no rate; otherwise it needs
+    /// one.
     fn have_own_times(&self) -> bool {
         false
     }
 
-    /// Whether each request brings the work that was recorded of it.
+    /// Returns whether [`works`](Self::works) supplies a recorded service time for each request.
     fn bring_work(&self) -> bool {
         false
     }
 
-    /// Whether each request brings the tokens that were recorded of it.
+    /// Returns whether [`works`](Self::works) supplies recorded token counts for each request.
     fn bring_tokens(&self) -> bool {
         false
     }
 
-    /// What is recorded of the requests.
+    /// Returns the recorded service times and token counts, in arrival order. The default is empty.
     fn works(&self, _surroundings: &BuildContext) -> Works {
         Works::default()
     }
 
-    /// The running process; the settings have been checked, and their recording has been read.
+    /// Builds the arrival process. The settings must have been validated, and their recordings loaded.
     fn build(&self, surroundings: &BuildContext) -> Box<dyn Arrive>;
 }
 
 strategies! {
-    /// When the requests of an open workload arrive.
+    /// The arrival process of an open workload.
     pub enum Arrivals: Settings {
-        /// Independent users: a Poisson process at the workload's rate.
+        /// Poisson arrivals at the workload's rate, as from independent users.
         Poisson(Poisson),
-        /// Evenly spaced along the workload's rate, as a load generator sends them.
+        /// Evenly spaced arrivals at the workload's rate, as from a load generator.
         Deterministic(Deterministic),
-        /// Poisson at a rate that jumps between phases around the workload's (Markov-modulated).
+        /// Bursty arrivals: a Markov-modulated Poisson process with the workload's rate as its mean.
         Bursty(Bursty),
-        /// All at once, at a time: cron jobs, a push message, an expired cache.
+        /// Thundering herd: a burst of requests, as from cron jobs, a push notification or a cache expiry.
         Herd(Herd),
-        /// As many in each interval as a recording counted, without steps between the intervals.
+        /// Arrivals generated from recorded counts per interval, with a smooth rate between intervals.
         Counts(Counts),
-        /// At the very times of a recording, and with the work recorded there, if it is.
+        /// Replay of recorded arrival times, optionally with each request's recorded service time.
         Times(Times),
     }
 }
@@ -131,10 +135,12 @@ impl Arrivals {
             (true, Some(_)) => {
                 return Err(SettingsError::at(
                     "rate",
-                    format_args!("{} says when they come; remove the rate", self.name()),
+                    format_args!("{} arrivals define their own times; remove this field", self.name()),
                 ));
             }
-            (false, None) => return Err(SettingsError::at("rate", format_args!("{} arrivals need one", self.name()))),
+            (false, None) => {
+                return Err(SettingsError::at("rate", format_args!("required for {} arrivals", self.name())));
+            }
             (false, Some(profile)) => profile.validate().map_err(|error| error.under("rate"))?,
         }
         (**self).validate(surroundings)
@@ -143,46 +149,51 @@ impl Arrivals {
     forward_check!(pub fn check(&self, surroundings: &BuildContext));
 }
 
-/// A closed loop: each user sends a request, waits for its end, thinks, and sends the next.
-///
-/// The think time also comes before the first request, so that they do not all start at once.
+/// A closed workload: each virtual user sends a request, waits for the response, thinks, and repeats. Users also think
+/// before their first request, which staggers their start.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Users {
-    /// How many users there are.
+    /// Number of virtual users. Upstream: k6 `vus`.
     pub count: u32,
-    /// How long a user thinks between an answer and the next request; after an answer that took no
-    /// time, 1 ms at least.
+    /// Think time between a response and the user's next request. It is at least 1ms after a response that took no
+    /// time.
     pub think: Distribution,
 }
 
 impl Users {
     /// Says what is wrong with the settings, if anything.
     pub fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.count == 0, "count", "a closed loop needs at least one user");
+        refuse!(self.count == 0, "count", "must be at least 1");
         self.think.validate().map_err(|error| error.under("think"))
     }
 
     forward_check!(pub fn check(&self));
 }
 
-/// What people do who come: each asks, waits for the answer, thinks, and asks again, until they leave.
+/// User sessions: each arriving user sends a request, waits for the response, thinks, and repeats until they leave.
 ///
-/// So fewer ask while a system is slow, as in life, and yet new ones come all the time: the partly open system of Schroeder,
-/// Wierman and Harchol-Balter, "Open Versus Closed" (2006).
+/// Existing users send less while the system is slow, but new users keep arriving. This is the partly open model of
+/// Schroeder, Wierman and Harchol-Balter, "Open Versus Closed" (2006).
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Visit {
-    /// How many requests one makes on average; after each answer one leaves with the same chance.
+    /// Mean number of requests per session. A user leaves with the same probability after each response.
     pub requests: f64,
-    /// How long one thinks between an answer and the next request; after an answer that took no time, 1 ms at least.
+    /// Think time between a response and the user's next request. It is at least 1ms after a response that took no
+    /// time.
     pub think: Distribution,
 }
 
 impl Visit {
     /// Says what is wrong with the settings, if anything.
     pub fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(!(1.0..=1e6).contains(&self.requests), "requests", "from 1 to a million, found {}", self.requests);
+        refuse!(
+            !(1.0..=1e6).contains(&self.requests),
+            "requests",
+            "must be from 1 to 1000000, found {}",
+            self.requests
+        );
         self.think.validate().map_err(|error| error.under("think"))
     }
 

@@ -1,7 +1,7 @@
-//! Poisson arrivals: what many independent users look like together.
+//! Poisson arrivals, which model many independent users.
 //!
-//! The area under the rate between two arrivals is exponential with mean 1 (Çınlar 1975), so one
-//! draw and one inversion give the next arrival, exactly, at any rate.
+//! The integral of the rate between two arrivals is exponentially distributed with mean 1 (Çınlar 1975). One draw and
+//! one inversion therefore give the exact next arrival for any rate profile.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,7 +11,7 @@ use sim_core::{Rng, Time};
 use super::curve::Clock;
 use super::{Arrive, BuildContext, Settings, clock};
 
-/// Settings of Poisson arrivals: none.
+/// Poisson arrivals at the workload's rate. There are no settings.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Poisson {}

@@ -1,7 +1,7 @@
-//! A rate over time as a scenario file writes it.
+//! Rate profiles: a workload's request rate over time.
 //!
-//! Either a rate with a course of its own (`Steps`, `Ramp`, `Spike`, `Wave`), or a plain rate that is
-//! `Shaped` by percentages, which multiply: a daily wave times a weekly wave times a spike reads
+//! A profile is either a rate curve (`Steps`, `Ramp`, `Spike`, `Wave`) or a base rate that is `Shaped` by percentages,
+//! which multiply. This one combines a daily wave, a weekly wave and a spike:
 //!
 //! ```ron
 //! Shaped(rate: "1000/s", by: [
@@ -11,7 +11,8 @@
 //! ])
 //! ```
 //!
-//! It says how many arrivals to expect; the process ([`Arrivals`](super::Arrivals)) says when they come.
+//! The profile gives the expected rate, and the arrival process ([`Arrivals`](super::Arrivals)) gives the individual
+//! times.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -21,109 +22,109 @@ use sim_core::{SettingsError, SimDuration, Time, forward_check};
 use super::curve::{Curve, Factor, Knot, Term};
 use crate::support::refuse::refuse;
 
-/// A rate over time.
+/// A rate profile: the request rate over time.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Profile {
-    /// The same rate always: `Constant("1000/s")`.
+    /// A constant rate, as in `Constant("1000/s")`.
     Constant(Rate),
-    /// Each rate from its time on: `Steps([("0s", "1000/s"), ("5min", "14000/s")])`.
+    /// A rate that steps to a new value at each time, as in `Steps([("0s", "1000/s"), ("5min", "14000/s")])`.
     Steps(Vec<(SimDuration, Rate)>),
-    /// Straight lines between the points, level before the first and after the last.
+    /// A rate interpolated linearly between (time, rate) points, and constant before the first and after the last.
     Ramp(Vec<(SimDuration, Rate)>),
-    /// From `base` up to `peak` and back.
+    /// A spike from `base` to `peak` and back.
     Spike {
-        /// The rate before and after.
+        /// Rate before and after the spike.
         base: Rate,
-        /// The rate at the top.
+        /// Rate at the peak.
         peak: Rate,
-        /// When it leaves the base.
+        /// Time at which the spike starts.
         at: SimDuration,
-        /// How long it takes to the top; at once by default.
+        /// Ramp-up time from `base` to `peak`. Default: 0s.
         #[serde(default)]
         rise: SimDuration,
-        /// How long it stays there.
+        /// Time spent at the peak.
         hold: SimDuration,
-        /// How long it takes back to the base; at once by default.
+        /// Ramp-down time from `peak` to `base`. Default: 0s.
         #[serde(default)]
         fall: SimDuration,
     },
-    /// A cosine around `mean`: a day, a week.
+    /// A cosine wave around `mean`, such as a daily or weekly cycle.
     Wave {
-        /// The rate around which it swings.
+        /// Mean rate.
         mean: Rate,
-        /// How far it swings to either side, as a share of the mean; at most 100 %.
+        /// Amplitude, as a percentage of the mean; at most 100%.
         amplitude: Ratio,
-        /// From peak to peak.
+        /// Time between peaks.
         period: SimDuration,
-        /// When a peak is; at the beginning by default.
+        /// Time of one of the peaks. Default: 0s.
         #[serde(default)]
         peak_at: SimDuration,
     },
-    /// A rate times each of the shapes.
+    /// A base rate multiplied by one or more shapes.
     Shaped {
-        /// The rate that 100 % stands for.
+        /// Base rate, which corresponds to 100%.
         rate: Rate,
-        /// What it is multiplied by.
+        /// Shapes by which the base rate is multiplied.
         by: Vec<Shape>,
     },
-    /// All of these together.
+    /// The sum of several rate profiles.
     Sum(Vec<Profile>),
 }
 
-/// A share over time, to multiply a rate by.
+/// A percentage that varies over time and multiplies a rate.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Shape {
-    /// Each share from its time on.
+    /// A percentage that steps to a new value at each time.
     Steps(Vec<(SimDuration, Ratio)>),
-    /// Straight lines between the points, level before the first and after the last.
+    /// A percentage interpolated linearly between points, and constant before the first and after the last.
     Ramp(Vec<(SimDuration, Ratio)>),
-    /// From 100 % to `peak` and back.
+    /// A spike from 100% to `peak` and back.
     Spike {
-        /// The share at the top; below 100 % it is a dip.
+        /// Percentage at the peak. A value below 100% gives a dip.
         peak: Ratio,
-        /// When it leaves 100 %.
+        /// Time at which the spike starts.
         at: SimDuration,
-        /// How long it takes to the top; at once by default.
+        /// Ramp time from 100% to `peak`. Default: 0s.
         #[serde(default)]
         rise: SimDuration,
-        /// How long it stays there.
+        /// Time spent at the peak.
         hold: SimDuration,
-        /// How long it takes back to 100 %; at once by default.
+        /// Ramp time from `peak` back to 100%. Default: 0s.
         #[serde(default)]
         fall: SimDuration,
     },
-    /// A cosine around 100 %.
+    /// A cosine wave around 100%.
     Wave {
-        /// How far it swings to either side; at most 100 %.
+        /// Amplitude of the wave, at most 100%.
         amplitude: Ratio,
-        /// From peak to peak.
+        /// Time between peaks.
         period: SimDuration,
-        /// When a peak is; at the beginning by default.
+        /// Time of one of the peaks. Default: 0s.
         #[serde(default)]
         peak_at: SimDuration,
     },
 }
 
 impl Profile {
-    /// The rate, in arrivals a second, from `now` on.
+    /// Returns the rate at `now`, in requests per second. At a step, this is the new rate.
     pub fn rate_at(&self, now: Time) -> f64 {
         self.curve().rate_at(now)
     }
 
-    /// The mean rate, in arrivals a second, between `begin` and `end`; zero if that is no time.
+    /// Returns the mean rate between `begin` and `end`, in requests per second, or 0 for an empty interval.
     pub fn rate_mean(&self, begin: Time, end: Time) -> f64 {
         let length = end.since(begin);
         if length == SimDuration::ZERO { 0.0 } else { self.curve().area(begin, end) / length.as_secs_f64() }
     }
 
-    /// A rate, in arrivals a second, that it never exceeds.
+    /// Returns an upper bound on the rate, in requests per second.
     pub fn rate_max(&self) -> f64 {
         self.curve().max()
     }
 
-    /// The shortest time in which it repeats itself, if it does.
+    /// Returns the shortest period of its waves, if it has any.
     pub fn period_min(&self) -> Option<SimDuration> {
         match self {
             Profile::Wave { period, .. } => Some(*period),
@@ -133,7 +134,7 @@ impl Profile {
         }
     }
 
-    /// Gives it the same course in `factor` times the time.
+    /// Stretches the profile in time by `factor`.
     pub fn stretch(&mut self, factor: f64) {
         self.times().into_iter().for_each(|time| *time = time.scale(factor));
     }
@@ -149,7 +150,7 @@ impl Profile {
         }
     }
 
-    /// Says what is wrong with the settings, if anything: the place, then the complaint.
+    /// Validates the profile.
     pub fn validate(&self) -> Result<(), SettingsError> {
         match self {
             Profile::Constant(_) => Ok(()),
@@ -159,7 +160,7 @@ impl Profile {
             Profile::Wave { amplitude, period, .. } => check_wave(*amplitude, *period),
             Profile::Shaped { by, .. } => check_each("by", by, Shape::validate),
             Profile::Sum(parts) if parts.is_empty() => {
-                Err(SettingsError::new(format_args!("a sum needs at least one part")))
+                Err(SettingsError::new(format_args!("Sum must have at least one profile")))
             }
             Profile::Sum(parts) => check_each("Sum", parts, Profile::validate),
         }
@@ -276,33 +277,30 @@ fn check_steps<T>(points: &[(SimDuration, T)]) -> Result<(), SettingsError> {
     check_points(points)?;
     match points[0].0 {
         SimDuration::ZERO => Ok(()),
-        later => Err(SettingsError::at(
-            "[0]",
-            format_args!("the first step must be at 0s, not at {later}: what comes before it?"),
-        )),
+        later => Err(SettingsError::at("[0]", format_args!("the first step must be at 0s, found {later}"))),
     }
 }
 
 fn check_points<T>(points: &[(SimDuration, T)]) -> Result<(), SettingsError> {
-    refuse!(points.is_empty(), "[0]", "at least one point is needed");
+    refuse!(points.is_empty(), "[0]", "at least one point is required");
     let unordered = points.windows(2).position(|pair| pair[1].0 <= pair[0].0);
     unordered.map_or(Ok(()), |index| {
         let (before, after) = (points[index].0, points[index + 1].0);
         Err(SettingsError::at(
             &format!("[{}]", index + 1),
-            format_args!("{after} must come after the point before it, {before}"),
+            format_args!("{after} must be later than the previous point ({before})"),
         ))
     })
 }
 
 fn check_spike(at: SimDuration, rise: SimDuration, hold: SimDuration, fall: SimDuration) -> Result<(), SettingsError> {
-    refuse!(rise + hold + fall == SimDuration::ZERO, "hold", "a spike that neither rises, holds nor falls is none");
-    refuse!(at + rise + hold + fall == SimDuration::MAX, "at", "the spike ends after the end of time");
+    refuse!(rise + hold + fall == SimDuration::ZERO, "hold", "`rise`, `hold` or `fall` must be longer than 0s");
+    refuse!(at + rise + hold + fall == SimDuration::MAX, "at", "the spike must end before the maximum simulated time");
     Ok(())
 }
 
 fn check_wave(amplitude: Ratio, period: SimDuration) -> Result<(), SettingsError> {
-    refuse!(amplitude > Ratio::ONE, "amplitude", "{amplitude} is above 100%: the rate would fall below zero");
+    refuse!(amplitude > Ratio::ONE, "amplitude", "must be at most 100%, found {amplitude}");
     refuse!(period == SimDuration::ZERO, "period", "must be longer than 0s");
     Ok(())
 }

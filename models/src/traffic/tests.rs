@@ -261,20 +261,23 @@ fn arrivals_read_with_defaults() {
 fn mistakes_are_named_with_their_place() {
     for (text, complaint) in [
         (r#"Steps([])"#, "[0]: at least one point"),
-        (r#"Steps([("5s", "1/s")])"#, "[0]: the first step must be at 0s, not at 5s"),
-        (r#"Ramp([("5s", "1/s"), ("5s", "2/s")])"#, "[1]: 5s must come after"),
-        (r#"Wave(mean: "1/s", amplitude: "101%", period: "1d")"#, "amplitude: 101% is above"),
+        (r#"Steps([("5s", "1/s")])"#, "[0]: the first step must be at 0s, found 5s"),
+        (r#"Ramp([("5s", "1/s"), ("5s", "2/s")])"#, "[1]: 5s must be later than"),
+        (r#"Wave(mean: "1/s", amplitude: "101%", period: "1d")"#, "amplitude: must be at most 100%, found 101%"),
         (r#"Sum([Constant("1/s"), Wave(mean: "1/s", amplitude: "1%", period: "0s")])"#, "Sum[1].period: must"),
-        (r#"Shaped(rate: "1/s", by: [Spike(peak: "2%", at: "0s", hold: "0s")])"#, "by[0].hold: a spike"),
+        (
+            r#"Shaped(rate: "1/s", by: [Spike(peak: "2%", at: "0s", hold: "0s")])"#,
+            "by[0].hold: `rise`, `hold` or `fall` must",
+        ),
         (r#"Shaped(rate: "1/s", by: [Steps([("1s", "2%")])])"#, "by[0][0]: the first step"),
     ] {
         let wrong = read(text).check().unwrap_err();
         assert!(wrong.starts_with(complaint), "{text}: {wrong}");
     }
     let wrong = Arrivals::default().check(&BuildContext::default()).unwrap_err();
-    assert_eq!(wrong, "rate: Poisson arrivals need one");
+    assert_eq!(wrong, "rate: required for Poisson arrivals");
     let bursty = Arrivals::Bursty(Bursty { phases: vec![phase(0.0, "1s")] });
-    assert!(bursty.check(&at(&busy())).unwrap_err().starts_with("phases: one of them"));
+    assert!(bursty.check(&at(&busy())).unwrap_err().starts_with("phases: at least one phase must have a factor"));
 }
 
 /// Profiles of every kind, zero rates and jumps included.

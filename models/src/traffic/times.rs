@@ -1,8 +1,7 @@
-//! Recorded arrival times, replayed to the nanosecond, or faster, or from the middle; and with them, if the
-//! recording knows it, the work that each request brings.
+//! Replays recorded arrival times with nanosecond precision, optionally faster or from an offset.
 //!
-//! A log replayed with its works is the very same crowd: what still differs from the day it was written is the
-//! system. Faster than recorded, requests come closer together; what each costs stays as it was.
+//! A recording can also supply each request's service time. The replay then reproduces the recorded traffic exactly,
+//! and only the system differs. A faster replay shortens the gaps between requests but not their service times.
 
 use std::sync::Arc;
 
@@ -17,31 +16,32 @@ use super::traces::{TimeTrace, Works};
 use super::{Arrive, BuildContext, Settings};
 use crate::support::refuse::refuse;
 
-/// Settings of recorded arrival times.
+/// Replay of recorded arrival times.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Times {
-    /// The CSV file, with a header.
+    /// Path of the CSV file, which must have a header.
     pub file: String,
-    /// The column with the times; its name ends in their unit (`_s`, `_ms`, `_us`, `_ns`).
+    /// Name of the column with the arrival times. It must end in the unit (`_s`, `_ms`, `_us` or `_ns`). Default:
+    /// `t_s`.
     #[serde(default = "column_default")]
     pub column: String,
-    /// The column with the work of each request, for steps that do [recorded work](crate::requests::plan::Step::RecordedWork);
-    /// its name ends in its unit too. Default none.
+    /// Name of the column with each request's service time, for `RecordedWork` steps. It must end in the unit. Default:
+    /// none.
     #[serde(default)]
     pub work: Option<String>,
-    /// The columns with the tokens of each request's prompt and of its answer, for language models: `("context_tokens",
-    /// "generated_tokens")`. Default none.
+    /// Names of the columns with each request's prompt and output token counts, for language models, such as
+    /// `("context_tokens", "generated_tokens")`. Default: none.
     #[serde(default)]
     pub tokens: Option<(String, String)>,
-    /// The time in the recording at which the run begins; earlier arrivals are left out.
+    /// Offset in the recording at which the run starts. Earlier arrivals are skipped. Default: 0s.
     #[serde(default)]
     pub from: SimDuration,
-    /// How much faster than recorded; 200% halves every gap.
+    /// Replay speed; 200% halves every gap between arrivals. Default: 100%.
     #[serde(default = "speed_default")]
     pub speed: Ratio,
-    /// Whether the recording begins anew when it is over, and comes as fast as the workload's `rate` says: a recorded hour along the curve
-    /// of a day. Default false.
+    /// Whether the recording loops, with its gaps scaled to the workload's `rate`. For example, a recorded hour can
+    /// follow a daily profile. Default: false.
     #[serde(default)]
     pub repeat: bool,
 }
@@ -122,13 +122,13 @@ impl Settings for Times {
             traces.tokens(&self.file, tokens).ok_or_else(unread)?;
         }
         if self.repeat {
-            refuse!(self.speed != Ratio::ONE, "speed", "where it repeats, `rate` says how fast");
-            let times = &trace.times[self.first(trace).min(trace.times.len())..];
             refuse!(
-                times.first() == times.last(),
-                "repeat",
-                "arrivals at one instant have no gaps that could be repeated"
+                self.speed != Ratio::ONE,
+                "speed",
+                "cannot be combined with `repeat`; set the workload's `rate` instead"
             );
+            let times = &trace.times[self.first(trace).min(trace.times.len())..];
+            refuse!(times.first() == times.last(), "repeat", "requires at least two different arrival times");
             return Ok(());
         }
         let last = trace.times.last().map_or(SimDuration::ZERO, |last| last.since(Time::ZERO));

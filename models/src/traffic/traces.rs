@@ -1,28 +1,30 @@
-//! Recorded traffic in memory. Models read no files: whoever assembles a run reads them and puts
-//! them here, by the names that the scenario uses.
+//! In-memory traffic recordings.
+//!
+//! Models do not read files. The code that assembles a run loads the recordings and stores them here, under the file
+//! and column names that the scenario uses.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use sim_core::{SimDuration, Time};
 
-/// Requests counted per interval; the intervals are of one length and follow each other.
+/// Recorded request counts for consecutive intervals of equal length.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CountTrace {
-    /// The length of an interval, longer than zero.
+    /// The length of each interval. It must not be zero.
     pub interval: SimDuration,
-    /// Requests in each interval; at most 2^53 in all.
+    /// The number of requests in each interval, at most 2^53 in total.
     pub counts: Vec<u64>,
 }
 
 /// Recorded arrival times.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TimeTrace {
-    /// In order; several may be the same.
+    /// The arrival times in ascending order. Duplicates are allowed.
     pub times: Vec<Time>,
 }
 
-/// What is recorded of requests, in the order in which they come. Cloning shares it.
+/// The recorded service times and token counts of requests, in arrival order. Clones share the data.
 #[derive(Clone, Debug, Default)]
 pub struct Works {
     /// What each costs.
@@ -74,7 +76,7 @@ impl Works {
     }
 }
 
-/// Recordings by file and column. Cloning shares them.
+/// Recordings, keyed by file and column name. Clones share the data.
 #[derive(Clone, Debug, Default)]
 pub struct Traces {
     counts: BTreeMap<(String, String), Arc<CountTrace>>,
@@ -83,43 +85,43 @@ pub struct Traces {
 }
 
 impl Traces {
-    /// Keeps the counts of `column` in `file`.
+    /// Stores the request counts of `column` in `file`.
     pub fn insert_counts(&mut self, file: &str, column: &str, trace: CountTrace) {
         self.counts.insert((file.to_owned(), column.to_owned()), Arc::new(trace));
     }
 
-    /// Keeps the arrival times of `column` in `file`.
+    /// Stores the arrival times of `column` in `file`.
     pub fn insert_times(&mut self, file: &str, column: &str, trace: TimeTrace) {
         self.times.insert((file.to_owned(), column.to_owned()), Arc::new(trace));
     }
 
-    /// Keeps what requests cost by `column` in `file`, one for each arrival time.
+    /// Stores the service times of `column` in `file`, one per arrival.
     pub fn insert_works(&mut self, file: &str, column: &str, works: Vec<SimDuration>) {
         self.works.insert((file.to_owned(), column.to_owned()), Works { all: works.into(), ..Works::default() });
     }
 
-    /// Keeps the tokens of prompts and answers by two columns of `file`, one of each for each arrival time.
+    /// Stores the prompt and output token counts of two columns of `file`, one pair per arrival.
     pub fn insert_tokens(&mut self, file: &str, columns: &(String, String), tokens: Vec<(u32, u32)>) {
         let columns = format!("{},{}", columns.0, columns.1);
         self.works.insert((file.to_owned(), columns), Works { tokens: tokens.into(), ..Works::default() });
     }
 
-    /// The counts of `column` in `file`, if they have been kept.
+    /// Returns the request counts of `column` in `file`, if they are loaded.
     pub fn counts(&self, file: &str, column: &str) -> Option<&Arc<CountTrace>> {
         self.counts.get(&(file.to_owned(), column.to_owned()))
     }
 
-    /// The arrival times of `column` in `file`, if they have been kept.
+    /// Returns the arrival times of `column` in `file`, if they are loaded.
     pub fn times(&self, file: &str, column: &str) -> Option<&Arc<TimeTrace>> {
         self.times.get(&(file.to_owned(), column.to_owned()))
     }
 
-    /// What requests cost by `column` in `file`, if it has been kept.
+    /// Returns the service times of `column` in `file`, if they are loaded.
     pub fn works(&self, file: &str, column: &str) -> Option<&Works> {
         self.works.get(&(file.to_owned(), column.to_owned()))
     }
 
-    /// The tokens of prompts and answers by two columns of `file`, if they have been kept.
+    /// Returns the prompt and output token counts of two columns of `file`, if they are loaded.
     pub fn tokens(&self, file: &str, columns: &(String, String)) -> Option<&Works> {
         self.works(file, &format!("{},{}", columns.0, columns.1))
     }

@@ -1,4 +1,4 @@
-//! What can happen at an instant: the one closed list.
+//! All events that the simulation can schedule.
 
 use std::hash::{Hash, Hasher};
 

@@ -1,4 +1,4 @@
-//! What happened and is worth telling: all that observers learn of.
+//! Facts: everything that the simulation reports to its observers.
 
 use sim_core::SimDuration;
 

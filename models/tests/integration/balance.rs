@@ -1,4 +1,4 @@
-//! The contract that every balancer keeps, and the orders and rules that each is known by.
+//! Tests the contract that all balancers share, and the ordering and rules specific to each.
 
 use models::balance::*;
 use models::outcome::Outcome;
@@ -609,19 +609,19 @@ fn senseless_parameters_are_named() {
     insta::assert_snapshot!(complaints, @r#"
     PowerOfChoices(choices: 0): choices must be from 1 to 16, found 0
     PeakEwma(tau: "0s"): tau must be longer than 0s
-    Adaptive(cpu: 0, memory: 0, latency: 0, errors: 0, connections: 0): all weights are 0: there is nothing to go by
+    Adaptive(cpu: 0, memory: 0, latency: 0, errors: 0, connections: 0): at least one weight must be greater than 0
     Adaptive(errors: -1): the weight of errors must be 0 or more, found -1
     ConsistentHash(table: Maglev(size: 65536)): the size of a Maglev table must be prime, found 65536
     ConsistentHash(table: Ring(points: 0)): points must be from 1 to 100000, found 0
     ConsistentHash(load_bound: Some("90%")): load_bound must be 100% or more, found 90%
-    Geographic(regions: Weights({"a": 0})): all regions weigh 0: no call could go anywhere
+    Geographic(regions: Weights({"a": 0})): at least one region must have a weight greater than 0
     Geographic(inner: PowerOfChoices(choices: 17)): choices must be from 1 to 16, found 17
-    GeoDns(extended: "101%"): extended: at most 100%, all of them
-    GeoDns(request_interval: "0s"): request_interval: there is no time between two checks
-    GeoDns(failure_threshold: 0): failure_threshold: it takes at least one check to find out
+    GeoDns(extended: "101%"): extended: must be at most 100%
+    GeoDns(request_interval: "0s"): request_interval: must be longer than 0s
+    GeoDns(failure_threshold: 0): failure_threshold: must be at least 1
     Tiers([]): there must be at least one tier
     Tiers([(split: Region)]): the last tier, and no other, must split into Backends
     Tiers([(split: Copies(0)), ()]): tier 1: copies must be from 1 to 1000, found 0
-    Tiers([(balancer: Geographic(inner: Tiers([()])))]): tier 1: a tier's balancer cannot have tiers itself; add them to this list
+    Tiers([(balancer: Geographic(inner: Tiers([()])))]): tier 1: tiers cannot be nested; add the inner tiers to this list
     "#);
 }

@@ -1,4 +1,4 @@
-//! Each fault in the smallest world that shows what it does, and that nothing of it is left afterwards.
+//! Tests each fault in a minimal world: its effect, and that it leaves nothing behind when it ends.
 
 use models::balance::{Balancer, BuildContext, Pool};
 use models::chaos::{

@@ -1,4 +1,4 @@
-//! Members of the control plane agree on every command: in order, once each, and not without a quorum.
+//! Tests that control plane members commit every command in order, exactly once, and only with a quorum.
 
 use models::balance::{Balancer, BuildContext, Pool};
 use models::chaos::people::{OperatorAction, Replace};

@@ -1,4 +1,4 @@
-//! Ids and algorithms do not import the runtime, so they stay out of its import cycle.
+//! Tests that ids and algorithms do not import the runtime, so that they stay out of its import cycle.
 
 use std::fs;
 use std::path::{Path, PathBuf};

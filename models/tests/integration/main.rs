@@ -1,4 +1,4 @@
-//! The models, driven through their public API.
+//! Integration tests of the models, through their public API.
 
 mod balance;
 mod chaos;

@@ -1,4 +1,4 @@
-//! What random clusters (tests/swarm) have stumbled over, each in the smallest world that shows it.
+//! Regression tests for bugs found by randomly generated clusters (`tests/swarm`), each reduced to a minimal world.
 
 use models::amount::Amount;
 use models::balance::{Balancer, BuildContext, Pool};

@@ -1,4 +1,4 @@
-//! The world as a whole: transcripts of small runs, the policies' contract, conservation of requests.
+//! Tests the world as a whole: transcripts of small runs, the policy contract, and conservation of requests.
 
 use std::cell::RefCell;
 use std::rc::Rc;

@@ -1,4 +1,4 @@
-//! Somebody mends what a fault has broken.
+//! Operator action that ends a fault.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,7 +9,7 @@ use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Setting
 use crate::ids::{FaultId, InjectionId};
 use crate::world::World;
 
-/// Ends a fault; written `End("Crash shop")`, by its name.
+/// Ends all active injections of the named fault, as in `End("Crash shop")`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct End(pub String);
@@ -28,7 +28,7 @@ impl Settings for End {
     }
 
     fn at_once(&self) -> Option<&'static str> {
-        Some("what is mended stays so; leave this out")
+        Some("ending a fault cannot be reverted; remove this field")
     }
 }
 

@@ -1,11 +1,11 @@
-//! Somebody turns the traffic up or down: a load test in production, a campaign, a share that is sent elsewhere.
+//! Operator action that scales a workload's traffic, as for a production load test, a campaign or a traffic shift.
 //!
-//! Whatever course the workload has goes on, times a share. Below 100 % some customers stay away, each by its own lot; above,
-//! each brings others along, who come within a second (as GoReplay multiplies recorded traffic). So those who would have
-//! come anyway are the same, and come at the same times.
+//! The workload's rate profile is multiplied by a percentage. Below 100%, each arrival is dropped independently. Above
+//! 100%, each arrival triggers extra requests within the next second, as GoReplay does when it amplifies recorded
+//! traffic. The original requests and their arrival times are unchanged.
 //!
-//! Left out: added customers are not independent of those who bring them. Counted over many seconds, n times the load varies
-//! as the original does times n, not times the root of n.
+//! Limitation: extra requests are correlated with the ones that trigger them. Over many seconds, the standard deviation
+//! at n times the load grows by n instead of the square root of n.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -18,13 +18,14 @@ use crate::ids::WorkloadId;
 use crate::support::refuse::refuse;
 use crate::world::World;
 
-/// Whose traffic, and how much of it.
+/// Scales a workload's traffic up or down.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Load {
-    /// The workload.
+    /// Name of the workload.
     pub workload: String,
-    /// The share of what it would send by itself, such as 300%. Of several the last counts.
+    /// New load as a percentage of the workload's own rate, such as 300%. If several actions overlap, the latest
+    /// applies.
     pub to: Ratio,
 }
 
@@ -34,7 +35,7 @@ struct Dial(WorkloadId, f64);
 
 impl Settings for Load {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.to.fraction() > 100.0, "to", "at most 10000%; for more, give the workload another rate");
+        refuse!(self.to.fraction() > 100.0, "to", "must be at most 10000%; for more load, change the workload's rate");
         Ok(())
     }
 

@@ -1,10 +1,10 @@
-//! People who act: what somebody on call does, at a time or when something happens, and some minutes late.
+//! Operator actions: what an on-call engineer does, at a set time or on a trigger, after a response delay.
 //!
-//! To the world it is like a fault: it begins at its time, has its targets, and may be taken back. What it does to the
-//! cluster is a [command](crate::kubernetes::cluster::Command), as those of controllers are: without a leader of the control plane,
-//! people wait too. What needs no control plane, a cable that is plugged in again, is done at once.
+//! An action is simulated like a fault: it has a schedule and a target, and may be reverted. Changes to the cluster are
+//! [commands](crate::cluster::Command), like those of controllers, so they wait while the control plane has no leader.
+//! Actions that need no control plane, such as reconnecting a cable, take effect immediately.
 //!
-//! Left out: people who do only half of it, or in the wrong place; write that down as another action.
+//! Not modelled: operator mistakes, such as partial or misdirected actions. Write these as separate actions.
 
 mod end;
 mod load;
@@ -31,45 +31,49 @@ pub use throttle::Throttle;
 use super::{DeletePods, Deploy, Drain, Settings};
 
 strategies! {
-    /// What people do.
+    /// An operator action.
     #[serde(rename = "Deed")]
     pub enum OperatorAction: Act {
-        /// A service gets so many servers; if it has an autoscaler, that decides anew when it looks next.
+        /// Sets a service's replica count. An autoscaler may override it at its next evaluation.
         Scale(Scale),
-        /// So many of a workload's requests a second are let in, and the others refused.
+        /// Rate-limits a workload and rejects the excess requests.
         Throttle(Throttle),
-        /// A workload sends more or less than it would: its course goes on, times a share.
+        /// Scales a workload's traffic to a percentage of its own rate.
         Load(Load),
-        /// Settings change while the system runs, everywhere at once or in stages.
+        /// Changes settings at run time, everywhere at once or in stages.
         Set(Set),
-        /// Nodes are cordoned and emptied, as budgets allow. Taken back, they take pods again.
+        /// Cordons nodes and evicts their pods, subject to PodDisruptionBudgets. Reverting it uncordons them.
         Drain(Drain),
-        /// Pods are deleted, with all grace, all of the target at once: others take their place.
+        /// Deletes all target pods at once. They terminate gracefully and are replaced.
         DeletePods(DeletePods),
-        /// A version is released, or one goes back to: one of `releases`, by its name, such as "shop v2".
+        /// Rolls out a version, or rolls back to one: names one of the `releases`, such as "shop v2".
         Release(Deploy),
-        /// A member of a store, or of the control plane, is stopped in an orderly way. Taken back, it starts again.
+        /// Gracefully stops a Raft member of a store or the control plane. Reverting it restarts the member.
         Stop(Stop),
-        /// A new member takes the place of one that is gone, or else of one that does not lead.
+        /// Replaces a lost Raft member, or a follower if none is lost.
         Replace(Replace),
-        /// Shards of a database that are empty get their part of it: ranges or slots move there while requests go on.
+        /// Moves ranges or slots to a database's empty shards while it keeps serving requests.
         Reshard(Reshard),
-        /// A database gets back what its newest backup has, from before what went wrong; what was written since is lost.
+        /// Restores a database from its latest backup before the incident. Later writes are lost.
         Restore(Restore),
-        /// A fault is mended, by its name: all that it has broken and not yet healed.
+        /// Ends all active injections of the named fault.
         End(End),
     }
 }
 
-/// What people do, as results call it and as it gets done.
+/// The settings of an operator action: [`Settings`], plus its label and whether it needs the control plane.
+///
+/// The action's behaviour is a [`Disrupt`](super::Disrupt). Pass the settings to
+/// [`Fault::by_people`](super::Fault::by_people).
 pub trait Act: Settings {
-    /// What exactly, in a few words: "shop to 1000". What is done to a target is told by that.
+    /// Returns a short description for the action's default name, such as "shop to 1000". With `None`, the default, the
+    /// target is described instead.
     fn words(&self) -> Option<String> {
         None
     }
 
-    /// Whether it is a command to the control plane, and waits for that. What breaks outside of the cluster is mended there,
-    /// and a gateway is set by itself.
+    /// Returns whether the action is a command to the control plane, and so waits until that is available. The default
+    /// is true. Return false for actions outside the cluster, such as changing a gateway.
     fn is_command(&self) -> bool {
         true
     }

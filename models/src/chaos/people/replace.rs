@@ -1,5 +1,6 @@
-//! Somebody replaces a member whose disk or machine is gone for good. How that goes, step by step, is in
-//! `council/replacement.rs`.
+//! Operator action that replaces a Raft member whose disk or machine is permanently lost.
+//!
+//! `council/replacement.rs` implements the steps.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,12 +12,12 @@ use crate::chaos::{Disrupt, Hits, Injection, Settings};
 use crate::support::refuse::refuse;
 use crate::world::World;
 
-/// Replaces members of the control plane, or of the target's `component`, those first that are gone: one, unless the target
-/// says how many.
+/// Replaces Raft members of the control plane, or of the target's `component`, lost members first. One member is
+/// replaced unless the target gives a count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Replace {
-    /// How long it takes until the new machine runs, at least 1s. Default 1min.
+    /// Boot time of the new machine, at least 1s. Default: 1min.
     pub boot: SimDuration,
 }
 
@@ -31,7 +32,7 @@ impl Default for Replace {
 
 impl Settings for Replace {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.boot < BOOT_MIN, "boot", "no machine runs within {}; at least {BOOT_MIN}", self.boot);
+        refuse!(self.boot < BOOT_MIN, "boot", "must be at least {BOOT_MIN}, found {}", self.boot);
         Ok(())
     }
 
@@ -42,7 +43,7 @@ impl Settings for Replace {
     }
 
     fn at_once(&self) -> Option<&'static str> {
-        Some("who is replaced stays so; leave this out")
+        Some("a replacement cannot be reverted; remove this field")
     }
 }
 

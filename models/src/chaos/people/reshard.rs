@@ -1,6 +1,7 @@
-//! Shards that were empty take their part of the data: a database grows while it is in use.
+//! Operator action for online resharding: a database's empty shards take over their part of the data.
 //!
-//! What moves lives where it lived until its copy is whole. How much moves, and how fast, is up to the database.
+//! Data is served from its old shard until it is fully copied. The database's settings decide how much moves and how
+//! fast.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,7 +12,7 @@ use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Setting
 use crate::ids::ComponentId;
 use crate::world::World;
 
-/// The database, by its name; written `Reshard("accounts")`.
+/// Reshards the named database, as in `Reshard("accounts")`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Reshard(pub String);
@@ -29,7 +30,7 @@ impl Settings for Reshard {
     }
 
     fn at_once(&self) -> Option<&'static str> {
-        Some("data that have moved stay where they are; leave this out")
+        Some("resharding cannot be reverted; remove this field")
     }
 }
 

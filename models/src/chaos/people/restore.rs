@@ -1,7 +1,8 @@
-//! Somebody restores a backup: the data are away until that is done, and what was written since the backup is lost.
+//! Operator action that restores a database from a backup.
 //!
-//! Which one, and how long it takes, is up to the database. It is the newest from before the data were lost; if they were not, from before the
-//! last release that changed their form.
+//! The data is unavailable during the restore, and writes made after the backup are lost. The database chooses the
+//! backup and the duration. It uses the latest backup from before the data loss or, if no data was lost, from before
+//! the last release that changed the schema.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -12,7 +13,7 @@ use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Setting
 use crate::ids::ComponentId;
 use crate::world::World;
 
-/// The database, by its name; written `Restore("accounts")`.
+/// Restores the named database from a backup, as in `Restore("accounts")`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Restore(pub String);
@@ -30,7 +31,7 @@ impl Settings for Restore {
     }
 
     fn at_once(&self) -> Option<&'static str> {
-        Some("what is restored stays so; leave this out")
+        Some("a restore cannot be reverted; remove this field")
     }
 }
 

@@ -1,4 +1,4 @@
-//! Somebody scales a service by hand, as `kubectl scale` does.
+//! Operator action that scales a service manually, as with `kubectl scale`.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,13 +9,13 @@ use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Setting
 use crate::ids::ServiceId;
 use crate::world::World;
 
-/// Which service, and how many servers it shall have.
+/// Manual scaling: sets a service's replica count.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Scale {
-    /// The service.
+    /// Name of the service.
     pub service: String,
-    /// How many replicas it shall have; where there are releases, all versions together.
+    /// Desired number of replicas, summed over all versions. Upstream: Kubernetes `spec.replicas`.
     pub to: u32,
 }
 
@@ -33,7 +33,7 @@ impl Settings for Scale {
     }
 
     fn at_once(&self) -> Option<&'static str> {
-        Some("it stays so until somebody scales again; write that as another action")
+        Some("scaling is not reverted automatically; add another Scale action instead")
     }
 }
 

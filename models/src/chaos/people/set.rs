@@ -1,11 +1,11 @@
-//! Settings change in a running system, as a configuration service pushes them: no server restarts.
+//! Operator action that changes settings at run time without restarts, as a configuration service does.
 //!
-//! In stages, first a few servers take in the new values, and a few customers' calls; then more, then all. Each server
-//! and each key has a lot that says when its turn is, so who is among the first stays there.
+//! A staged change reaches a growing percentage of replicas and client calls. Each replica and key has a fixed rank, so
+//! one that has the new settings keeps them in later stages.
 //!
-//! Requests under way stay, whatever the new limits say, and are settled by the policies that have let them pass. A policy that
-//! changes forgets what it knew of other calls; an autoscaler begins anew, with the servers that there are. Where several have
-//! changed one setting, the last counts, and when that is taken back, the one before.
+//! Requests in flight are exempt from new limits, and complete under the policies that admitted them. A changed policy
+//! loses its state, and a changed autoscaler restarts from the current replica count. If several actions change one
+//! setting, the latest applies, and reverting it restores the previous one.
 
 use std::collections::BTreeMap;
 
@@ -26,16 +26,17 @@ use crate::service::Shedding;
 use crate::support::refuse::refuse;
 use crate::world::World;
 
-/// What is changed, and how soon for everybody.
+/// Configuration push: changes settings at run time, everywhere at once or in stages.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Set {
-    /// The new values, each written `path=value` as on the command line: "services.shop.queue=20".
+    /// The new values, each written `path=value` as on the command line, such as "services.shop.queue=20".
     pub values: Vec<String>,
-    /// The shares of servers, or of customers, that take them in one after the other; then all do. Default all at once.
+    /// Increasing percentages of replicas or clients that have the change at each stage. A final stage of 100% is
+    /// implied. Default: all at once.
     #[serde(default)]
     pub stages: Vec<Ratio>,
-    /// From one stage to the next. Default 1min.
+    /// Interval between stages. Default: 1min.
     #[serde(default = "minute")]
     pub every: SimDuration,
 }
@@ -44,20 +45,20 @@ fn minute() -> SimDuration {
     SimDuration::from_secs(60)
 }
 
-/// A setting that a running system takes in.
+/// A setting that can change at run time, with its new value.
 #[derive(Clone)]
 pub enum Change {
-    /// How many requests each server of a service works on at once; `None` for any number.
+    /// The number of workers per replica of a service, or `None` for no limit.
     Workers(ServiceId, Option<u32>),
-    /// How many may wait.
+    /// The queue capacity per replica of a service.
     Queue(ServiceId, u32),
-    /// What they turn away to be in time for others.
+    /// The load shedding policy of a service.
     Shedding(ServiceId, Option<Shedding>),
-    /// How calls are spread. A custom balancer must implement [`Balance::duplicate`].
+    /// The balancer of a service. A custom balancer must implement [`Balance::duplicate`].
     Balancer(ServiceId, Box<dyn Balance>),
-    /// How the number of servers follows the load, if it does.
+    /// The autoscaler of a replica set and its metric sources, or `None` to remove it.
     Autoscaler(ReplicaSetId, Option<(Box<dyn Scale>, Vec<Source>)>),
-    /// A policy around the calls of a site, by its place from the outermost: the same, with other settings.
+    /// A call site's policy, indexed from the outermost. The new policy must be of the same kind.
     Policy(SiteId, usize, Box<dyn Policy>),
 }
 
@@ -75,7 +76,7 @@ impl Change {
     }
 }
 
-/// What each list of values changes, each with the value that the file gives.
+/// Maps the `values` of each [`Set`] action to its changes. Each pair holds the new value and the scenario's original.
 pub type Changes = BTreeMap<Vec<String>, Vec<[Change; 2]>>;
 
 #[derive(Clone)]
@@ -89,14 +90,22 @@ struct Push {
 
 impl Settings for Set {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.values.is_empty(), "values", "nothing changes");
+        refuse!(self.values.is_empty(), "values", "must have at least one value");
         let mut before = Ratio::ZERO;
         for (index, stage) in self.stages.iter().enumerate() {
-            refuse!(*stage <= before, &format!("stages[{index}]"), "{stage} is not more than {before} before");
-            refuse!(*stage >= Ratio::ONE, &format!("stages[{index}]"), "the last stage is for all; leave that out");
+            refuse!(*stage <= before, &format!("stages[{index}]"), "must be greater than {before}, found {stage}");
+            refuse!(
+                *stage >= Ratio::ONE,
+                &format!("stages[{index}]"),
+                "must be less than 100%; the final stage of 100% is implied"
+            );
             before = *stage;
         }
-        refuse!(!self.stages.is_empty() && self.every == SimDuration::ZERO, "every", "stages take time");
+        refuse!(
+            !self.stages.is_empty() && self.every == SimDuration::ZERO,
+            "every",
+            "must be longer than 0s when `stages` is set"
+        );
         Ok(())
     }
 

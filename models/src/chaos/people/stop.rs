@@ -1,7 +1,7 @@
-//! Somebody stops a member, as for an update: told to stop by SIGTERM, etcd hands leadership over first.
+//! Operator action that gracefully stops a Raft member, as for an upgrade.
 //!
-//! So nobody has to notice that the leader is gone: another one leads within milliseconds. A member that cannot hand over
-//! within an election timeout stops all the same.
+//! On SIGTERM, etcd first transfers leadership, so a new leader takes over within milliseconds without failure
+//! detection. A member that cannot transfer leadership within an election timeout stops anyway.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -14,7 +14,8 @@ use crate::council::MemberFault;
 use crate::raft::Loss;
 use crate::world::World;
 
-/// Stops members of the control plane, or of the target's `component`, the leader first: one, unless the target says how many.
+/// Gracefully stops Raft members of the control plane, or of the target's `component`, leader first. One member stops
+/// unless the target gives a count.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Stop {}

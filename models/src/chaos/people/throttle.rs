@@ -1,7 +1,8 @@
-//! Somebody lets fewer in: a limit at the door, as Envoy's local rate limit or nginx' `limit_req` with a burst.
+//! Operator action that rate-limits a workload at the edge, like Envoy's local rate limit or nginx's `limit_req` with a
+//! burst.
 //!
-//! A bucket holds what may come in a second, and is filled evenly. Who finds it empty is refused with `throttled`, and
-//! tries again if his policies say so. What is under way goes on.
+//! The limit is a token bucket that holds one second of traffic and refills evenly. Excess requests fail with
+//! `throttled`, and are retried if the workload's policies say so. Requests in flight are unaffected.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -16,13 +17,13 @@ use crate::policy::limit::{LimitSettings, TokenBucket};
 use crate::support::refuse::refuse;
 use crate::world::World;
 
-/// Whose requests, and how many of them are let in.
+/// Rate-limits a workload and rejects the excess requests.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Throttle {
-    /// The workload.
+    /// Name of the workload.
     pub workload: String,
-    /// How many requests are let in; those that are tried again count again.
+    /// Maximum admitted rate, at least 1/s. Retries count towards it.
     pub to: Rate,
 }
 
@@ -32,7 +33,7 @@ struct Throttled(WorkloadId, TokenBucket);
 
 impl Settings for Throttle {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.to.as_per_second() < 1.0, "to", "fewer than one request a second is hardly anybody; at least 1/s");
+        refuse!(self.to.as_per_second() < 1.0, "to", "must be at least 1/s");
         Ok(())
     }
 

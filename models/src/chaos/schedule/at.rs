@@ -1,4 +1,4 @@
-//! Once.
+//! A schedule with one injection at a fixed time.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -6,7 +6,7 @@ use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Recur, Settings, happens};
 
-/// Once, so long after the beginning; written `At("5min")`.
+/// One injection at this time after the start of the run, as in `At("5min")`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct At(pub SimDuration);

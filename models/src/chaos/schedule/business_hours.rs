@@ -1,8 +1,7 @@
-//! At random, but only when people are at work: Chaos Monkey strikes from 9 to 15 h on working days.
+//! Random injections during business hours, like Chaos Monkey's 09:00 to 15:00 on weekdays.
 //!
-//! A run begins at a day and an hour of the week. Time outside of business hours does not count: the
-//! times between strikes are exponential in hours at work, so that an injection that would fall into the
-//! night comes the next morning, as much later as it was due after 15 h.
+//! The run starts on a given day and hour. Intervals between injections are exponentially distributed and count only
+//! business hours, so the time left at closing carries over to the next working day.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -14,7 +13,7 @@ use crate::support::refuse::refuse;
 const HOUR: u64 = 3_600_000_000_000;
 const DAY: u64 = 24 * HOUR;
 
-/// A day of the week.
+/// A day of the week. Monday to Friday are working days.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[expect(missing_docs, reason = "the days of the week explain themselves")]
@@ -29,22 +28,22 @@ pub enum Day {
     Sunday,
 }
 
-/// When people are at work, and how often it strikes then.
+/// Random injections during business hours, Monday to Friday.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct BusinessHours {
-    /// The mean time from one injection to the next, of time at work.
+    /// Mean interval between injections, counting only business hours.
     pub mean: SimDuration,
-    /// The day on which the run begins. Default Monday.
+    /// Day of the week on which the run starts. Default: Monday.
     #[serde(default)]
     pub day: Day,
-    /// The hour at which it begins. Default 9.
+    /// Hour of the day at which the run starts, 0 to 23. Default: 9.
     #[serde(default = "opens_default")]
     pub hour: u8,
-    /// The hour at which work begins. Default 9.
+    /// Hour of the day at which business hours start. Default: 9.
     #[serde(default = "opens_default")]
     pub opens: u8,
-    /// The hour at which it ends. Default 15.
+    /// Hour of the day at which business hours end, at most 24. Default: 15.
     #[serde(default = "closes_default")]
     pub closes: u8,
 }
@@ -76,17 +75,21 @@ impl BusinessHours {
 
 impl Settings for BusinessHours {
     fn validate(&self, duration: SimDuration) -> Result<(), SettingsError> {
-        refuse!(self.mean == SimDuration::ZERO, "mean", "no time between two strikes makes them endless");
-        refuse!(self.hour > 23, "hour", "a day has no hour {}; it is from 0 to 23", self.hour);
+        refuse!(self.mean == SimDuration::ZERO, "mean", "must be longer than 0s");
+        refuse!(self.hour > 23, "hour", "must be from 0 to 23, found {}", self.hour);
         refuse!(
             self.opens >= self.closes || self.closes > 24,
             "closes",
-            "work from {} to {} h is none",
+            "must be later than `opens` ({}) and at most 24, found {}",
             self.opens,
             self.closes
         );
         let begins = self.at_work(Time::ZERO).0.since(Time::ZERO);
-        refuse!(begins >= duration, "", "work begins after {begins}, which never happens in a run of {duration}");
+        refuse!(
+            begins >= duration,
+            "",
+            "business hours start at {begins}, which must be before the end of the run ({duration})"
+        );
         Ok(())
     }
 

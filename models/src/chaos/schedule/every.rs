@@ -1,4 +1,4 @@
-//! Again and again, after a fixed interval.
+//! A schedule with injections at a fixed interval.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -6,16 +6,16 @@ use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Recur, Settings, before, check_window, happens};
 
-/// Once every interval.
+/// Periodic injections at a fixed interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Every {
-    /// From one injection to the next.
+    /// Interval between injections.
     pub interval: SimDuration,
-    /// The first. Default after one interval.
+    /// Time of the first injection. Default: one interval after the start of the run.
     #[serde(default)]
     pub from: Option<SimDuration>,
-    /// There is none at this time or later. Default to the end.
+    /// Time at which injections stop (exclusive). Default: the end of the run.
     #[serde(default)]
     pub until: Option<SimDuration>,
 }

@@ -1,8 +1,8 @@
-//! When a fault strikes: schedules as plug-ins.
+//! Schedules, which decide when a fault is injected.
 //!
-//! A schedule by the clock is asked for its first time, and after each injection for the next; one that
-//! waits for a fact of the world is told of each. Its chance is a stream of the fault's own, so that a
-//! fault more or less shifts nobody else's times.
+//! A time-based schedule is asked for its first time at the start, and for the next after each injection. An
+//! event-based schedule is notified of every [`Occurrence`]. Each fault has its own random stream, so adding or
+//! removing a fault does not shift the times of the others.
 
 mod at;
 mod business_hours;
@@ -26,17 +26,24 @@ use sim_core::{Draw, Rng, SettingsError, SimDuration, Time, strategies};
 use super::{Build, BuildContext, Occurrence, Trigger};
 use crate::support::refuse::refuse;
 
-/// Decides when a fault strikes.
+/// A schedule, which decides when a fault is injected.
+///
+/// A time-based schedule implements [`next`](Self::next). An event-based one returns `None` there and implements
+/// [`occurred`](Self::occurred).
 pub trait Recur: DynClone {
-    /// The next time by the clock, after the injection at `last` if there was one; never in the past.
+    /// Returns the time of the next injection, or `None` if there is none.
+    ///
+    /// It is called at the start of the run with `last` set to `None`, and then at each injection with its time. The
+    /// result must not be before `last`. Take all randomness from `rng`.
     fn next(&mut self, last: Option<Time>, rng: &mut Rng) -> Option<Time>;
 
-    /// How long after this fact of the world it strikes, if it does.
+    /// Called for every occurrence. Returns the delay after which to inject the fault, or `None` to ignore it.
     fn occurred(&mut self, _cue: &Occurrence) -> Option<SimDuration> {
         None
     }
 
-    /// The chance with which each candidate is hit, where each is hit by a chance of its own.
+    /// Returns the probability, from 0 to 1, with which each candidate is selected independently. With `None`, the
+    /// default, the target's count or percentage applies.
     fn chance(&self) -> Option<f64> {
         None
     }
@@ -44,9 +51,9 @@ pub trait Recur: DynClone {
 
 dyn_clone::clone_trait_object!(Recur);
 
-/// What a schedule is set to.
+/// The settings of a schedule: they validate themselves and build a [`Recur`].
 pub trait Settings: Build<dyn Recur> {
-    /// What is wrong with the settings in a run of this length, if anything is: "field: complaint".
+    /// Validates the settings for a run of length `duration`, and returns any error as `field: message`.
     fn check(&self, duration: SimDuration) -> Result<(), String>;
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
@@ -54,33 +61,33 @@ pub trait Settings: Build<dyn Recur> {
         crate::support::refuse::from_check(self.check(duration))
     }
 
-    /// The mean time from one injection to the next, by the clock.
+    /// Returns the mean interval between injections, for a recurring time-based schedule.
     fn interval(&self) -> Option<SimDuration> {
         None
     }
 
-    /// The fact that it waits for, if it waits for one.
+    /// Returns the trigger of an event-based schedule, so that the names in it can be validated.
     fn trigger(&self) -> Option<&Trigger> {
         None
     }
 }
 
 strategies! {
-    /// When a fault strikes.
+    /// When a fault is injected or an operator action starts.
     pub enum Schedule: Settings {
-        /// Once, so long after the beginning.
+        /// Once, at this time after the start of the run.
         At(At),
-        /// At each of these times.
+        /// At each of the listed times.
         Times(Times),
-        /// Again and again, after a fixed interval.
+        /// Periodically, at a fixed interval.
         Every(Every),
-        /// Again and again, after times drawn from an exponential distribution.
+        /// At random, with exponentially distributed intervals (a Poisson process).
         Random(Random),
-        /// At random, but only from 9 to 15 h on working days, when somebody is there to see it (Chaos Monkey).
+        /// At random during business hours, by default 09:00 to 15:00 on weekdays, as in Chaos Monkey.
         BusinessHours(BusinessHours),
-        /// Each interval each candidate is hit with this chance (Chaos Monkey by the server).
+        /// At each interval, selects every candidate independently with a given probability (Chaos Monkey).
         Monkey(Monkey),
-        /// When something happens in the world: replicas pass a number, another fault ends, a check breaks, ...
+        /// On a trigger, such as a ready replica count crossing a threshold, a fault ending or a check failing.
         On(On),
     }
 }
@@ -89,7 +96,7 @@ strategies! {
 fn happens(place: &str, at: SimDuration, duration: SimDuration) -> Result<(), SettingsError> {
     match at < duration {
         true => Ok(()),
-        false => Err(SettingsError::at(place, format_args!("{at} never happens in a run of {duration}"))),
+        false => Err(SettingsError::at(place, format_args!("{at} must be before the end of the run ({duration})"))),
     }
 }
 
@@ -110,9 +117,11 @@ fn check_window(
     from: SimDuration,
     until: Option<SimDuration>,
 ) -> Result<(), SettingsError> {
-    refuse!(interval == SimDuration::ZERO, place, "no time between two strikes makes them endless");
+    refuse!(interval == SimDuration::ZERO, place, "must be longer than 0s");
     match until {
-        Some(until) if until <= from => Err(SettingsError::at("until", format_args!("{until} is not after {from}"))),
+        Some(until) if until <= from => {
+            Err(SettingsError::at("until", format_args!("must be later than {from}, found {until}")))
+        }
         _ => Ok(()),
     }
 }

@@ -1,7 +1,6 @@
-//! Chaos Monkey by the server: each interval, each candidate is hit with the same chance.
+//! Per-instance Chaos Monkey: at each interval, every candidate is selected independently with the same probability.
 //!
-//! At a level of 1 % a minute and 1,000 servers that is ten a minute, give or take three; a server
-//! lives for an hour and 40 minutes on average.
+//! At 1% per minute with 1,000 replicas, 10 ± 3 are affected per minute, and a replica's mean lifetime is 100 minutes.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -10,18 +9,18 @@ use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 use super::{Recur, Settings, before, check_window, happens};
 use crate::support::refuse::refuse;
 
-/// How likely each candidate is hit, and how often that is drawn.
+/// Per-instance Chaos Monkey: at each interval, selects every candidate independently.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Monkey {
-    /// The chance of each candidate, from 0 to 1.
+    /// Probability that each candidate is selected in a round; greater than 0 and at most 1.
     pub level: f64,
-    /// From one draw to the next.
+    /// Interval between rounds.
     pub every: SimDuration,
-    /// The first draw. Default after one interval.
+    /// Time of the first round. Default: one interval after the start of the run.
     #[serde(default)]
     pub from: Option<SimDuration>,
-    /// There is none at this time or later. Default to the end.
+    /// Time at which rounds stop (exclusive). Default: the end of the run.
     #[serde(default)]
     pub until: Option<SimDuration>,
 }
@@ -37,7 +36,7 @@ impl Settings for Monkey {
         refuse!(
             !(self.level > 0.0 && self.level <= 1.0),
             "level",
-            "a chance is above 0 and at most 1, not {}",
+            "must be greater than 0 and at most 1, found {}",
             self.level
         );
         check_window("every", self.every, self.first(), self.until)?;

@@ -1,4 +1,4 @@
-//! When something happens in the world, a while after it.
+//! A schedule that injects a fault after a trigger, with an optional delay.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -7,16 +7,16 @@ use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 use super::{Build, BuildContext, Recur, Settings, happens};
 use crate::chaos::trigger::{Awaited, Occurrence, Trigger};
 
-/// What it waits for, how long after it strikes, and how many times.
+/// Injection on a trigger, with an optional delay.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct On {
-    /// What has to happen.
+    /// The trigger to wait for.
     pub fact: Trigger,
-    /// From then until it strikes. Default at once.
+    /// Delay between the trigger and the injection. Default: 0s.
     #[serde(default)]
     pub after: SimDuration,
-    /// How many times at most. Default 1.
+    /// Maximum number of injections. Default: 1.
     #[serde(default = "once")]
     pub times: u32,
 }
@@ -28,7 +28,7 @@ fn once() -> u32 {
 impl Settings for On {
     fn validate(&self, duration: SimDuration) -> Result<(), SettingsError> {
         match self.times {
-            0 => Err(SettingsError::at("times", format_args!("no strike at all breaks nothing"))),
+            0 => Err(SettingsError::at("times", format_args!("must be at least 1"))),
             _ => happens("after", self.after, duration),
         }
     }

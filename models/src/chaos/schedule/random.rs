@@ -1,4 +1,4 @@
-//! At random: a Poisson process of accidents.
+//! A schedule with injections at random times: a Poisson process.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -6,16 +6,16 @@ use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Recur, Settings, before, check_window, exponential, happens};
 
-/// After times drawn from an exponential distribution.
+/// Random injections with exponentially distributed intervals (a Poisson process).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Random {
-    /// The mean time from one injection to the next.
+    /// Mean interval between injections.
     pub mean: SimDuration,
-    /// There is none before. Default from the beginning.
+    /// Earliest time of an injection. Default: the start of the run.
     #[serde(default)]
     pub from: SimDuration,
-    /// There is none at this time or later. Default to the end.
+    /// Time at which injections stop (exclusive). Default: the end of the run.
     #[serde(default)]
     pub until: Option<SimDuration>,
 }

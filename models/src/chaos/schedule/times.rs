@@ -1,4 +1,4 @@
-//! At times that somebody has written down.
+//! A schedule with injections at an explicit list of times.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -7,17 +7,17 @@ use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 use super::{Recur, Settings, happens};
 use crate::support::refuse::refuse;
 
-/// At each of these times, in order; written `Times(["1min", "90s"])`.
+/// Injections at each of these times, in ascending order, as in `Times(["1min", "90s"])`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Times(pub Vec<SimDuration>);
 
 impl Settings for Times {
     fn validate(&self, duration: SimDuration) -> Result<(), SettingsError> {
-        refuse!(self.0.is_empty(), "", "without a time it never happens");
+        refuse!(self.0.is_empty(), "", "must have at least one time");
         if let Some(pair) = self.0.windows(2).find(|pair| pair[0] >= pair[1]) {
             return Err(SettingsError::new(format_args!(
-                "{} comes before {}; put the times in order",
+                "times must be in ascending order, found {} before {}",
                 pair[0], pair[1]
             )));
         }

@@ -1,8 +1,11 @@
-//! Envoy's gradient: every now and then only a few calls are let through, to learn how long one takes without a line.
+//! Envoy's gradient controller for adaptive concurrency.
 //!
-//! In between, the limit follows from how long calls take now, half of them at least: by the gradient, the quotient of the
-//! two, and the square root of it on top, so that the limit finds its way up again. Source: `gradient_controller.cc`. It
-//! has timers; here what they would have done is done when the next call comes or ends.
+//! The controller periodically lowers the limit to measure the latency without queueing (minRTT). Between measurements,
+//! it multiplies the limit by the gradient, which is the ratio of minRTT to the current latency percentile (the median
+//! by default). It then adds the square root of the result as headroom, so that the limit can grow.
+//!
+//! Source: Envoy's `gradient_controller.cc`. Envoy uses timers; this model catches up when the next call starts or
+//! ends.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -12,25 +15,31 @@ use sim_core::{Draw, Ratio, RequestRng, SettingsError, SimDuration, Time, forwar
 use super::{Estimate, EstimateSettings, Sample};
 use crate::support::refuse::refuse;
 
-/// By how much slower calls are than when there is no line.
+/// Envoy's gradient controller: adjusts the limit by comparing current latency with latency without queueing (minRTT).
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct EnvoyGradient {
-    /// How often the limit changes. Default 100ms.
+    /// Interval between updates of the limit. Default: 100ms. Upstream: Envoy `concurrency_update_interval`.
     pub interval: SimDuration,
-    /// How often the time without a line is measured anew, and up to `jitter` later. Default 60s.
+    /// Interval between minRTT measurements, before jitter. Default: 60s. Upstream: Envoy
+    /// `min_rtt_calc_params.interval`.
     pub measure_every: SimDuration,
-    /// Spreads that over proxies. Default 15%.
+    /// Maximum random delay of a minRTT measurement, as a percentage of `measure_every`. It keeps proxies from
+    /// measuring at the same time. Default: 15%. Upstream: Envoy `min_rtt_calc_params.jitter`.
     pub jitter: Ratio,
-    /// How many calls it takes to measure. Default 50.
+    /// Number of calls sampled per minRTT measurement. Default: 50. Upstream: Envoy
+    /// `min_rtt_calc_params.request_count`.
     pub measure_calls: u32,
-    /// The limit meanwhile, and the lowest there is. Default 3.
+    /// Minimum concurrency limit, which also applies while minRTT is measured. Default: 3. Upstream: Envoy
+    /// `min_rtt_calc_params.min_concurrency`.
     pub min: u32,
-    /// The highest limit. Default 1000.
+    /// Maximum concurrency limit. Default: 1000. Upstream: Envoy `max_concurrency_limit`.
     pub max: u32,
-    /// How much slower than without a line a call may be. Default 25%.
+    /// Tolerated latency increase, as a percentage of minRTT. Default: 25%. Upstream: Envoy
+    /// `min_rtt_calc_params.buffer`.
     pub buffer: Ratio,
-    /// Which of the calls counts. Default 50%, the one in the middle.
+    /// Latency percentile that summarises the sampled calls. Default: 50%. Upstream: Envoy
+    /// `sample_aggregate_percentile`.
     pub percentile: Ratio,
 }
 
@@ -51,12 +60,12 @@ impl Default for EnvoyGradient {
 
 impl EstimateSettings for EnvoyGradient {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.interval == SimDuration::ZERO, "interval", "at least some time");
-        refuse!(self.measure_every == SimDuration::ZERO, "measure_every", "at least some time");
-        refuse!(self.measure_calls == 0, "measure_calls", "at least one");
-        refuse!(self.min == 0, "min", "nobody would ever get through");
-        refuse!(self.min > self.max, "min", "{} is more than max, {}", self.min, self.max);
-        refuse!(self.percentile > Ratio::ONE, "percentile", "at most 100%");
+        refuse!(self.interval == SimDuration::ZERO, "interval", "must be longer than 0s");
+        refuse!(self.measure_every == SimDuration::ZERO, "measure_every", "must be longer than 0s");
+        refuse!(self.measure_calls == 0, "measure_calls", "must be at least 1");
+        refuse!(self.min == 0, "min", "must be at least 1");
+        refuse!(self.min > self.max, "min", "{} must be at most `max` ({})", self.min, self.max);
+        refuse!(self.percentile > Ratio::ONE, "percentile", "must be at most 100%");
         Ok(())
     }
 

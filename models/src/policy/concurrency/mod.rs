@@ -1,9 +1,11 @@
-//! A limit on calls under way that finds itself: as long as answers stay quick more are let through, and fewer when they slow down.
+//! Adaptive concurrency limits, which rise while latency is low and fall when it increases.
 //!
-//! Unlike a [`Bulkhead`](super::Bulkhead) nobody has to know how much the other side can take, which changes with every
-//! release and every slow disk. By Little's law calls under way are rate times latency, so latency that grows at the
-//! same rate is a line that grows; an estimator tells from that how many are too many. Who comes when all places are taken is
-//! refused at once. It learns from timeouts that are further in. Sources: Netflix' concurrency-limits, whose decisions `adaptive-limits` replays; Envoy's adaptive
+//! Unlike a [`Bulkhead`](super::Bulkhead), an adaptive limit needs no knowledge of the callee's capacity, which changes
+//! with releases and faults. By Little's law, concurrency is rate times latency, so rising latency at a constant rate
+//! indicates a growing queue. An [`Estimate`] derives the limit from that. Calls over the limit are rejected
+//! immediately. The estimator sees only timeouts from policies listed after it.
+//!
+//! Sources: Netflix's concurrency-limits, whose decisions the `adaptive-limits` cases replay; Envoy's adaptive
 //! concurrency filter.
 
 mod envoy;
@@ -26,36 +28,39 @@ use crate::outcome::Outcome;
 use crate::reading::{Kind, Reading};
 use crate::support::refuse::refuse;
 
-/// Says how many calls may be under way.
+/// An algorithm that estimates a concurrency limit from completed calls.
 pub trait Estimate: DynClone {
-    /// Whether it is told of calls that ended with an error, too.
+    /// Returns whether [`ended`](Self::ended) receives all failed calls. By default it receives only successful and
+    /// [dropped](Sample::dropped) calls.
     fn heeds_errors(&self) -> bool {
         false
     }
 
-    /// How many may be under way now.
+    /// Returns the maximum number of calls in flight. It is called before each call is admitted; `draws` is that call's
+    /// random number generator.
     fn limit(&mut self, now: Time, draws: &mut RequestRng) -> u32;
 
-    /// One has ended.
+    /// Updates the estimate with a completed call. Cancelled calls are not reported.
     fn ended(&mut self, now: Time, sample: Sample, draws: &mut RequestRng);
 }
 
 dyn_clone::clone_trait_object!(Estimate);
 
-/// What a call that has ended tells.
+/// The measurements of a completed call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sample {
-    /// How long it took.
+    /// The time from admission to completion.
     pub latency: SimDuration,
-    /// How many were under way when it began, itself included.
+    /// The number of calls in flight when the call was admitted, including itself.
     pub in_flight: u32,
-    /// Whether it was refused for want of room, or came too late.
+    /// Whether the call timed out, missed its deadline, or was rejected by a full queue, load shedding or another
+    /// limit.
     pub dropped: bool,
 }
 
-/// What an estimator is set to.
+/// The settings of a concurrency estimator: they validate themselves and build an [`Estimate`].
 pub trait EstimateSettings {
-    /// What is wrong with the settings, if anything is: "field: complaint".
+    /// Validates the settings and returns any error as `field: message`.
     fn check(&self) -> Result<(), String>;
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
@@ -63,32 +68,32 @@ pub trait EstimateSettings {
         crate::support::refuse::from_check(self.check())
     }
 
-    /// The running estimator; the settings have been checked.
+    /// Builds the estimator. The settings must have been validated.
     fn build(&self) -> Box<dyn Estimate>;
 }
 
 strategies! {
-    /// How a limit is found.
+    /// The algorithm that adjusts an adaptive concurrency limit.
     pub enum Estimator: EstimateSettings {
-        /// One more while calls go well, a tenth less when one is dropped or takes too long, as TCP does.
+        /// Additive increase, multiplicative decrease: adds 1 on success, and backs off on a dropped or slow call.
         Aimd(Aimd),
-        /// Netflix' second gradient: by how much slower calls are now than in the long run.
+        /// Netflix's Gradient2: compares current latency with its long-term average.
         Gradient2(Gradient2),
-        /// As TCP Vegas: by how long the line must be, going by the fastest call so far.
+        /// TCP Vegas: estimates the queue length from the lowest latency observed.
         Vegas(Vegas),
-        /// Envoy's: by how much slower calls are than when only a few are let through, which it tries now and then.
+        /// Envoy's gradient controller: compares current latency with a periodically measured minimum (minRTT).
         EnvoyGradient(EnvoyGradient),
     }
 }
 
-/// A limit on calls under way that finds itself.
+/// Adaptive concurrency limit: adjusts the limit to the observed latency, and rejects calls over it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AdaptiveConcurrency {
-    /// How.
+    /// The algorithm that adjusts the limit.
     pub by: Estimator,
-    /// How long calls are gathered before they change the limit together, ten of them at least, as Netflix does where there are
-    /// many. Default each changes it.
+    /// Sampling window: the calls in each window are averaged into one update, which needs at least ten calls. If
+    /// omitted, every call updates the limit. Netflix's `WindowedLimit` does this for high request rates.
     #[serde(default)]
     pub window: Option<SimDuration>,
 }
@@ -96,11 +101,11 @@ pub struct AdaptiveConcurrency {
 impl Settings for AdaptiveConcurrency {
     fn validate(&self) -> Result<(), SettingsError> {
         self.by.validate().map_err(|error| error.under("by"))?;
-        refuse!(self.window == Some(SimDuration::ZERO), "window", "in no time nothing is gathered");
+        refuse!(self.window == Some(SimDuration::ZERO), "window", "must be longer than 0s");
         refuse!(
             self.window.is_some() && matches!(self.by, Estimator::EnvoyGradient(_)),
             "window",
-            "Envoy's has its own, `interval`"
+            "cannot be used with EnvoyGradient; set its `interval` instead"
         );
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! The three limits of Netflix' concurrency-limits: AIMD, Gradient2 and Vegas, with its defaults.
+//! The AIMD, Gradient2 and Vegas algorithms of Netflix's concurrency-limits library, with its defaults.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -8,25 +8,26 @@ use super::{Estimate, EstimateSettings, Sample};
 use crate::support::refuse::refuse;
 
 fn check_range(first: u32, min: u32, max: u32) -> Result<(), SettingsError> {
-    refuse!(min == 0, "min", "nobody would ever get through");
-    refuse!(min > max, "min", "{min} is more than max, {max}");
-    refuse!(!(min..=max).contains(&first), "first", "{first} is not within min and max, {min} to {max}");
+    refuse!(min == 0, "min", "must be at least 1");
+    refuse!(min > max, "min", "{min} must be at most `max` ({max})");
+    refuse!(!(min..=max).contains(&first), "first", "must be from {min} to {max}, found {first}");
     Ok(())
 }
 
-/// One more at a time, and a share less at once.
+/// Additive increase, multiplicative decrease (AIMD) of the concurrency limit.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Aimd {
-    /// The limit in the beginning. Default 20.
+    /// Initial concurrency limit. Default: 20. Upstream: Netflix concurrency-limits `initialLimit`.
     pub first: u32,
-    /// The lowest limit. Default 20.
+    /// Minimum concurrency limit. Default: 20. Upstream: Netflix concurrency-limits `minLimit`.
     pub min: u32,
-    /// The highest. Default 200.
+    /// Maximum concurrency limit. Default: 200. Upstream: Netflix concurrency-limits `maxLimit`.
     pub max: u32,
-    /// What is left of it when a call is dropped. Default 90%.
+    /// Percentage of the limit that remains after a dropped call. Default: 90%. Upstream: Netflix concurrency-limits
+    /// `backoffRatio`.
     pub backoff: Ratio,
-    /// A call that takes longer counts as dropped. Default 5s.
+    /// Latency above which a call counts as dropped. Default: 5s. Upstream: Netflix concurrency-limits `timeout`.
     pub slow: SimDuration,
 }
 
@@ -38,7 +39,7 @@ impl Default for Aimd {
 
 impl EstimateSettings for Aimd {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.backoff >= Ratio::ONE, "backoff", "{} of a limit is no less than before", self.backoff);
+        refuse!(self.backoff >= Ratio::ONE, "backoff", "must be less than 100%, found {}", self.backoff);
         check_range(self.first, self.min, self.max)
     }
 
@@ -71,23 +72,27 @@ impl Estimate for AimdLimit {
     }
 }
 
-/// By how much slower calls are now than in the long run.
+/// Netflix's Gradient2: adjusts the concurrency limit by comparing current latency with its long-term average.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Gradient2 {
-    /// The limit in the beginning. Default 20.
+    /// Initial concurrency limit. Default: 20. Upstream: Netflix concurrency-limits `initialLimit`.
     pub first: u32,
-    /// The lowest limit. Default 20.
+    /// Minimum concurrency limit. Default: 20. Upstream: Netflix concurrency-limits `minLimit`.
     pub min: u32,
-    /// The highest. Default 200.
+    /// Maximum concurrency limit. Default: 200. Upstream: Netflix concurrency-limits `maxConcurrency`.
     pub max: u32,
-    /// How much of each change is made at once. Default 20%.
+    /// Percentage of each computed change that is applied. Default: 20%. Upstream: Netflix concurrency-limits
+    /// `smoothing`.
     pub smoothing: Ratio,
-    /// Calls that may wait in line. Default 4.
+    /// Number of calls added to the limit as an allowance for queueing. Default: 4. Upstream: Netflix
+    /// concurrency-limits `queueSize`.
     pub queue: u32,
-    /// How much slower than in the long run a call may be. Default 1.5 times.
+    /// Ratio of current to long-term latency that is tolerated before the limit falls. Default: 1.5. Upstream: Netflix
+    /// concurrency-limits `rttTolerance`.
     pub tolerance: f64,
-    /// How many calls the long run is. Default 600.
+    /// Number of calls in the long-term latency average. Default: 600. Upstream: Netflix concurrency-limits
+    /// `longWindow`.
     pub long_run: u32,
 }
 
@@ -100,10 +105,10 @@ impl Default for Gradient2 {
 
 impl EstimateSettings for Gradient2 {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.smoothing == Ratio::ZERO, "smoothing", "the limit would never change");
-        refuse!(self.smoothing > Ratio::ONE, "smoothing", "a change cannot be made to more than 100%");
-        refuse!(!(self.tolerance.is_finite() && self.tolerance >= 1.0), "tolerance", "at least 1, as fast as always");
-        refuse!(self.long_run == 0, "long_run", "at least one call");
+        refuse!(self.smoothing == Ratio::ZERO, "smoothing", "must be greater than 0%");
+        refuse!(self.smoothing > Ratio::ONE, "smoothing", "must be at most 100%");
+        refuse!(!(self.tolerance.is_finite() && self.tolerance >= 1.0), "tolerance", "must be at least 1");
+        refuse!(self.long_run == 0, "long_run", "must be at least 1");
         check_range(self.first, self.min, self.max)
     }
 
@@ -170,17 +175,19 @@ impl Estimate for GradientLimit {
     }
 }
 
-/// By how long the line must be, going by the fastest call.
+/// TCP Vegas: adjusts the concurrency limit to the queue length estimated from the lowest observed latency.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Vegas {
-    /// The limit in the beginning. Default 20.
+    /// Initial concurrency limit. Default: 20. Upstream: Netflix concurrency-limits `initialLimit`.
     pub first: u32,
-    /// The highest. Default 1000.
+    /// Maximum concurrency limit. Default: 1000. Upstream: Netflix concurrency-limits `maxConcurrency`.
     pub max: u32,
-    /// How much of each change is made at once. Default 100%.
+    /// Percentage of each computed change that is applied. Default: 100%. Upstream: Netflix concurrency-limits
+    /// `smoothing`.
     pub smoothing: Ratio,
-    /// The fastest call is forgotten after half to all of so many times the limit; 0 never. Default 30.
+    /// How often the lowest observed latency is reset: after this value times the limit in calls, scaled by a random
+    /// factor from 0.5 to 1. 0 disables resets. Default: 30. Upstream: Netflix concurrency-limits `probeMultiplier`.
     pub forget: u32,
 }
 
@@ -192,8 +199,8 @@ impl Default for Vegas {
 
 impl EstimateSettings for Vegas {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.smoothing == Ratio::ZERO, "smoothing", "the limit would never change");
-        refuse!(self.smoothing > Ratio::ONE, "smoothing", "a change cannot be made to more than 100%");
+        refuse!(self.smoothing == Ratio::ZERO, "smoothing", "must be greater than 0%");
+        refuse!(self.smoothing > Ratio::ONE, "smoothing", "must be at most 100%");
         check_range(self.first, 1, self.max)
     }
 

@@ -1,4 +1,4 @@
-//! Calls of a window, taken together: one sample of how long they took on average. Source: Netflix' `WindowedLimit`.
+//! Aggregates the calls of a time window into one sample with their mean latency. Source: Netflix's `WindowedLimit`.
 
 use sim_core::{RequestRng, SimDuration, Time};
 

@@ -1,7 +1,9 @@
-//! Buckets: what comes in bursts goes on at a rate.
+//! Token bucket and leaky bucket rate limiters.
 //!
-//! A bucket of tokens that is filled and a leaking one that is emptied are the same, seen from two sides: what is
-//! kept is when it will be full, or empty, again. Sources: nginx' `ngx_http_limit_req_module`; the generic cell rate algorithm.
+//! The two are equivalent and share one implementation, which stores the time at which the token bucket is full again
+//! (or the leaky bucket empty).
+//!
+//! Sources: nginx's `ngx_http_limit_req_module`; the generic cell rate algorithm.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,26 +13,27 @@ use sim_core::{Rate, SettingsError, SimDuration, Time, forward_check};
 use super::{Limit, LimitSettings};
 use crate::support::refuse::refuse;
 
-/// Tokens that come at a rate.
+/// Token bucket rate limiter: each call takes a token, and is rejected if none is left.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TokenBucket {
-    /// How many come.
+    /// Rate at which tokens are added.
     pub rate: Rate,
-    /// How many there can be: so many calls may come at once. Default what comes in a second.
+    /// Bucket capacity, which is the largest allowed burst of calls. Default: one second of tokens.
     pub size: Option<u32>,
 }
 
-/// A line that moves at a rate.
+/// Leaky bucket rate limiter, as in nginx's `limit_req`: releases calls at a fixed rate.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LeakyBucket {
-    /// How many go on.
+    /// Rate at which calls are released. Upstream: nginx `limit_req_zone rate`.
     pub rate: Rate,
-    /// How many more than that may come at once. Default none.
+    /// Number of calls above the rate that are accepted in a burst. Default: 0. Upstream: nginx `limit_req burst`.
     #[serde(default)]
     pub burst: u32,
-    /// Whether those go on at once too, and do not wait until the rate allows it (`nodelay`). Default false.
+    /// Whether calls in a burst proceed immediately instead of being delayed to the rate. Default: false. Upstream:
+    /// nginx `limit_req nodelay`.
     #[serde(default)]
     pub at_once: bool,
 }
@@ -41,14 +44,18 @@ fn between(rate: Rate) -> SimDuration {
 }
 
 fn check(rate: Rate) -> Result<(), SettingsError> {
-    refuse!(rate.as_per_second() == 0.0, "rate", "nobody ever gets through");
-    refuse!(between(rate) == SimDuration::ZERO, "rate", "{rate} is no limit");
+    refuse!(rate.as_per_second() == 0.0, "rate", "must be greater than 0/s");
+    refuse!(
+        between(rate) == SimDuration::ZERO,
+        "rate",
+        "{rate} is too high; the interval between calls must be at least 1ns"
+    );
     Ok(())
 }
 
 impl LimitSettings for TokenBucket {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.size == Some(0), "size", "a bucket without room holds no token; at least 1");
+        refuse!(self.size == Some(0), "size", "must be at least 1");
         check(self.rate)
     }
 

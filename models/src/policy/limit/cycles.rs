@@ -1,7 +1,8 @@
-//! resilience4j's rate limiter: permits are renewed in cycles, and who comes when there are none takes some of the next.
+//! resilience4j's rate limiter: permits are refreshed each cycle, and a call that finds none reserves one from a later
+//! cycle.
 //!
-//! Cycles follow each other from the beginning, whether anybody calls or not. What is not used is not saved up.
-//! `rate-limiter-cycles` are recordings of it.
+//! Cycles run from the start of the simulation, with or without calls. Unused permits do not accumulate. The
+//! `rate-limiter-cycles` cases are recordings of the library.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,15 +12,16 @@ use sim_core::{SettingsError, SimDuration, Time, forward_check};
 use super::{Limit, LimitSettings};
 use crate::support::refuse::refuse;
 
-/// So many calls in each cycle.
+/// resilience4j's rate limiter: a fixed number of permits per cycle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Cycles {
-    /// How many calls may go on in each.
+    /// Number of permits per cycle. Upstream: resilience4j `limitForPeriod`.
     pub limit: u32,
-    /// How long each is.
+    /// Length of a cycle. Upstream: resilience4j `limitRefreshPeriod`.
     pub period: SimDuration,
-    /// How long a call waits at most for a permit of a later one. Default 5s.
+    /// Maximum time that a call waits for a permit from a later cycle. Default: 5s. Upstream: resilience4j
+    /// `timeoutDuration`.
     #[serde(default = "patience")]
     pub timeout: SimDuration,
 }
@@ -30,8 +32,8 @@ fn patience() -> SimDuration {
 
 impl LimitSettings for Cycles {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.limit == 0, "limit", "nobody ever gets through");
-        refuse!(self.period == SimDuration::ZERO, "period", "a cycle takes some time");
+        refuse!(self.limit == 0, "limit", "must be at least 1");
+        refuse!(self.period == SimDuration::ZERO, "period", "must be longer than 0s");
         Ok(())
     }
 

@@ -1,7 +1,7 @@
-//! Rate limits around calls: how many may go on in a time, and what becomes of the others.
+//! Rate limits on calls.
 //!
-//! A limiter is told when somebody asks, and says how long he waits for his turn, or that he is refused. Who is refused
-//! is not counted: else an overload would starve itself.
+//! For each call, a [`Limit`] returns a delay or rejects the call. Rejected calls do not count towards the limit,
+//! because otherwise an overload would block all calls.
 
 mod bucket;
 mod cycles;
@@ -27,20 +27,21 @@ use crate::reading::{Kind, Reading};
 /// Keys that are told apart before those are forgotten that have all their room back.
 const KEYS: usize = 1_024;
 
-/// Says who may go on.
+/// A rate-limiting algorithm. A per-key limit uses one clone for each key.
 pub trait Limit: DynClone {
-    /// How long who asks now waits for his turn; `None` refuses him.
+    /// Returns the delay before a call that arrives at `now` may proceed, or `None` to reject it. A zero delay admits
+    /// it immediately. A rejected call must not use up capacity.
     fn ask(&mut self, now: Time) -> Option<SimDuration>;
 
-    /// Whether it would treat whoever asks now as if nobody had asked before.
+    /// Returns whether the limiter would behave like an unused one, so that its per-key state can be discarded.
     fn is_fresh(&self, now: Time) -> bool;
 }
 
 dyn_clone::clone_trait_object!(Limit);
 
-/// What a limiter is set to.
+/// The settings of a rate limiter: they validate themselves and build a [`Limit`].
 pub trait LimitSettings {
-    /// What is wrong with the settings, if anything is: "field: complaint".
+    /// Validates the settings and returns any error as `field: message`.
     fn check(&self) -> Result<(), String>;
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
@@ -48,53 +49,55 @@ pub trait LimitSettings {
         crate::support::refuse::from_check(self.check())
     }
 
-    /// Changes worth trying.
+    /// Returns the candidate changes for `gameday advise`, with paths relative to these settings.
     fn levers(&self) -> Vec<CandidateChange> {
         Vec::new()
     }
 
-    /// The running limiter; the settings have been checked.
+    /// Builds the limiter. The settings must have been validated.
     fn build(&self) -> Box<dyn Limit>;
 }
 
 /// Half and twice as many calls as `rate` lets through.
 fn other_rates(rate: Rate) -> Vec<CandidateChange> {
     let rates = [0.5, 2.0].map(|times| Rate::per_second(times * rate.as_per_second()));
-    rates.map(|rate| CandidateChange::new("rate", format!("\"{rate}\""), format!("a limit of {rate}"))).into()
+    rates
+        .map(|rate| CandidateChange::new("rate", format!("\"{rate}\""), format!("set the rate limit to {rate}")))
+        .into()
 }
 
 /// The same where `limit` is for a span.
 fn other_limits(limit: u32, span: SimDuration) -> Vec<CandidateChange> {
     let limits = [(limit / 2).max(1), limit.saturating_mul(2)];
-    limits.map(|limit| CandidateChange::new("limit", limit, format!("a limit of {limit} in {span}"))).into()
+    limits.map(|limit| CandidateChange::new("limit", limit, format!("set the rate limit to {limit} per {span}"))).into()
 }
 
 strategies! {
-    /// How a rate is limited.
+    /// The rate-limiting algorithm.
     pub enum Limiter: LimitSettings {
-        /// Tokens come at a rate, a call takes one; so many can be saved up.
+        /// Token bucket: tokens accumulate at a fixed rate up to a capacity, and each call takes one.
         TokenBucket(TokenBucket),
-        /// nginx' `limit_req`: calls leave at a rate, so many wait in line, or go on at once.
+        /// Leaky bucket, as in nginx's `limit_req`: releases calls at a fixed rate, with an optional burst.
         LeakyBucket(LeakyBucket),
-        /// So many in each window; around its end twice as many may come at once.
+        /// Fixed window: a limit per window. Up to twice the limit can pass around a window boundary.
         FixedWindow(FixedWindow),
-        /// So many in any window that ends now.
+        /// Sliding window: a limit on the calls in the window that ends now.
         SlidingWindow(SlidingWindow),
-        /// resilience4j's: so many in each cycle, and who waits for the next takes of its share.
+        /// resilience4j's rate limiter: a limit per cycle, where waiting calls reserve permits from later cycles.
         Cycles(Cycles),
     }
 }
 
-/// A limit on the rate of calls.
+/// Rate limit: delays or rejects calls above a rate.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RateLimit {
-    /// How.
+    /// The rate-limiting algorithm.
     pub by: Limiter,
-    /// Whether each key has a limit of its own. Default one for all.
+    /// Whether each request key has its own limit. Default: false, so all keys share one.
     #[serde(default)]
     pub per_key: bool,
-    /// Whether all servers that call share it, as where a store counts for them. Default each has its own.
+    /// Whether all calling replicas share one limit, as with a central counter. Default: false, so each has its own.
     #[serde(default)]
     pub shared: bool,
 }

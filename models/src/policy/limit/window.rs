@@ -1,4 +1,4 @@
-//! Windows: so many calls in a stretch of time, fixed or sliding.
+//! Fixed-window and sliding-window rate limiters.
 
 use std::collections::VecDeque;
 
@@ -10,33 +10,33 @@ use sim_core::{SettingsError, SimDuration, Time, forward_check};
 use super::{Limit, LimitSettings};
 use crate::support::refuse::refuse;
 
-/// So many calls from one beginning of a window to the next.
+/// Fixed-window rate limiter: the count resets at the start of each window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct FixedWindow {
-    /// How many calls.
+    /// Maximum number of calls per window.
     pub limit: u32,
-    /// How long it is.
+    /// Length of the window.
     pub window: SimDuration,
 }
 
-/// So many calls in the time just passed.
+/// Sliding-window rate limiter: counts the calls in the window that ends now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SlidingWindow {
-    /// How many calls.
+    /// Maximum number of calls in the window.
     pub limit: u32,
-    /// How far it goes back.
+    /// Length of the window.
     pub window: SimDuration,
-    /// Whether it only counts, and takes calls of the last window to have come evenly, rather than to know when each
-    /// came. Default false.
+    /// Whether to estimate the count from two fixed windows, assuming evenly spread calls in the earlier one, instead
+    /// of logging every call. Default: false.
     #[serde(default)]
     pub estimated: bool,
 }
 
 fn check(limit: u32, window: SimDuration) -> Result<(), SettingsError> {
-    refuse!(limit == 0, "limit", "nobody ever gets through");
-    refuse!(window == SimDuration::ZERO, "window", "it takes some time");
+    refuse!(limit == 0, "limit", "must be at least 1");
+    refuse!(window == SimDuration::ZERO, "window", "must be longer than 0s");
     Ok(())
 }
 

@@ -1,8 +1,7 @@
-//! Forks: a call that is sent once more while an attempt of it is still under way.
+//! Forks: parallel attempts of a call, as used by hedging.
 //!
-//! A fork is a call of its own that begins below the layer that asked for it. So it has its own passage through the
-//! layers further in, with their timers and retries, and whatever holds for calls holds for it. Its end goes to that layer
-//! of the call that it belongs to.
+//! A fork is a separate call that starts below the layer that requested it. It passes through the inner layers with its
+//! own timers and retries, like any other call. Its outcome goes to the requesting layer of the original call.
 
 use sim_core::sim::Cx;
 

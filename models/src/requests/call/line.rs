@@ -1,4 +1,4 @@
-//! The line that a proxy keeps in front of servers who are full.
+//! The proxy's queue for calls whose replicas are at their connection limit.
 
 use sim_core::sim::Cx;
 use sim_core::{EventHandle, SimDuration, Time};

@@ -1,4 +1,4 @@
-//! Which of its service's upstreams a call goes to: that of its shard, and there of a version.
+//! Routes a call to one of its service's upstreams, first by shard and then by version.
 
 use sim_core::sim::Cx;
 

@@ -1,7 +1,8 @@
-//! Who holds what others wait for, and what those wait for themselves: a thread dump of the whole system.
+//! Samples which requests hold contended resources and what they wait for, like a thread dump of the whole system.
 //!
-//! A line in front of the shop does not say whether the shop is too small or its workers wait for somebody else. A look at
-//! them does. It is taken when gauges are read and customers suffer, so what begins and ends between two readings is not seen.
+//! A queue alone does not show whether a service lacks capacity or its workers are blocked on a dependency; this sample
+//! does. It is taken with the gauges while requests are failing or slow, so contention that starts and ends between two
+//! samples is missed.
 
 use std::collections::BTreeMap;
 

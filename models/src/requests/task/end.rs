@@ -1,4 +1,4 @@
-//! How tasks end: with an answer that sets out for its caller, or with their server.
+//! Ends tasks, either with a response to the caller or because their replica has failed.
 
 use sim_core::SimDuration;
 use sim_core::sim::Cx;

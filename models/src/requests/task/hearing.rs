@@ -1,5 +1,7 @@
-//! What a task hears of the calls that it has made, and when that is enough: all must succeed, or some; most must say the same; or one
-//! answers after the other, until there is one that will do.
+//! Collects the responses to a task's downstream calls and decides when the task can continue.
+//!
+//! A step can require all or some calls to succeed, take a majority vote, or try calls in order until one is
+//! acceptable.
 
 use sim_core::{Draw, RequestRng};
 

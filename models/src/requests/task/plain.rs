@@ -1,8 +1,8 @@
-//! The way of most requests, which need nothing special: down in one go, and back up in another.
+//! The fast path for requests that need no special handling.
 //!
-//! Elsewhere each step asks anew what there is of a call, its site, its server and its service; that is half of what a
-//! request costs. Here they are looked up once. Whatever is not plain goes the long way from there on: events, facts,
-//! draws and their order are the same.
+//! The general path looks up the call, site, replica and service at every step, which is half the cost of a request.
+//! The fast path looks them up once in each direction, and falls back to the general path as soon as a request needs
+//! it. Both paths produce the same events, facts and random draws, in the same order.
 
 use sim_core::SimDuration;
 use sim_core::sim::Cx;

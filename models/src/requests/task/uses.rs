@@ -1,4 +1,4 @@
-//! Tasks that use components: in, out, and what becomes of them if they end inside.
+//! A task's use of components: entering, leaving, and cleanup if the task ends inside one.
 
 use sim_core::Time;
 use sim_core::sim::Cx;

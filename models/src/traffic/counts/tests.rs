@@ -172,5 +172,5 @@ fn a_beginning_after_the_end_is_refused() {
     let surroundings = surroundings(&[1, 2]);
     assert_eq!(settings(1.0, SimDuration::from_millis(19)).check(&surroundings), Ok(()));
     let wrong = settings(1.0, SimDuration::from_millis(20)).check(&surroundings).unwrap_err();
-    assert_eq!(wrong, "from: \"log.csv\" is only 20ms long");
+    assert_eq!(wrong, "from: must be before the end of \"log.csv\" (20ms)");
 }
