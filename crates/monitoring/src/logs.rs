@@ -10,7 +10,7 @@ use std::fmt::Debug;
 use dyn_clone::DynClone;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Bytes, SimDuration, Time, strategies};
+use sim_core::{Bytes, SettingsError, SimDuration, Time, forward_check, strategies};
 
 /// Log volume per request, and the log shipper that forwards it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -33,17 +33,19 @@ impl Default for Logs {
 }
 
 impl Logs {
-    /// What is wrong with the settings, if anything is: "field: complaint".
+    /// Validates the settings.
     ///
     /// # Errors
     ///
-    /// That.
-    pub fn check(&self) -> Result<(), String> {
+    /// Returns the first invalid field.
+    pub fn validate(&self) -> Result<(), SettingsError> {
         if self.line == Bytes::new(0) {
-            return Err("line: must be at least 1B".to_owned());
+            return Err(SettingsError::at("line", format_args!("must be at least 1B")));
         }
-        self.by.check().map_err(|wrong| format!("by: {wrong}"))
+        self.by.validate().map_err(|error| error.under("by"))
     }
+
+    forward_check!(pub fn check(&self));
 }
 
 strategies! {
@@ -58,8 +60,13 @@ strategies! {
 
 /// The settings of a log shipper.
 pub trait Settings {
-    /// Validates the settings. An error has the form "field: message".
+    /// Validates the settings, and returns an error as text.
     fn check(&self) -> Result<(), String>;
+
+    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
+    fn validate(&self) -> Result<(), SettingsError> {
+        self.check().map_err(|message| SettingsError::new(format_args!("{message}")))
+    }
 
     /// Builds a shipper for log lines of size `line`. The settings have been validated.
     fn build(&self, line: Bytes) -> Box<dyn Ship>;
@@ -91,9 +98,14 @@ impl Default for Journald {
 }
 
 impl Settings for Journald {
-    fn check(&self) -> Result<(), String> {
-        if self.interval > SimDuration::ZERO { Ok(()) } else { Err("interval: must be greater than 0s".to_owned()) }
+    fn validate(&self) -> Result<(), SettingsError> {
+        if self.interval == SimDuration::ZERO {
+            return Err(SettingsError::at("interval", format_args!("must be greater than 0s")));
+        }
+        Ok(())
     }
+
+    forward_check!();
 
     fn build(&self, _line: Bytes) -> Box<dyn Ship> {
         Box::new(Window { settings: *self, began: None, taken: 0 })
@@ -137,9 +149,14 @@ impl Default for Buffer {
 }
 
 impl Settings for Buffer {
-    fn check(&self) -> Result<(), String> {
-        if self.room > Bytes::new(0) { Ok(()) } else { Err("room: must be at least 1B".to_owned()) }
+    fn validate(&self) -> Result<(), SettingsError> {
+        if self.room == Bytes::new(0) {
+            return Err(SettingsError::at("room", format_args!("must be at least 1B")));
+        }
+        Ok(())
     }
+
+    forward_check!();
 
     fn build(&self, line: Bytes) -> Box<dyn Ship> {
         Box::new(Buffered { settings: *self, line: u128::from(line.count()), held: 0, at: Time::ZERO })

@@ -56,9 +56,8 @@ impl Check<'_> {
             let titles = faults.to_vec();
             return self.unknown(path, "fault", name, titles.iter().map(String::as_str));
         };
-        if let Some(why) = self.scenario.faults[index].what.at_once() {
-            let message = format!("{name} has nothing to end: {}", why.split(';').next().unwrap_or(why));
-            self.invalid(path, message);
+        if self.scenario.faults[index].what.at_once().is_some() {
+            self.invalid(path, format!("fault {name:?} is instantaneous, so it has nothing to end"));
         }
     }
 

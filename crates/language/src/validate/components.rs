@@ -35,7 +35,7 @@ impl Check<'_> {
                 self.data(&path, name, component);
             }
             if let Some(to) = component.connects_to() {
-                self.connected(&format!("{path}.to"), to, component);
+                self.connected(&path, to, component);
             }
             if component.uses().is_empty() && scenario.guests(name).is_empty() {
                 let help = format!("let the models that share them say so: `Llm(on: {name:?})`");
@@ -137,16 +137,17 @@ impl Check<'_> {
 
     /// A service to whose servers a component keeps connections.
     fn connected(&mut self, path: &str, to: &str, component: &Component) {
-        self.named(path, "service", to, &self.scenario.services);
+        let at = format!("{path}.to");
+        self.named(&at, "service", to, &self.scenario.services);
         if self.scenario.shards_of(to) > 1 {
             let message =
                 format!("not every server of {to:?} has all data, and a connection leads to one for all requests");
-            self.invalid(path, message);
+            self.invalid(&at, message);
         }
         for (field, called) in component.calls() {
             if split_reference(called).0 != to {
                 let message = format!("a connection to {to:?} is opened there, and not at {called:?}");
-                self.invalid(&path.replace(".to", &format!(".{field}")), message);
+                self.invalid(&format!("{path}.{field}"), message);
             }
         }
     }

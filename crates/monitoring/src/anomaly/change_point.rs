@@ -7,8 +7,8 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::SimDuration;
 use sim_core::stats::Welford;
+use sim_core::{SettingsError, SimDuration, forward_check};
 
 use super::{Detect, Settings, in_deviations, values_in};
 
@@ -32,13 +32,15 @@ impl Default for ChangePoint {
 }
 
 impl Settings for ChangePoint {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         if self.slack > 0.0 {
             Ok(())
         } else {
-            Err("slack: must be greater than 0, or random noise accumulates".to_owned())
+            Err(SettingsError::at("slack", format_args!("must be greater than 0, or random noise accumulates")))
         }
     }
+
+    forward_check!();
 
     fn build(&self, every: SimDuration) -> Box<dyn Detect> {
         let learn = values_in(self.window, every) as u64;

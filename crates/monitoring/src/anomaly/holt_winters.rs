@@ -9,7 +9,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, SimDuration};
+use sim_core::{Ratio, SettingsError, SimDuration, forward_check};
 
 use super::{Detect, Settings, in_deviations, values_in};
 
@@ -38,14 +38,16 @@ impl Default for HoltWinters {
 }
 
 impl Settings for HoltWinters {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         for (field, ratio) in [("level", self.level), ("trend", self.trend), ("seasonal", self.seasonal)] {
             if ratio > Ratio::ONE {
-                return Err(format!("{field}: must be at most 100%, found {ratio}"));
+                return Err(SettingsError::at(field, format_args!("must be at most 100%, found {ratio}")));
             }
         }
         Ok(())
     }
+
+    forward_check!();
 
     fn build(&self, every: SimDuration) -> Box<dyn Detect> {
         Box::new(Forecast {

@@ -17,7 +17,7 @@ mod z_score;
 use std::fmt::Debug;
 
 use dyn_clone::DynClone;
-use sim_core::{SimDuration, Time, strategies};
+use sim_core::{SettingsError, SimDuration, Time, strategies};
 
 pub use change_point::ChangePoint;
 pub use ewma::Ewma;
@@ -45,9 +45,14 @@ strategies! {
 
 /// The settings of an anomaly detector.
 pub trait Settings {
-    /// Validates the settings. An error has the form "field: message".
+    /// Validates the settings, and returns an error as text.
     fn check(&self) -> Result<(), String> {
         Ok(())
+    }
+
+    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
+    fn validate(&self) -> Result<(), SettingsError> {
+        self.check().map_err(|message| SettingsError::new(format_args!("{message}")))
     }
 
     /// Builds a detector for a series with one sample per `every`. The settings have been validated.

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SimDuration, Time};
+use sim_core::{SettingsError, SimDuration, Time};
 
 use super::policy::{Decide, Policy};
 
@@ -43,23 +43,23 @@ fn fifty_thousand() -> u32 {
 }
 
 impl Tail {
-    pub(super) fn check(&self) -> Result<(), String> {
+    pub(super) fn validate(&self) -> Result<(), SettingsError> {
         if self.policies.is_empty() {
-            return Err("policies: must contain at least one policy".to_owned());
+            return Err(SettingsError::at("policies", format_args!("must contain at least one policy")));
         }
         if self.decision_wait < SECOND || !self.decision_wait.as_nanos().is_multiple_of(SECOND.as_nanos()) {
-            return Err(format!(
-                "decision_wait: must be a whole number of seconds and at least 1s, found {}",
-                self.decision_wait
+            return Err(SettingsError::at(
+                "decision_wait",
+                format_args!("must be a whole number of seconds and at least 1s, found {}", self.decision_wait),
             ));
         }
         if self.num_traces == 0 {
-            return Err("num_traces: must be at least 1".to_owned());
+            return Err(SettingsError::at("num_traces", format_args!("must be at least 1")));
         }
-        let wrong = |(index, policy): (usize, &Policy)| {
-            policy.check().map_err(|complaint| format!("policies[{index}]: {complaint}"))
+        let validate = |(index, policy): (usize, &Policy)| {
+            policy.validate().map_err(|error| error.under(&format!("policies[{index}]")))
         };
-        self.policies.iter().enumerate().try_for_each(wrong)
+        self.policies.iter().enumerate().try_for_each(validate)
     }
 }
 

@@ -11,7 +11,7 @@ mod policy;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Ratio;
+use sim_core::{Ratio, SettingsError, forward_check};
 
 pub use collector::{Collector, Tail, Trace};
 pub use policy::{AtMost, Decide, Errors, Policy, Settings, Share, Slower};
@@ -34,17 +34,19 @@ impl Default for Tracing {
 }
 
 impl Tracing {
-    /// What is wrong with the settings, if anything is: "field: complaint".
+    /// Validates the settings.
     ///
     /// # Errors
     ///
-    /// That.
-    pub fn check(&self) -> Result<(), String> {
+    /// Returns the first invalid field.
+    pub fn validate(&self) -> Result<(), SettingsError> {
         if self.head > Ratio::ONE {
-            return Err("head: must be at most 100%".to_owned());
+            return Err(SettingsError::at("head", format_args!("must be at most 100%")));
         }
-        self.tail.iter().try_for_each(|tail| tail.check().map_err(|wrong| format!("tail: {wrong}")))
+        self.tail.iter().try_for_each(|tail| tail.validate().map_err(|error| error.under("tail")))
     }
+
+    forward_check!(pub fn check(&self));
 
     /// Whether the service where this trace begins has it made: by the lower half of its number.
     pub fn begins(&self, trace: u128) -> bool {
@@ -56,6 +58,16 @@ impl Tracing {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn errors_have_the_path_of_their_field() {
+        let policies = vec![Policy::Errors(Errors {}), Policy::Share(Share(Ratio::new(1.5)))];
+        let tail = Tail { policies, decision_wait: sim_core::SimDuration::from_secs(30), num_traces: 1 };
+        let tracing = Tracing { head: Ratio::ONE, tail: Some(tail) };
+        let error = tracing.validate().unwrap_err();
+        assert_eq!((error.path(), error.message()), ("tail.policies[1]", "must be at most 100%"));
+        assert_eq!(tracing.check().unwrap_err(), "tail: policies[1]: must be at most 100%");
+    }
 
     #[test]
     fn the_head_decides_by_the_number() {

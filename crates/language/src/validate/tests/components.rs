@@ -82,6 +82,13 @@ fn components_are_used_for_what_they_are_there_for() {
 }
 
 #[test]
+fn the_name_of_a_pool_does_not_change_the_path_of_its_error() {
+    let text = GOOD.replace("\"connections\"", "\"tokens\"").replace("max: 8", r#"connect: "packers/pack""#);
+    let errors = complaints(&text).unwrap_or_default();
+    assert!(errors.contains("at components.tokens.connect"), "{errors}");
+}
+
+#[test]
 fn models_share_gpus_that_there_are() {
     const MODELS: &str = r#"Scenario(
         name: "models", duration: "1min",

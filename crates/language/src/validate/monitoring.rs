@@ -1,0 +1,76 @@
+//! Validates the `monitoring` section: tracing, logs, SLOs, anomaly detectors, silences and rule files.
+
+use monitoring::alertmanager::Matchers;
+use monitoring::promql::Query;
+use sim_core::{Ratio, SimDuration};
+
+use super::Check;
+use crate::schema::{BOUNDS_MILLIS, Monitoring, Slo};
+use crate::text::{Code, key};
+
+impl Check<'_> {
+    pub(super) fn monitoring(&mut self, settings: &Monitoring) {
+        let Monitoring { rules, alertmanager, slos, anomalies, scrape_interval, evaluation_interval, .. } = settings;
+        self.model("monitoring.tracing", settings.tracing.as_ref().map_or(Ok(()), |tracing| tracing.validate()));
+        self.model("monitoring.logs", settings.logs.as_ref().map_or(Ok(()), |logs| logs.validate()));
+        for (name, slo @ Slo { objective, within, period, .. }) in slos {
+            let path = format!("monitoring.slos.{}", key(name));
+            let named = if slo.service.is_some() { format!("{path}.service") } else { path.clone() };
+            self.named_service(&named, slo.service(name));
+            let bounds = BOUNDS_MILLIS.map(SimDuration::from_millis);
+            if within.is_some_and(|within| !bounds.contains(&within)) {
+                let bounds = bounds.map(|bound| bound.to_string()).join(", ");
+                self.invalid(&format!("{path}.within"), format!("latencies are counted by these bounds: {bounds}"));
+            }
+            if *objective == Ratio::ZERO || *objective >= Ratio::ONE {
+                self.invalid(
+                    &format!("{path}.objective"),
+                    "more than 0% and less than 100%: something may always fail",
+                );
+            }
+            if *period < SimDuration::from_secs(86_400) {
+                self.invalid(&format!("{path}.period"), "windows of days look back on it; at least 1d");
+            }
+        }
+        for (name, anomaly) in anomalies {
+            let path = format!("monitoring.anomalies.{}", key(name));
+            if let Err(refusal) = Query::parse(&anomaly.query) {
+                self.invalid(&format!("{path}.query"), refusal.to_string());
+            }
+            self.model(&format!("{path}.by"), anomaly.by.validate());
+            if !(anomaly.threshold > 0.0 && anomaly.threshold.is_finite()) {
+                self.invalid(&format!("{path}.threshold"), "how many deviations are unusual: more than 0");
+            }
+        }
+        for (field, interval) in [("scrape_interval", scrape_interval), ("evaluation_interval", evaluation_interval)] {
+            if *interval < SimDuration::from_secs(1) {
+                self.invalid(&format!("monitoring.{field}"), format!("{interval} is too short; at least 1s"));
+            }
+        }
+        self.silences(settings);
+        if settings.scrapes_lost > Ratio::ONE {
+            self.invalid("monitoring.scrapes_lost", "at most 100%");
+        }
+        let rules = rules.iter().enumerate().map(|(index, file)| (format!("rules[{index}]"), file));
+        let files = rules.chain(alertmanager.iter().map(|file| ("alertmanager".to_owned(), file)));
+        for (field, file) in files {
+            if let Err(error) = self.inputs.failure(file, "") {
+                self.push(Code::TraceFile, &format!("monitoring.{field}"), error);
+            }
+        }
+    }
+
+    fn silences(&mut self, settings: &Monitoring) {
+        for (index, silence) in settings.silences.iter().enumerate() {
+            let path = |field: &str| format!("monitoring.silences[{index}].{field}");
+            if !silence.matchers.contains(['=', '!']) {
+                self.invalid(&path("matchers"), "say which alerts, such as \"alertname=InstanceDown\"");
+            } else if let Err(wrong) = silence.matchers.parse::<Matchers>() {
+                self.invalid(&path("matchers"), wrong);
+            }
+            if silence.lasts == SimDuration::ZERO {
+                self.invalid(&path("lasts"), "in no time nothing is silenced");
+            }
+        }
+    }
+}

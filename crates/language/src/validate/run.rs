@@ -1,0 +1,103 @@
+//! Validates the top-level settings: duration, replications, sampling, overall size, regions and network.
+
+use models::network::City;
+use sim_core::SimDuration;
+
+use super::targets::replicas_max;
+use super::{Check, REPLICAS_MAX};
+use crate::layout::each_call;
+use crate::text::{Code, key};
+
+// Limits that guard against typos. They are far above any realistic scenario.
+const REPLICAS_TOTAL_MAX: usize = 1_000_000;
+const REPLICATIONS_MAX: u32 = 100_000;
+/// Steps of a series, and points of all series together.
+const STEPS_MAX: u64 = 100_000;
+const POINTS_MAX: u64 = 4_000_000;
+/// Points over all replications, which are kept until the last is done; each takes some 100 bytes.
+const POINTS_TOTAL_MAX: u64 = 40_000_000;
+const ENDPOINTS_MAX: usize = 2_000;
+const WORKLOADS_MAX: usize = 1_000;
+const ZONES_MAX: usize = 1_000;
+const USERS_MAX: usize = 1_000_000;
+/// Places from which calls are made, by endpoints, workloads and probes: they are numbered with 16 bits.
+const CALL_SITES_MAX: usize = 1 << 16;
+
+impl Check<'_> {
+    pub(super) fn run(&mut self) {
+        let scenario = self.scenario;
+        if scenario.duration == SimDuration::ZERO {
+            self.invalid("duration", "a run of no time shows nothing");
+        } else if scenario.warm_up >= scenario.duration {
+            let (warm_up, duration) = (scenario.warm_up, scenario.duration);
+            self.invalid("warm_up", format!("the warm-up of {warm_up} leaves nothing of the {duration} to measure"));
+        }
+        if scenario.replications == 0 {
+            self.invalid("replications", "zero replications yield nothing");
+        } else if scenario.replications > REPLICATIONS_MAX {
+            let replications = scenario.replications;
+            self.invalid("replications", format!("{replications} replications are more than {REPLICATIONS_MAX}"));
+        }
+        self.steps_kept();
+        if scenario.services.is_empty() {
+            self.invalid("services", "a scenario needs a service");
+        }
+        if scenario.workloads.is_empty() {
+            self.invalid("workloads", "a scenario needs a workload");
+        }
+        let endpoints = scenario.services.values().map(|service| service.endpoints.len()).sum();
+        self.at_most("services", "endpoints", endpoints, ENDPOINTS_MAX);
+        self.at_most("workloads", "workloads", scenario.workloads.len(), WORKLOADS_MAX);
+        let zones = scenario.regions.values().map(|region| usize::from(region.zones)).sum();
+        self.at_most("regions", "zones", zones, ZONES_MAX);
+        let replicas = scenario.services.values().map(|service| replicas_max(service).min(REPLICAS_MAX) as usize).sum();
+        self.at_most("services", "replicas", replicas, REPLICAS_TOTAL_MAX);
+        let users = scenario.workloads.values().filter_map(|workload| workload.users.as_ref());
+        self.at_most("workloads", "users", users.map(|users| users.count as usize).sum(), USERS_MAX);
+        let clients = scenario.workloads.values().filter_map(|workload| workload.clients.as_ref());
+        self.at_most("workloads", "clients", clients.map(|clients| clients.count as usize).sum(), USERS_MAX);
+        if let Some(monitoring) = &scenario.monitoring {
+            self.monitoring(monitoring);
+        }
+        let mut calls = 0;
+        each_call(scenario, &mut |_, _, _| calls += 1);
+        self.at_most("services", "calls written down", calls, CALL_SITES_MAX);
+    }
+
+    /// Whether there is room for all series: a point a step for each workload, region and service.
+    fn steps_kept(&mut self) {
+        let scenario = self.scenario;
+        let (step, of) = (scenario.step(), scenario.workloads.len() + scenario.regions.len() + scenario.services.len());
+        let steps = scenario.duration.as_nanos() / step.as_nanos().max(1);
+        let most = STEPS_MAX.min(POINTS_MAX / of.max(1) as u64);
+        if step == SimDuration::ZERO || steps > most {
+            let path = if scenario.sample_every.is_some() { "sample_every" } else { "duration" };
+            self.invalid(path, format!("a sample each {step} would make {steps} steps; at most {most} are kept here"));
+        } else if steps * of.max(1) as u64 * u64::from(scenario.replications) > POINTS_TOTAL_MAX {
+            let replications = scenario.replications;
+            let message =
+                format!("{replications} replications of {steps} steps each are more than memory is meant for");
+            let help = "ask for fewer, or for a longer `sample_every`";
+            self.advise(Code::InvalidValue, "replications", message, help);
+        }
+    }
+
+    pub(super) fn regions(&mut self) {
+        let regions: Vec<_> = self.scenario.regions.clone().into_iter().collect();
+        let network = self.scenario.network.clone().unwrap_or_default();
+        let nowhere = regions.iter().find_map(|(name, region)| {
+            let city = region.city.as_ref().filter(|city| City::named(city).is_none())?;
+            Some((format!("regions.{}.city", key(name)), city))
+        });
+        match nowhere {
+            Some((path, city)) => self.unknown(&path, "city", city, City::all().map(City::name)),
+            None => self.model("", network.validate(&regions)),
+        }
+        self.recorded("network.same_node", &network.same_node);
+        self.recorded("network.same_zone", &network.same_zone);
+        self.recorded("network.same_region", &network.same_region);
+        for (index, link) in network.wan.iter().enumerate() {
+            self.recorded(&format!("network.wan[{index}].latency"), &link.latency);
+        }
+    }
+}

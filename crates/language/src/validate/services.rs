@@ -1,0 +1,126 @@
+//! Validates services: replicas, groups, workers, load balancing and the reachability of endpoint steps.
+
+use models::scale::Autoscaler;
+
+use super::targets::replicas_max;
+use super::{Check, REPLICAS_MAX};
+use crate::schema::{Group, Service, Step, walk};
+use crate::text::{Code, key};
+
+impl Check<'_> {
+    pub(super) fn service(&mut self, path: &str, service: &Service) {
+        self.replicas(path, service);
+        if service.workers == Some(0) {
+            let (path, help) = (format!("{path}.workers"), "write None for no limit");
+            self.advise(Code::InvalidValue, path, "zero workers serve nobody", help);
+        }
+        if service.discipline == (models::service::Discipline::Sharing { cores: 0 }) {
+            self.invalid(&format!("{path}.discipline"), "zero cores do no work");
+        }
+        if let Some(outliers) = &service.outliers {
+            let path = format!("{path}.outliers");
+            self.model(&path, outliers.validate());
+            let (most, replicas) = (outliers.share_max, replicas_max(service));
+            if most.fraction() * f64::from(replicas) < 1.0 {
+                let message = format!("{most} of {replicas} replicas is less than one: none would ever be left alone");
+                self.advise(
+                    Code::InvalidValue,
+                    format!("{path}.share_max"),
+                    message,
+                    "let more be: `share_max: \"50%\"`",
+                );
+            }
+            if service.health.is_some() {
+                self.invalid(&path, "`health` says when a backend is left alone; remove one of the two");
+            }
+        }
+        if let Some(proxy) = service.proxy {
+            self.model(&format!("{path}.proxy"), proxy.validate());
+        }
+        if let Some(shedding) = service.shedding {
+            self.model(&format!("{path}.shedding"), shedding.validate());
+        }
+        self.share(&format!("{path}.error_rate"), service.error_rate);
+        self.model(&format!("{path}.balancer"), service.balancer.validate());
+        for region in service.balancer.regions() {
+            self.region(&format!("{path}.balancer"), region);
+        }
+        if let Some(memory) = &service.memory {
+            self.model(&format!("{path}.memory"), memory.validate());
+            self.memory(&format!("{path}.memory.limit"), memory.limit);
+        }
+        for (index, region) in service.regions.iter().enumerate() {
+            self.region(&format!("{path}.regions[{index}]"), region);
+        }
+        self.autoscaler(&format!("{path}.autoscaler"), service, &service.autoscaler);
+        self.pods(path, service);
+        if service.endpoints.is_empty() {
+            self.invalid(path, "a service without endpoints cannot be called");
+        }
+        for (name, steps) in &service.endpoints {
+            // Where a step stands that no request comes to.
+            let mut behind = String::new();
+            walk(&format!("{path}.endpoints.{}", key(name)), steps, &mut |path, step| {
+                if path == behind {
+                    self.invalid(path, "no request comes here: the step before is the end");
+                }
+                if matches!(step, Step::Answer(_)) {
+                    behind = following(path);
+                }
+                self.step(path, step);
+            });
+        }
+    }
+
+    fn replicas(&mut self, path: &str, service: &Service) {
+        if service.replicas == Some(0) {
+            self.none(&format!("{path}.replicas"), &service.autoscaler);
+        }
+        if service.replicas.is_some() && !service.groups.is_empty() {
+            self.invalid(&format!("{path}.replicas"), "groups say how many replicas there are; remove this");
+        }
+        for (index, group) in service.groups.iter().enumerate() {
+            self.group(&format!("{path}.groups[{index}]"), service, group);
+        }
+        if !service.groups.is_empty() && service.groups.iter().all(|group| group.weight == 0) {
+            self.invalid(&format!("{path}.groups"), "all weights are zero: no replica would ever be chosen");
+        }
+        let replicas = service.replica_count();
+        if replicas > REPLICAS_MAX {
+            self.invalid(path, format!("{replicas} replicas are more than the {REPLICAS_MAX} of a service"));
+        }
+    }
+
+    /// No replicas to begin with make sense where somebody brings the first.
+    fn none(&mut self, path: &str, autoscaler: &Autoscaler) {
+        if !autoscaler.wakes() {
+            self.invalid(path, "zero replicas serve nobody");
+        }
+    }
+
+    fn group(&mut self, path: &str, service: &Service, group: &Group) {
+        if let Some(autoscaler) = &group.autoscaler {
+            self.autoscaler(&format!("{path}.autoscaler"), service, autoscaler);
+        }
+        if group.replicas == 0 {
+            self.none(&format!("{path}.replicas"), group.autoscaler.as_ref().unwrap_or(&service.autoscaler));
+        }
+        if !(group.speed.is_finite() && group.speed > 0.0) {
+            let message = format!("a speed of {} never gets done; it is above 0", group.speed);
+            self.invalid(&format!("{path}.speed"), message);
+        }
+        if let Some(error_rate) = group.error_rate {
+            self.share(&format!("{path}.error_rate"), error_rate);
+        }
+        if let Some(region) = &group.region {
+            self.region(&format!("{path}.region"), region);
+        }
+    }
+}
+
+/// The path of the step behind that at `path`, which ends with its number.
+fn following(path: &str) -> String {
+    let (list, number) = path.rsplit_once('[').expect("steps are numbered");
+    let number: usize = number.trim_end_matches(']').parse().expect("steps are numbered");
+    format!("{list}[{}]", number + 1)
+}
