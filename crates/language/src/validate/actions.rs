@@ -1,4 +1,4 @@
-//! Whether there is what faults and actions name, and running servers take in what people change.
+//! Validates the references in faults and operator actions, and the settings that a `Set` action changes at run time.
 
 use models::chaos::Named;
 use models::chaos::people::Set;
@@ -9,11 +9,11 @@ use crate::layout::each_call;
 use crate::schema::{InjectionSpec, Scenario};
 use crate::text::{Code, Path, Segment};
 
-/// Settings of a service that its servers take in while they run.
+/// The service settings that can be changed at run time.
 const OF_SERVICES: [&str; 5] = ["workers", "queue", "shedding", "balancer", "autoscaler"];
 
 impl Check<'_> {
-    /// Whether there is what a fault or an action names.
+    /// Checks that everything a fault or action refers to exists.
     pub(super) fn names(&mut self, path: &str, strike: &InjectionSpec<'_>) {
         match strike.what.names() {
             Named::Nothing => {}
@@ -32,8 +32,8 @@ impl Check<'_> {
     fn turned(&mut self, path: &str, name: &str) {
         self.named_workload(path, name);
         if self.scenario.workloads.get(name).is_some_and(|workload| !workload.takes_load()) {
-            let message = format!("the load of {name:?} cannot be turned up or down");
-            let help = "that takes a `rate` or recorded counts; `users`, `clients` and recorded requests are as many as they are";
+            let message = format!("the load of workload {name:?} cannot be changed at run time");
+            let help = "use a `rate` or recorded counts; `users`, `clients` and recorded requests cannot be scaled";
             self.advise(Code::InvalidValue, path, message, help);
         }
     }
@@ -42,14 +42,20 @@ impl Check<'_> {
         self.named_service(&format!("{path}.service"), name);
         let Some(service) = self.scenario.services.get(name) else { return };
         if service.groups.len() > 1 {
-            self.invalid(&format!("{path}.service"), format!("{name} has groups, and nothing says which is meant"));
+            self.invalid(
+                &format!("{path}.service"),
+                format!("service {name:?} has several groups, so `Scale` is ambiguous"),
+            );
         }
         if to > super::REPLICAS_MAX {
-            self.invalid(&format!("{path}.to"), format!("{to} replicas are more than {}", super::REPLICAS_MAX));
+            self.invalid(
+                &format!("{path}.to"),
+                format!("too many replicas: the limit per service is {}, found {to}", super::REPLICAS_MAX),
+            );
         }
     }
 
-    /// A fault that somebody mends is there, and lasts.
+    /// Checks that the fault which an action ends exists and is not instantaneous.
     fn ended(&mut self, path: &str, name: &str) {
         let faults = &self.layout.faults[..self.scenario.faults.len()];
         let Some(index) = faults.iter().position(|title| title == name) else {
@@ -61,7 +67,7 @@ impl Check<'_> {
         }
     }
 
-    /// New values are such that running servers take them in, and leave a scenario that means something.
+    /// Checks that the settings can be changed at run time, and that the resulting scenario is valid.
     fn set(&mut self, path: &str, set: &Set) {
         let is_sound = self.problems.is_empty();
         for (index, value) in set.values.iter().enumerate() {
@@ -69,25 +75,25 @@ impl Check<'_> {
             let Ok(Path(segments)) = Path::parse(name) else { continue };
             if !is_live(&segments) {
                 let help = format!(
-                    "a running service takes in its {}, and calls the settings of their policies; `Scale` changes how many \
-                     servers there are, `Throttle` how many customers are let in",
+                    "`Set` can change a service's {}, and the settings of call policies; use `Scale` to change the \
+                     replica count and `Throttle` to limit incoming traffic",
                     OF_SERVICES.join(", ")
                 );
-                let message = format!("{name} does not change while a system runs");
+                let message = format!("{name} cannot be changed at run time");
                 self.advise(Code::InvalidValue, format!("{path}.values[{index}]"), message, help);
             }
             if !set.stages.is_empty() && is_single(&segments) {
-                let message = format!("{name} is one thing, and not taken in by one server after the other");
+                let message = format!("{name} is shared by all replicas, so it cannot be changed in stages");
                 self.invalid(&format!("{path}.stages"), message);
             }
         }
-        // What is wrong without it is nothing that it changes.
+        // Stop if there are errors already, so that they are not attributed to this action.
         if !(is_sound && self.problems.is_empty()) || set.values.is_empty() {
             return;
         }
         let at = format!("{path}.values");
         let then = match self.inputs.changed(&set.values) {
-            // What other people do is judged by itself, but for releases, which somebody has to begin.
+            // Other actions are validated separately. Deployments are kept, because each release must be started.
             Ok(then) => {
                 let actions = then.actions.iter().filter(|action| matches!(action.deed.names(), Named::Release(_)));
                 Scenario { actions: actions.cloned().collect(), ..then.clone() }
@@ -98,26 +104,26 @@ impl Check<'_> {
             return self.invalid(&at, format!("{}: {}", problem.path, problem.message));
         }
         if kinds(self.scenario) != kinds(&then) {
-            let help = "give calls the policies from the beginning, and change their settings here";
-            let message = "which policies surround a call is in the program: a running one changes their settings only";
+            let help = "declare the policies on the call, and change only their settings here";
+            let message = "call policies cannot be added, removed or reordered at run time";
             self.advise(Code::InvalidValue, at, message, help);
         }
     }
 }
 
-/// Whether a running system takes in what stands there.
+/// Whether the setting at `path` can be changed at run time.
 fn is_live(path: &[Segment]) -> bool {
     let name = |at: usize| if let Some(Segment::Key(name)) = path.get(at) { name.as_str() } else { "" };
     let of_service = name(0) == "services" && OF_SERVICES.contains(&name(2));
     of_service || path.iter().skip(2).any(|segment| *segment == Segment::Key("policies".to_owned()))
 }
 
-/// Whether there is one of it for all servers.
+/// Whether the setting at `path` is shared by all replicas of the service.
 fn is_single(path: &[Segment]) -> bool {
     matches!(path.get(2), Some(Segment::Key(name)) if name == "balancer" || name == "autoscaler" || name == "shedding")
 }
 
-/// Which policies surround each call.
+/// The names of the policies on each call.
 fn kinds(scenario: &Scenario) -> Vec<Vec<&'static str>> {
     let mut kinds = Vec::new();
     each_call(scenario, &mut |_, _, policies| kinds.push(policies.iter().map(CallPolicy::name).collect()));

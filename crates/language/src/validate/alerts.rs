@@ -1,5 +1,5 @@
-//! What the monitoring's files say in vain: rules that ask for metrics which nothing here measures, whose alerts never ring
-//! whatever happens; and what nobody follows of Alertmanager's file.
+//! Warns about monitoring configuration that has no effect: rules that query a metric which is not simulated, so that
+//! their alerts never fire, and unsupported Alertmanager settings.
 
 use std::collections::BTreeMap;
 
@@ -7,8 +7,8 @@ use crate::inputs::Inputs;
 use crate::schema::METRICS;
 use crate::text::{Code, Problem};
 
-/// A warning for each metric that rules ask for and nobody measures, and for what Alertmanager does not do here. The scenario
-/// is valid.
+/// Returns a warning for each queried metric that is not simulated, and for each unsupported Alertmanager setting. The
+/// scenario must be valid.
 pub fn unmeasured(inputs: &Inputs) -> Vec<Problem> {
     let mut rules: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     let is_known = |metric: &str| METRICS.iter().any(|(name, ..)| *name == metric);
@@ -20,8 +20,9 @@ pub fn unmeasured(inputs: &Inputs) -> Vec<Problem> {
     }
     let problem = |(metric, rules): (&str, Vec<&str>)| {
         let others = if rules.len() > 1 { format!(" and {} more", rules.len() - 1) } else { String::new() };
-        let message = format!("nothing here measures {metric}, which {}{others} asks for", rules[0]);
-        Problem::new(Code::Unmeasured, "monitoring.rules", message).help("`gameday list metrics` has what there is")
+        let message = format!("metric {metric} is not simulated (queried by {}{others})", rules[0]);
+        Problem::new(Code::Unmeasured, "monitoring.rules", message)
+            .help("`gameday list metrics` shows the available metrics")
     };
     let left_out = inputs.watch.iter().flat_map(|watch| watch.left_out());
     let left_out = left_out.map(|what| Problem::new(Code::Unmeasured, "monitoring.alertmanager", what.clone()));

@@ -1,9 +1,11 @@
-//! Whether the new version gets enough requests for the analyses that a release waits for.
+//! Checks that a new version receives enough requests for the analyses that its rollout waits for.
 //!
-//! An interval brings it on average its share of what reaches the service. Where that is less than an analysis
-//! needs, its measurements say nothing, and the release waits for ever. This is complained of only where hardly any
-//! interval brings enough: what is counted is the most that can come, with all retries, and where that is not known (a
-//! recording, users who wait for their answers, pods that share the traffic without a router) nothing is said.
+//! In each interval the new version receives, on average, its percentage of the service's traffic. If that is less than
+//! an analysis needs, the measurements are inconclusive and the rollout never finishes. This is an error only if almost
+//! no interval has enough requests.
+//!
+//! The estimate is an upper bound that includes all retries. The check is skipped when the rate is unknown: for
+//! recorded traffic, closed-loop users, and pods that share traffic without a router.
 
 use models::policy::CallPolicy;
 use models::rollout::analysis::Demand;
@@ -15,7 +17,7 @@ use crate::schema::{Scenario, Step, Workload};
 use crate::text::{Code, Problem, key};
 
 impl Check<'_> {
-    /// Complains of analyses that cannot come to an end; calls must be known not to go round in a circle.
+    /// Reports analyses that cannot finish. The call graph must have no cycle.
     pub(super) fn analyses(&mut self) {
         let scenario = self.scenario;
         for (index, release) in scenario.releases.iter().enumerate() {
@@ -59,16 +61,17 @@ fn problem(demand: &Demand, path: &str, rate: f64) -> Problem {
     let Demand { place, percent, interval, setting, requests } = demand;
     let expected = expected(demand, rate);
     let message = format!(
-        "{percent}% of {}/s is {} requests in {interval}, and {requests} are needed",
+        "too little traffic for the analysis: {percent}% of {} req/s is {} requests in {interval}, but \
+         {requests} are required",
         rounded(rate),
         rounded(expected)
     );
     let help = match expected > 0.0 {
         true => {
             let enough = interval_enough(demand, rate);
-            format!("let the {setting} be {enough} or more, or the new version have more of the traffic")
+            format!("increase `{setting}` to at least {enough}, or send more traffic to the new version")
         }
-        false => "give the new version some traffic before".to_owned(),
+        false => "send traffic to the new version before this analysis".to_owned(),
     };
     let dot = if place.is_empty() { "" } else { "." };
     Problem::new(Code::InvalidValue, format!("{path}{dot}{place}"), message).help(help)

@@ -1,12 +1,14 @@
-//! Services that are asked for more than they can do, as far as the file alone tells.
+//! Static capacity check: warns about services whose load exceeds their capacity, without running the simulation.
 //!
-//! A request keeps a worker busy for the time that its steps take on average, or a core, where requests share them; so
-//! many workers can do so many requests a second, and what comes beyond that waits or is refused. Only what is certain
-//! counts: the mean rate over a piece of the run, the most replicas that an autoscaler makes, no retries, nothing that a
-//! cache may spare or a lock may hold up, and of what is asked through an overloaded service what that one can do. Rates
-//! of recordings and of users who wait for their answers are not known, and count as none.
+//! A request occupies a worker, or a shared core, for the mean duration of its steps. That gives the service's capacity
+//! in req/s; load above it queues or is rejected.
 //!
-//! It is a warning and no mistake: many a scenario overloads a service on purpose.
+//! The estimate is a lower bound on utilisation. It uses the mean rate over each interval of the run and the
+//! autoscaler's maximum replica count, and a saturated service passes on only the load that it can handle. It ignores
+//! retries, calls that a cache may avoid, and lock waits. The rates of recorded traffic and closed-loop users are
+//! unknown and count as zero.
+//!
+//! Saturation is a warning, because many scenarios overload a service on purpose.
 
 use std::collections::BTreeMap;
 
@@ -21,14 +23,14 @@ use crate::inputs::Inputs;
 use crate::schema::{Call, Scenario, Service, Step, Way, Workload};
 use crate::text::{Code, Problem, key};
 
-/// Into how many pieces the run is divided; a shorter peak is what queues are for.
+/// The number of intervals into which the run is divided. Queues are assumed to absorb shorter peaks.
 const PIECES: u64 = 100;
-/// Where all workers are busy all the time, the line only grows.
+/// The utilisation above which a service counts as saturated.
 const UTILISATION_MAX: f64 = 0.98;
-/// How busy workers may be so that the line stays short.
+/// The target utilisation for the suggested replica count.
 const UTILISATION_GOOD: f64 = 0.8;
 
-/// A warning for each service that is asked for more than it can do. The scenario is valid.
+/// Returns a warning for each service whose load exceeds its capacity. The scenario must be valid.
 pub fn overloads(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     let order = callees_first(scenario);
     let piece = scenario.duration / PIECES;
@@ -56,18 +58,18 @@ pub fn overloads(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
 }
 
 fn warning(name: &str, service: &Service, begin: SimDuration, load: Load) -> Problem {
-    // Nobody reads the milliseconds of minutes.
+    // After the first minute, show whole seconds.
     let grain = if begin < SimDuration::from_secs(60) { 1 } else { 1_000_000_000 };
     let shown = SimDuration::from_nanos(begin.as_nanos() / grain * grain);
     let when = if begin == SimDuration::ZERO { String::new() } else { format!(" at {shown}") };
-    let (asked, can) = (rounded(load.asked), rounded(load.asked / load.utilisation));
-    let message = format!("{name} can do {can}/s and is asked {asked}/s{when}");
+    let (rate, capacity) = (rounded(load.asked), rounded(load.asked / load.utilisation));
+    let message = format!("{name} is saturated{when}: load {rate} req/s, capacity {capacity} req/s");
     let replicas = f64::from(replicas_max(service));
     // Sums of floats may be a hair above the whole number that they are.
     let needed = (replicas * load.utilisation / UTILISATION_GOOD - 1e-6).ceil();
     let help = match load.waits_for_models {
-        true => "its workers wait for the models, which could answer more at once: write `workers: None`".to_owned(),
-        false => format!("with a fifth to spare that takes {needed} replicas instead of {replicas}"),
+        true => "the worker limit is the bottleneck, not the models; write `workers: None`".to_owned(),
+        false => format!("for 20% headroom, use {needed} replicas instead of {replicas}"),
     };
     Problem::new(Code::Overload, format!("services.{}", key(name)), message).help(help)
 }

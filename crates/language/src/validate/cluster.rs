@@ -1,4 +1,4 @@
-//! Whether the cluster can be: its settings, its pods and what they are asked.
+//! Validates cluster settings, Raft groups, and the pod settings, probes and disruption budget of each service.
 
 use models::amount::Amount;
 use models::pod::budget::DisruptionBudget;
@@ -28,18 +28,19 @@ impl Check<'_> {
         let duration = self.scenario.duration;
         match &cluster.control_plane {
             ControlPlane::Delay(delay) if *delay >= duration => {
-                let message = format!("with a delay of {delay} nothing would take effect in a run of {duration}");
+                let message =
+                    format!("the control plane delay must be shorter than the run ({duration}), found {delay}");
                 self.invalid("cluster.control_plane", message);
             }
             ControlPlane::Raft(group) => {
                 let RaftSettings { reads, trailing, .. } = RaftSettings::default();
                 for (field, is_set, why) in [
-                    ("reads", group.raft.reads != reads, "controllers read from caches, and not through the log"),
-                    ("trailing", group.raft.trailing != trailing, "this log is kept whole"),
+                    ("reads", group.raft.reads != reads, "controllers read from caches, not through the log"),
+                    ("trailing", group.raft.trailing != trailing, "its log is never compacted"),
                 ] {
                     if is_set {
                         let at = format!("cluster.control_plane.raft.{field}");
-                        self.invalid(&at, format!("{why}; leave this out"));
+                        self.invalid(&at, format!("`{field}` is not supported for the control plane: {why}"));
                     }
                 }
                 self.raft_group("cluster.control_plane", group);
@@ -55,16 +56,22 @@ impl Check<'_> {
         self.distribution("cluster.endpoint_lag", &cluster.endpoint_lag);
         let metrics = cluster.metrics;
         if metrics.every == SimDuration::ZERO {
-            self.invalid("cluster.metrics.every", "readings need time between them");
+            self.invalid("cluster.metrics.every", "`every` must be greater than 0s");
         } else if metrics.every >= self.scenario.duration
             && self.scenario.services.values().any(|one| self.scenario.is_scaled(one))
         {
-            let message = format!("no reading in {}: autoscalers would see nothing", self.scenario.duration);
+            let message = format!(
+                "`every` must be shorter than the run ({}), or autoscalers receive no metrics",
+                self.scenario.duration
+            );
             self.invalid("cluster.metrics.every", message);
         } else {
             let is_rare = self.period("cluster.metrics.every", metrics.every);
             if is_rare && metrics.delay.as_nanos() / metrics.every.as_nanos() > READINGS_MAX {
-                let message = format!("a delay of {} is too long for readings each {}", metrics.delay, metrics.every);
+                let message = format!(
+                    "`delay` must be at most {READINGS_MAX} times `every` ({}), found {}",
+                    metrics.every, metrics.delay
+                );
                 self.invalid("cluster.metrics.delay", message);
             }
         }
@@ -81,11 +88,15 @@ impl Check<'_> {
     pub(super) fn raft_group(&mut self, path: &str, group: &RaftGroup) {
         let at = format!("{path}.members");
         match group.members {
-            0 => self.advise(Code::InvalidValue, at, "without members nobody decides", "3 bear the loss of one"),
+            0 => self.advise(Code::InvalidValue, at, "`members` must be at least 1", "3 members tolerate one failure"),
             members if members > MEMBERS_MAX => {
-                let message =
-                    format!("{members} members are more than {MEMBERS_MAX}: each decision would wait for most of them");
-                self.advise(Code::InvalidValue, at, message, "5 bear the loss of two");
+                let message = format!("`members` must be at most {MEMBERS_MAX}, found {members}");
+                self.advise(
+                    Code::InvalidValue,
+                    at,
+                    message,
+                    "every commit waits for a majority, and 5 members already tolerate two failures",
+                );
             }
             _ => {}
         }
@@ -93,26 +104,31 @@ impl Check<'_> {
             let at = format!("{path}.regions[{index}]");
             self.region(&at, region);
             if group.regions[..index].contains(region) {
-                self.push(Code::Duplicate, &at, format!("{region:?} is named twice"));
+                self.push(Code::Duplicate, &at, format!("region {region:?} is listed twice"));
             }
         }
         let at = format!("{path}.sync");
         match group.sync.recordings().is_empty() {
             true => self.distribution(&at, &group.sync),
-            false => self.invalid(&at, "disks are not replayed from a recording; write down how long they take"),
+            false => self.invalid(
+                &at,
+                "`sync` cannot use an `Empirical` distribution; use a duration or a parametric distribution",
+            ),
         }
         let (at, (_, longest)) = (format!("{path}.raft"), group.raft.election_timeout);
         self.model(&at, group.raft.validate());
         if group.raft.chunk != RaftSettings::default().chunk {
-            self.invalid(&format!("{at}.chunk"), "snapshots have no size here; leave this out");
+            self.invalid(
+                &format!("{at}.chunk"),
+                "`chunk` is not supported here, because snapshot size is not modelled",
+            );
         }
         if longest > ELECTION_MAX {
-            let message = format!("up to {longest} without a leader is more than the {ELECTION_MAX} that etcd allows");
+            let message = format!("`election_timeout` must be at most {ELECTION_MAX}, as in etcd, found {longest}");
             self.invalid(&format!("{at}.election_timeout"), message);
         }
         if SimDuration::ZERO < group.raft.heartbeat && group.raft.heartbeat < HEARTBEAT_MIN {
-            let message =
-                format!("{} is less than the {HEARTBEAT_MIN} that disks and networks need", group.raft.heartbeat);
+            let message = format!("`heartbeat` must be at least {HEARTBEAT_MIN}, found {}", group.raft.heartbeat);
             self.invalid(&format!("{at}.heartbeat"), message);
         }
     }
@@ -128,7 +144,10 @@ impl Check<'_> {
         let rounds = self.scenario.duration.as_nanos() / period.as_nanos().max(1);
         let is_rare = rounds <= ROUNDS_MAX;
         if !is_rare {
-            self.invalid(path, format!("each {period} would be {rounds} times in this run, more than {ROUNDS_MAX}"));
+            self.invalid(
+                path,
+                format!("a period of {period} repeats {rounds} times in this run; the limit is {ROUNDS_MAX}"),
+            );
         }
         is_rare
     }
@@ -145,7 +164,7 @@ impl Check<'_> {
         if let Some(DisruptionBudget::MinAvailable(amount) | DisruptionBudget::MaxUnavailable(amount)) = service.budget
             && matches!(amount, Amount::Percent(101..))
         {
-            self.invalid(&format!("{path}.budget"), format!("{amount} is more than all of them"));
+            self.invalid(&format!("{path}.budget"), format!("must be at most 100%, found {amount}"));
         }
     }
 
@@ -155,27 +174,33 @@ impl Check<'_> {
         if let Some(limit) = *cpu_limit {
             let at = format!("{path}.cpu_limit");
             if limit == Cores::default() {
-                self.invalid(&at, "without any processor no work gets done; leave the limit out for none");
+                self.invalid(&at, "`cpu_limit` must be greater than 0; omit it for no limit");
             } else if service.cores().is_none() {
-                let help = "say how many `workers` there are, or `discipline: Sharing(cores: …)`";
-                let message = "there is nothing to limit: each of unlimited workers has a core of its own";
+                let help = "set `workers`, or `discipline: Sharing(cores: …)`";
+                let message = "`cpu_limit` has no effect with unlimited workers, because each worker has its own core";
                 self.advise(Code::InvalidValue, at, message, help);
             }
             if let Some(cpu) = cpu.filter(|cpu| Cores::default() < limit && limit < *cpu) {
-                self.invalid(&format!("{path}.cpu"), format!("a request of {cpu} is more than cpu_limit, {limit}"));
+                self.invalid(
+                    &format!("{path}.cpu"),
+                    format!("the CPU request must be at most `cpu_limit` ({limit}), found {cpu}"),
+                );
             }
         }
         if let (Some(memory), Some(limits)) = (*memory, service.memory)
             && memory > limits.limit
         {
-            let message = format!("a request of {memory} is more than the service's memory.limit, {}", limits.limit);
+            let message = format!(
+                "the memory request must be at most the service's `memory.limit` ({}), found {memory}",
+                limits.limit
+            );
             self.invalid(&format!("{path}.memory"), message);
         }
         for (index, name) in needs.iter().enumerate() {
             self.named(&format!("{path}.needs[{index}]"), "service", name, &self.scenario.services);
         }
         if *waits && needs.is_empty() {
-            self.invalid(&format!("{path}.waits"), "there is nothing to wait for; say what it `needs`");
+            self.invalid(&format!("{path}.waits"), "`waits` requires at least one service in `needs`");
         }
         for (name, distribution) in [("pull", pull), ("startup", startup)] {
             if let Some(distribution) = distribution {
@@ -189,10 +214,10 @@ impl Check<'_> {
         self.period(&format!("{path}.period"), settings.period);
         match &settings.endpoint {
             Some(endpoint) => {
-                self.named(&format!("{path}.endpoint"), "endpoint of its service,", endpoint, &service.endpoints);
+                self.named(&format!("{path}.endpoint"), "probe endpoint", endpoint, &service.endpoints);
             }
             None if kind == ProbeKind::Deep => {
-                let message = "a deep probe asks an endpoint that calls what is further down; name it";
+                let message = "a deep probe requires an `endpoint` that calls the service's dependencies";
                 let help = did_you_mean("", service.endpoints.keys().map(String::as_str));
                 self.advise(Code::MissingField, path, message, help);
             }

@@ -1,4 +1,4 @@
-//! Whether components make sense, and each is used for what it is there for.
+//! Validates components (caches, queues, databases, pools and so on), and the steps, faults and actions that use them.
 
 use models::component::{Component, Use};
 
@@ -25,9 +25,11 @@ impl Check<'_> {
                 self.endpoint(&path, to);
                 let called = scenario.resolve(to).map(|(service, _)| &scenario.services[service]);
                 if called.is_some_and(|service| scenario.keeps_data(service)) {
-                    let message =
-                        format!("a {} chooses the server itself, which may not have the data", component.name());
-                    let help = "let the consumer call that service";
+                    let message = format!(
+                        "a {} cannot call a database service: it may select a replica without the data",
+                        component.name()
+                    );
+                    let help = "point it at a consumer service that calls the database";
                     self.advise(Code::InvalidValue, path, message, help);
                 }
             }
@@ -38,15 +40,18 @@ impl Check<'_> {
                 self.connected(&path, to, component);
             }
             if component.uses().is_empty() && scenario.guests(name).is_empty() {
-                let help = format!("let the models that share them say so: `Llm(on: {name:?})`");
-                self.advise(Code::InvalidValue, path.clone(), "nobody shares them", help);
+                let help = format!("assign a model to them, for example `Llm(on: {name:?})`");
+                self.advise(Code::InvalidValue, path.clone(), "no model runs on these GPUs", help);
             }
             if let Some(host) = component.on() {
                 self.host(&format!("{path}.on"), host);
             }
             if component.needs_keys() && scenario.workloads.values().all(|workload| !workload.has_keys()) {
-                let message = format!("no workload has `keys`, so no two requests are alike to a {}", component.name());
-                let help = "say what they ask for: `keys: Zipf(keys: 10000, exponent: 1.0)`";
+                let message = format!(
+                    "a {} requires a workload with `keys`; otherwise every request has a unique key",
+                    component.name()
+                );
+                let help = "add keys to a workload, for example `keys: Zipf(keys: 10000, exponent: 1.0)`";
                 self.advise(Code::InvalidValue, path, message, help);
             }
         }
@@ -57,12 +62,12 @@ impl Check<'_> {
         match self.scenario.components.get(name) {
             None => self.named_component(path, name),
             Some(host) if host.readings_of_guests().is_empty() => {
-                let message = format!("{name:?} is a {}, and models share Gpus", host.name());
-                let help = "describe them, `components: { \"gpus\": Gpus() }`, and write `on: \"gpus\"`";
+                let message = format!("`on` must name a Gpus component, but {name:?} is a {}", host.name());
+                let help = "declare `components: { \"gpus\": Gpus() }` and write `on: \"gpus\"`";
                 self.advise(Code::InvalidValue, path, message, help);
             }
             Some(_) if self.scenario.guests(name).len() > GUESTS_MAX => {
-                self.invalid(path, format!("more than {GUESTS_MAX} share {name:?}"));
+                self.invalid(path, format!("too many models on {name:?}: the limit is {GUESTS_MAX}"));
             }
             Some(_) => {}
         }
@@ -74,24 +79,19 @@ impl Check<'_> {
         let keepers: Vec<_> = scenario.services.iter().filter(|(_, service)| scenario.keeps(service, name)).collect();
         let [(keeper, service)] = keepers[..] else {
             let message = match &keepers[..] {
-                [] => format!("no server keeps {name:?}: no endpoint reads or writes it"),
+                [] => format!("no service hosts {name:?}, because no endpoint reads or writes it"),
                 [(one, _), (other, _), ..] => {
-                    format!(
-                        "{one:?} and {other:?} both read or write {name:?}, and it is on the servers of one service"
-                    )
+                    format!("only one service can host {name:?}, but both {one:?} and {other:?} read or write it")
                 }
                 _ => unreachable!("one is as it should be"),
             };
             let help = format!(
-                "let the endpoints of one service do so, `Use(of: {name:?}, to: \"write\")`, and others call them"
+                "put steps such as `Use(of: {name:?}, to: \"write\")` in one service, and call it from the others"
             );
             return self.advise(Code::InvalidValue, path, message, help);
         };
         if scenario.components.iter().filter(|(of, _)| scenario.keeps(service, of)).count() > 1 {
-            self.invalid(
-                path,
-                format!("{keeper:?} keeps other data already, which divides its servers in its own way"),
-            );
+            self.invalid(path, format!("a service can host only one database, and {keeper:?} also hosts another"));
         }
         let Some(division) = scenario.division(name) else { return };
         if let Some(store) = division.elected_by {
@@ -99,38 +99,44 @@ impl Check<'_> {
         }
         if service.balancer.has_tiers() {
             let message = format!(
-                "a {} may choose the server itself, and the tiers of {keeper:?} would not know of it",
+                "{keeper:?} cannot use a tiered balancer, because its {} may select replicas directly",
                 component.name()
             );
-            self.advise(Code::InvalidValue, path, message, "choose a balancer of one tier");
+            self.advise(Code::InvalidValue, path, message, "use a single-tier balancer");
         }
         let shards = u32::from(division.shards);
         let least = service.autoscaler.limits().map_or(service.replica_count(), |limits| limits.min);
         let most = service.autoscaler.limits().map_or(0, |limits| limits.max).max(service.replica_count());
         let copies = most / shards.max(1);
         if copies > COPIES_MAX {
-            let message = format!("each write would go to {copies} copies, which are more than {COPIES_MAX}");
-            self.advise(Code::InvalidValue, path, message, "divide the data: `sharding: Modulo(shards: 10)`");
-        }
-        if (1..division.shards_min).contains(&division.shards) {
-            let needed = division.shards_min;
-            let message = format!("the leaders of all shards vote for a new one, and of {shards} too few are left");
+            let message = format!("too many replicas per shard: the limit is {COPIES_MAX}, found {copies}");
             self.advise(
                 Code::InvalidValue,
                 path,
                 message,
-                format!("divide the data into {needed} shards, or let others decide"),
+                "shard the data, for example `sharding: Modulo(shards: 10)`",
             );
+        }
+        if (1..division.shards_min).contains(&division.shards) {
+            let needed = division.shards_min;
+            let message =
+                format!("this failover requires at least {needed} shards, because their leaders vote; found {shards}");
+            self.advise(Code::InvalidValue, path, message, format!("use {needed} shards, or another `failover`"));
         }
         let needed = division.copies_min.saturating_mul(shards);
         if division.each_region && division.copies_min > 1 && servers_of_each_region(scenario, service, least) < needed
         {
-            let message =
-                format!("a copy asks those of its region alone, and there are fewer than {needed} in one of them");
-            self.advise(Code::InvalidValue, path, message, "give each region its copies, or have all regions answer");
+            let message = format!("a region-local quorum requires at least {needed} replicas in every region");
+            self.advise(
+                Code::InvalidValue,
+                path,
+                message,
+                "add replicas to each region, or use a quorum across regions",
+            );
         } else if least < needed {
-            let message = format!("{keeper:?} has {least} servers, and {shards} shards need {needed}");
-            let help = "give each shard its copies, the fewest that an autoscaler leaves included";
+            let message =
+                format!("{keeper:?} must have at least {needed} replicas for {shards} shard(s), found {least}");
+            let help = "increase `replicas`, or the autoscaler's `min` if the service has one";
             self.advise(Code::InvalidValue, path, message, help);
         }
     }
@@ -141,12 +147,12 @@ impl Check<'_> {
         self.named(&at, "service", to, &self.scenario.services);
         if self.scenario.shards_of(to) > 1 {
             let message =
-                format!("not every server of {to:?} has all data, and a connection leads to one for all requests");
+                format!("cannot pool connections to sharded service {to:?}: a connection reaches only one shard");
             self.invalid(&at, message);
         }
         for (field, called) in component.calls() {
             if split_reference(called).0 != to {
-                let message = format!("a connection to {to:?} is opened there, and not at {called:?}");
+                let message = format!("`{field}` must be an endpoint of {to:?}, found {called:?}");
                 self.invalid(&format!("{path}.{field}"), message);
             }
         }
@@ -157,8 +163,8 @@ impl Check<'_> {
         let mut is_used = false;
         walk("", steps, &mut |_, step| is_used |= step.calls().iter().any(|call| split_reference(&call.to).0 == to));
         if !is_used && !steps.is_empty() {
-            let message = format!("no step inside calls {to:?}, where the connection leads");
-            let help = format!("put those inside that do: `steps: [Call(to: {to:?})]`");
+            let message = format!("the connection is unused: no nested step calls {to:?}");
+            let help = format!("nest the call that uses it: `steps: [Call(to: {to:?})]`");
             self.advise(Code::InvalidValue, path, message, help);
         }
     }
@@ -171,23 +177,24 @@ impl Check<'_> {
         let uses = component.uses();
         if uses.is_empty() {
             let guests = self.scenario.guests(of).join(", ");
-            let message = format!("a {} is not used by itself, but with what is on it: {guests}", component.name());
+            let message =
+                format!("a {} component cannot be used directly; use one of its models: {guests}", component.name());
             return self.invalid(&format!("{path}.of"), message);
         }
         let wanted = to.as_ref().map_or(Some(&uses[0]), |to| uses.iter().find(|one| one.name == to));
         let Some(Use { name, around_steps, .. }) = wanted else {
-            let what = format!("use of a {},", component.name());
+            let what = format!("{} operation", component.name());
             let known = uses.iter().map(|one| one.name);
             return self.unknown(&format!("{path}.to"), &what, to.as_deref().unwrap_or_default(), known);
         };
         match (around_steps, steps.is_empty()) {
             (true, true) => {
-                let message = format!("to {name} {of:?} does nothing without steps inside");
-                let help = format!("say what is done there: `Use(of: {of:?}, steps: [Call(to: …)])`");
+                let message = format!("operation {name:?} on {of:?} requires nested `steps`");
+                let help = format!("add them, for example `Use(of: {of:?}, steps: [Call(to: …)])`");
                 self.advise(Code::MissingField, path, message, help);
             }
             (false, false) => {
-                let message = format!("to {name} has no steps inside: these would never be done");
+                let message = format!("operation {name:?} does not run nested `steps`; remove them");
                 self.invalid(&format!("{path}.steps"), message);
             }
             _ => {}
@@ -202,7 +209,7 @@ impl Check<'_> {
         match self.scenario.components.get(name) {
             None => self.named_component(path, name),
             Some(component) if !component.has_contents() => {
-                self.invalid(path, format!("{name:?} is a {}: it holds nothing that could be lost", component.name()));
+                self.invalid(path, format!("{name:?} cannot be flushed: a {} holds no data", component.name()));
             }
             Some(_) => {}
         }
@@ -214,7 +221,7 @@ impl Check<'_> {
         if !self.scenario.components.contains_key(name) {
             self.named_component(path, name);
         } else if division.is_none_or(|division| division.shards < 2) {
-            self.invalid(path, format!("{name:?} has no shards between which anything could move"));
+            self.invalid(path, format!("{name:?} must have at least 2 shards to be resharded"));
         }
     }
 
@@ -223,8 +230,9 @@ impl Check<'_> {
         match self.scenario.components.get(name) {
             None => self.named_component(path, name),
             Some(component) if !component.is_backed_up() => {
-                let message = format!("{name:?} has no backups that anybody could restore");
-                let help = format!("give a database some: `components.{}.backup: (every: \"1d\")`", key(name));
+                let message = format!("{name:?} has no backups to restore");
+                let help =
+                    format!("configure backups on a database: `components.{}.backup: (every: \"1d\")`", key(name));
                 self.advise(Code::InvalidValue, path, message, help);
             }
             Some(_) => {}
@@ -236,7 +244,10 @@ impl Check<'_> {
         if !self.scenario.components.contains_key(name) {
             self.named_component(path, name);
         } else if self.scenario.division(name).is_none() {
-            self.invalid(path, format!("{name:?} is no database that a service keeps"));
+            self.invalid(
+                path,
+                format!("a migration requires a database that a service hosts, and {name:?} is not one"),
+            );
         }
     }
 
@@ -245,7 +256,7 @@ impl Check<'_> {
         match self.scenario.components.get(name) {
             None => self.named_component(path, name),
             Some(component) if component.group().is_none() => {
-                self.invalid(path, format!("{name:?} is a {}: no members keep it", component.name()));
+                self.invalid(path, format!("{name:?} is a {}, which has no consensus group", component.name()));
             }
             Some(_) => {}
         }
@@ -254,8 +265,8 @@ impl Check<'_> {
     fn named_component(&mut self, path: &str, name: &str) {
         let known = &self.scenario.components;
         if known.is_empty() {
-            let help = format!("describe it: `components: {{ {name:?}: Cache(entries: 1000) }}`");
-            let message = format!("unknown component {name:?}: the scenario has none");
+            let help = format!("declare it, for example `components: {{ {name:?}: Cache(entries: 1000) }}`");
+            let message = format!("unknown component {name:?}: the scenario declares no components");
             return self.advise(Code::UnknownReference, path, message, help);
         }
         self.unknown(path, "component", name, known.keys().map(String::as_str));

@@ -1,5 +1,7 @@
-//! Circles: calls that lead back to the endpoint that made them would never end; services that need one another
-//! to start run until all of them are lost at once.
+//! Detects dependency cycles.
+//!
+//! A cycle of calls is an error, because a request would never finish. A cycle of startup dependencies is a warning,
+//! because the services keep running until all of them are down at once.
 
 use crate::schema::{Scenario, Step, walk};
 use crate::text::{Code, Problem, key};
@@ -18,7 +20,7 @@ pub(super) fn find(scenario: &Scenario) -> Option<Problem> {
     })
 }
 
-/// A warning for each circle of services that need one another to start. The scenario is valid.
+/// Returns a warning for each cycle of startup dependencies. The scenario must be valid.
 pub fn deadlocks(scenario: &Scenario) -> Vec<Problem> {
     let services = &scenario.services;
     let circle = |first: usize| {
@@ -44,9 +46,9 @@ pub fn deadlocks(scenario: &Scenario) -> Vec<Problem> {
         None
     };
     let problem = |names: Vec<&str>| {
-        let message = format!("once all are lost, none starts again: {} -> {}", names.join(" -> "), names[0]);
+        let message = format!("circular startup dependency: {} -> {}", names.join(" -> "), names[0]);
         Problem::new(Code::StartOrder, format!("services.{}.pod.needs", key(names[0])), message)
-            .help("let one of them start without the next")
+            .help("if all of them are down at once, none can restart; remove one of these `needs`")
     };
     (0..services.len()).filter_map(circle).map(problem).collect()
 }
@@ -78,7 +80,7 @@ impl Search<'_> {
         for (target, path) in calls(self.scenario, at) {
             if let Some(begin) = self.trail.iter().position(|seen| *seen == target) {
                 let circle = self.trail[begin..].iter().chain([&target]).map(|at| name(self.scenario, *at));
-                let message = format!("calls go round in a circle: {}", circle.collect::<Vec<_>>().join(" -> "));
+                let message = format!("calls form a cycle: {}", circle.collect::<Vec<_>>().join(" -> "));
                 return Some(Problem::new(Code::Cycle, format!("{path}.to"), message));
             }
             let found = self.visit(target);

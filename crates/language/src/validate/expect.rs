@@ -1,6 +1,6 @@
-//! Whether each expectation is about something, and about a part of the run that there is.
+//! Validates the entries of `expect` (their fields and time ranges) and the scenario's `task`.
 //!
-//! Whether its figure exists is known to who measures.
+//! Metric names are checked later, by the crate that produces the metrics.
 
 use sim_core::Ratio;
 
@@ -22,13 +22,11 @@ impl Check<'_> {
             match (&expect.metric, &expect.slo) {
                 (Some(_), None) => self.bounds(&path, expect),
                 (None, Some(workload)) => self.objective(&path, expect, workload),
-                (Some(_), Some(_)) => {
-                    self.invalid(&format!("{path}.slo"), "metric says what is expected already; remove one of the two")
-                }
+                (Some(_), Some(_)) => self.invalid(&format!("{path}.slo"), "`metric` and `slo` cannot both be set"),
                 (None, None) => self.push(
                     Code::MissingField,
                     &path,
-                    "an expectation needs a `metric`, or an `slo` with the name of a workload",
+                    "an expectation requires a `metric`, or an `slo` that names a workload",
                 ),
             }
         }
@@ -39,7 +37,7 @@ impl Check<'_> {
         self.share("task.good", task.good);
         if outages::text(&task.of).is_none() {
             let near = did_you_mean(&task.of, outages::names());
-            self.invalid("task.of", format!("there is no outage `{}`: {near}", task.of));
+            self.invalid("task.of", format!("unknown outage `{}`: {near}", task.of));
         }
     }
 
@@ -48,15 +46,15 @@ impl Check<'_> {
         match during {
             // A search brings its own.
             _ if during.follows_faults() && scenario.faults.is_empty() && scenario.search.is_none() => {
-                self.invalid(&path, "there are no faults in this scenario; leave this out");
+                self.invalid(&path, "`during` refers to faults, but the scenario has none");
             }
             During::Between(from, until) if from >= until => {
-                self.invalid(&path, format!("there is no time between {from} and {until}"));
+                self.invalid(&path, format!("the range must end after it starts, found {from} to {until}"));
             }
             // A `from` beyond the end is no mistake: the run may be a shortened one. It is inconclusive.
             During::Between(_, until) if until <= scenario.warm_up => {
                 let warm_up = scenario.warm_up;
-                self.invalid(&path, format!("all of this is within the warm-up of {warm_up}, which is not measured"));
+                self.invalid(&path, format!("the range must end after the warm-up ({warm_up}), which is not measured"));
             }
             _ => {}
         }
@@ -65,13 +63,13 @@ impl Check<'_> {
     fn objective(&mut self, path: &str, expect: &Expect, workload: &str) {
         self.named_workload(&format!("{path}.slo"), workload);
         match expect.good {
-            None => self.push(Code::MissingField, path, "an objective needs `good`, a share such as \"99.9%\""),
-            Some(Ratio::ZERO) => self.invalid(&format!("{path}.good"), "an objective of nothing always holds"),
+            None => self.push(Code::MissingField, path, "an SLO requires `good`, a percentage such as \"99.9%\""),
+            Some(Ratio::ZERO) => self.invalid(&format!("{path}.good"), "`good` must be greater than 0%"),
             Some(good) => self.share(&format!("{path}.good"), good),
         }
         for (name, limit) in [("below", &expect.below), ("above", &expect.above)] {
             if limit.is_some() {
-                let message = "this goes with `metric`; an objective has `good` and `within`";
+                let message = format!("`{name}` applies only to `metric`; an `slo` takes `good` and `within`");
                 self.invalid(&format!("{path}.{name}"), message);
             }
         }
@@ -80,11 +78,14 @@ impl Check<'_> {
     fn bounds(&mut self, path: &str, expect: &Expect) {
         for (name, given) in [("good", expect.good.is_some()), ("within", expect.within.is_some())] {
             if given {
-                self.invalid(&format!("{path}.{name}"), "this goes with `slo`; a metric has `below` and `above`");
+                self.invalid(
+                    &format!("{path}.{name}"),
+                    format!("`{name}` applies only to `slo`; a `metric` takes `below` and `above`"),
+                );
             }
         }
         if expect.below.is_none() && expect.above.is_none() {
-            self.push(Code::MissingField, path, "an expectation needs `below`, `above` or both");
+            self.push(Code::MissingField, path, "an expectation requires `below`, `above` or both");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Whether each fault has something to hit, and time to do so; whether checks mean something.
+//! Validates faults and operator actions (their schedules, triggers and kinds of target) and steady-state checks.
 
 use models::chaos::{Disruption, Hits, Schedule, Trigger};
 use models::policy::CallPolicy;
@@ -37,15 +37,15 @@ impl Check<'_> {
         }
         if scenario.guard && (scenario.steady_state.is_empty() || scenario.faults.is_empty()) {
             let missing = if scenario.faults.is_empty() { "faults" } else { "steady_state" };
-            self.invalid("guard", format!("there is nothing to guard without {missing}"));
+            self.invalid("guard", format!("`guard` requires at least one entry in `{missing}`"));
         }
     }
 
     /// Whether a fault finds what only some scenarios have.
     fn surroundings(&mut self, path: &str, fault: &Fault) {
         if matches!(fault.what, Disruption::GreedyAgents(_)) && self.scenario.api().is_none() {
-            let message = "they drown the API, and it bears everything: they would break nothing";
-            let help = "give it a limit: `cluster: (api: ())`";
+            let message = "GreedyAgents has no effect, because the API server has unlimited capacity";
+            let help = "model the API server's capacity: `cluster: (api: ())`";
             self.advise(Code::InvalidValue, path, message, help);
         }
         if let Disruption::ClockSkew(skew) = &fault.what
@@ -53,7 +53,10 @@ impl Check<'_> {
             && skew.behind
             && skew.drift >= Ratio::ONE
         {
-            self.invalid(&format!("{path}.drift"), "a member whose clock stands still never wakes");
+            self.invalid(
+                &format!("{path}.drift"),
+                "`drift` must be less than 100% with `behind`, or the member's clock stops",
+            );
         }
     }
 
@@ -89,7 +92,7 @@ impl Check<'_> {
         match (strike.what.at_once(), strike.lasts) {
             (Some(why), Some(_)) => self.invalid(&lasts, why),
             (None, Some(SimDuration::ZERO)) => {
-                self.invalid(&lasts, "what lasts no time does nothing; leave this out if it is never healed");
+                self.invalid(&lasts, "`lasts` must be greater than 0s; omit it to last until the end of the run");
             }
             _ => {}
         }
@@ -102,11 +105,11 @@ impl Check<'_> {
     /// A fault has a name of its own: results have a row a name, and others wait for it by its name.
     fn fault_name(&mut self, path: &str, name: &str) {
         if name.is_empty() {
-            return self.invalid(path, "a name has at least a letter; leave this out for one that says what and where");
+            return self.invalid(path, "`name` must not be empty; omit it to use the default name");
         }
         if self.layout.faults.iter().filter(|title| *title == name).count() > 1 {
-            let help = "give each a name of its own, or let one fault strike at several `Times`";
-            let message = format!("two faults are called {name:?}");
+            let help = "use unique names, or inject one fault several times with `Times`";
+            let message = format!("duplicate fault name {name:?}");
             self.advise(Code::Duplicate, path, message, help);
         }
     }
@@ -117,42 +120,45 @@ impl Check<'_> {
         let (target, from) = (format!("{path}.target"), format!("{path}.from"));
         let messages = matches!(hits, Hits::Messages | Hits::Calls);
         if matches!(hits, Hits::Zones | Hits::Regions) && self.scenario.regions.is_empty() {
-            let message = format!("{name} takes whole places, and there are none: it would break nothing");
-            let help = "describe them: `regions: { \"here\": (city: \"frankfurt\", zones: 3) }`";
+            let message = format!("{name} requires `regions`, but the scenario declares none");
+            let help = "declare them, for example `regions: { \"here\": (city: \"frankfurt\", zones: 3) }`";
             self.advise(Code::InvalidValue, format!("{path}.{}", strike.field), message, help);
         }
         if messages && let (Some(one), Some(other)) = (&strike.from.service, &strike.target.service) {
             self.calls_itself(&target, one, other);
         }
         if !messages && *strike.from != Target::default() {
-            self.invalid(&from, format!("{name} is not about messages; say where in `target`"));
+            self.invalid(&from, format!("`from` applies only to network faults, and {name} is not one; use `target`"));
         }
         if strike.from.count.is_some() || strike.from.percent.is_some() {
-            self.invalid(&from, "only targets are drawn at random; name whose messages are meant");
+            self.invalid(&from, "`count` and `percent` are allowed only in `target`, not in `from`");
         }
         if strike.target.workload.is_some() && hits != Hits::Messages {
-            self.invalid(&format!("{target}.workload"), format!("{name} does not happen to customers"));
+            self.invalid(&format!("{target}.workload"), format!("{name} cannot target a workload"));
         }
         if strike.target.workload.is_some() && (strike.target.count.is_some() || strike.target.percent.is_some()) {
-            self.invalid(&format!("{target}.workload"), "customers are not drawn at random");
+            self.invalid(&format!("{target}.workload"), "`workload` cannot be combined with `count` or `percent`");
         }
         if matches!(strike.when, Schedule::Monkey(_))
             && (strike.target.count.is_some() || strike.target.percent.is_some())
         {
-            self.invalid(&target, "with Monkey each is hit by its own chance; leave out count and percent");
+            self.invalid(&target, "Monkey selects each target independently at random; remove `count` and `percent`");
         }
         if matches!(strike.when, Schedule::Monkey(_)) && messages {
-            self.invalid(&format!("{path}.when"), format!("Monkey hits servers; {name} hits messages"));
+            self.invalid(&format!("{path}.when"), format!("Monkey cannot schedule network faults such as {name}"));
         }
         match hits {
             _ if hits.are_members() || strike.target.component.is_some() => self.members(strike),
             Hits::Named if *strike.target != Target::default() => {
-                self.invalid(&target, format!("{name} names what it is about; leave this out"));
+                self.invalid(
+                    &target,
+                    format!("{name} does not take a `target`; its own arguments select what it affects"),
+                );
             }
             Hits::Calls => {
                 let only = Target { service: strike.target.service.clone(), ..Target::default() };
                 if strike.target.service.is_none() || *strike.target != only {
-                    self.invalid(&target, "a name is that of a service: `target: (service: …)` and nothing else");
+                    self.invalid(&target, format!("{name} requires `target: (service: …)` with no other selector"));
                 }
             }
             Hits::Zones | Hits::Regions => {
@@ -164,7 +170,10 @@ impl Check<'_> {
                     ..Target::default()
                 };
                 if *strike.target != places {
-                    self.invalid(&target, format!("{name} takes whole places; say region, zone, count or percent"));
+                    self.invalid(
+                        &target,
+                        format!("the target of {name} accepts only `region`, `zone`, `count` and `percent`"),
+                    );
                 }
             }
             Hits::Pods if strike.what.needs_memory() => self.memory_known(&target, strike.target),
@@ -181,28 +190,38 @@ impl Check<'_> {
             None => ("the control plane".to_owned(), self.scenario.raft_group()),
         };
         let Some(group) = group else {
-            let message = format!("{name} takes members of the control plane, and it has none: it would break nothing");
-            let help =
-                "give it some: `cluster: (control_plane: Raft(members: 3))`, or name a Store: `target: (component: …)`";
+            let message = format!("{name} requires a consensus group, but the control plane has none");
+            let help = "set `cluster: (control_plane: Raft(members: 3))`, or select a Store: `target: (component: …)`";
             return self.advise(Code::InvalidValue, format!("{path}.{}", strike.field), message, help);
         };
         let Target { component, region, zone, count, .. } = strike.target.clone();
         if !strike.what.befalls_members() {
-            self.invalid(&format!("{target}.component"), format!("{name} does not happen to members"));
+            self.invalid(&format!("{target}.component"), format!("{name} cannot target consensus group members"));
         }
         if *strike.target != (Target { component, region, zone, count, ..Target::default() }) {
-            self.invalid(&target, format!("{name} takes the leader first; say only where and how many, `count`"));
+            self.invalid(
+                &target,
+                format!(
+                    "{name} selects members by role, so `target` accepts only `component`, `region`, `zone` and `count`"
+                ),
+            );
         }
         if count.is_some_and(|count| count > group.members) {
-            self.invalid(&format!("{target}.count"), format!("{whose} has {} members", group.members));
+            self.invalid(
+                &format!("{target}.count"),
+                format!("`count` must be at most {}, the number of members of {whose}", group.members),
+            );
         }
         if matches!(strike.when, Schedule::Monkey(_)) {
-            self.invalid(&format!("{path}.when"), format!("Monkey draws its victims; {name} takes the leader"));
+            self.invalid(
+                &format!("{path}.when"),
+                format!("Monkey selects targets at random, but {name} selects members by role"),
+            );
         }
         if strike.what.hits() == Hits::Seats && group.members == 1 {
             self.invalid(
                 &format!("{path}.{}", strike.field),
-                format!("{whose} has one member, and a new one learns from others"),
+                format!("{name} requires at least 2 members in {whose}, because a new member syncs from the others"),
             );
         }
     }
@@ -212,7 +231,7 @@ impl Check<'_> {
         let Some(interval) = schedule.interval() else { return };
         let strikes = self.scenario.duration.as_nanos() / interval.as_nanos().max(1);
         if interval > SimDuration::ZERO && strikes > STRIKES_MAX {
-            self.invalid(path, format!("{strikes} strikes are more than {STRIKES_MAX}"));
+            self.invalid(path, format!("this schedule fires {strikes} times in this run; the limit is {STRIKES_MAX}"));
         }
     }
 
@@ -223,7 +242,7 @@ impl Check<'_> {
             Trigger::ReadyAbove(service, least) | Trigger::ReadyBelow(service, least) => {
                 self.named_service(path, service);
                 if *least == 0 {
-                    self.invalid(path, "there are never fewer than none");
+                    self.invalid(path, "the replica count must be at least 1");
                 }
             }
             Trigger::Scaled(service) => self.named_service(path, service),
@@ -232,7 +251,9 @@ impl Check<'_> {
                 if !self.has_breaker(service) {
                     self.invalid(
                         path,
-                        format!("no call to {service} has a circuit breaker; give one a CircuitBreaker()"),
+                        format!(
+                            "no call to {service} has a circuit breaker; add `CircuitBreaker()` to a call's `policies`"
+                        ),
                     );
                 }
             }
@@ -240,7 +261,10 @@ impl Check<'_> {
             Trigger::Share(name, share) => {
                 self.named_release(path, name);
                 if *share == Ratio::ZERO || *share > Ratio::ONE {
-                    self.invalid(path, format!("a share of {share} is never reached; more than 0%, at most 100%"));
+                    self.invalid(
+                        path,
+                        format!("the traffic percentage must be greater than 0% and at most 100%, found {share}"),
+                    );
                 }
             }
             Trigger::Phase(name, _) => self.named_release(path, name),
@@ -282,35 +306,38 @@ impl Check<'_> {
             (Some(workload), None) => {
                 self.named_workload(&format!("{path}.workload"), workload);
                 match check.good {
-                    None => self.invalid(path, "how many requests are good? Say `good: \"99%\"`"),
-                    Some(Ratio::ZERO) => self.invalid(&format!("{path}.good"), "at least none is always so"),
+                    None => self.invalid(path, "a workload check requires `good`, a percentage such as \"99%\""),
+                    Some(Ratio::ZERO) => self.invalid(&format!("{path}.good"), "`good` must be greater than 0%"),
                     Some(good) => self.share(&format!("{path}.good"), good),
                 }
                 let duration = self.scenario.duration;
                 match check.window {
                     Some(SimDuration::ZERO) => {
-                        self.invalid(&format!("{path}.window"), "nothing ends in a window of no time")
+                        self.invalid(&format!("{path}.window"), "`window` must be greater than 0s")
                     }
                     Some(window) if window > duration => {
-                        self.invalid(&format!("{path}.window"), format!("{window} is longer than the run, {duration}"));
+                        self.invalid(
+                            &format!("{path}.window"),
+                            format!("`window` must not be longer than the run ({duration}), found {window}"),
+                        );
                     }
                     Some(window) => _ = self.rounds(&format!("{path}.window"), window),
                     None => {}
                 }
                 if check.ready.is_some() {
-                    self.invalid(&format!("{path}.ready"), "replicas are a service's; make that a check of its own");
+                    self.invalid(&format!("{path}.ready"), "`ready` applies only to a service; use a separate check");
                 }
             }
             (None, Some(service)) => {
                 self.named_service(&format!("{path}.service"), service);
                 if check.ready.unwrap_or(0) == 0 {
-                    self.invalid(path, "how many replicas are ready? Say `ready: 8`, or another number above 0");
+                    self.invalid(path, "a service check requires `ready`, a replica count of at least 1");
                 }
                 if check.good.is_some() || check.within.is_some() || check.window.is_some() {
-                    self.invalid(path, "good, within and window are of a workload; make that a check of its own");
+                    self.invalid(path, "`good`, `within` and `window` apply only to a workload; use a separate check");
                 }
             }
-            _ => self.invalid(path, "a check is of a workload's requests or of a service's replicas; say which"),
+            _ => self.invalid(path, "a steady-state check must set exactly one of `workload` and `service`"),
         }
     }
 }

@@ -1,7 +1,9 @@
-//! Whether a scenario means something: every name known, every number possible, no circles.
+//! Semantic validation of a parsed scenario: references resolve, values are in range, and calls form no cycle.
 //!
-//! The parser has checked types and units. What is found here is a list of [`Problem`]s, each with
-//! the path of the value that is to blame.
+//! The parser has already checked types and units. [`validate`] returns errors as a list of [`Problem`]s, each with the
+//! path of the invalid value. [`overloads`], [`deadlocks`] and [`unmeasured`] return warnings for a valid scenario.
+//!
+//! This file holds the entry point and the shared helpers. Each submodule validates one part of the scenario.
 
 mod actions;
 mod alerts;
@@ -41,7 +43,7 @@ pub use alerts::unmeasured;
 pub use capacity::overloads;
 pub use cycles::deadlocks;
 
-/// Everything that is wrong with `scenario`; `inputs` are the files that it names.
+/// Returns all errors in `scenario`. `inputs` holds the data files that it refers to.
 pub fn validate(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     let layout = Layout::of(scenario);
     let mut check = Check { scenario, inputs, layout, problems: Vec::new(), compared: 0 };
@@ -81,7 +83,7 @@ struct Check<'a> {
     inputs: &'a Inputs,
     layout: Layout<'a>,
     problems: Vec<Problem>,
-    /// Names that were compared with unknown ones.
+    /// The number of known names that have been searched for "did you mean" suggestions.
     compared: usize,
 }
 
@@ -108,13 +110,13 @@ impl Check<'_> {
     fn unknown<'b>(&mut self, path: &str, what: &str, name: &str, known: impl Iterator<Item = &'b str>) {
         let known: Vec<&str> = known.collect();
         let problem = Problem::new(Code::UnknownReference, path, format!("unknown {what} {name:?}"));
-        // Where thousands of names are unknown among thousands, the first few show what is wrong.
+        // Suggestions take quadratic time when many names are unknown, so only the first errors get one.
         let is_worth_it = self.compared < COMPARED_MAX;
         self.compared += known.len();
         self.problems.push(if is_worth_it { problem.help(did_you_mean(name, known)) } else { problem });
     }
 
-    /// Complains of a `name` that is none of `known`.
+    /// Reports an error unless `name` is a key of `known`.
     fn named<T>(&mut self, path: &str, what: &str, name: &str, known: &IndexMap<String, T>) {
         if !known.contains_key(name) {
             self.unknown(path, what, name, known.keys().map(String::as_str));
@@ -123,13 +125,13 @@ impl Check<'_> {
 
     fn at_most(&mut self, path: &str, what: &str, count: usize, most: usize) {
         if count > most {
-            self.invalid(path, format!("{count} {what} are more than the {most} of a scenario"));
+            self.invalid(path, format!("too many {what}: the limit is {most}, found {count}"));
         }
     }
 
     fn share(&mut self, path: &str, share: Ratio) {
         if share > Ratio::ONE {
-            self.invalid(path, format!("{share} is more than all of them"));
+            self.invalid(path, format!("must be at most 100%, found {share}"));
         }
     }
 
@@ -152,17 +154,17 @@ impl Check<'_> {
 
     fn weight(&mut self, path: &str, weight: f64) {
         if !(weight.is_finite() && weight >= 0.0) {
-            self.invalid(path, format!("a weight is zero or more, not {weight}"));
+            self.invalid(path, format!("a weight must be finite and at least 0, found {weight}"));
         }
     }
 
-    /// Weights together: some are above zero, and what they add up to is a number.
+    /// Checks that the sum of `weights` is positive and finite. `or_else` describes the effect of a zero sum.
     fn weights(&mut self, path: &str, weights: impl Iterator<Item = f64>, or_else: &str) {
         let total: f64 = weights.sum();
         if total == 0.0 {
-            self.invalid(path, format!("all weights are zero: {or_else}"));
+            self.invalid(path, format!("at least one weight must be greater than 0, or {or_else}"));
         } else if total == f64::INFINITY {
-            self.invalid(path, "the weights add up to more than a number can be; divide them all");
+            self.invalid(path, "the sum of the weights overflows; scale them down");
         }
     }
 
@@ -181,16 +183,18 @@ impl Check<'_> {
         };
         match endpoint {
             Some(endpoint) => {
-                self.named(path, &format!("endpoint of {service:?},"), endpoint, &found.endpoints);
+                self.named(path, &format!("{service:?} endpoint"), endpoint, &found.endpoints);
                 if let Some(version) = self.scenario.version_with(service, endpoint) {
-                    let message =
-                        format!("only {:?} of {service:?} has {endpoint:?}, to answer another with", version.name);
-                    self.advise(Code::InvalidValue, path, message, "name the one that all versions have");
+                    let message = format!(
+                        "endpoint {endpoint:?} exists only as a replacement in version {:?} of {service:?}",
+                        version.name
+                    );
+                    self.advise(Code::InvalidValue, path, message, "call the endpoint that it replaces");
                 }
             }
             None if found.endpoints.len() != 1 => {
                 let known: Vec<&str> = found.endpoints.keys().map(String::as_str).collect();
-                let message = format!("which endpoint of {service:?}? It has {}", known.join(", "));
+                let message = format!("the endpoint of {service:?} must be specified (known: {})", known.join(", "));
                 self.advise(Code::UnknownReference, path, message, "write \"service/endpoint\"");
             }
             _ => {}
@@ -200,5 +204,5 @@ impl Check<'_> {
 
 /// The maximum number of replicas of one service. It guards against typos.
 const REPLICAS_MAX: u32 = 100_000;
-/// Names that unknown ones are compared with, in all.
+/// The maximum total number of known names that are searched for suggestions.
 const COMPARED_MAX: usize = 100_000;

@@ -20,16 +20,22 @@ impl Check<'_> {
             let bounds = BOUNDS_MILLIS.map(SimDuration::from_millis);
             if within.is_some_and(|within| !bounds.contains(&within)) {
                 let bounds = bounds.map(|bound| bound.to_string()).join(", ");
-                self.invalid(&format!("{path}.within"), format!("latencies are counted by these bounds: {bounds}"));
+                self.invalid(
+                    &format!("{path}.within"),
+                    format!("`within` must be one of the latency histogram's bucket boundaries: {bounds}"),
+                );
             }
             if *objective == Ratio::ZERO || *objective >= Ratio::ONE {
                 self.invalid(
                     &format!("{path}.objective"),
-                    "more than 0% and less than 100%: something may always fail",
+                    "`objective` must be greater than 0% and less than 100%, to leave an error budget",
                 );
             }
             if *period < SimDuration::from_secs(86_400) {
-                self.invalid(&format!("{path}.period"), "windows of days look back on it; at least 1d");
+                self.invalid(
+                    &format!("{path}.period"),
+                    "`period` must be at least 1d, because burn-rate alerts use windows of days",
+                );
             }
         }
         for (name, anomaly) in anomalies {
@@ -39,17 +45,23 @@ impl Check<'_> {
             }
             self.model(&format!("{path}.by"), anomaly.by.validate());
             if !(anomaly.threshold > 0.0 && anomaly.threshold.is_finite()) {
-                self.invalid(&format!("{path}.threshold"), "how many deviations are unusual: more than 0");
+                self.invalid(
+                    &format!("{path}.threshold"),
+                    "`threshold` must be a finite number of deviations greater than 0",
+                );
             }
         }
         for (field, interval) in [("scrape_interval", scrape_interval), ("evaluation_interval", evaluation_interval)] {
             if *interval < SimDuration::from_secs(1) {
-                self.invalid(&format!("monitoring.{field}"), format!("{interval} is too short; at least 1s"));
+                self.invalid(
+                    &format!("monitoring.{field}"),
+                    format!("`{field}` must be at least 1s, found {interval}"),
+                );
             }
         }
         self.silences(settings);
         if settings.scrapes_lost > Ratio::ONE {
-            self.invalid("monitoring.scrapes_lost", "at most 100%");
+            self.invalid("monitoring.scrapes_lost", "`scrapes_lost` must be at most 100%");
         }
         let rules = rules.iter().enumerate().map(|(index, file)| (format!("rules[{index}]"), file));
         let files = rules.chain(alertmanager.iter().map(|file| ("alertmanager".to_owned(), file)));
@@ -64,12 +76,15 @@ impl Check<'_> {
         for (index, silence) in settings.silences.iter().enumerate() {
             let path = |field: &str| format!("monitoring.silences[{index}].{field}");
             if !silence.matchers.contains(['=', '!']) {
-                self.invalid(&path("matchers"), "say which alerts, such as \"alertname=InstanceDown\"");
+                self.invalid(
+                    &path("matchers"),
+                    "`matchers` must select alerts by label, such as \"alertname=InstanceDown\"",
+                );
             } else if let Err(wrong) = silence.matchers.parse::<Matchers>() {
                 self.invalid(&path("matchers"), wrong);
             }
             if silence.lasts == SimDuration::ZERO {
-                self.invalid(&path("lasts"), "in no time nothing is silenced");
+                self.invalid(&path("lasts"), "`lasts` must be greater than 0s");
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Whether there are nodes that pods can run on, and wishes that some node can fulfil.
+//! Validates node pools and pod placement constraints, and checks that every pod fits on some node.
 
 use models::schedule::Labels;
 use sim_core::{Bytes, Cores};
@@ -21,54 +21,62 @@ const PRICE_MAX: f64 = 1e9;
 impl Check<'_> {
     pub(super) fn nodes(&mut self) {
         let pools = &self.scenario.nodes;
-        self.at_most("nodes", "pools", pools.len(), POOLS_MAX);
+        self.at_most("nodes", "node pools", pools.len(), POOLS_MAX);
         for (name, pool) in pools {
             self.pool(&format!("nodes.{}", key(name)), pool);
         }
         let count = self.scenario.nodes_max();
         if !pools.is_empty() && count == 0 {
-            self.invalid("nodes", "there is no node in any pool");
+            self.invalid("nodes", "at least one pool must have a node");
         }
         if count > NODES_MAX {
-            self.invalid("nodes", format!("{count} nodes are more than the {NODES_MAX} of a scenario"));
+            self.invalid("nodes", format!("too many nodes: the limit is {NODES_MAX}, found {count}"));
         }
     }
 
     fn pool(&mut self, path: &str, pool: &NodePool) {
         if pool.cpu == Cores::default() {
-            self.invalid(&format!("{path}.cpu"), "a node without a processor runs nothing");
+            self.invalid(&format!("{path}.cpu"), "`cpu` must be greater than 0");
         }
         if pool.memory.count() == 0 {
-            self.invalid(&format!("{path}.memory"), "a node without memory runs nothing");
+            self.invalid(&format!("{path}.memory"), "`memory` must be at least 1B");
         }
         self.machine(path, pool.cpu, pool.memory);
         if pool.pods == 0 {
-            self.invalid(&format!("{path}.pods"), "a node that takes no pods is no use");
+            self.invalid(&format!("{path}.pods"), "`pods` must be at least 1");
         }
         for (index, region) in pool.regions.iter().enumerate() {
             self.region(&format!("{path}.regions[{index}]"), region);
         }
-        self.own_label(&format!("{path}.labels"), &pool.labels, "pool", "the name of the pool");
+        self.own_label(&format!("{path}.labels"), &pool.labels, "pool", "the pool name");
         for (index, _) in pool.taints.iter().enumerate().filter(|(_, taint)| taint.key.is_empty()) {
-            self.invalid(&format!("{path}.taints[{index}].key"), "a taint has a key that says what it is about");
+            self.invalid(&format!("{path}.taints[{index}].key"), "a taint's `key` must not be empty");
         }
         self.price(&format!("{path}.price"), pool.price);
         if let Some(Reserved { count, price }) = pool.reserved {
             self.price(&format!("{path}.reserved.price"), price);
             if count == 0 {
-                self.invalid(&format!("{path}.reserved.count"), "leave `reserved` out where no node is");
+                self.invalid(
+                    &format!("{path}.reserved.count"),
+                    "`count` must be at least 1; omit `reserved` to reserve no nodes",
+                );
             }
             if let Some(capacity) = pool.capacity.filter(|capacity| *capacity < count) {
-                let message = format!("the provider has {capacity} nodes, and cannot keep {count} for anybody");
+                let message =
+                    format!("the reserved `count` must be at most the pool's `capacity` ({capacity}), found {count}");
                 self.invalid(&format!("{path}.reserved.count"), message);
             }
         }
         self.capacity_of(path, pool);
         if let Some(PoolScale { min, max }) = pool.scale {
             if min > max {
-                self.invalid(&format!("{path}.scale.max"), format!("{max} is less than min, {min}"));
+                self.invalid(
+                    &format!("{path}.scale.max"),
+                    format!("`max` must be at least `min` ({min}), found {max}"),
+                );
             } else if !(min..=max).contains(&pool.count) {
-                let message = format!("{} is outside of the pool's own bounds, {min} to {max}", pool.count);
+                let message =
+                    format!("`count` must be within the pool's `scale` range, {min} to {max}, found {}", pool.count);
                 self.invalid(&format!("{path}.count"), message);
             }
         }
@@ -80,7 +88,7 @@ impl Check<'_> {
 
     fn price(&mut self, path: &str, price: f64) {
         if !(0.0..=PRICE_MAX).contains(&price) {
-            self.invalid(path, format!("an hour of a node costs from 0 to {PRICE_MAX}, not {price}"));
+            self.invalid(path, format!("the price per node-hour must be between 0 and {PRICE_MAX}, found {price}"));
         }
     }
 
@@ -89,24 +97,27 @@ impl Check<'_> {
         let Some(capacity) = pool.capacity else { return };
         let path = format!("{path}.capacity");
         if capacity < pool.count {
-            self.invalid(&path, format!("the provider has {capacity} nodes, and the pool begins with {}", pool.count));
+            self.invalid(
+                &path,
+                format!("`capacity` must be at least the pool's `count` ({}), found {capacity}", pool.count),
+            );
         } else if pool.scale.is_none() {
-            let message = "nobody asks the provider for more nodes";
-            self.advise(Code::InvalidValue, path, message, "let the pool grow: `scale: (max: 20)`");
+            let message = "`capacity` has no effect on a pool that does not autoscale";
+            self.advise(Code::InvalidValue, path, message, "enable autoscaling, for example `scale: (max: 20)`");
         }
     }
 
     /// Whether there is a machine as large as that.
     pub(super) fn machine(&mut self, path: &str, cpu: Cores, memory: Bytes) {
         if cpu > CPU_MAX {
-            self.invalid(&format!("{path}.cpu"), format!("{cpu} cores are more than the {CPU_MAX} of any machine"));
+            self.invalid(&format!("{path}.cpu"), format!("`cpu` must be at most {CPU_MAX} cores, found {cpu}"));
         }
         self.memory(&format!("{path}.memory"), memory);
     }
 
     pub(super) fn memory(&mut self, path: &str, memory: Bytes) {
         if memory > MEMORY_MAX {
-            self.invalid(path, format!("{memory} are more than the {MEMORY_MAX} of any machine"));
+            self.invalid(path, format!("memory must be at most {MEMORY_MAX}, found {memory}"));
         }
     }
 
@@ -117,24 +128,30 @@ impl Check<'_> {
         let wishes = !(spread.is_empty() && near.is_empty() && apart.is_empty() && tolerations.is_empty())
             || *nodes != Default::default();
         if wishes && self.scenario.nodes.is_empty() {
-            self.invalid(&path, "wishes about nodes need `nodes`: without, each pod has a machine of its own");
+            self.invalid(
+                &path,
+                "placement constraints require `nodes`; without node pools, each pod has its own machine",
+            );
         }
-        self.own_label(&format!("{path}.labels"), labels, "app", "the name of the service");
-        self.own_label(&format!("{path}.labels"), labels, "group", "the number of the group");
+        self.own_label(&format!("{path}.labels"), labels, "app", "the service name");
+        self.own_label(&format!("{path}.labels"), labels, "group", "the group index");
         for (index, (weight, _)) in nodes.preferred.iter().enumerate() {
             self.wish(&format!("{path}.nodes.preferred[{index}][0]"), *weight);
         }
         for (index, Spread { max_skew, .. }) in spread.iter().enumerate() {
             if *max_skew == 0 {
                 let at = format!("{path}.spread[{index}].max_skew");
-                self.invalid(&at, "no number of pods is as even as that; at least 1");
+                self.invalid(&at, "`max_skew` must be at least 1");
             }
         }
         for (field, neighbours) in [("near", near), ("apart", apart)] {
             for (index, Neighbour { labels, weight, .. }) in neighbours.iter().enumerate() {
                 let at = format!("{path}.{field}[{index}]");
                 if labels.is_empty() {
-                    self.invalid(&format!("{at}.labels"), "which pods? Such as { \"app\": \"shop\" }");
+                    self.invalid(
+                        &format!("{at}.labels"),
+                        "`labels` must select pods, for example { \"app\": \"shop\" }",
+                    );
                 }
                 if let Some(weight) = weight {
                     self.wish(&format!("{at}.weight"), *weight);
@@ -145,14 +162,17 @@ impl Check<'_> {
 
     fn wish(&mut self, path: &str, weight: i64) {
         if !(1..=WEIGHT_MAX).contains(&weight) {
-            self.invalid(path, format!("a weight is from 1 to {WEIGHT_MAX}, not {weight}"));
+            self.invalid(path, format!("the weight must be between 1 and {WEIGHT_MAX}, found {weight}"));
         }
     }
 
     /// A label that is given by itself.
     fn own_label(&mut self, path: &str, labels: &Labels, name: &str, what: &str) {
         if labels.contains_key(name) {
-            self.invalid(&format!("{path}.{}", key(name)), format!("`{name}` is {what}; choose another label"));
+            self.invalid(
+                &format!("{path}.{}", key(name)),
+                format!("label `{name}` is reserved for {what}; use another key"),
+            );
         }
     }
 
@@ -169,22 +189,23 @@ impl Check<'_> {
         let versions = released.map(|release| Some(&release.version)).chain([None]);
         let gpus = versions.map(|version| self.scenario.gpus_of(name, version)).max().unwrap_or(0);
         if gpus > 0 && nodes.values().all(|pool| pool.gpus == 0) {
-            let message = "its models need GPUs, and no node has any";
-            let help = "say how many each node has: `nodes: { \"gpus\": (count: 4, gpus: 1, …) }`";
+            let message = "the service's models require GPUs, but no node has any";
+            let help = "set the number of GPUs per node: `nodes: { \"gpus\": (count: 4, gpus: 1, …) }`";
             return self.advise(Code::InvalidValue, path.trim_end_matches(".pod"), message, help);
         }
         let has_room = |pool: &&NodePool| cpu <= pool.cpu && memory <= pool.memory && gpus <= pool.gpus;
         if !nodes.values().any(|pool| has_room(&pool)) {
             let of_gpus = |gpus: u32| match gpus {
                 0 => String::new(),
-                1 => ", and a GPU".to_owned(),
-                gpus => format!(", and {gpus} GPUs"),
+                1 => ", 1 GPU".to_owned(),
+                gpus => format!(", {gpus} GPUs"),
             };
-            let pools = nodes
-                .iter()
-                .map(|(name, pool)| format!("{name:?} has {} and {}{}", pool.cpu, pool.memory, of_gpus(pool.gpus)));
-            let message = format!("no node has room for a pod with {cpu} cores and {memory}{}", of_gpus(gpus));
-            let help = pools.collect::<Vec<_>>().join(", ");
+            let pools = nodes.iter().map(|(name, pool)| {
+                format!("pool {name:?} has CPU {}, memory {}{}", pool.cpu, pool.memory, of_gpus(pool.gpus))
+            });
+            let message =
+                format!("no node is large enough for a pod that requests CPU {cpu}, memory {memory}{}", of_gpus(gpus));
+            let help = pools.collect::<Vec<_>>().join("; ");
             return self.advise(Code::InvalidValue, path, message, help);
         }
         for group in service.all_groups() {
@@ -192,7 +213,7 @@ impl Check<'_> {
             let is_in =
                 |pool: &&NodePool| pool.regions.is_empty() || pool.regions.iter().any(|at| regions.contains(at));
             if !regions.is_empty() && !nodes.values().filter(has_room).any(|pool| is_in(&pool)) {
-                let message = format!("no node in {} has room for its pods", regions.join(" or "));
+                let message = format!("no node in {} is large enough for the service's pods", regions.join(" or "));
                 return self.invalid(path.trim_end_matches(".pod"), message);
             }
         }

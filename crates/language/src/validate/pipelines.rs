@@ -1,4 +1,4 @@
-//! Whether each pipeline has something to bring to production, and a way to get there.
+//! Validates CI/CD pipelines: their teams, the releases that the teams push, and the job graph.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ impl Check<'_> {
             self.at_most(&format!("{path}.teams"), "teams", pipeline.teams.len(), TEAMS_MAX);
             self.at_most(&format!("{path}.jobs"), "jobs", pipeline.jobs.len(), JOBS_MAX);
             if pipeline.teams.is_empty() {
-                self.invalid(&format!("{path}.teams"), "nothing is delivered if nobody pushes");
+                self.invalid(&format!("{path}.teams"), "a pipeline must have at least one team");
             }
             for (name, team) in &pipeline.teams {
                 self.team(&format!("{path}.teams.{}", key(name)), team);
@@ -32,8 +32,8 @@ impl Check<'_> {
             if let Some(service) = self.one_service(&format!("{path}.teams"), pipeline)
                 && let Some(other) = served.insert(service, name)
             {
-                let message = format!("{other:?} brings new versions of the same service to production");
-                self.advise(Code::InvalidValue, path.clone(), message, "let the teams of both push to one pipeline");
+                let message = format!("pipeline {other:?} already deploys the same service");
+                self.advise(Code::InvalidValue, path.clone(), message, "move the teams of both into one pipeline");
             }
             self.jobs(&path, pipeline);
         }
@@ -44,7 +44,7 @@ impl Check<'_> {
         self.model(&when, team.pushes.validate(self.scenario.duration));
         self.often(&when, &team.pushes);
         if let Schedule::On(_) | Schedule::Monkey(_) = team.pushes {
-            self.invalid(&when, "people push by the clock: At, Times, Every, Random or BusinessHours");
+            self.invalid(&when, "`pushes` must be a time-based schedule: At, Times, Every, Random or BusinessHours");
         }
         let (path, scenario) = (format!("{path}.changes"), self.scenario);
         for (change, weight) in &team.changes {
@@ -54,23 +54,23 @@ impl Check<'_> {
             let Some(index) = self.layout.releases.iter().position(|release| release == change) else { continue };
             let release = &scenario.releases[index];
             if release.when.is_some() {
-                self.invalid(&path, "this release has a time of its own; leave out its `when`");
+                self.invalid(&path, "a release that a pipeline deploys cannot have its own `when`");
             }
             if release.version.migration.is_some() {
-                let message = "this release changes the form of data, which happens once; a push may come again";
-                self.advise(Code::InvalidValue, path.clone(), message, "release it by itself, at a time of its own");
-            }
-            if !scenario.new_versions().any(|new| std::ptr::eq(new, release)) {
-                let message = "this release goes back to a version that was there before";
+                let message = "a pipeline cannot deploy a release with a `migration`: it runs once, but pushes repeat";
                 self.advise(
                     Code::InvalidValue,
-                    path,
+                    path.clone(),
                     message,
-                    "a change is a version of its own, with a name of its own",
+                    "deploy it outside the pipeline, with its own `when`",
                 );
             }
+            if !scenario.new_versions().any(|new| std::ptr::eq(new, release)) {
+                let message = "a pipeline cannot deploy a release that returns to an earlier version";
+                self.advise(Code::InvalidValue, path, message, "give the version a new name");
+            }
         }
-        self.weights(&path, team.changes.values().copied(), "the team pushes nothing");
+        self.weights(&path, team.changes.values().copied(), "the team never pushes a change");
     }
 
     /// One branch is of one service: says of which.
@@ -81,8 +81,8 @@ impl Check<'_> {
         services.sort_unstable();
         services.dedup();
         if let [one, other, ..] = services[..] {
-            let message = format!("these changes are of {one} and of {other}");
-            self.advise(Code::InvalidValue, path, message, "give each service a pipeline of its own");
+            let message = format!("a pipeline must deploy one service, but its changes include {one} and {other}");
+            self.advise(Code::InvalidValue, path, message, "use a separate pipeline for each service");
             return None;
         }
         services.first().map(|service| (*service).to_owned())
@@ -90,7 +90,7 @@ impl Check<'_> {
 
     fn jobs(&mut self, path: &str, pipeline: &Pipeline) {
         if pipeline.runners == Some(0) {
-            self.invalid(&format!("{path}.runners"), "without a runner no job ever runs");
+            self.invalid(&format!("{path}.runners"), "`runners` must be at least 1");
         }
         if let Some(concurrency) = &pipeline.concurrency {
             self.model(&format!("{path}.concurrency"), concurrency.validate());
@@ -106,14 +106,14 @@ impl Check<'_> {
             if let (Some(own), Some(whole)) = (&job.concurrency, &pipeline.concurrency)
                 && own.is_same(whole)
             {
-                let message = "the run is in this group already, so the job would wait for itself";
+                let message = "the job and its pipeline use the same concurrency group, which would deadlock";
                 self.invalid(&format!("{path}.concurrency"), message);
             }
         }
         self.model(&path, Graph::try_new(&pipeline.jobs).map(|_| ()));
         if pipeline.jobs.values().filter(|job| job.deploy).count() != 1 {
-            let help = "give the job that goes to production `deploy: true`";
-            self.advise(Code::InvalidValue, path, "one job brings the change to production", help);
+            let help = "set `deploy: true` on the job that deploys to production";
+            self.advise(Code::InvalidValue, path, "exactly one job must have `deploy: true`", help);
         }
     }
 }

@@ -1,6 +1,7 @@
-//! Whether steps that do recorded work are reached by requests that bring it, and the other way round.
+//! Checks that only requests with recorded CPU time reach a `RecordedWork` step, and that all recorded CPU time is
+//! used.
 //!
-//! All names are known to exist here, and no calls go round in a circle.
+//! These checks require that all references resolve and that the call graph has no cycle.
 
 use std::collections::BTreeMap;
 
@@ -17,11 +18,11 @@ impl Check<'_> {
             let brings_work = workload.users.is_none() && workload.arrivals.bring_work();
             let done_at = workload.to.iter().chain(workload.mix.keys()).find_map(|to| search.from(to));
             match done_at {
-                Some(path) if !brings_work => self.nobody_brings(path, &format!("the requests of {name:?}")),
+                Some(path) if !brings_work => self.missing_recorded_work(path, &format!("the requests of {name:?}")),
                 None if brings_work => {
                     let path = format!("workloads.{}.arrivals.work", key(name));
-                    let message = "nobody does this work: no endpoint that the requests reach has a `RecordedWork`";
-                    let help = "write `RecordedWork` in place of `Work(…)` where it is done";
+                    let message = "`work` is unused: no endpoint that these requests reach has a `RecordedWork` step";
+                    let help = "replace `Work(…)` with `RecordedWork` in the endpoint that does this work";
                     self.advise(Code::InvalidValue, path, message, help);
                 }
                 _ => {}
@@ -30,20 +31,20 @@ impl Check<'_> {
         for (name, service) in &scenario.services {
             let done_at = service.probed().find_map(|endpoint| search.from(&format!("{name}/{endpoint}")));
             if let Some(path) = done_at {
-                self.nobody_brings(path, &format!("the probes of {name:?}"));
+                self.missing_recorded_work(path, &format!("the probes of {name:?}"));
             }
         }
         for (name, component) in scenario.components.iter().filter(|(_, one)| one.connects_to().is_some()) {
             if let Some(path) = component.calls().into_iter().find_map(|(_, to)| search.from(to)) {
-                self.nobody_brings(path, &format!("new connections of {name:?}"));
+                self.missing_recorded_work(path, &format!("new connections of {name:?}"));
             }
         }
     }
 
-    fn nobody_brings(&mut self, path: String, who: &str) {
-        let help = "say how long it takes, `Work(\"20ms\")`, or name the column: \
+    fn missing_recorded_work(&mut self, path: String, source: &str) {
+        let help = "use a duration, such as `Work(\"20ms\")`, or name the recorded column: \
                     `arrivals: Times(file: …, column: …, work: \"cpu_ms\")`";
-        let message = format!("{who} come here, and no work is recorded of them");
+        let message = format!("{source} reach this step, but have no recorded work");
         self.advise(Code::InvalidValue, path, message, help);
     }
 }

@@ -1,4 +1,4 @@
-//! Whether each release has a service to change, a time to do so, and a rollout that can.
+//! Validates releases: their service, start time, version and rollout strategy.
 
 use sim_core::Ratio;
 
@@ -33,19 +33,21 @@ impl Check<'_> {
         if let Some(When::At(at)) = release.when
             && at >= duration
         {
-            self.invalid(&format!("{path}.when"), format!("{at} never happens in a run of {duration}"));
+            self.invalid(
+                &format!("{path}.when"),
+                format!("the release must start before the run ends ({duration}), found {at}"),
+            );
         }
         if let Some(service) = scenario.services.get(&release.service) {
             if service.groups.len() > 1 {
-                let message =
-                    format!("{:?} has several groups, and a release replaces one set by another", release.service);
-                let help = "make each group a service of its own, or give `replicas` and `regions` instead";
+                let message = format!("{:?} has several groups, but a release can replace only one", release.service);
+                let help = "make each group a separate service, or use `replicas` and `regions` instead";
                 self.advise(Code::InvalidValue, format!("{path}.service"), message, help);
             }
             let rollout = release.rollout.as_ref().or(service.rollout.as_ref());
             if scenario.keeps_data(service) && rollout.is_some_and(|rollout| rollout.routes()) {
-                let message = "this rollout divides the traffic by version, and the data of this service does already";
-                let help = "release it by `Rolling`, or `Recreate`";
+                let message = "a service that hosts a database cannot use a rollout that routes traffic by version";
+                let help = "use `Rolling` or `Recreate`";
                 self.advise(Code::InvalidValue, format!("{path}.service"), message, help);
             }
             self.again(&format!("{path}.version"), &scenario.releases[..index], service, release);
@@ -62,21 +64,21 @@ impl Check<'_> {
         let mut others = before.iter().filter(|other| other.service == *name);
         let path = format!("{path}.name");
         if service.is_at(release) && others.clone().next().is_none() {
-            let message = format!("{name:?} has a version {:?} already", version.name);
-            let help = "give the new one another name; later releases can go back to this one";
+            let message = format!("{name:?} already runs version {:?}", version.name);
+            let help = "give the new version another name; a later release can roll back to this one";
             return self.advise(Code::InvalidValue, path, message, help);
         }
         let first = others.find(|other| other.is_of(release)).map(|other| &other.version);
         if (first.is_some() || service.is_at(release)) && !version.is_bare() && first != Some(version) {
-            let message = format!("{name:?} had another version {:?} before", version.name);
-            let help = "leave out all but the name to go back to that one, or give this one another name";
+            let message = format!("{name:?} already has a version {:?} with different settings", version.name);
+            let help = "set only `name` to return to that version, or use another name";
             self.advise(Code::InvalidValue, path, message, help);
         }
     }
 
     fn version(&mut self, path: &str, release: &Release) {
         if release.version.name.is_empty() {
-            self.invalid(&format!("{path}.name"), "a version has a name, such as \"v2\"");
+            self.invalid(&format!("{path}.name"), "a version must have a name, such as \"v2\"");
         }
         let Version { latency, error_rate, leak, crash_after, startup, under_load, bad_keys, endpoints, .. } =
             &release.version;
@@ -87,8 +89,8 @@ impl Check<'_> {
             self.share(&format!("{path}.under_load.error_rate"), *error_rate);
             self.slowness(&format!("{path}.under_load.latency"), *latency);
             if *error_rate == Ratio::ZERO && *latency == 1.0 {
-                let help = "say what is wrong then: `error_rate: \"10%\"`, `latency: 3.0` or both";
-                let message = "under load it is as it is otherwise";
+                let help = "set `error_rate`, `latency` or both, for example `error_rate: \"10%\"` or `latency: 3.0`";
+                let message = "`under_load` has no effect";
                 self.advise(Code::InvalidValue, format!("{path}.under_load"), message, help);
             }
         }
@@ -102,13 +104,13 @@ impl Check<'_> {
             let path = format!("{path}.endpoints.{}", key(asked));
             let Some(service) = service else { break };
             self.endpoint(&path, &format!("{}/{asked}", release.service));
-            self.named(&path, &format!("endpoint of {:?},", release.service), other, &service.endpoints);
+            self.named(&path, &format!("{:?} endpoint", release.service), other, &service.endpoints);
         }
         if let Some(migration) = &release.version.migration {
             self.migrated(&format!("{path}.migration.of"), &migration.of);
         }
         if leak.is_some() && service.is_some_and(|service| service.memory.is_none()) {
-            let message = "nothing is known of the service's memory, so nothing can leak";
+            let message = "`leak` requires the service's `memory` settings";
             let help = "set the service's `memory: (base: …, per_request: …, limit: …)`";
             self.advise(Code::InvalidValue, format!("{path}.leak"), message, help);
         }
@@ -116,7 +118,7 @@ impl Check<'_> {
 
     fn slowness(&mut self, path: &str, times: f64) {
         if !(times.is_finite() && times > 0.0) {
-            self.invalid(path, format!("work takes some time, not {times} times as long"));
+            self.invalid(path, format!("the latency factor must be finite and greater than 0, found {times}"));
         }
     }
 }

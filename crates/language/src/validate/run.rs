@@ -11,39 +11,43 @@ use crate::text::{Code, key};
 // Limits that guard against typos. They are far above any realistic scenario.
 const REPLICAS_TOTAL_MAX: usize = 1_000_000;
 const REPLICATIONS_MAX: u32 = 100_000;
-/// Steps of a series, and points of all series together.
+/// The maximum number of samples in one series.
 const STEPS_MAX: u64 = 100_000;
+/// The maximum number of samples in all series of one replication.
 const POINTS_MAX: u64 = 4_000_000;
-/// Points over all replications, which are kept until the last is done; each takes some 100 bytes.
+/// The maximum number of samples in all replications. Each takes about 100 bytes until the last replication ends.
 const POINTS_TOTAL_MAX: u64 = 40_000_000;
 const ENDPOINTS_MAX: usize = 2_000;
 const WORKLOADS_MAX: usize = 1_000;
 const ZONES_MAX: usize = 1_000;
 const USERS_MAX: usize = 1_000_000;
-/// Places from which calls are made, by endpoints, workloads and probes: they are numbered with 16 bits.
+/// The maximum number of call sites in endpoints, workloads and probes. Their IDs have 16 bits.
 const CALL_SITES_MAX: usize = 1 << 16;
 
 impl Check<'_> {
     pub(super) fn run(&mut self) {
         let scenario = self.scenario;
         if scenario.duration == SimDuration::ZERO {
-            self.invalid("duration", "a run of no time shows nothing");
+            self.invalid("duration", "`duration` must be greater than 0s");
         } else if scenario.warm_up >= scenario.duration {
             let (warm_up, duration) = (scenario.warm_up, scenario.duration);
-            self.invalid("warm_up", format!("the warm-up of {warm_up} leaves nothing of the {duration} to measure"));
+            self.invalid("warm_up", format!("`warm_up` must be shorter than `duration` ({duration}), found {warm_up}"));
         }
         if scenario.replications == 0 {
-            self.invalid("replications", "zero replications yield nothing");
+            self.invalid("replications", "`replications` must be at least 1");
         } else if scenario.replications > REPLICATIONS_MAX {
             let replications = scenario.replications;
-            self.invalid("replications", format!("{replications} replications are more than {REPLICATIONS_MAX}"));
+            self.invalid(
+                "replications",
+                format!("`replications` must be at most {REPLICATIONS_MAX}, found {replications}"),
+            );
         }
         self.steps_kept();
         if scenario.services.is_empty() {
-            self.invalid("services", "a scenario needs a service");
+            self.invalid("services", "a scenario must have at least one service");
         }
         if scenario.workloads.is_empty() {
-            self.invalid("workloads", "a scenario needs a workload");
+            self.invalid("workloads", "a scenario must have at least one workload");
         }
         let endpoints = scenario.services.values().map(|service| service.endpoints.len()).sum();
         self.at_most("services", "endpoints", endpoints, ENDPOINTS_MAX);
@@ -61,10 +65,10 @@ impl Check<'_> {
         }
         let mut calls = 0;
         each_call(scenario, &mut |_, _, _| calls += 1);
-        self.at_most("services", "calls written down", calls, CALL_SITES_MAX);
+        self.at_most("services", "call sites", calls, CALL_SITES_MAX);
     }
 
-    /// Whether there is room for all series: a point a step for each workload, region and service.
+    /// Checks that the time series fit in memory. Each workload, region and service has one sample per interval.
     fn steps_kept(&mut self) {
         let scenario = self.scenario;
         let (step, of) = (scenario.step(), scenario.workloads.len() + scenario.regions.len() + scenario.services.len());
@@ -72,12 +76,16 @@ impl Check<'_> {
         let most = STEPS_MAX.min(POINTS_MAX / of.max(1) as u64);
         if step == SimDuration::ZERO || steps > most {
             let path = if scenario.sample_every.is_some() { "sample_every" } else { "duration" };
-            self.invalid(path, format!("a sample each {step} would make {steps} steps; at most {most} are kept here"));
+            self.invalid(
+                path,
+                format!(
+                    "sampling every {step} gives {steps} samples per series; the limit for this scenario is {most}"
+                ),
+            );
         } else if steps * of.max(1) as u64 * u64::from(scenario.replications) > POINTS_TOTAL_MAX {
             let replications = scenario.replications;
-            let message =
-                format!("{replications} replications of {steps} steps each are more than memory is meant for");
-            let help = "ask for fewer, or for a longer `sample_every`";
+            let message = format!("{replications} replications with {steps} samples per series need too much memory");
+            let help = "reduce `replications`, or increase `sample_every`";
             self.advise(Code::InvalidValue, "replications", message, help);
         }
     }

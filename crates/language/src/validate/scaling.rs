@@ -1,4 +1,4 @@
-//! Whether each autoscaler has something to go by.
+//! Validates autoscalers: their limits, and that the metrics, signals and history files which they use exist.
 
 use models::scale::{Autoscaler, History, Need, Signal};
 use sim_core::Cores;
@@ -12,7 +12,7 @@ impl Check<'_> {
         self.model(path, autoscaler.validate());
         let Some(limits) = autoscaler.limits() else { return };
         if limits.max > REPLICAS_MAX {
-            let message = format!("{} replicas are more than the {REPLICAS_MAX} of a service", limits.max);
+            let message = format!("too many replicas: the limit per service is {REPLICAS_MAX}, found {}", limits.max);
             self.invalid(&format!("{path}.max"), message);
         }
         self.period(&format!("{path}.{}", limits.period.0), limits.period.1);
@@ -30,16 +30,16 @@ impl Check<'_> {
     /// CPU utilisation is a share of what pods request.
     fn requests_cpu(&mut self, path: &str, service: &Service) {
         if service.filled_pod().cpu.is_none_or(|cpu| cpu == Cores::default()) {
-            let message = "CPU is compared with what pods request, and they request none";
-            let help = "set the service's `pod.cpu`, limit its `workers`, or scale by requests or a signal";
+            let message = "scaling on CPU utilisation requires a CPU request, but the pods have none";
+            let help = "set the service's `pod.cpu`, limit its `workers`, or scale on requests or an external signal";
             self.advise(Code::InvalidValue, path, message, help);
         }
     }
 
     fn has_memory(&mut self, path: &str, service: &Service) {
         if service.memory.is_none() {
-            let message = "nothing is known of the service's memory";
-            let help = "set its `memory: (base: …, per_request: …, limit: …)`";
+            let message = "scaling on memory requires the service's `memory` settings";
+            let help = "set the service's `memory: (base: …, per_request: …, limit: …)`";
             self.advise(Code::InvalidValue, path, message, help);
         }
     }

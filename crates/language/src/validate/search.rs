@@ -1,4 +1,4 @@
-//! Whether the bounds of a search name what there is, and leave room for a fault.
+//! Validates the `search` section: its fault kinds, targets and parameter ranges.
 
 use models::chaos::Disruption;
 use sim_core::SimDuration;
@@ -23,15 +23,15 @@ impl Check<'_> {
         }
         let second = SimDuration::from_secs(1);
         let demands = [
-            ("at_most", (1..=20).contains(&search.at_most), "from 1 to 20 faults"),
-            ("between", search.between.is_none_or(|(from, until)| from + second <= until), "1s apart at least"),
-            ("lasts", search.lasts >= second, "1s at least"),
-            ("share", (0.01..=0.99).contains(&search.share.fraction()), "from 1% to 99%"),
-            ("slowdown", (2..=1_000).contains(&search.slowdown), "from 2 to 1000"),
-            ("delay", (second / 1_000..=second * 3_600).contains(&search.delay), "from 1ms to 1h"),
+            ("at_most", (1..=20).contains(&search.at_most), "between 1 and 20"),
+            ("between", search.between.is_none_or(|(from, until)| from + second <= until), "a range of at least 1s"),
+            ("lasts", search.lasts >= second, "at least 1s"),
+            ("share", (0.01..=0.99).contains(&search.share.fraction()), "between 1% and 99%"),
+            ("slowdown", (2..=1_000).contains(&search.slowdown), "between 2 and 1000"),
+            ("delay", (second / 1_000..=second * 3_600).contains(&search.delay), "between 1ms and 1h"),
         ];
         for (field, _, demand) in demands.into_iter().filter(|(_, holds, _)| !holds) {
-            self.invalid(&format!("search.{field}"), format!("this has to be {demand}"));
+            self.invalid(&format!("search.{field}"), format!("`{field}` must be {demand}"));
         }
     }
 }

@@ -11,27 +11,28 @@ impl Check<'_> {
     pub(super) fn service(&mut self, path: &str, service: &Service) {
         self.replicas(path, service);
         if service.workers == Some(0) {
-            let (path, help) = (format!("{path}.workers"), "write None for no limit");
-            self.advise(Code::InvalidValue, path, "zero workers serve nobody", help);
+            let (path, help) = (format!("{path}.workers"), "write `workers: None` for no limit");
+            self.advise(Code::InvalidValue, path, "`workers` must be at least 1", help);
         }
         if service.discipline == (models::service::Discipline::Sharing { cores: 0 }) {
-            self.invalid(&format!("{path}.discipline"), "zero cores do no work");
+            self.invalid(&format!("{path}.discipline"), "`cores` must be at least 1");
         }
         if let Some(outliers) = &service.outliers {
             let path = format!("{path}.outliers");
             self.model(&path, outliers.validate());
             let (most, replicas) = (outliers.share_max, replicas_max(service));
             if most.fraction() * f64::from(replicas) < 1.0 {
-                let message = format!("{most} of {replicas} replicas is less than one: none would ever be left alone");
+                let message =
+                    format!("{most} of {replicas} replicas is less than one replica, so none could be ejected");
                 self.advise(
                     Code::InvalidValue,
                     format!("{path}.share_max"),
                     message,
-                    "let more be: `share_max: \"50%\"`",
+                    "raise the limit, for example `share_max: \"50%\"`",
                 );
             }
             if service.health.is_some() {
-                self.invalid(&path, "`health` says when a backend is left alone; remove one of the two");
+                self.invalid(&path, "`outliers` and `health` cannot both be set, because both eject backends");
             }
         }
         if let Some(proxy) = service.proxy {
@@ -55,14 +56,14 @@ impl Check<'_> {
         self.autoscaler(&format!("{path}.autoscaler"), service, &service.autoscaler);
         self.pods(path, service);
         if service.endpoints.is_empty() {
-            self.invalid(path, "a service without endpoints cannot be called");
+            self.invalid(path, "a service must have at least one endpoint");
         }
         for (name, steps) in &service.endpoints {
-            // Where a step stands that no request comes to.
+            // The path of the step after the latest `Answer`, which is unreachable.
             let mut behind = String::new();
             walk(&format!("{path}.endpoints.{}", key(name)), steps, &mut |path, step| {
                 if path == behind {
-                    self.invalid(path, "no request comes here: the step before is the end");
+                    self.invalid(path, "unreachable step: the preceding `Answer` ends the request");
                 }
                 if matches!(step, Step::Answer(_)) {
                     behind = following(path);
@@ -77,24 +78,30 @@ impl Check<'_> {
             self.none(&format!("{path}.replicas"), &service.autoscaler);
         }
         if service.replicas.is_some() && !service.groups.is_empty() {
-            self.invalid(&format!("{path}.replicas"), "groups say how many replicas there are; remove this");
+            self.invalid(
+                &format!("{path}.replicas"),
+                "`replicas` and `groups` cannot both be set; set `replicas` in each group",
+            );
         }
         for (index, group) in service.groups.iter().enumerate() {
             self.group(&format!("{path}.groups[{index}]"), service, group);
         }
         if !service.groups.is_empty() && service.groups.iter().all(|group| group.weight == 0) {
-            self.invalid(&format!("{path}.groups"), "all weights are zero: no replica would ever be chosen");
+            self.invalid(
+                &format!("{path}.groups"),
+                "at least one weight must be greater than 0, or no replica is ever selected",
+            );
         }
         let replicas = service.replica_count();
         if replicas > REPLICAS_MAX {
-            self.invalid(path, format!("{replicas} replicas are more than the {REPLICAS_MAX} of a service"));
+            self.invalid(path, format!("too many replicas: the limit per service is {REPLICAS_MAX}, found {replicas}"));
         }
     }
 
-    /// No replicas to begin with make sense where somebody brings the first.
+    /// Checks that a service or group with zero replicas has an autoscaler that can scale from zero.
     fn none(&mut self, path: &str, autoscaler: &Autoscaler) {
         if !autoscaler.wakes() {
-            self.invalid(path, "zero replicas serve nobody");
+            self.invalid(path, "`replicas` must be at least 1, unless an autoscaler can scale from zero");
         }
     }
 
@@ -106,7 +113,7 @@ impl Check<'_> {
             self.none(&format!("{path}.replicas"), group.autoscaler.as_ref().unwrap_or(&service.autoscaler));
         }
         if !(group.speed.is_finite() && group.speed > 0.0) {
-            let message = format!("a speed of {} never gets done; it is above 0", group.speed);
+            let message = format!("`speed` must be finite and greater than 0, found {}", group.speed);
             self.invalid(&format!("{path}.speed"), message);
         }
         if let Some(error_rate) = group.error_rate {
@@ -118,7 +125,7 @@ impl Check<'_> {
     }
 }
 
-/// The path of the step behind that at `path`, which ends with its number.
+/// The path of the step after the one at `path`, which ends with its index.
 fn following(path: &str) -> String {
     let (list, number) = path.rsplit_once('[').expect("steps are numbered");
     let number: usize = number.trim_end_matches(']').parse().expect("steps are numbered");

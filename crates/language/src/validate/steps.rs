@@ -8,9 +8,9 @@ use crate::bundles;
 use crate::schema::{Call, Key, Short, Step, Way, walk};
 use crate::text::{Code, key};
 
-/// Policies around one call.
+/// The maximum number of policies on one call.
 const POLICIES_MAX: usize = 32;
-/// As many as can be counted.
+/// The maximum number of calls in a `Vote`, limited by the size of the vote counter.
 const VOTERS_MAX: u32 = i16::MAX as u32;
 
 impl Check<'_> {
@@ -25,14 +25,14 @@ impl Check<'_> {
             Step::Quorum { need, of } => {
                 let made = self.made(&format!("{path}.of"), of);
                 if !(1..=made).contains(&u32::from(*need)) {
-                    let message = format!("{need} of {made} calls cannot be needed; 1 to {made} can");
+                    let message = format!("`need` must be between 1 and the number of calls ({made}), found {need}");
                     self.invalid(&format!("{path}.need"), message);
                 }
             }
             Step::Fallback { of, .. } => _ = self.made(&format!("{path}.of"), of),
             Step::Answer(outcome) => {
                 if !matches!(outcome, Outcome::Ok | Outcome::Degraded | Outcome::Invalid | Outcome::Error) {
-                    let message = format!("no program answers {outcome:?}; Ok, Degraded, Invalid or Error");
+                    let message = format!("the outcome must be Ok, Degraded, Invalid or Error, found {outcome:?}");
                     self.invalid(path, message);
                 }
             }
@@ -61,26 +61,26 @@ impl Check<'_> {
         for (number, way) in ways.iter().enumerate() {
             self.weight(&format!("{path}[{number}].weight"), way.weight);
         }
-        self.weights(path, ways.iter().map(|way| way.weight), "no way would ever be taken");
+        self.weights(path, ways.iter().map(|way| way.weight), "no branch is ever taken");
     }
 
-    /// The first way that is open to a prompt is taken, so each has to be open to longer ones than those before.
+    /// Checks that token limits increase, because a prompt takes the first branch that it fits.
     fn lengths(&mut self, path: &str, ways: &[Short]) {
         if ways.is_empty() {
-            self.invalid(path, "there is no way to go");
+            self.invalid(path, "`ByLength` must have at least one branch");
         }
         let mut last = Some(0);
         for (number, way) in ways.iter().enumerate() {
             let is_longer = last.is_some_and(|last| way.under.is_none_or(|under| under > last));
             if !is_longer {
-                let message = "no prompt would ever go here: shorter ones go before; write the shortest first";
+                let message = "unreachable branch: `under` must be greater than 0 and increase from branch to branch";
                 self.invalid(&format!("{path}[{number}]"), message);
             }
             last = way.under;
         }
     }
 
-    /// Who is asked a question answers it, rightly or wrongly; or asks others, who do.
+    /// Checks that each called endpoint makes a prediction, or calls another endpoint that may.
     fn answers(&mut self, path: &str, of: &[Call]) {
         for (index, call) in of.iter().enumerate() {
             let Some((service, endpoint)) = self.scenario.resolve(&call.to) else { continue };
@@ -89,8 +89,8 @@ impl Check<'_> {
                 answers |= matches!(step, Step::Predict { .. }) || !step.calls().is_empty();
             });
             if !answers {
-                let message = format!("{} answers no question, and so is never wrong", call.to);
-                let help = "give it a step `Predict(accuracy: \"80%\")`";
+                let message = format!("{} makes no prediction, so its response is never wrong", call.to);
+                let help = "add a step such as `Predict(accuracy: \"80%\")` to that endpoint";
                 self.advise(Code::InvalidValue, format!("{path}.of[{index}]"), message, help);
             }
         }
@@ -100,29 +100,32 @@ impl Check<'_> {
         self.answers(path, of);
         let made = self.made(&format!("{path}.of"), of);
         if made > VOTERS_MAX {
-            self.invalid(&format!("{path}.of"), format!("{made} votes are more than {VOTERS_MAX}"));
+            self.invalid(&format!("{path}.of"), format!("too many votes: the limit is {VOTERS_MAX}, found {made}"));
         }
         if let Some(enough) = enough.filter(|enough| !(1..=made).contains(&u32::from(*enough))) {
-            let message = format!("{enough} of {made} answers cannot be enough; 1 to {made} can");
+            let message = format!("`enough` must be between 1 and the number of calls ({made}), found {enough}");
             self.invalid(&format!("{path}.enough"), message);
         }
         let path = format!("{path}.weights");
         if !weights.is_empty() && weights.len() != of.len() {
-            self.invalid(&path, format!("{} weights for {} calls: each has one", weights.len(), of.len()));
+            self.invalid(
+                &path,
+                format!("`weights` must have one entry per call ({}), found {}", of.len(), weights.len()),
+            );
         }
         weights.iter().for_each(|weight| self.weight(&path, *weight));
         if !weights.is_empty() {
-            self.weights(&path, weights.iter().copied(), "nobody's vote would count");
+            self.weights(&path, weights.iter().copied(), "no vote counts");
         }
     }
 
-    /// How many calls are made at once.
+    /// Checks and returns the number of calls, including fan-out.
     fn made(&mut self, path: &str, calls: &[Call]) -> u32 {
         let made: u32 = calls.iter().map(|call| self.scenario.times(call)).sum();
         if made == 0 {
-            self.invalid(path, "there is nothing to call here");
+            self.invalid(path, "this step must make at least one call");
         } else if made > u32::from(u16::MAX) {
-            self.invalid(path, format!("{made} calls at once are more than {}", u16::MAX));
+            self.invalid(path, format!("too many parallel calls: the limit is {}, found {made}", u16::MAX));
         }
         made
     }
@@ -130,7 +133,7 @@ impl Check<'_> {
     fn call(&mut self, path: &str, call: &Call) {
         self.endpoint(&format!("{path}.to"), &call.to);
         if call.times == 0 {
-            self.invalid(&format!("{path}.times"), "zero calls are no call");
+            self.invalid(&format!("{path}.times"), "`times` must be at least 1");
         }
         if let Key::Another(keys) = call.key {
             self.model(&format!("{path}.key"), keys.validate());
@@ -150,14 +153,15 @@ impl Check<'_> {
                 self.unknown(&path, "bundle", name, known);
             }
             if policy.needs_keys() && self.scenario.workloads.values().all(|workload| !workload.has_keys()) {
-                let help = "give a workload some: `keys: Zipf(keys: 10000, exponent: 1.1)`";
-                let message = "each request has a key of its own, and so would each have a limit of its own";
+                let help = "add keys to a workload, for example `keys: Zipf(keys: 10000, exponent: 1.1)`";
+                let message =
+                    "a per-key limit requires a workload with `keys`; otherwise every request has a unique key";
                 self.advise(Code::InvalidValue, path, message, help);
             }
         }
         let count = self.scenario.opened(policies).len();
         if count > POLICIES_MAX {
-            let message = format!("{count} policies around one call are more than {POLICIES_MAX}");
+            let message = format!("too many policies: the limit per call is {POLICIES_MAX}, found {count}");
             self.invalid(path, message);
         }
     }
@@ -166,7 +170,7 @@ impl Check<'_> {
         let path = format!("bundles.{}", key(name));
         self.policies(&path, policies);
         if let Some(at) = policies.iter().position(|policy| matches!(policy, CallPolicy::Bundle(_))) {
-            self.invalid(&format!("{path}[{at}]"), "a bundle holds policies, not other bundles");
+            self.invalid(&format!("{path}[{at}]"), "a bundle cannot contain another bundle");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Whether there is, or can be, what a fault is pointed at.
+//! Validates the target selectors of faults and actions: each must match something that exists or can exist in the run.
 
 use std::collections::BTreeSet;
 
@@ -24,8 +24,8 @@ impl Check<'_> {
             let known: BTreeSet<&str> = known.collect();
             self.unknown(&format!("{path}.version"), "version", version, known.into_iter());
         } else if !target.labels.is_empty() && self.layout.labelled(target).is_empty() {
-            let help = "labels are those of `pod.labels`, and `app`, the name of the service";
-            let message = "no service's pods have these labels";
+            let help = "a pod has the labels in `pod.labels`, and `app` set to its service's name";
+            let message = "no pod matches these labels";
             self.advise(Code::UnknownReference, format!("{path}.labels"), message, help);
         }
         if let Some(workload) = &target.workload {
@@ -33,7 +33,10 @@ impl Check<'_> {
             self.named_workload(&at, workload);
             let alone = Target { workload: Some(workload.clone()), region: target.region.clone(), ..Target::default() };
             if *target != alone {
-                self.invalid(&at, "customers are at no server; name either them or servers");
+                self.invalid(
+                    &at,
+                    "`workload` can be combined only with `region`, because clients do not run in the cluster",
+                );
             }
         }
         if let Some(component) = &target.component {
@@ -46,7 +49,7 @@ impl Check<'_> {
             self.zone(&format!("{path}.zone"), target.region.as_deref(), zone);
         }
         if let Some(pool) = &target.pool {
-            self.named(&format!("{path}.pool"), "pool of nodes", pool, &scenario.nodes);
+            self.named(&format!("{path}.pool"), "node pool", pool, &scenario.nodes);
         }
         self.number(path, target);
         self.serials(path, target);
@@ -55,13 +58,13 @@ impl Check<'_> {
     /// How many are drawn.
     fn number(&mut self, path: &str, target: &Target) {
         if target.count.is_some() && target.percent.is_some() {
-            self.invalid(&format!("{path}.percent"), "count says how many already; remove one of the two");
+            self.invalid(&format!("{path}.percent"), "`count` and `percent` cannot both be set");
         }
         if target.count == Some(0) {
-            self.invalid(&format!("{path}.count"), "a fault that hits none breaks nothing");
+            self.invalid(&format!("{path}.count"), "`count` must be at least 1");
         }
         match target.percent {
-            Some(Ratio::ZERO) => self.invalid(&format!("{path}.percent"), "a fault that hits none breaks nothing"),
+            Some(Ratio::ZERO) => self.invalid(&format!("{path}.percent"), "`percent` must be greater than 0%"),
             Some(percent) => self.share(&format!("{path}.percent"), percent),
             None => {}
         }
@@ -74,7 +77,7 @@ impl Check<'_> {
             Some(name) => name,
             None if regions.len() > 1 => {
                 let known = regions.keys().map(String::as_str).collect::<Vec<_>>().join(", ");
-                let message = format!("zone {zone} of which region?");
+                let message = format!("zone {zone} is ambiguous, because the scenario has several regions");
                 let help = format!("add `region: …` (known: {known})");
                 return self.advise(Code::MissingField, path, message, help);
             }
@@ -83,20 +86,20 @@ impl Check<'_> {
         // Whether the region exists is somebody else's question.
         let zones = if regions.is_empty() { Some(1) } else { regions.get(region).map(|region| region.zones) };
         match zones {
-            Some(1) if zone > 0 => self.invalid(path, "there is one zone only, 0; leave this out"),
+            Some(1) if zone > 0 => self.invalid(path, "only zone 0 exists; omit `zone`"),
             Some(zones) if zone >= zones => {
-                self.invalid(path, format!("zones are counted from 0, here to {}", zones.saturating_sub(1)));
+                self.invalid(path, format!("`zone` must be between 0 and {}, found {zone}", zones.saturating_sub(1)));
             }
             _ => {}
         }
     }
 
-    /// Between a service and itself there are messages only if it calls itself, or its servers keep copies of the same data.
+    /// Checks that a service has traffic to itself: it either calls itself or replicates a database.
     pub(super) fn calls_itself(&mut self, path: &str, from: &str, to: &str) {
         let keeps_data = self.scenario.services.get(from).is_some_and(|service| self.scenario.keeps_data(service));
         if from == to && !keeps_data && !super::cycles::calls_between(self.scenario, from, to) {
-            let message = format!("{from:?} never calls itself: there is no message that this could hit");
-            let help = "name who calls in `from`, or who is called in `target`";
+            let message = format!("{from:?} never calls itself, so no traffic matches");
+            let help = "put the caller in `from`, or the called service in `target`";
             self.advise(Code::InvalidValue, format!("{path}.service"), message, help);
         }
     }
@@ -110,7 +113,7 @@ impl Check<'_> {
         };
         if !known {
             let help = "set the service's `memory: (base: …, per_request: …, limit: …)`";
-            let message = "nothing is known of the memory there";
+            let message = "this fault requires a target service with `memory` settings";
             self.advise(Code::InvalidValue, path, message, help);
         }
     }
@@ -139,8 +142,8 @@ impl Check<'_> {
 
     fn beyond(&mut self, path: &str, what: &str, count: u32) {
         let message = match count {
-            0 => format!("there are no {what} here"),
-            count => format!("{what} are counted from 0, here to {}", count - 1),
+            0 => format!("the target has no {what}"),
+            count => format!("out of range: {what} are numbered from 0 to {}", count - 1),
         };
         self.invalid(path, message);
     }

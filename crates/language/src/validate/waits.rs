@@ -1,4 +1,5 @@
-//! What begins by something else: faults that wait for one another, and releases that faults begin.
+//! Validates trigger dependencies: faults and actions must not wait for each other in a cycle, and each release must be
+//! started exactly once, unless a pipeline deploys it.
 
 use models::chaos::{Named, Schedule, Trigger};
 
@@ -23,13 +24,13 @@ impl Check<'_> {
             let first_path = scenario.strikes().nth(first).map(|strike| strike.path).unwrap_or_default();
             let path = format!("{first_path}.when.fact");
             if trail.len() == 1 {
-                self.invalid(&path, "what waits for itself never comes");
+                self.invalid(&path, "this trigger waits for itself, so it never fires");
                 continue;
             }
             let circle: Vec<&str> =
                 trail.iter().chain([&first]).map(|index| self.layout.faults[*index].as_str()).collect();
-            let message = format!("these wait for one another, so none of them ever comes: {}", circle.join(" -> "));
-            let help = "let one of them come by itself, such as `At(\"5min\")`";
+            let message = format!("triggers form a cycle, so none of them fires: {}", circle.join(" -> "));
+            let help = "give one of them a time-based schedule, such as `At(\"5min\")`";
             self.advise(Code::Cycle, path, message, help);
         }
     }
@@ -46,12 +47,13 @@ impl Check<'_> {
         }
     }
 
-    /// A release is begun once, unless a pipeline brings it: by its own time, or by a fault or somebody who does not come again.
+    /// Checks that a release outside a pipeline starts once: by its own `when`, or by a fault or action that does not
+    /// repeat.
     pub(super) fn deploy(&mut self, what: &str, path: &str, when: &Schedule, name: &str) {
         self.named_release(what, name);
         if self.layout.release(name).is_some_and(|release| release.when.is_some()) {
-            let help = "leave out the release's `when`, or this";
-            let message = format!("{name:?} has a `when` of its own: it would be deployed twice");
+            let help = "remove the release's `when`, or this `Deploy`";
+            let message = format!("release {name:?} has its own `when`, so it would be deployed twice");
             return self.advise(Code::InvalidValue, what, message, help);
         }
         if self.scenario.is_pushed(name) {
@@ -59,21 +61,21 @@ impl Check<'_> {
         }
         let first = self.scenario.deployers(name).next().and_then(|first| self.scenario.strikes().nth(first));
         if let Some(first) = first.filter(|first| first.path != path) {
-            let help = "list the same version in `releases` once more, and begin that one: its name ends in \" (2)\"";
-            let message = format!("{} begins {name:?} already, and a release is deployed once", first.path);
+            let help = "add the same version to `releases` again and deploy that one; its name ends in \" (2)\"";
+            let message = format!("{} already deploys {name:?}, and a release can be deployed only once", first.path);
             return self.advise(Code::InvalidValue, what, message, help);
         }
-        let help = "write `At(…)`, or `On(…)`";
+        let help = "use `At(…)` or `On(…)`";
         match when {
             Schedule::At(_) => {}
             Schedule::Times(times) if times.0.len() <= 1 => {}
             Schedule::On(on) if on.times <= 1 => {}
             Schedule::On(on) => {
-                let message = format!("a release is deployed once, not {} times; leave this out", on.times);
+                let message = format!("a release can be deployed only once, not {} times; omit `times`", on.times);
                 self.invalid(&format!("{path}.when.times"), message);
             }
             again => {
-                let message = format!("a release is deployed once, and {} may come again", again.name());
+                let message = format!("a release can be deployed only once, but {} can repeat", again.name());
                 self.advise(Code::InvalidValue, format!("{path}.when"), message, help);
             }
         }
@@ -83,8 +85,9 @@ impl Check<'_> {
     pub(super) fn begun(&mut self, path: &str, name: &str, release: &Release) {
         let is_begun = self.scenario.deployers(name).next().is_some() || self.scenario.is_pushed(name);
         if release.when.is_none() && !is_begun {
-            let help = format!("add `when: At(\"1min\")`, or a fault that does: `(what: Deploy({name:?}), when: …)`");
-            let message = "nobody begins this release";
+            let help =
+                format!("add `when: At(\"1min\")`, or deploy it from a fault: `(what: Deploy({name:?}), when: …)`");
+            let message = "this release is never deployed";
             self.advise(Code::MissingField, path, message, help);
         }
     }

@@ -1,4 +1,4 @@
-//! Whether each workload knows where it comes from, what it calls, and when.
+//! Validates workloads: their origin, target endpoints, arrival process, keys and token counts.
 
 use indexmap::IndexMap;
 use models::policy::CallPolicy;
@@ -35,9 +35,9 @@ impl Check<'_> {
             self.model(&path, visit.validate());
             self.recorded(&format!("{path}.think"), &visit.think);
             if workload.users.is_some() {
-                self.invalid(&path, "users stay for ever; remove one of the two");
+                self.invalid(&path, "`visit` and `users` cannot both be set, because closed-loop users never leave");
             } else if workload.arrivals.bring_work() || workload.arrivals.bring_tokens() {
-                self.invalid(&path, "what a recorded request cost is known, and not what its sender would do next");
+                self.invalid(&path, "`visit` cannot be combined with recorded `work` or `tokens`");
             }
         }
         if let Some(keys) = &workload.keys {
@@ -47,7 +47,7 @@ impl Check<'_> {
             let path = format!("{path}.{field}");
             match tokens {
                 Some(_) if workload.arrivals.bring_tokens() => {
-                    self.invalid(&path, "arrivals bring their own `tokens`; remove one of the two");
+                    self.invalid(&path, format!("`{field}` cannot be set when `arrivals` has recorded `tokens`"));
                 }
                 Some(tokens) => self.model(&path, tokens.validate()),
                 None => {}
@@ -60,16 +60,16 @@ impl Check<'_> {
         let (one, given, needed) = one;
         let (name, weights) = many;
         if given && !weights.is_empty() {
-            self.invalid(&format!("{path}.{one}"), format!("{name} says this already; remove one of the two"));
+            self.invalid(&format!("{path}.{one}"), format!("`{one}` and `{name}` cannot both be set"));
         }
         if needed && !given && weights.is_empty() {
-            self.push(Code::MissingField, path, format!("a workload needs `{one}`, or `{name}` with weights"));
+            self.push(Code::MissingField, path, format!("a workload requires `{one}`, or `{name}` with weights"));
         }
         for (of, weight) in weights {
             self.weight(&format!("{path}.{name}.{}", key(of)), *weight);
         }
         if !weights.is_empty() {
-            self.weights(&format!("{path}.{name}"), weights.values().copied(), "nothing would ever be chosen");
+            self.weights(&format!("{path}.{name}"), weights.values().copied(), "no entry is ever selected");
         }
     }
 
@@ -78,7 +78,10 @@ impl Check<'_> {
             _ if workload.clients.is_some() => self.clients(path, workload),
             Some(users) => {
                 if workload.rate.is_some() {
-                    self.invalid(&format!("{path}.rate"), "users ask at their own pace; remove rate or users");
+                    self.invalid(
+                        &format!("{path}.rate"),
+                        "`rate` and `users` cannot both be set, because closed-loop users determine the rate",
+                    );
                 }
                 self.model(&format!("{path}.users"), users.validate());
                 self.recorded(&format!("{path}.users.think"), &users.think);
@@ -101,20 +104,25 @@ impl Check<'_> {
             ("arrivals", workload.arrivals != Arrivals::default()),
         ];
         for (field, _) in said.into_iter().filter(|(_, given)| *given) {
-            let message = format!(
-                "clients who stay connected ask when they have lost their connection, with a key of their own; remove {field}"
-            );
+            let message =
+                format!("`{field}` cannot be combined with `clients`, which only connect, each with its own key");
             self.invalid(&format!("{path}.{field}"), message);
         }
         if !workload.origins.is_empty() {
-            let message = "clients stay where they are; give those of each region a workload of its own, with `from`";
+            let message = "`origins` cannot be combined with `clients`; use one workload per region, with `from`";
             self.invalid(&format!("{path}.origins"), message);
         }
         if !workload.mix.is_empty() {
-            self.invalid(&format!("{path}.mix"), "clients hold one connection each; say in `to` what it is made by");
+            self.invalid(
+                &format!("{path}.mix"),
+                "`mix` cannot be combined with `clients`, which hold one connection each; use `to`",
+            );
         }
         if self.scenario.opened(&workload.policies).iter().any(|policy| matches!(policy, CallPolicy::Hedge(_))) {
-            self.invalid(&format!("{path}.policies"), "a client that hedges would hold two connections; remove Hedge");
+            self.invalid(
+                &format!("{path}.policies"),
+                "`Hedge` cannot be combined with `clients`, which hold one connection each",
+            );
         }
     }
 
@@ -125,7 +133,7 @@ impl Check<'_> {
         let said = workload.arrivals.validate(&self.inputs.surroundings(workload, self.scenario.duration));
         let about_rate = said.as_ref().is_err_and(|error| error.path().split('.').next() == Some("rate"));
         if about_rate && workload.rate.is_none() {
-            self.push(Code::MissingField, path, "a workload needs a `rate`, `users`, or recorded `arrivals`");
+            self.push(Code::MissingField, path, "a workload requires a `rate`, `users`, or recorded `arrivals`");
         } else if about_rate {
             self.model(path, said);
         } else if said.is_err() {
@@ -146,13 +154,19 @@ impl Check<'_> {
             swings.extend(bursty.phases.iter().enumerate().map(phase));
         }
         if rate_max.is_nan() || rate_max > RATE_MAX {
-            self.invalid(&format!("{path}.rate"), format!("up to {rate_max:.0}/s are more than one a nanosecond"));
+            self.invalid(
+                &format!("{path}.rate"),
+                format!("the peak rate must be at most one request per nanosecond, found {rate_max:.0} req/s"),
+            );
         }
         for (path, length) in swings {
             let Some(length) = length else { continue };
             let count = self.scenario.duration.as_nanos() / length.as_nanos();
             if count > SWINGS_MAX {
-                self.invalid(&path, format!("{length} would be {count} times in this run, more than {SWINGS_MAX}"));
+                self.invalid(
+                    &path,
+                    format!("a period of {length} repeats {count} times in this run; the limit is {SWINGS_MAX}"),
+                );
             }
         }
     }

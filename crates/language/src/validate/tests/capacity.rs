@@ -1,4 +1,4 @@
-//! Services that are asked for more than they can do.
+//! Tests of the warnings about saturated services.
 
 use std::path::Path;
 
@@ -29,20 +29,22 @@ fn warnings(changes: &[(&str, &str)]) -> Vec<String> {
 
 #[test]
 fn who_is_asked_for_too_much_is_told() {
-    let told = "mailer can do 40/s and is asked 190/s; with a fifth to spare that takes 12 replicas instead of 2";
+    let told = "mailer is saturated: load 190 req/s, capacity 40 req/s; for 20% headroom, use 12 replicas instead of 2";
     assert_eq!(warnings(&[]), [told]);
     // Whoever publishes does not wait, and still the messages come.
     assert_eq!(warnings(&[("Call(to: \"mailer\")", "Use(of: \"mails\")")]), [told]);
     assert_eq!(warnings(&[("workers: 4", "workers: None, discipline: Sharing(cores: 1)")]), [told]);
     // A quarter of four cores is a quarter of the speed; whoever waits for mails holds up others.
-    let slower = "mailer can do 23/s and is asked 113/s; with a fifth to spare that takes 13 replicas instead of 2";
+    let slower =
+        "mailer is saturated: load 113 req/s, capacity 23 req/s; for 20% headroom, use 13 replicas instead of 2";
     assert_eq!(warnings(&[("workers: 4", "workers: 4, pod: (cpu_limit: \"1\")")]), [slower]);
 }
 
 #[test]
 fn a_peak_has_its_time() {
     let steps = "Steps([(\"0s\", \"30/s\"), (\"5min\", \"80/s\"), (\"6min\", \"20/s\")])";
-    let told = "mailer can do 40/s and is asked 80/s at 5min; with a fifth to spare that takes 5 replicas instead of 2";
+    let told =
+        "mailer is saturated at 5min: load 80 req/s, capacity 40 req/s; for 20% headroom, use 5 replicas instead of 2";
     assert_eq!(warnings(&[("\"190/s\"", steps)]), [told]);
 }
 
@@ -54,11 +56,11 @@ fn what_does_not_get_through_is_not_asked_further_down() {
     let found = warnings(&changes);
     assert_eq!(
         found[0],
-        "web can do 800/s and is asked 1600/s; with a fifth to spare that takes 3 replicas instead of 1"
+        "web is saturated: load 1600 req/s, capacity 800 req/s; for 20% headroom, use 3 replicas instead of 1"
     );
     assert_eq!(
         found[1],
-        "mailer can do 40/s and is asked 800/s; with a fifth to spare that takes 50 replicas instead of 2"
+        "mailer is saturated: load 800 req/s, capacity 40 req/s; for 20% headroom, use 50 replicas instead of 2"
     );
 }
 
@@ -89,5 +91,8 @@ fn models_add_up_only_where_they_share_gpus() {
     };
     assert_eq!(told("", ""), [""; 0]);
     let shared = told("\"gpus\": Gpus(), ", ", on: \"gpus\", memory: \"10%\", load_time: \"1s\"");
-    assert_eq!(shared, ["web can do 50/s and is asked 80/s; with a fifth to spare that takes 2 replicas instead of 1"]);
+    assert_eq!(
+        shared,
+        ["web is saturated: load 80 req/s, capacity 50 req/s; for 20% headroom, use 2 replicas instead of 1"]
+    );
 }

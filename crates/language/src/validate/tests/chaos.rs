@@ -1,4 +1,4 @@
-//! Faults that can do nothing, schedules that never come, checks of nothing.
+//! Tests of invalid faults, schedules and steady-state checks.
 
 use super::*;
 
@@ -48,16 +48,16 @@ fn settings() {
         fine(&one(what));
     }
     for (what, message) in [
-        ("Slow(0.5)", "a factor of 0.5 makes nothing worse; it is more than 1"),
-        ("Errors(\"0%\")", "none of them is hit by 0%"),
-        ("Errors(\"120%\")", "120% is more than all of them"),
-        ("CpuStress(\"100%\")", "more than none and less than all"),
-        ("ClockSkew()", "a clock without offset and drift is right"),
-        ("BrownOut(errors: \"0%\")", "none of them is hit"),
-        ("Loss(share: \"100%\")", "all messages are lost in a Partition"),
-        ("Reordering(share: \"10%\", gap: \"0s\")", "held back for no time"),
-        ("Bandwidth(per_second: \"0B\")", "a link that carries nothing is a Partition"),
-        ("Script(answers: [Pass])", "nothing fails breaks nothing"),
+        ("Slow(0.5)", "the factor must be greater than 1, found 0.5"),
+        ("Errors(\"0%\")", "must be greater than 0%"),
+        ("Errors(\"120%\")", "must be at most 100%, found 120%"),
+        ("CpuStress(\"100%\")", "must be greater than 0% and less than 100%"),
+        ("ClockSkew()", "`offset` or `drift` must be greater than 0"),
+        ("BrownOut(errors: \"0%\")", "must be greater than 0%"),
+        ("Loss(share: \"100%\")", "must be less than 100%; use Partition"),
+        ("Reordering(share: \"10%\", gap: \"0s\")", "must be longer than 0s"),
+        ("Bandwidth(per_second: \"0B\")", "must be greater than 0; use Partition"),
+        ("Script(answers: [Pass])", "must contain at least one Fail"),
         ("Latency(delay: Exponential(mean: \"0s\"))", "mean"),
     ] {
         says(&one(what), "", message);
@@ -72,21 +72,31 @@ fn who_can_be_hit() {
     fine(&on("Slow(2.0)", "target: (labels: { \"app\": \"shop\" }, pod: 1)"));
     fine(&on("LoseZone", "target: (region: \"us\", count: 2)"));
     for (what, rest, at, message) in [
-        ("Slow(2.0)", "from: (service: \"shop\")", ".from", "Slow is not about messages"),
-        ("Partition", "from: (count: 1)", ".from", "only targets are drawn at random"),
-        ("Slow(2.0)", "target: (workload: \"crowd\")", ".target.workload", "Slow does not happen to customers"),
-        ("Partition", "target: (workload: \"crwd\")", ".target.workload", "did you mean `crowd`?"),
-        ("Partition", "target: (workload: \"crowd\", pool: \"big\")", ".target.workload", "customers are at no server"),
-        ("Partition", "target: (workload: \"crowd\", count: 1)", ".target.workload", "customers"),
-        ("DnsFailure", "target: (region: \"us\")", ".target", "a name is that of a service"),
-        ("LoseZone", "target: (service: \"shop\")", ".target", "LoseZone takes whole places"),
-        ("MemoryStress(\"1GiB\")", "target: (service: \"stock\")", ".target", "nothing is known of the memory there"),
         (
             "Slow(2.0)",
-            "target: (labels: { \"app\": \"shpo\" })",
-            ".target.labels",
-            "no service's pods have these labels",
+            "from: (service: \"shop\")",
+            ".from",
+            "`from` applies only to network faults, and Slow is not one",
         ),
+        ("Partition", "from: (count: 1)", ".from", "allowed only in `target`"),
+        ("Slow(2.0)", "target: (workload: \"crowd\")", ".target.workload", "Slow cannot target a workload"),
+        ("Partition", "target: (workload: \"crwd\")", ".target.workload", "did you mean `crowd`?"),
+        (
+            "Partition",
+            "target: (workload: \"crowd\", pool: \"big\")",
+            ".target.workload",
+            "combined only with `region`",
+        ),
+        ("Partition", "target: (workload: \"crowd\", count: 1)", ".target.workload", "`workload` can"),
+        ("DnsFailure", "target: (region: \"us\")", ".target", "DnsFailure requires `target: (service: …)`"),
+        ("LoseZone", "target: (service: \"shop\")", ".target", "the target of LoseZone accepts only"),
+        (
+            "MemoryStress(\"1GiB\")",
+            "target: (service: \"stock\")",
+            ".target",
+            "requires a target service with `memory`",
+        ),
+        ("Slow(2.0)", "target: (labels: { \"app\": \"shpo\" })", ".target.labels", "no pod matches these labels"),
         (
             "Partition",
             "from: (service: \"stock\"), target: (service: \"stock\")",
@@ -99,7 +109,7 @@ fn who_can_be_hit() {
             ".target.service",
             "never calls itself",
         ),
-        ("LoseZone", "lasts: \"0s\"", ".lasts", "what lasts no time does nothing"),
+        ("LoseZone", "lasts: \"0s\"", ".lasts", "`lasts` must be greater than 0s"),
     ] {
         says(&on(what, rest), at, message);
     }
@@ -108,33 +118,33 @@ fn who_can_be_hit() {
 #[test]
 fn only_an_api_with_a_limit_is_drowned() {
     let fault = "(what: GreedyAgents(every: \"10s\"), when: At(\"1min\"), lasts: \"1min\"),";
-    says(fault, ".what", "they drown the API, and it bears everything");
+    says(fault, ".what", "the API server has unlimited capacity");
     let api = |text: &str| {
         complaints(&GOOD.replace("endpoint_lag:", &format!("api: ({text}), endpoint_lag:")).replace(FAULT, fault))
     };
     assert_eq!(api("servers: 5, dns: (serve_stale: \"1h\")"), None);
-    for (wrong, message) in [
-        ("servers: 0", "without one nothing is ever decided"),
-        ("at_once: 0", "a server that works on no request is no use"),
-        ("request: \"0s\"", "a request takes some time"),
-        ("patience: \"0s\"", "a request waits at least for a moment"),
-        ("dns: (ttl: \"0s\")", "a name that is not kept would be asked for by each call"),
+    for (wrong, field, message) in [
+        ("servers: 0", "servers", "must be at least 1"),
+        ("at_once: 0", "at_once", "must be at least 1"),
+        ("request: \"0s\"", "request", "must be greater than 0s"),
+        ("patience: \"0s\"", "patience", "must be greater than 0s"),
+        ("dns: (ttl: \"0s\")", "dns.ttl", "must be greater than 0s"),
     ] {
         let said = api(wrong).unwrap_or_else(|| panic!("{wrong} should be wrong"));
-        assert!(said.contains(message), "{said}");
+        assert!(said.contains(message) && said.contains(&format!("at cluster.api.{field}")), "{said}");
     }
 }
 
 #[test]
 fn only_a_control_plane_with_members_loses_some() {
     let fault = |rest: &str| format!("(what: LoseMembers, {rest}),");
-    says(&fault("when: At(\"1min\")"), ".what", "takes members of the control plane, and it has none");
+    says(&fault("when: At(\"1min\")"), ".what", "requires a consensus group, but the control plane has none");
     let members = |fault: String| complaints(&GOOD.replace("Delay(\"300ms\")", "Raft").replace(FAULT, &fault));
     assert_eq!(members(fault("target: (count: 3), when: At(\"1min\"), lasts: \"1min\"")), None);
     for (wrong, message) in [
-        ("target: (count: 4), when: At(\"1min\")", "the control plane has 3 members"),
-        ("target: (service: \"shop\"), when: At(\"1min\")", "say only where and how many, `count`"),
-        ("when: Monkey(level: 0.1, every: \"1min\")", "Monkey draws its victims"),
+        ("target: (count: 4), when: At(\"1min\")", "at most 3, the number of members of the control plane"),
+        ("target: (service: \"shop\"), when: At(\"1min\")", "accepts only `component`, `region`, `zone` and `count`"),
+        ("when: Monkey(level: 0.1, every: \"1min\")", "Monkey selects targets at random"),
     ] {
         let said = members(fault(wrong)).unwrap_or_else(|| panic!("{wrong} should be wrong"));
         assert!(said.contains(message), "{said}");
@@ -160,24 +170,32 @@ fn schedules() {
         fine(&when(good));
     }
     for (wrong, at, message) in [
-        ("Times([])", ".when", "without a time it never happens"),
-        ("Times([\"2min\", \"1min\"])", ".when", "put the times in order"),
-        ("Times([\"2min\", \"1h\"])", ".when", "1h never happens in a run of 30min"),
-        ("Every(interval: \"0s\")", ".when.interval", "no time between two strikes makes them endless"),
-        ("Every(interval: \"1h\")", "", "1h never happens"),
-        ("Every(interval: \"1min\", from: \"5min\", until: \"5min\")", ".when.until", "5min is not after 5min"),
-        ("Every(interval: \"1ns\")", ".when", "strikes are more than 1000000"),
-        ("Monkey(level: 1.5, every: \"1min\")", ".when.level", "a chance is above 0 and at most 1, not 1.5"),
-        ("BusinessHours(mean: \"1h\", hour: 25)", ".when.hour", "a day has no hour 25"),
-        ("BusinessHours(mean: \"1h\", opens: 15, closes: 9)", ".when.closes", "work from 15 to 9 h is none"),
+        ("Times([])", ".when", "must have at least one time"),
+        ("Times([\"2min\", \"1min\"])", ".when", "times must be in ascending order"),
+        ("Times([\"2min\", \"1h\"])", ".when", "1h must be before the end of the run (30min)"),
+        ("Every(interval: \"0s\")", ".when.interval", "must be longer than 0s"),
+        ("Every(interval: \"1h\")", "", "1h must be before the end of the run"),
+        (
+            "Every(interval: \"1min\", from: \"5min\", until: \"5min\")",
+            ".when.until",
+            "must be later than 5min, found 5min",
+        ),
+        ("Every(interval: \"1ns\")", ".when", "times in this run; the limit is 1000000"),
+        ("Monkey(level: 1.5, every: \"1min\")", ".when.level", "must be greater than 0 and at most 1, found 1.5"),
+        ("BusinessHours(mean: \"1h\", hour: 25)", ".when.hour", "must be from 0 to 23, found 25"),
+        (
+            "BusinessHours(mean: \"1h\", opens: 15, closes: 9)",
+            ".when.closes",
+            "must be later than `opens` (15) and at most 24, found 9",
+        ),
         (
             "BusinessHours(mean: \"1h\", hour: 8)",
             ".when",
-            "work begins after 1h, which never happens in a run of 30min",
+            "business hours start at 1h, which must be before the end of the run (30min)",
         ),
-        ("BusinessHours(mean: \"1h\", day: Friday, hour: 15)", ".when", "work begins after 2d18h, which"),
-        ("BusinessHours(mean: \"1h\", day: Sunday, hour: 12, opens: 0)", ".when", "work begins after 12h, which"),
-        ("On(fact: NodeLost, times: 0)", ".when.times", "no strike at all breaks nothing"),
+        ("BusinessHours(mean: \"1h\", day: Friday, hour: 15)", ".when", "business hours start at 2d18h, which"),
+        ("BusinessHours(mean: \"1h\", day: Sunday, hour: 12, opens: 0)", ".when", "business hours start at 12h, which"),
+        ("On(fact: NodeLost, times: 0)", ".when.times", "must be at least 1"),
         ("On(fact: Scaled(\"shpo\"))", ".when.fact", "did you mean `shop`?"),
         ("On(fact: Ends(\"LoseNodes eu zone 2\"))", ".when.fact", "unknown fault"),
         ("On(fact: Breaks(\"served\"))", ".when.fact", "unknown check"),
@@ -187,7 +205,7 @@ fn schedules() {
     says(
         "(name: \"me\", what: Slow(2.0), when: On(fact: Begins(\"me\"))),",
         ".when.fact",
-        "what waits for itself never comes",
+        "this trigger waits for itself",
     );
     says(
         "(what: Slow(2.0), when: Monkey(level: \"1%\", every: \"1min\")),",
@@ -198,9 +216,13 @@ fn schedules() {
     says(
         "(what: Crash, target: (count: 1), when: Monkey(level: 0.1, every: \"1min\")),",
         ".target",
-        "each is hit by its own chance",
+        "selects each target independently",
     );
-    says("(what: Partition, when: Monkey(level: 0.1, every: \"1min\")),", ".when", "Monkey hits servers");
+    says(
+        "(what: Partition, when: Monkey(level: 0.1, every: \"1min\")),",
+        ".when",
+        "Monkey cannot schedule network faults",
+    );
 }
 
 #[test]
@@ -214,8 +236,8 @@ fn names() {
     let waits = "(what: Slow(2.0), when: On(fact: Begins(\"Crash stock (2)\"))),";
     fine(&(twice("", "") + waits));
     fine(&twice("name: \"a\", ", "name: \"b\", "));
-    says(&twice("name: \"a\", ", "name: \"a\", "), ".name", "two faults are called \"a\"");
-    says(&twice("name: \"\", ", ""), ".name", "a name has at least a letter");
+    says(&twice("name: \"a\", ", "name: \"a\", "), ".name", "duplicate fault name \"a\"");
+    says(&twice("name: \"\", ", ""), ".name", "`name` must not be empty");
 }
 
 #[test]
@@ -226,7 +248,7 @@ fn whole_places_need_regions() {
     assert_eq!(complaints(&nowhere), None);
     for what in ["LoseZone", "LoseRegion"] {
         let said = complaints(&nowhere.replace("what: LoseNodes", &format!("what: {what}"))).unwrap_or_default();
-        assert!(said.contains(&format!("{what} takes whole places, and there are none")), "{said}");
+        assert!(said.contains(&format!("{what} requires `regions`, but the scenario declares none")), "{said}");
         assert!(said.contains("at faults[0].what\n") && said.contains("regions: { \"here\""), "{said}");
     }
 }
@@ -240,10 +262,10 @@ fn numbers_of_pods_and_nodes() {
         complaints(&still.replace("FAULT", &fault)).unwrap_or_default() + "\n"
     };
     for (target, at, message) in [
-        ("service: \"shop\", pod: 10", "pod", "pods are counted from 0, here to 9"),
+        ("service: \"shop\", pod: 10", "pod", "pods are numbered from 0 to 9"),
         // Of the stock an autoscaler may bring that many.
-        ("pod: 100", "pod", "pods are counted from 0, here to 99"),
-        ("node: 12", "node", "nodes are counted from 0, here to 11"),
+        ("pod: 100", "pod", "pods are numbered from 0 to 99"),
+        ("node: 12", "node", "nodes are numbered from 0 to 11"),
     ] {
         let said = said(target);
         assert!(said.contains(message) && said.contains(&format!("at faults[2].target.{at}\n")), "{said}");
@@ -261,10 +283,7 @@ fn circles_of_faults() {
     fine(&[on("a", "Begins(\"b\")"), on("b", "Ends(\"c\")"), on("c", "NodeLost")].concat());
     let circle = [on("a", "Begins(\"b\")"), on("b", "Ends(\"c\")"), on("c", "Begins(\"b\")")].concat();
     let said = complaints(&GOOD.replace(FAULT, &circle)).unwrap_or_default();
-    assert!(
-        said.contains("none of them ever comes: b -> c -> b") && said.contains("at faults[3].when.fact\n"),
-        "{said}"
-    );
+    assert!(said.contains("none of them fires: b -> c -> b") && said.contains("at faults[3].when.fact\n"), "{said}");
     assert_eq!(said.matches("error").count(), 1, "{said}");
 }
 
@@ -278,19 +297,22 @@ fn checks() {
         assert_eq!(complaints(&with(good)), None, "{good}");
     }
     for (wrong, message) in [
-        ("guard: true", "there is nothing to guard without steady_state"),
-        ("steady_state: { \"a\": () }", "a check is of a workload's requests or of a service's replicas"),
+        ("guard: true", "`guard` requires at least one entry in `steady_state`"),
+        ("steady_state: { \"a\": () }", "must set exactly one of `workload` and `service`"),
         ("steady_state: { \"a\": (workload: \"crwd\", good: \"9%\") }", "did you mean `crowd`?"),
-        ("steady_state: { \"a\": (workload: \"crowd\") }", "how many requests are good?"),
-        ("steady_state: { \"a\": (workload: \"crowd\", good: \"101%\") }", "101% is more than all of them"),
-        ("steady_state: { \"a\": (workload: \"crowd\", good: \"0%\") }", "at least none is always so"),
-        ("steady_state: { \"a\": (workload: \"crowd\", good: \"9%\", window: \"0s\") }", "a window of no time"),
+        ("steady_state: { \"a\": (workload: \"crowd\") }", "a workload check requires `good`"),
+        ("steady_state: { \"a\": (workload: \"crowd\", good: \"101%\") }", "must be at most 100%, found 101%"),
+        ("steady_state: { \"a\": (workload: \"crowd\", good: \"0%\") }", "`good` must be greater than 0%"),
+        (
+            "steady_state: { \"a\": (workload: \"crowd\", good: \"9%\", window: \"0s\") }",
+            "`window` must be greater than 0s",
+        ),
         (
             "steady_state: { \"a\": (workload: \"crowd\", good: \"9%\", window: \"10h\") }",
-            "10h is longer than the run, 30min",
+            "must not be longer than the run (30min), found 10h",
         ),
-        ("steady_state: { \"a\": (service: \"shop\") }", "how many replicas are ready?"),
-        ("steady_state: { \"a\": (service: \"shop\", ready: 1, good: \"9%\") }", "make that a check of its own"),
+        ("steady_state: { \"a\": (service: \"shop\") }", "a service check requires `ready`"),
+        ("steady_state: { \"a\": (service: \"shop\", ready: 1, good: \"9%\") }", "use a separate check"),
     ] {
         let said = complaints(&with(wrong)).unwrap_or_else(|| panic!("{wrong} should be wrong"));
         assert!(said.contains(message), "{said}");

@@ -1,4 +1,4 @@
-//! Clients who stay connected ask for one connection each, when they have none.
+//! Tests of the settings that conflict with persistent `clients`.
 
 use super::complaints;
 
@@ -25,5 +25,6 @@ fn what_does_not_go_with_clients_is_named() {
         let said = said(&format!("clients: (count: 9), {more}"));
         assert!(said.contains(&format!("at {field}")), "{more}: {said}");
     }
-    assert!(said("clients: (count: 0)").contains("somebody who stays connected"));
+    let none = said("clients: (count: 0)");
+    assert!(none.contains("must be at least 1") && none.contains("at workloads.w.clients.count"), "{none}");
 }

@@ -1,4 +1,4 @@
-//! Settings of the cluster, pods, probes and budgets.
+//! Tests of invalid cluster, pod, probe and disruption budget settings.
 
 use insta::assert_snapshot;
 
@@ -190,15 +190,15 @@ fn members_of_the_control_plane() {
         assert_eq!(with(good), None, "{good}");
     }
     for (wrong, at, message) in [
-        ("Raft(members: 0)", "members", "without members nobody decides"),
-        ("Raft(members: 11)", "members", "11 members are more than 9"),
+        ("Raft(members: 0)", "members", "`members` must be at least 1"),
+        ("Raft(members: 11)", "members", "must be at most 9, found 11"),
         ("Raft(regions: [\"asia\"])", "regions[0]", "unknown region \"asia\""),
-        ("Raft(regions: [\"eu\", \"eu\"])", "regions[1]", "named twice"),
-        ("Raft(sync: Empirical(file: \"disk.csv\"))", "sync", "write down how long they take"),
-        ("Raft(raft: (heartbeat: \"3s\"))", "raft.heartbeat", "too rare for members who wait 1s for one"),
-        ("Raft(raft: (heartbeat: \"1ms\"))", "raft.heartbeat", "less than the 10ms"),
-        ("Raft(raft: (election_timeout: (\"1s\", \"2min\")))", "raft.election_timeout", "more than the 50s"),
-        ("Raft(raft: (trailing: 9))", "raft.trailing", "leave this out"),
+        ("Raft(regions: [\"eu\", \"eu\"])", "regions[1]", "listed twice"),
+        ("Raft(sync: Empirical(file: \"disk.csv\"))", "sync", "cannot use an `Empirical` distribution"),
+        ("Raft(raft: (heartbeat: \"3s\"))", "raft.heartbeat", "shorter than the minimum election timeout of 1s"),
+        ("Raft(raft: (heartbeat: \"1ms\"))", "raft.heartbeat", "must be at least 10ms"),
+        ("Raft(raft: (election_timeout: (\"1s\", \"2min\")))", "raft.election_timeout", "must be at most 50s"),
+        ("Raft(raft: (trailing: 9))", "raft.trailing", "not supported for the control plane"),
     ] {
         let said = with(wrong).unwrap_or_else(|| panic!("{wrong} should be wrong"));
         assert!(format!("{said}\n").contains(&format!("{at}\n")) && said.contains(message), "{said}");
@@ -221,9 +221,9 @@ fn services_that_need_one_another_are_told_of_and_run() {
         }
     };
     assert_eq!(said("needs: [\"api\", \"db\"]", "needs: [\"db\"]", ""), [""; 0]);
-    let circle = "once all are lost, none starts again: api -> db -> api";
+    let circle = "circular startup dependency: api -> db -> api";
     assert_eq!(said("needs: [\"db\"]", "needs: [\"db\"]", "needs: [\"api\"]"), [circle]);
-    assert_eq!(said("", "", "needs: [\"db\"]"), ["once all are lost, none starts again: db -> db"]);
+    assert_eq!(said("", "", "needs: [\"db\"]"), ["circular startup dependency: db -> db"]);
     assert_eq!(said("needs: [\"dv\"]", "", ""), ["unknown service \"dv\""]);
-    assert_eq!(said("waits: true", "", ""), ["there is nothing to wait for; say what it `needs`"]);
+    assert_eq!(said("waits: true", "", ""), ["`waits` requires at least one service in `needs`"]);
 }

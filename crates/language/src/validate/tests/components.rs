@@ -1,4 +1,4 @@
-//! What is said about components that are wrong, or used for what they are not there for.
+//! Tests of invalid components and invalid uses of them.
 
 use std::fmt::Write as _;
 
@@ -103,18 +103,18 @@ fn models_share_gpus_that_there_are() {
     assert_eq!(complaints(MODELS), None);
     for (from, to, wrong) in [
         (r#"Llm(on: "gpus")"#, r#"Llm(on: "gpu")"#, "unknown component \"gpu\""),
-        (r#"Llm(on: "gpus")"#, r#"Llm(on: "fraud")"#, "\"fraud\" is a Batcher, and models share Gpus"),
-        (r#"Llm(on: "gpus")"#, r#"Llm(keep_alive: "1h")"#, "it has its own GPUs, and never leaves them"),
-        (r#"Llm(on: "gpus")"#, "Llm()", "no node has room for a pod with 0 cores and 0B, and 2 GPUs"),
-        (r#", memory: "10%""#, "", "say what share of the GPUs' memory it takes"),
-        (r#", load_time: "9s""#, "", "say how long it takes to load"),
-        (r#"memory: "10%""#, r#"memory: "10%", gpus: 0"#, "it needs no GPU"),
+        (r#"Llm(on: "gpus")"#, r#"Llm(on: "fraud")"#, "must name a Gpus component, but \"fraud\" is a Batcher"),
+        (r#"Llm(on: "gpus")"#, r#"Llm(keep_alive: "1h")"#, "applies only to a model on shared GPUs"),
+        (r#"Llm(on: "gpus")"#, "Llm()", "for a pod that requests CPU 0, memory 0B, 2 GPUs"),
+        (r#", memory: "10%""#, "", "is required with `on`, for example `memory"),
+        (r#", load_time: "9s""#, "", "is required with `on`, for example `load_time"),
+        (r#"memory: "10%""#, r#"memory: "10%", gpus: 0"#, "requires `gpus` to be at least 1"),
         (
             r#"Use(of: "chat")"#,
             r#"Use(of: "gpus")"#,
-            "a Gpus is not used by itself, but with what is on it: chat, fraud",
+            "a Gpus component cannot be used directly; use one of its models: chat, fraud",
         ),
-        (r#""gpus": Gpus()"#, r#""gpus": Gpus(), "idle": Gpus()"#, "nobody shares them"),
+        (r#""gpus": Gpus()"#, r#""gpus": Gpus(), "idle": Gpus()"#, "no model runs on these GPUs"),
     ] {
         let said = complaints(&MODELS.replace(from, to)).unwrap_or_else(|| panic!("{to} should be wrong"));
         assert!(said.contains(wrong), "{to}: {said}");

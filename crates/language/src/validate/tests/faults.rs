@@ -1,4 +1,4 @@
-//! Faults that hit nothing, or never.
+//! Tests of invalid fault targets and times.
 
 use insta::assert_snapshot;
 

@@ -1,4 +1,4 @@
-//! What is said about scenarios that read well and mean nothing.
+//! Tests of the diagnostics for scenarios that parse but are invalid.
 
 mod capacity;
 mod chaos;

@@ -1,4 +1,4 @@
-//! Nodes, who runs on them, and who adds and removes them.
+//! Tests of invalid node pools, placement constraints, and scheduler and node autoscaler settings.
 
 use insta::assert_snapshot;
 
@@ -200,14 +200,14 @@ fn what_a_provider_has_and_what_is_reserved() {
         |text: &str| complaints(&GOOD.replace("\"big\": (count: 9, ", &format!("\"big\": (count: 9, {text}, ")));
     assert_eq!(nodes("capacity: 12, scale: (max: 20), reserved: (count: 9, price: 0.1)"), None);
     for (wrong, message) in [
-        ("capacity: 8, scale: (max: 20)", "the provider has 8 nodes, and the pool begins with 9"),
-        ("capacity: 12", "nobody asks the provider for more nodes"),
+        ("capacity: 8, scale: (max: 20)", "must be at least the pool's `count` (9), found 8"),
+        ("capacity: 12", "no effect on a pool that does not autoscale"),
         (
             "capacity: 12, scale: (max: 20), reserved: (count: 13, price: 0.1)",
-            "the provider has 12 nodes, and cannot keep 13",
+            "must be at most the pool's `capacity` (12), found 13",
         ),
-        ("reserved: (count: 0, price: 0.1)", "leave `reserved` out where no node is"),
-        ("reserved: (count: 2, price: -1.0)", "an hour of a node costs from 0 to"),
+        ("reserved: (count: 0, price: 0.1)", "omit `reserved` to reserve no nodes"),
+        ("reserved: (count: 2, price: -1.0)", "the price per node-hour must be between 0 and"),
     ] {
         let said = nodes(wrong).unwrap_or_else(|| panic!("{wrong} should be wrong"));
         assert!(said.contains(message), "{said}");
@@ -215,11 +215,10 @@ fn what_a_provider_has_and_what_is_reserved() {
     let provider =
         |text: &str| complaints(&GOOD.replace("endpoint_lag:", &format!("provider: ({text}), endpoint_lag:")));
     assert_eq!(provider("launches: \"30/min\""), None);
-    for (wrong, message) in [
-        ("launches: \"0/s\"", "without any no node ever comes"),
-        ("burst: 0", "at least one machine can be had at once"),
-    ] {
+    for (wrong, field, message) in
+        [("launches: \"0/s\"", "launches", "must be greater than 0/s"), ("burst: 0", "burst", "must be at least 1")]
+    {
         let said = provider(wrong).unwrap_or_else(|| panic!("{wrong} should be wrong"));
-        assert!(said.contains(message), "{said}");
+        assert!(said.contains(message) && said.contains(&format!("at cluster.provider.{field}")), "{said}");
     }
 }

@@ -1,4 +1,4 @@
-//! `--set` on what a file leaves to its defaults.
+//! Tests of `--set` on fields that the file omits.
 
 use insta::assert_snapshot;
 

@@ -1,4 +1,4 @@
-//! Pipelines that cannot be.
+//! Tests of invalid pipelines.
 
 use super::*;
 
@@ -25,27 +25,27 @@ fn said(from: &str, to: &str) -> String {
 fn what_is_wrong_is_said() {
     assert_eq!(said("", ""), "");
     for (from, to, complaint) in [
-        ("Every(interval: \"5min\")", "On(fact: NodeLost)", "people push by the clock"),
+        ("Every(interval: \"5min\")", "On(fact: NodeLost)", "must be a time-based schedule"),
         ("{ \"shop v2\": 1 }", "{ \"shop v3\": 1 }", "unknown release \"shop v3\""),
-        ("{ \"shop v2\": 1 }", "{}", "all weights are zero: the team pushes nothing"),
-        ("{ \"shop v2\": 1 }", "{ \"shop v2\": 1, \"stock v2\": 1 }", "this release has a time of its own"),
-        ("[\"test\"]", "[\"tset\"]", "there is no job \"tset\""),
-        ("[\"test\"]", "[\"production\"]", "it would wait for itself"),
-        ("!cancelled()", "github.ref", "\"github.ref\" is not known here"),
-        ("deploy: true, ", "", "one job brings the change to production"),
+        ("{ \"shop v2\": 1 }", "{}", "must be greater than 0, or the team never pushes a change"),
+        ("{ \"shop v2\": 1 }", "{ \"shop v2\": 1, \"stock v2\": 1 }", "cannot have its own `when`"),
+        ("[\"test\"]", "[\"tset\"]", "unknown job \"tset\""),
+        ("[\"test\"]", "[\"production\"]", "job dependencies must not form a cycle"),
+        ("!cancelled()", "github.ref", "unknown name \"github.ref\""),
+        ("deploy: true, ", "", "exactly one job must have `deploy: true`"),
         (
             "group: \"production\"",
             "group: \"p\", cancel_in_progress: true, queue: Max",
-            "nobody waits for what is cancelled",
+            "`Max` cannot be combined with `cancel_in_progress`",
         ),
-        ("    ) },", "    concurrency: (group: \"Production\")) },", "the run is in this group already"),
-        ("    ) },", "    runners: 0) },", "without a runner no job ever runs"),
+        ("    ) },", "    concurrency: (group: \"Production\")) },", "use the same concurrency group"),
+        ("    ) },", "    runners: 0) },", "`runners` must be at least 1"),
         (
             "    ) },",
             "    ), \"api\": (
                 teams: { \"api\": (pushes: At(\"1min\"), changes: { \"shop v2\": 1 }) }, jobs: { \"production\": (deploy: true) },
             ) },",
-            "\"shop\" brings new versions of the same service to production",
+            "pipeline \"shop\" already deploys the same service",
         ),
     ] {
         let said = said(from, to);

@@ -1,4 +1,4 @@
-//! Releases that cannot be.
+//! Tests of invalid releases and rollouts.
 
 use super::*;
 
@@ -18,22 +18,22 @@ fn what_is_wrong_is_said() {
     assert_eq!(said(good), "");
     for (from, to, complaint) in [
         ("\"shop\"", "\"shpo\"", "error[E008]: unknown service \"shpo\""),
-        ("1min", "40min", "error[E007]: 40min never happens in a run of 30min"),
-        ("\"v2\"", "\"v1\"", "error[E007]: \"shop\" has a version \"v1\" already"),
-        ("\"v2\"", "\"\"", "error[E007]: a version has a name, such as \"v2\""),
-        ("\"v2\"", "\"v2\", under_load: (above: 3)", "error[E007]: under load it is as it is otherwise"),
-        ("\"v2\"", "\"v2\", latency: 0.0", "error[E007]: work takes some time, not 0 times as long"),
-        ("\"v2\"", "\"v2\", error_rate: \"120%\"", "error[E007]: 120% is more than all of them"),
-        ("\"v2\"", "\"v2\", endpoints: { \"buy\": \"sell\" }", "error[E008]: unknown endpoint of \"shop\", \"sell\""),
+        ("1min", "40min", "error[E007]: the release must start before the run ends (30min), found 40min"),
+        ("\"v2\"", "\"v1\"", "error[E007]: \"shop\" already runs version \"v1\""),
+        ("\"v2\"", "\"\"", "error[E007]: a version must have a name, such as \"v2\""),
+        ("\"v2\"", "\"v2\", under_load: (above: 3)", "error[E007]: `under_load` has no effect"),
         (
-            "\"v2\")",
-            "\"v2\"), rollout: Progressive()",
-            "error[E007]: without any, a step follows another whatever happens; add one",
+            "\"v2\"",
+            "\"v2\", latency: 0.0",
+            "error[E007]: the latency factor must be finite and greater than 0, found 0",
         ),
+        ("\"v2\"", "\"v2\", error_rate: \"120%\"", "error[E007]: must be at most 100%, found 120%"),
+        ("\"v2\"", "\"v2\", endpoints: { \"buy\": \"sell\" }", "error[E008]: unknown \"shop\" endpoint \"sell\""),
+        ("\"v2\")", "\"v2\"), rollout: Progressive()", "error[E007]: must contain at least one check"),
         (
             "\"v2\")",
             "\"v2\"), rollout: Canary(steps: [SetWeight(101)])",
-            "error[E007]: step 1: 101 is more than all of the traffic, 100",
+            "error[E007]: step 1: the weight must be at most 100, found 101",
         ),
     ] {
         assert_eq!(said(&good.replace(from, to)), complaint, "{to}");
@@ -50,8 +50,14 @@ fn a_version_that_comes_again_is_what_it_was() {
     };
     let (slow, back) = (r#"name: "v2", latency: 2.0"#, r#"name: "v1""#);
     assert_eq!(of(&[slow, back, r#"name: "v2""#, slow, back]), "");
-    assert_eq!(of(&[slow, r#"name: "v2", latency: 3.0"#]), "error[E007]: \"shop\" had another version \"v2\" before");
-    assert_eq!(of(&[slow, r#"name: "v1", latency: 3.0"#]), "error[E007]: \"shop\" had another version \"v1\" before");
+    assert_eq!(
+        of(&[slow, r#"name: "v2", latency: 3.0"#]),
+        "error[E007]: \"shop\" already has a version \"v2\" with different settings"
+    );
+    assert_eq!(
+        of(&[slow, r#"name: "v1", latency: 3.0"#]),
+        "error[E007]: \"shop\" already has a version \"v1\" with different settings"
+    );
 }
 
 #[test]
@@ -79,14 +85,18 @@ fn analyses_get_the_requests_that_they_need() {
             "Canary(steps: [SetWeight(1), Pause(\"{pause}\"), SetWeight(50)], analysis: (checks: [ErrorRate(max: \"2%\")]))"
         ))
     };
-    assert!(background("1min").contains("1% of 10/s is 6 requests in 1min, and 20 are needed"));
+    assert!(background("1min").contains("1% of 10 req/s is 6 requests in 1min, but 20 are required"));
     assert_eq!(background("30s"), "", "half of the time it has more");
     assert!(
-        said("Progressive(checks: [ErrorRate(max: \"2%\")], min_requests: 80)").contains("10% of 10/s is 60 requests")
+        said("Progressive(checks: [ErrorRate(max: \"2%\")], min_requests: 80)")
+            .contains("10% of 10 req/s is 60 requests")
     );
     // What an A/B test can find is known before it begins.
     let thin = said("AbTest(effect: \"0.5%\")");
-    assert!(thin.contains("50% of 10/s is 3000 requests in 10min") && thin.contains("let the duration be"), "{thin}");
+    assert!(
+        thin.contains("50% of 10 req/s is 3000 requests in 10min") && thin.contains("increase `duration` to"),
+        "{thin}"
+    );
     assert_eq!(said("AbTest(effect: \"2%\")"), "");
 }
 
@@ -110,26 +120,42 @@ fn strategies_that_could_not_be() {
     }
     let checks = |check: &str| format!("Progressive(checks: [ErrorRate(max: \"2%\"), {check}])");
     for (rollout, at, message) in [
-        ("Rolling(max_unavailable: \"150%\")", ".max_unavailable", "150% is more than all of them"),
-        ("Rolling(max_surge: \"0%\", max_unavailable: 0)", ".max_unavailable", "nothing can move"),
-        ("Rolling(progress_deadline: \"0s\")", ".progress_deadline", "0s is over before any pod can count"),
-        ("Recreate(progress_deadline: \"5s\", min_ready: \"5s\")", ".progress_deadline", "5s is over before"),
-        ("BlueGreen(progress_deadline: \"0s\")", ".progress_deadline", "0s is over before any pod can count"),
-        ("Canary(progress_deadline: \"0s\")", ".progress_deadline", "0s is over before any pod can count"),
-        ("Canary(max_surge: 2)", ".max_surge", "with a router it bounds nothing"),
-        ("Canary(router: false, max_surge: 0, max_unavailable: 0)", ".max_unavailable", "nothing can move"),
-        ("AbTest(share: 100)", ".share", "both versions need customers"),
-        ("AbTest(baseline: \"1%\", effect: \"2%\")", ".effect", "less than the baseline"),
-        ("AbTest(bandit: Some(EpsilonGreedy(epsilon: \"101%\")))", ".bandit.epsilon", "no more than all customers"),
+        ("Rolling(max_unavailable: \"150%\")", ".max_unavailable", "must be at most 100%, found 150%"),
+        (
+            "Rolling(max_surge: \"0%\", max_unavailable: 0)",
+            ".max_unavailable",
+            "must be greater than 0 when `max_surge` is 0",
+        ),
+        ("Rolling(progress_deadline: \"0s\")", ".progress_deadline", "must be greater than `min_ready` (0s), found 0s"),
+        (
+            "Recreate(progress_deadline: \"5s\", min_ready: \"5s\")",
+            ".progress_deadline",
+            "must be greater than `min_ready` (5s), found 5s",
+        ),
+        (
+            "BlueGreen(progress_deadline: \"0s\")",
+            ".progress_deadline",
+            "must be greater than `min_ready` (0s), found 0s",
+        ),
+        ("Canary(progress_deadline: \"0s\")", ".progress_deadline", "must be greater than `min_ready` (0s), found 0s"),
+        ("Canary(max_surge: 2)", ".max_surge", "has no effect with a router"),
+        (
+            "Canary(router: false, max_surge: 0, max_unavailable: 0)",
+            ".max_unavailable",
+            "must be greater than 0 when `max_surge` is 0",
+        ),
+        ("AbTest(share: 100)", ".share", "so that both versions get traffic"),
+        ("AbTest(baseline: \"1%\", effect: \"2%\")", ".effect", "less than `baseline`"),
+        ("AbTest(bandit: Some(EpsilonGreedy(epsilon: \"101%\")))", ".bandit.epsilon", "must be at most 100%"),
         ("Progressive(threshold: 0, checks: [ErrorRate(max: \"1%\")])", ".threshold", "at least 1"),
-        (&checks("ErrorRate(max: \"200%\")"), ".checks[1].max", "200% is more than all of them"),
-        (&checks("ErrorRate(above_stable: \"101%\")"), ".checks[1].above_stable", "101% is more than all of them"),
-        (&analysis("failure_limit: -2"), ".analysis.failure_limit", "-2 is no number of failures; -1 is any number"),
-        (&analysis("failure_limit: 5"), ".analysis.failure_limit", "5 is more than the measurements that are taken, 1"),
+        (&checks("ErrorRate(max: \"200%\")"), ".checks[1].max", "must be at most 100%, found 200%"),
+        (&checks("ErrorRate(above_stable: \"101%\")"), ".checks[1].above_stable", "must be at most 100%, found 101%"),
+        (&analysis("failure_limit: -2"), ".analysis.failure_limit", "must be at least 0, or -1 for no limit, found -2"),
+        (&analysis("failure_limit: 5"), ".analysis.failure_limit", "must be at most `count` (1), found 5"),
         (
             &analysis("count: 2, inconclusive_limit: 3"),
             ".analysis.inconclusive_limit",
-            "3 is more than the measurements",
+            "must be at most `count` (2), found 3",
         ),
     ] {
         let said = said(rollout);
@@ -151,15 +177,15 @@ fn releases_begin_once() {
         assert_eq!(of(&none, &deploy(when)), "\n", "{when}");
     }
     for (releases, faults, at, message) in [
-        (&none, String::new(), "releases[0]", "nobody begins this release"),
+        (&none, String::new(), "releases[0]", "this release is never deployed"),
         (&release("when: At(\"1min\"), "), deploy("At(\"2min\")"), "faults[0].what", "it would be deployed twice"),
-        (&none, deploy("At(\"1min\")").repeat(2), "faults[1].what", "faults[0] begins \"shop v2\" already"),
-        (&none, deploy("Times([\"1min\", \"2min\"])"), "faults[0].when", "Times may come again"),
-        (&none, deploy("Every(interval: \"1min\")"), "faults[0].when", "Every may come again"),
-        (&none, deploy("Random(mean: \"1min\")"), "faults[0].when", "Random may come again"),
-        (&none, deploy("Monkey(level: 0.5, every: \"1min\")"), "faults[0].when", "Monkey may come again"),
-        (&none, deploy("BusinessHours(mean: \"1h\")"), "faults[0].when", "BusinessHours may come again"),
-        (&none, deploy("On(fact: NodeLost, times: 2)"), "faults[0].when.times", "deployed once, not 2 times"),
+        (&none, deploy("At(\"1min\")").repeat(2), "faults[1].what", "faults[0] already deploys \"shop v2\""),
+        (&none, deploy("Times([\"1min\", \"2min\"])"), "faults[0].when", "Times can repeat"),
+        (&none, deploy("Every(interval: \"1min\")"), "faults[0].when", "Every can repeat"),
+        (&none, deploy("Random(mean: \"1min\")"), "faults[0].when", "Random can repeat"),
+        (&none, deploy("Monkey(level: 0.5, every: \"1min\")"), "faults[0].when", "Monkey can repeat"),
+        (&none, deploy("BusinessHours(mean: \"1h\")"), "faults[0].when", "BusinessHours can repeat"),
+        (&none, deploy("On(fact: NodeLost, times: 2)"), "faults[0].when.times", "deployed only once, not 2 times"),
         (&none, deploy("On(fact: Phase(\"shop v2\", Promoted))"), "faults[0].when.fact", "waits for itself"),
     ] {
         let said = of(releases, &faults);

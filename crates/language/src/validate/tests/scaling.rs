@@ -1,4 +1,4 @@
-//! Autoscalers that have nothing to go by.
+//! Tests of invalid autoscalers.
 
 use insta::assert_snapshot;
 

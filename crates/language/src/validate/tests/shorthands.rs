@@ -1,4 +1,4 @@
-//! The fields of a cluster as people write them, and as `--set` and `explain` do.
+//! Tests of the shorthand forms of cluster settings, in files, `--set` and `explain`.
 
 use super::*;
 use crate::schema::Scenario;

@@ -1,4 +1,4 @@
-//! Slips that the reader stumbles over: values that are nearly right, and where they are.
+//! Tests of the messages and locations for values that are almost correct.
 
 use insta::assert_snapshot;
 
