@@ -1,7 +1,7 @@
-//! ns of wall clock an event, by workload: `cargo bench -p sim-core`.
+//! Measures wall-clock nanoseconds per event for each workload: `cargo bench -p sim-core`.
 //!
-//! Medians of interleaved runs, so that a busy machine disturbs all alike. docs/performance.md
-//! says what the figures mean; tests/peers compares them with other engines'.
+//! Results are medians of interleaved runs, so background load affects all workloads equally. docs/performance.md
+//! explains the results, and tests/peers compares them with other engines.
 
 #![expect(clippy::print_stdout, reason = "a benchmark shows its result")]
 

@@ -1,4 +1,5 @@
-//! M/M/1: one server serves one customer a second; theory's mean response is 1 / (1 - arrival rate).
+//! Simulates an M/M/1 queue with a service rate of 1/s, and compares the mean response time with the theoretical value,
+//! 1 / (1 - arrival rate).
 use sim_core::{Cx, Rng, Seed, Sim, SimDuration, Time, World, ziggurat};
 
 const ARRIVAL_RATE: f64 = 0.9;
@@ -9,7 +10,8 @@ enum Event {
     Departure,
 }
 
-struct Shop(Rng, std::collections::VecDeque<Time>, Vec<SimDuration>); // chance, arrivals of those present, responses
+/// The random stream, the arrival times of the requests in the system, and the measured response times.
+struct Shop(Rng, std::collections::VecDeque<Time>, Vec<SimDuration>);
 
 impl World for Shop {
     type Event = Event;

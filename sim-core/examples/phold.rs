@@ -1,5 +1,5 @@
-//! PHOLD (Fujimoto 1990), the yardstick of event engines: each of N objects holds one event, which
-//! moves on to an object picked at random after an exponential delay.
+//! PHOLD (Fujimoto, 1990), the standard benchmark for discrete-event engines. Each of N objects starts with one event,
+//! which moves to a random object after an exponential delay.
 use sim_core::{Cx, Draw, Rng, Seed, Sim, SimDuration, Time, World, ziggurat};
 
 const OBJECTS: u32 = 1_024;
@@ -10,7 +10,7 @@ struct Objects {
 }
 
 impl World for Objects {
-    type Event = u32; // the object that it visits
+    type Event = u32; // The index of the object that receives the event.
     type Fact = ();
     fn handle(&mut self, cx: &mut Cx<'_, Self>, object: u32) {
         self.visits[object as usize] += 1;

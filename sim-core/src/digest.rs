@@ -1,12 +1,11 @@
-//! The fingerprint of a run: one 64-bit number that every executed event changes.
+//! The digest of a run: a 64-bit hash of every executed event.
 //!
-//! Two runs that executed the same events at the same times in the same order have the same
-//! digest; any difference changes it, but for a chance of about 2^-64 (it is no defence against
-//! someone who looks for a collision). Each word is folded in by one 64 x 64 to 128 bit
-//! multiplication whose halves are xored, as in wyhash (Wang Yi 2019): a few cycles beside the
-//! event's own work, so it is always on.
+//! Two runs that execute the same events at the same times and in the same order have the same digest. Different runs
+//! collide with a probability of about 2^-64, but the hash is not cryptographic. Each word is mixed in by one 64 x 64
+//! to 128-bit multiplication whose halves are XORed, as in wyhash (Wang Yi, 2019). That costs a few cycles per event,
+//! so the digest is always enabled.
 //!
-//! [`Digest`] is a [`Hasher`], so `#[derive(Hash)]` on an event is all that a model needs.
+//! [`Digest`] is a [`Hasher`], so a model only needs `#[derive(Hash)]` on its event type.
 
 use std::hash::{Hash, Hasher};
 

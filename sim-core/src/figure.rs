@@ -1,50 +1,50 @@
-//! One figure: what is measured of whom, and what it came to.
+//! Metrics and their values.
 //!
-//! A [`Metric`] says everything about itself where it is made: its unit, which way is better, how much attention it
-//! gets. Whoever compares, sums up or lists figures asks it, and needs no list of names.
+//! A [`Metric`] is self-describing: its producer sets its unit, the direction in which it improves, and how prominently
+//! it is reported. Code that compares, aggregates or lists metrics therefore needs no list of names.
 
 use serde::{Deserialize, Serialize};
 
-/// What can be measured of somebody, and how to read it.
+/// The identity of a metric, and how to interpret its values.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Metric {
-    /// What the subject is: "run", "service", "workload", "region" …
+    /// The kind of the subject, such as "run", "service", "workload" or "region".
     pub kind: String,
-    /// The subject's name; empty where there is one of its kind, such as the run.
+    /// The name of the subject. Empty if there is only one of its kind, such as the run.
     pub subject: String,
-    /// What is measured, dotted from wide to narrow: "latency.p99", "failed.timeout".
+    /// The dotted name of the metric, such as "latency.p99" or "failed.timeout". See [`metric`](crate::metric).
     pub name: String,
-    /// "ms", "1/s", "%", "requests" …
+    /// The unit, such as "ms", "1/s", "%" or "requests".
     pub unit: String,
-    /// Which way is better.
+    /// Whether lower or higher values are better.
     pub better: Better,
-    /// Whether it counts events, so that several runs add up.
+    /// Whether the metric counts events, so that the values of several runs can be summed.
     pub counted: bool,
-    /// How much it is looked at.
+    /// How prominently the metric is reported.
     pub attention: Attention,
 }
 
-/// Which way a figure is better.
+/// The direction in which a metric improves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Better {
-    /// Less is better: latency, cost.
+    /// Lower is better, as for latency or cost.
     Lower,
-    /// More is better: answers.
+    /// Higher is better, as for successful requests.
     Higher,
-    /// Neither: utilisation.
+    /// Neither direction is better, as for utilisation.
     Neither,
 }
 
-/// How much a figure is looked at by those who asked for none by name.
+/// How prominently a metric is reported when the user has not selected metrics by name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Attention {
-    /// Data that is gone, though somebody was told that it is kept: studies report it, and advice cures it first.
+    /// The metric counts acknowledged data that was lost. Studies report it, and `gameday advise` fixes it first.
     Loss,
-    /// Studies report it.
+    /// Studies report the metric by default.
     Headline,
-    /// It is listed.
+    /// The metric is listed in the results.
     Normal,
-    /// It is left out where it is zero.
+    /// The metric is omitted when it is zero.
     Rare,
 }
 
@@ -54,29 +54,29 @@ impl Metric {
         (&self.kind, &self.subject, &self.name, &self.unit) == (&other.kind, &other.subject, &other.name, &other.unit)
     }
 
-    /// "web.latency.p99"; of the run "latency.p99".
+    /// The qualified name, such as "web.latency.p99", or only "latency.p99" if the subject has no name.
     pub fn label(&self) -> String {
         if self.subject.is_empty() { self.name.clone() } else { format!("{}.{}", self.subject, self.name) }
     }
 }
 
-/// A metric's value in a run.
+/// The value of a metric in a run, with its confidence interval.
 #[derive(Clone, Debug, PartialEq)]
 pub struct MetricValue {
-    /// What was measured.
+    /// The metric that was measured.
     pub metric: Metric,
-    /// How much, in the metric's unit; NaN where it makes no sense.
+    /// The value, in the metric's unit. NaN if it is undefined.
     pub value: f64,
-    /// Lower end of the 95 % confidence interval, where one can be given.
+    /// The lower bound of the 95% confidence interval, if there is one.
     pub low: Option<f64>,
-    /// Upper end of the 95 % confidence interval, where one can be given.
+    /// The upper bound of the 95% confidence interval, if there is one.
     pub high: Option<f64>,
-    /// The same of each section of a single run, whose scatter says how sure it is; empty where that makes no sense.
+    /// The value in each batch of a single replication, for a batch-means interval. Empty if that does not apply.
     pub sections: Vec<f64>,
 }
 
 impl MetricValue {
-    /// A figure of which neither way is better, without an interval.
+    /// Creates a value with no preferred direction and no confidence interval.
     pub fn new(kind: &str, subject: &str, name: &str, unit: &str, value: f64) -> MetricValue {
         let [kind, subject, name, unit] = [kind, subject, name, unit].map(str::to_owned);
         let (better, attention) = (Better::Neither, Attention::Normal);
@@ -84,37 +84,37 @@ impl MetricValue {
         MetricValue { metric, value, low: None, high: None, sections: Vec::new() }
     }
 
-    /// The same, where less is better.
+    /// Marks lower values as better.
     pub fn lower(mut self) -> MetricValue {
         self.metric.better = Better::Lower;
         self
     }
 
-    /// The same, where more is better.
+    /// Marks higher values as better.
     pub fn higher(mut self) -> MetricValue {
         self.metric.better = Better::Higher;
         self
     }
 
-    /// The same, counting events.
+    /// Marks the metric as an event count.
     pub fn counted(mut self) -> MetricValue {
         self.metric.counted = true;
         self
     }
 
-    /// The same, reported by studies.
+    /// Marks the metric as one that studies report by default.
     pub fn headline(mut self) -> MetricValue {
         self.metric.attention = Attention::Headline;
         self
     }
 
-    /// The same, of data that is gone.
+    /// Marks the metric as a count of lost data.
     pub fn loss(mut self) -> MetricValue {
         self.metric.attention = Attention::Loss;
         self
     }
 
-    /// The same, left out where it is zero.
+    /// Marks the metric to be omitted when it is zero.
     pub fn rare(mut self) -> MetricValue {
         self.metric.attention = Attention::Rare;
         self

@@ -1,8 +1,10 @@
-//! Which key a request asks for: `Zipf(keys: 100000, exponent: 0.99)`.
+//! Key distributions, which choose the key of each request: `Zipf(keys: 100000, exponent: 0.99)`.
 //!
-//! Keys are the numbers 1 to n from most to least popular. Popularity decides how well a cache does
-//! and how unevenly hashing loads its servers. Where keys are added, the newest may be the most popular
-//! instead, as YCSB's "latest" has it. Left out: other popularity that changes with time.
+//! Keys are the numbers 1 to n, from most to least popular. Popularity determines cache hit ratios, and how unevenly
+//! hash-based balancing loads replicas. When keys are being added, the newest can be the most popular instead, as in
+//! YCSB's "latest" distribution.
+//!
+//! Not modelled: other changes in popularity over time.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -12,51 +14,53 @@ use crate::units::Ratio;
 use crate::zipf::Zipf;
 use crate::{SettingsError, forward_check};
 
-/// A distribution of keys over 1 to `keys`.
+/// Key distribution: which key each request uses. Keys are numbered from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Keys {
-    /// Every key equally likely.
+    /// Every key is equally likely.
     Uniform {
-        /// How many keys there are.
+        /// Number of keys.
         keys: u64,
     },
-    /// Popularity falls as a power of the rank; web requests have exponents between 0.6 and 1.2.
+    /// Zipf distribution: popularity falls as a power of the key's rank. Web traffic has exponents between 0.6 and 1.2.
     Zipf {
-        /// How many keys there are.
+        /// Number of keys.
         keys: u64,
-        /// The power; 0 is uniform.
+        /// Skew, from 0 (uniform) to 100. The key of rank k is requested in proportion to k^-exponent.
         exponent: f64,
     },
-    /// A few hot keys take a share of the requests; within both groups all are alike.
+    /// Hot keys: a few keys receive a fixed percentage of the requests. Hot and cold keys are each uniformly
+    /// distributed.
     Hot {
-        /// How many keys there are.
+        /// Number of keys, at least 2.
         keys: u64,
-        /// Which part of the keys is hot, at least one key: the first ones.
+        /// Percentage of the keys that are hot, below 100%. They are the lowest-numbered keys, and there is at least
+        /// one.
         hot: Ratio,
-        /// Which part of the requests goes to hot keys.
+        /// Percentage of the requests that go to hot keys.
         share: Ratio,
     },
-    /// Each request brings a new key, the next number: users who sign up, orders.
+    /// Each request creates a new key with the next number, as for sign-ups or orders.
     New {
-        /// How many keys there are at the beginning.
+        /// Initial number of keys.
         keys: u64,
     },
-    /// The newest keys are the most popular: popularity falls as a power of the age.
+    /// The newest keys are the most popular: popularity falls as a power of the key's age, as in YCSB's "latest".
     Latest {
-        /// How many keys there are at the beginning, and how many of the newest are asked for.
+        /// Initial number of keys. Requests go to this many of the newest keys.
         keys: u64,
-        /// The power; 0 is uniform.
+        /// Skew, from 0 (uniform) to 100.
         exponent: f64,
     },
 }
 
-/// Ranks are drawn as floats, which are whole up to here.
+/// Ranks are sampled as floats, which represent integers exactly up to this value.
 const KEYS_MAX: u64 = 1 << 53;
 const EXPONENT_MAX: f64 = 100.0;
 
 impl Keys {
-    /// How many keys there are at the beginning.
+    /// The initial number of keys.
     pub fn count(&self) -> u64 {
         match *self {
             Keys::Uniform { keys }
@@ -67,11 +71,11 @@ impl Keys {
         }
     }
 
-    /// Whether the parameters make sense.
+    /// Validates the parameters.
     ///
     /// # Errors
     ///
-    /// One sentence that names the parameter, what was found and what would do.
+    /// Returns the first invalid parameter, with its allowed range.
     pub fn validate(&self) -> Result<(), SettingsError> {
         let count = self.count();
         let is_empty = count == 0 && !matches!(self, Keys::New { .. });
@@ -88,13 +92,13 @@ impl Keys {
                 format_args!("`exponent` must be between 0 and {EXPONENT_MAX}, found {exponent}"),
             )),
             Keys::Hot { hot, .. } if hot >= Ratio::ONE => {
-                Err(SettingsError::at("Hot", format_args!("`hot` must be below 100%, found {hot}")))
+                Err(SettingsError::at("Hot", format_args!("`hot` must be less than 100%, found {hot}")))
             }
             Keys::Hot { share, .. } if share > Ratio::ONE => {
                 Err(SettingsError::at("Hot", format_args!("`share` must be at most 100%, found {share}")))
             }
             Keys::Hot { keys: 1, .. } => {
-                Err(SettingsError::at("Hot", format_args!("`keys` must be at least 2, one hot and one not")))
+                Err(SettingsError::at("Hot", format_args!("`keys` must be at least 2, for one hot and one cold key")))
             }
             _ => Ok(()),
         }
@@ -102,7 +106,7 @@ impl Keys {
 
     forward_check!(pub fn check(&self));
 
-    /// Makes ready to draw keys; the parameters have passed [`Keys::validate`].
+    /// Builds a sampler. The parameters must have passed [`Keys::validate`].
     pub fn sampler(&self) -> KeySampler {
         KeySampler(match *self {
             Keys::Uniform { keys } => Kind::Uniform { keys: keys as usize },
@@ -117,7 +121,7 @@ impl Keys {
     }
 }
 
-/// A key distribution made ready to draw from.
+/// A sampler for a key distribution.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct KeySampler(Kind);
 
@@ -131,7 +135,7 @@ enum Kind {
 }
 
 impl KeySampler {
-    /// The next key, from 1. `new` is how many keys have been added since the beginning, by whomever.
+    /// Draws a key, numbered from 1. `new` counts the keys that all workloads have created so far.
     #[inline]
     pub fn draw(&self, draws: &mut impl Draw, new: &mut u64) -> u64 {
         match &self.0 {
@@ -166,9 +170,12 @@ mod tests {
             ("Latest(keys:5,exponent:101.0)", Err("Latest: `exponent` must be between 0 and 100, found 101")),
             ("Uniform(keys:0)", Err("`keys` must be between 1 and 9007199254740992, found 0")),
             ("Zipf(keys:5,exponent:-1.0)", Err("Zipf: `exponent` must be between 0 and 100, found -1")),
-            ("Hot(keys:10,hot:\"100%\",share:\"50%\")", Err("Hot: `hot` must be below 100%, found 100%")),
+            ("Hot(keys:10,hot:\"100%\",share:\"50%\")", Err("Hot: `hot` must be less than 100%, found 100%")),
             ("Hot(keys:10,hot:\"1%\",share:\"101%\")", Err("Hot: `share` must be at most 100%, found 101%")),
-            ("Hot(keys:1,hot:\"1%\",share:\"50%\")", Err("Hot: `keys` must be at least 2, one hot and one not")),
+            (
+                "Hot(keys:1,hot:\"1%\",share:\"50%\")",
+                Err("Hot: `keys` must be at least 2, for one hot and one cold key"),
+            ),
         ] {
             let keys: Keys = ron::from_str(text).unwrap();
             assert_eq!(ron::to_string(&keys).unwrap(), text);

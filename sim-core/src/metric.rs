@@ -4,27 +4,28 @@
 
 // Requests of the run, a workload, a region or a service.
 
-/// Requests received.
+/// Requests started. Retries and hedges are not counted separately.
 pub const REQUESTS: &str = "requests";
-/// Requests that succeeded.
+/// Requests that succeeded, including degraded responses, client errors (`Invalid`) and wrong predictions.
 pub const OK: &str = "ok";
 /// Requests that failed.
 pub const FAILED: &str = "failed";
 /// Requests still in flight at the end of the run.
 pub const UNFINISHED: &str = "unfinished";
-/// Attempts, including retries and hedges.
+/// Attempts sent to a service, including retries and hedges. Only services have this metric.
 pub const ATTEMPTS: &str = "attempts";
-/// Requests per second.
+/// Requests started per second (offered load).
 pub const RATE: &str = "rate";
-/// The percentage of completed requests that succeeded.
+/// The percentage of requests that succeeded. An unfinished request counts as failed once it has waited longer than the
+/// slowest success.
 pub const OK_SHARE: &str = "ok_share";
-/// The percentage of requests that succeeded within the latency threshold.
+/// The percentage of requests that succeeded within the latency threshold. Services do not have this metric.
 pub const GOOD_SHARE: &str = "good_share";
 /// Degraded responses, such as fallbacks.
 pub const DEGRADED: &str = "degraded";
-/// The percentage of responses that were degraded.
+/// The percentage of completed requests, including failures, that got a degraded response.
 pub const DEGRADED_SHARE: &str = "degraded_share";
-/// The percentage of a model's responses that were correct.
+/// The percentage of successful responses, excluding client errors, that were not wrong predictions.
 pub const ACCURACY: &str = "accuracy";
 /// Mean latency of successful requests.
 pub const LATENCY_MEAN: &str = "latency.mean";
@@ -36,30 +37,30 @@ pub const LATENCY_P95: &str = "latency.p95";
 pub const LATENCY_P99: &str = "latency.p99";
 /// p99.9 latency of successful requests.
 pub const LATENCY_P999: &str = "latency.p999";
-/// Median latency, with failed requests ranked slowest.
+/// Median latency, with failed and overdue requests counted as one hour (or the slowest success, if longer).
 pub const LATENCY_ALL_P50: &str = "latency_all.p50";
-/// p99 latency, with failed requests ranked slowest.
+/// p99 latency, with failed and overdue requests counted as one hour (or the slowest success, if longer).
 pub const LATENCY_ALL_P99: &str = "latency_all.p99";
 
 // Services.
 
-/// CPU utilisation.
+/// CPU in use, as a percentage of the cores of the running replicas.
 pub const CPU: &str = "cpu";
-/// Worker utilisation.
+/// Busy workers, as a percentage of the workers of the running replicas.
 pub const UTILISATION: &str = "utilisation";
-/// Mean queue length.
+/// Mean number of queued requests, summed over all replicas.
 pub const WAITING: &str = "waiting";
 /// Mean time spent in the queue.
 pub const WAIT_MEAN: &str = "wait.mean";
-/// Mean number of replicas.
+/// Mean number of running replicas.
 pub const REPLICAS_MEAN: &str = "replicas.mean";
-/// The most replicas that were ready at once.
+/// The highest sampled number of ready replicas.
 pub const REPLICAS_READY_MAX: &str = "replicas.ready.max";
-/// The highest desired replica count.
+/// The highest sampled desired replica count.
 pub const REPLICAS_DESIRED_MAX: &str = "replicas.desired.max";
 /// The desired replica count at the end of the run.
 pub const REPLICAS_DESIRED_END: &str = "replicas.desired.end";
-/// Replicas multiplied by hours.
+/// Mean running replicas multiplied by the hours after the warm-up.
 pub const REPLICA_HOURS: &str = "replica_hours";
 /// Scale-out events.
 pub const SCALED_OUT: &str = "scaled.out";
@@ -72,19 +73,19 @@ pub const SCALED_IN: &str = "scaled.in";
 pub const NODES: &str = "nodes";
 /// Mean number of ready nodes.
 pub const NODES_READY: &str = "nodes.ready";
-/// Node requests that the cloud provider refused.
+/// Nodes that the cloud provider could not supply because the pool's `capacity` was exhausted.
 pub const NODES_SOLD_OUT: &str = "nodes.sold_out";
-/// Nodes multiplied by hours.
+/// Node-hours over the whole run, including the warm-up.
 pub const NODE_HOURS: &str = "node_hours";
-/// The price of the nodes.
+/// The cost of the nodes over the whole run, including the warm-up.
 pub const COST: &str = "cost";
-/// The price of the nodes per million tokens.
+/// The cost of the nodes after the warm-up, per million output tokens.
 pub const COST_PER_MILLION_TOKENS: &str = "cost_per_million_tokens";
-/// CPU used, as a percentage of the nodes' capacity.
+/// CPU used, as a percentage of the nodes' allocatable capacity.
 pub const CPU_USED: &str = "cpu.used";
-/// CPU requested, as a percentage of the nodes' capacity.
+/// CPU requested, as a percentage of the nodes' allocatable capacity.
 pub const CPU_REQUESTED: &str = "cpu.requested";
-/// Memory requested, as a percentage of the nodes' capacity.
+/// Memory requested, as a percentage of the nodes' allocatable capacity.
 pub const MEMORY_REQUESTED: &str = "memory.requested";
 /// Mean number of running pods.
 pub const PODS_RUNNING: &str = "pods.running";
@@ -92,7 +93,7 @@ pub const PODS_RUNNING: &str = "pods.running";
 pub const PODS_PENDING: &str = "pods.pending";
 /// Mean number of terminating pods.
 pub const PODS_ENDING: &str = "pods.ending";
-/// Commands that the control plane applied.
+/// Commands that controllers submitted to the control plane.
 pub const COMMANDS: &str = "commands";
 /// The longest time that a command waited for the control plane.
 pub const DECISIONS_WAIT_MAX: &str = "decisions.wait.max";
@@ -107,40 +108,40 @@ pub const LEADERLESS_MAX: &str = "leaderless.max";
 
 /// Acknowledged writes that were lost.
 pub const LOST: &str = "lost";
-/// Records that were destroyed.
+/// Database records that were destroyed, by disk loss or operator error, and are in no backup.
 pub const DESTROYED: &str = "destroyed";
-/// Reads that missed an acknowledged write.
+/// Database or store reads that missed an acknowledged write. For a cache, stale responses.
 pub const STALE: &str = "stale";
 /// Operations that a ledger applied.
 pub const DONE: &str = "done";
 /// Operations that a ledger applied more than once.
 pub const DONE_AGAIN: &str = "done_again";
-/// Stream records that were never processed.
+/// Stream records that were committed without being processed successfully.
 pub const SKIPPED: &str = "skipped";
 /// Stream records that were processed more than once.
 pub const HANDLED_AGAIN: &str = "handled_again";
 /// Messages that were dead-lettered.
 pub const DEAD_LETTERS: &str = "dead_letters";
-/// Messages that were dropped.
+/// Messages that a full queue dropped.
 pub const DROPPED: &str = "dropped";
 
 // Releases and pipelines.
 
 /// Requests that a release harmed.
 pub const HARMED: &str = "harmed";
-/// Users that a release harmed.
+/// Distinct request keys (users) that a release harmed.
 pub const USERS_HARMED: &str = "users_harmed";
-/// Whether a release was promoted.
+/// Whether a release was promoted: 1 or 0 per replication, so the mean is a probability.
 pub const PROMOTED: &str = "promoted";
-/// Whether a release was rolled back.
+/// Whether a release was rolled back: 1 or 0 per replication, so the mean is a probability.
 pub const ROLLED_BACK: &str = "rolled_back";
-/// The duration of a rollout.
+/// The time from the start of a rollout to its end.
 pub const TOOK: &str = "took";
-/// Pipeline runs that started.
+/// Pushes to a pipeline.
 pub const PUSHES: &str = "pushes";
-/// Deployments that a pipeline made.
+/// Deployments that a pipeline started, including failed ones.
 pub const DEPLOYMENTS: &str = "deployments";
-/// Time from push to production.
+/// Median time from push to production.
 pub const LEAD_TIME: &str = "lead_time";
 /// The percentage of deployments that failed.
 pub const CHANGE_FAILURE_RATE: &str = "change_failure_rate";
@@ -149,17 +150,17 @@ pub const CHANGE_FAILURE_RATE: &str = "change_failure_rate";
 
 /// Injections of a fault.
 pub const STRIKES: &str = "strikes";
-/// Targets that a fault affected.
+/// Targets that a fault affected, summed over its injections.
 pub const VICTIMS: &str = "victims";
 /// Injections that were detected.
 pub const DETECTED: &str = "detected";
-/// Mean time to detect a fault.
+/// Mean time from injection to detection, over the injections that were detected.
 pub const DETECT_MEAN: &str = "detect.mean";
-/// Mean time to recover from a fault.
+/// Mean time from injection to recovery, over the injections that recovered.
 pub const RECOVER_MEAN: &str = "recover.mean";
-/// The percentage of good requests before a fault.
+/// The percentage of good requests in the minute before an injection, averaged over injections.
 pub const GOOD_BEFORE: &str = "good.before";
-/// The percentage of good requests during a fault.
+/// The percentage of good requests during an injection (one minute if it is instantaneous), averaged over injections.
 pub const GOOD_DURING: &str = "good.during";
 /// Violations of a steady-state check.
 pub const BREAKS: &str = "breaks";

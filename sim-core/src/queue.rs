@@ -1,18 +1,16 @@
-//! Pending events in the total order (time, sequence): events of one instant run in the order in
-//! which they were scheduled.
+//! The queue of pending events, ordered by time and then by the order in which they were scheduled.
 //!
-//! Keys and events live apart. A key packs time, sequence and slot into 128 bits, so one comparison
-//! orders it and a sift moves 16 bytes; the event waits in its slot. Cancelling frees the slot at
-//! once and leaves a key that no longer matches it, to be skipped when it comes up, or swept when
-//! such keys outnumber the live ones by far. A [`Lane`] serves one fixed delay (a timeout, a heartbeat):
-//! what it holds is in order already, so it is a plain FIFO whose head alone sits in a heap, one of
-//! its own for lanes: there are few of them, so the next head sinks a level or two. The other keys sit
-//! in a ladder: a heap as well, until there are very many.
+//! Keys are stored separately from events. A key packs the time, sequence number and slot into 128 bits, so ordering
+//! takes one comparison and a sift moves 16 bytes. Cancelling an event frees its slot immediately and leaves a stale
+//! key. Stale keys are skipped when they reach the front, or swept when they far outnumber the live ones.
 //!
-//! Whoever fills a queue faster than it drains would in the end fill the machine. So there is a number
-//! of pending events at which the queue [halts](Queue::halt): it says so, and its owner ends the run.
+//! A [`Lane`] holds events with one fixed delay, such as a timeout or heartbeat. They are already in order, so a lane
+//! is a FIFO, and only its head is kept in a small separate heap. All other keys are in a ladder queue, which is a
+//! plain heap until it grows very large.
 //!
-//! Left out: changing the time of a pending event (cancel it and schedule another).
+//! To bound memory use, the queue [halts](Queue::halt) when too many events are pending, and its owner ends the run.
+//!
+//! Rescheduling is not supported: cancel the event and schedule another.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -217,7 +215,7 @@ impl<E: Copy> Queue<E> {
     #[inline]
     fn pop_lane(&mut self, index: usize) -> Option<E> {
         let keys = &mut self.lanes[index].keys;
-        let head = keys.pop_front().expect("a lane in the heap has a head") as u64;
+        let head = keys.pop_front().expect("a lane in the heap is not empty") as u64;
         while let Some(&next) = keys.front() {
             if is_live(&self.slots, next) {
                 self.heads.push(head_key(next, index));
@@ -237,7 +235,7 @@ impl<E: Copy> Queue<E> {
     #[inline(always)]
     fn store(&mut self, event: E) -> u64 {
         let sequence = self.sequence;
-        assert!(sequence < SEQUENCE_FREE, "sequence numbers are used up: 2^40 events were scheduled");
+        assert!(sequence < SEQUENCE_FREE, "sequence numbers are exhausted: 2^40 events were scheduled");
         self.sequence += 1;
         self.live += 1;
         if let Some(slot) = self.slots.get_mut(self.free as usize) {

@@ -1,8 +1,7 @@
-//! What a run or a study found, as plain data: figures with their uncertainty, series over time.
+//! The results of a run as plain data: metrics with confidence intervals, time series, incidents, traces and checks.
 //!
-//! Models and reports meet only here. A [`MetricValue`] belongs to a subject of some kind ("service",
-//! "workload", "region"; the run itself has kind "run"), so a new part of the world adds figures
-//! without adding types.
+//! These types are the only interface between models and reports. Each [`MetricValue`] belongs to a subject of some
+//! kind, such as "run", "service", "workload" or "region", so a new model can add metrics without adding types.
 
 use serde::Serialize;
 
@@ -10,85 +9,85 @@ use crate::figure::MetricValue;
 use crate::stats::Histogram;
 use crate::why::Why;
 
-/// Bounds in seconds by which deployments are told apart, wherever it is counted how long they took.
+/// The histogram bucket boundaries for deployment durations, in seconds.
 pub const DEPLOYMENT_BOUNDS_S: [f64; 8] = [30.0, 60.0, 120.0, 300.0, 600.0, 1_200.0, 1_800.0, 3_600.0];
 
-/// Everything that one scenario's run (all its replications) yielded.
+/// The results of one scenario over all its replications.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Results {
-    /// The scenario's name, as its file gives it.
+    /// The scenario's name.
     pub scenario: String,
-    /// The scenario's description, as its file gives it; may be empty.
+    /// The scenario's description. It may be empty.
     pub description: String,
-    /// The seed of the run.
+    /// The random seed of the run.
     pub seed: u64,
-    /// How many replications were run to their end.
+    /// The number of completed replications.
     pub replications: u32,
-    /// The fingerprint of every event of every replication, in order.
+    /// A hash of every event of every replication, in order. Identical runs have the same digest.
     pub digest: u64,
-    /// Events executed, over all replications.
+    /// The number of events executed in all replications.
     pub events: u64,
-    /// Customers' requests, over all replications.
+    /// The number of client requests in all replications.
     pub requests: u64,
-    /// Virtual seconds of one replication.
+    /// The simulated duration of one replication, in seconds.
     pub simulated_seconds: f64,
-    /// Virtual seconds at the start of each replication that no figure includes.
+    /// The warm-up at the start of each replication, in seconds. Request metrics exclude it.
     pub warm_up_seconds: f64,
-    /// Figures, grouped by kind and subject.
+    /// The metric values, grouped by kind and subject.
     pub figures: Vec<MetricValue>,
-    /// Figures over time, of the first replication; "spread" alone is of all of them.
+    /// Time series from the first replication. Only the "spread" series covers all replications.
     pub series: Vec<Series>,
-    /// Whole distributions, over all replications.
+    /// Latency histograms, merged over all replications.
     pub distributions: Vec<Distribution>,
-    /// What happened in the first replication, entry by entry.
+    /// Event logs from the first replication.
     pub tables: Vec<Table>,
-    /// What the scenario expects, and whether it held.
+    /// The result of each of the scenario's expectations.
     pub checks: Vec<Check>,
-    /// How soon a good answer comes, in seconds; not a number where workloads differ in that.
+    /// The latency threshold of a good request, in seconds. NaN if the workloads have different thresholds.
     pub limit_s: f64,
-    /// In how many replications customers were served badly for a while.
+    /// The number of replications that had an incident.
     pub troubled: u32,
-    /// When that was in the first of those, the worst first.
+    /// The incidents of the first replication that had any, worst first.
     pub troubles: Vec<DegradedPeriod>,
-    /// What the system showed of each principle of resilience when it was tried; empty unless somebody asked.
+    /// The resilience scorecard, with one entry per principle. Empty unless it was requested.
     pub scorecard: Vec<Score>,
 }
 
-/// How far a system keeps to a principle of resilience, as runs have shown in which something was done to it.
+/// A scorecard entry: how well the system followed one resilience principle in fault injection experiments.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Score {
-    /// The principle: "retry budget".
+    /// The name of the principle, such as "retry budget".
     pub principle: String,
-    /// How far.
+    /// The grade.
     pub mark: Mark,
-    /// What was done, and the figure that came of it.
+    /// The experiment and the value that it measured.
     pub finding: String,
-    /// The one change to try next, as an override where there is one; empty if there is none.
+    /// The change to try next, as an override where possible. Empty if there is none.
     pub advice: String,
 }
 
-/// How far a principle is kept.
+/// The grade of a scorecard entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Mark {
-    /// Everywhere that was tried.
+    /// The principle held in every experiment.
     #[serde(rename = "kept")]
     Kept,
-    /// In some places, or half way.
+    /// The principle held in some experiments, or only partly.
     #[serde(rename = "in part")]
     InPart,
-    /// Not at all, or not where it counts.
+    /// The principle did not hold, or not where it matters.
     #[serde(rename = "not")]
     Not,
-    /// There is nothing that it could be about.
+    /// The principle does not apply to this system.
     #[serde(rename = "does not apply")]
     Void,
-    /// The runs do not show it.
+    /// The experiments were inconclusive.
     #[serde(rename = "not measured")]
     Unmeasured,
 }
 
 impl Mark {
-    /// As people read it: "in part".
+    /// The serialised name of the grade, such as "in part".
     pub const fn label(self) -> &'static str {
         match self {
             Mark::Kept => "kept",
@@ -100,175 +99,176 @@ impl Mark {
     }
 }
 
-/// A stretch of a replication in which customers were served badly.
+/// An incident: a period of one replication in which many requests failed or were slow.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DegradedPeriod {
-    /// Whose requests: those of a "workload", or of customers in a "region".
+    /// The kind of the affected subject: "workload" or "region".
     pub kind: String,
-    /// The workload's or the region's name.
+    /// The name of the workload or region.
     pub subject: String,
-    /// Virtual seconds when it began; none if it is as old as the run.
+    /// The start time in simulated seconds. `None` if the incident was present from the start of the run.
     pub from_s: Option<f64>,
-    /// Virtual seconds when it was over; none if it lasts to the end of the run.
+    /// The end time in simulated seconds. `None` if the incident lasted until the end of the run.
     pub to_s: Option<f64>,
-    /// Requests that failed in it.
+    /// The number of requests that failed during the incident.
     pub failed: u64,
-    /// Requests that were answered later than `limit_s`.
+    /// The number of requests that succeeded but took longer than `limit_s`.
     pub late: u64,
-    /// All requests that ended in it.
+    /// The number of requests that completed during the incident, including failures.
     pub ended: u64,
-    /// How soon a good answer comes, in seconds.
+    /// The latency threshold of a good request, in seconds.
     pub limit_s: f64,
-    /// The greatest share of requests that went badly in a step, and when that step began.
+    /// The fraction of failed or slow requests in the worst sampling interval, and that interval's start time in
+    /// seconds.
     pub worst: (f64, f64),
-    /// Whether it came and went: less than half of its steps were bad.
+    /// Whether the incident was intermittent: less than half of its sampling intervals were bad.
     pub in_bursts: bool,
-    /// What happened just before, if anything did: "the fault Crash shop".
+    /// A description of the event that immediately preceded the incident, such as a fault, if there was one.
     pub trigger: Option<String>,
-    /// What its requests go back to.
+    /// The root cause analysis.
     pub why: Why,
-    /// Where it did not end, what people have done and not taken back: "the action Throttle crowd to 10/s".
+    /// For an incident that did not end, descriptions of the operator actions that were still in effect.
     pub in_force: Vec<String>,
-    /// Whether the monitoring has noticed it.
+    /// Whether monitoring detected the incident.
     pub notice: Notice,
 }
 
-/// Whether somebody was called.
+/// Whether monitoring detected an incident.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub enum Notice {
-    /// Nobody watches.
+    /// The scenario has no monitoring.
     #[default]
     Unwatched,
-    /// No alert rang that had not been ringing before; the name of one that had, if there was any.
+    /// No new alert fired. Holds the name of an alert that was already firing, if there was one.
     None(Option<String>),
-    /// This was the first.
+    /// The first alert that fired for the incident.
     By(Alarm),
 }
 
-/// An alert that rang for a trouble.
+/// An alert that fired for an incident.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Alarm {
-    /// Its name.
+    /// The name of the alert.
     pub alert: String,
-    /// How many seconds after the trouble began it did.
+    /// The time from the start of the incident until the alert fired, in seconds.
     pub after_s: f64,
-    /// Who was told first of any; empty if nobody was.
+    /// The receiver of the first notification of any alert for the incident. Empty if none was sent.
     pub paged: String,
-    /// How many seconds after the trouble began that was.
+    /// The time from the start of the incident until that notification, in seconds.
     pub paged_after_s: Option<f64>,
 }
 
 impl DegradedPeriod {
-    /// The share of requests that went badly.
+    /// The fraction of requests that failed or were slow, from 0 to 1.
     pub fn share(&self) -> f64 {
         (self.failed + self.late) as f64 / self.ended as f64
     }
 }
 
-/// What was counted of a stream of requests since the beginning, warm-up included, reading by reading.
+/// Cumulative request counters of one subject, sampled over time. They include the warm-up.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Counters {
-    /// What the subject is, as in [`Metric::kind`](crate::figure::Metric::kind).
+    /// The kind of the subject, as in [`Metric::kind`](crate::figure::Metric::kind).
     pub kind: String,
-    /// The subject's name.
+    /// The name of the subject.
     pub subject: String,
-    /// Virtual seconds of each reading.
+    /// The time of each sample, in simulated seconds.
     pub t_s: Vec<f64>,
-    /// How many had ended, by how, at each reading; those that never happened are left out.
+    /// For each outcome, the number of completed requests at each sample. Outcomes that never occurred are omitted.
     pub ended: Vec<(String, Vec<u64>)>,
-    /// Bounds of latency in seconds, from small to large.
+    /// The latency bucket boundaries in seconds, in ascending order.
     pub bounds_s: Vec<f64>,
-    /// By bound: how many had been answered within it at each reading.
+    /// For each boundary, the number of successful requests within it at each sample.
     pub within: Vec<Vec<u64>>,
-    /// The sum of the latencies of answers in seconds, at each reading.
+    /// The total latency of successful requests at each sample, in seconds.
     pub sum_s: Vec<f64>,
 }
 
-/// Customers' requests, as a proxy at the way in would log them.
+/// Client requests, as an ingress proxy would log them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AccessLog {
-    /// Whom they asked: "shop/buy".
+    /// The requested endpoints, such as "shop/buy".
     pub targets: Vec<String>,
-    /// One by one, in the order in which they ended.
+    /// The requests, in order of completion.
     pub requests: Vec<Logged>,
 }
 
-/// A request of an [`AccessLog`].
+/// One request in an [`AccessLog`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Logged {
-    /// When it ended.
+    /// The completion time, in simulated nanoseconds.
     pub ended_ns: u64,
-    /// How long it took.
+    /// The latency, in nanoseconds.
     pub took_ns: u64,
-    /// The place of its target in [`AccessLog::targets`].
+    /// The index of the endpoint in [`AccessLog::targets`].
     pub target: u16,
-    /// Its status in HTTP: "200".
+    /// The HTTP status code, such as "200".
     pub status: &'static str,
 }
 
-/// A customer's request, and all calls that were made for it.
+/// A distributed trace: one client request and all the calls that it caused.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Trace {
-    /// Its own number, another for each request.
+    /// The unique ID of the request.
     pub number: u64,
-    /// Who asked.
+    /// The name of the workload that sent the request.
     pub workload: String,
-    /// The calls, that of the customer first, every other behind the one for which it was made.
+    /// The calls. The client's call is first, and every other call comes after its parent.
     pub calls: Vec<TracedCall>,
 }
 
-/// A call of a [`Trace`].
+/// One call in a [`Trace`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TracedCall {
-    /// Its own number, another for each call.
+    /// The unique ID of the call.
     pub number: u64,
-    /// The place in [`Trace::calls`] of the call for which it was made; none for the customer's.
+    /// The index of the parent call in [`Trace::calls`]. `None` for the client's call.
     pub parent: Option<usize>,
-    /// What was called: "shop/buy".
+    /// The called endpoint, such as "shop/buy".
     pub target: String,
-    /// Virtual nanoseconds when it began.
+    /// The start time, in simulated nanoseconds.
     pub from_ns: u64,
-    /// Virtual nanoseconds when its caller had the end of it.
+    /// The time at which the call completed for its caller, in simulated nanoseconds.
     pub to_ns: u64,
-    /// How it ended: "ok", "timeout".
+    /// The outcome, such as "ok" or "timeout".
     pub outcome: String,
-    /// How it was tried, one after the other.
+    /// The attempts, in the order in which they were sent.
     pub attempts: Vec<Attempt>,
 }
 
-/// An attempt of a [`TracedCall`].
+/// One attempt of a [`TracedCall`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Attempt {
-    /// Virtual nanoseconds when it was sent.
+    /// The time at which the attempt was sent, in simulated nanoseconds.
     pub sent_ns: u64,
-    /// Virtual nanoseconds when a worker took it up, if one did while the call lasted.
+    /// The time at which a worker started it, in simulated nanoseconds. `None` if none did before the call ended.
     pub started_ns: Option<u64>,
-    /// How many nanoseconds it had waited in line then.
+    /// The time that it spent in the queue before it started, in nanoseconds.
     pub waited_ns: u64,
-    /// The replica, among all of the world.
+    /// The ID of the replica, which is unique across all services.
     pub replica: Option<u32>,
 }
 
-/// An expectation and what became of it.
+/// The result of one expectation.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Check {
-    /// The figure as the scenario names it, or the objective: "crowd.latency.p99".
+    /// The metric as the scenario names it, such as "crowd.latency.p99", or a description of the SLO.
     pub figure: String,
-    /// What is demanded of it: "below 250ms".
+    /// The required value, such as "below 250ms".
     pub demand: String,
-    /// Which part of the run was looked at: "whole run", "during faults".
+    /// The evaluated part of the run, such as "whole run" or "during faults".
     pub during: String,
-    /// The figure, in `unit`; none if there was nothing to measure.
+    /// The measured value, in `unit`. `None` if there was no data.
     pub value: Option<f64>,
-    /// Lower end of its 95 % confidence interval, where one can be given.
+    /// The lower bound of the 95% confidence interval, if there is one.
     pub low: Option<f64>,
-    /// Upper end of its 95 % confidence interval, where one can be given.
+    /// The upper bound of the 95% confidence interval, if there is one.
     pub high: Option<f64>,
-    /// As [`Metric::unit`](crate::figure::Metric::unit).
+    /// The unit of the value, as in [`Metric::unit`](crate::figure::Metric::unit).
     pub unit: String,
-    /// What that means.
+    /// Whether the expectation held.
     pub verdict: Verdict,
-    /// Why, in words; empty where the figures say it all.
+    /// An explanation of the verdict. Empty if the values are self-explanatory.
     pub reason: String,
 }
 
@@ -276,16 +276,16 @@ pub struct Check {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Verdict {
-    /// The whole interval is where it should be.
+    /// The whole confidence interval meets the requirement.
     Pass,
-    /// The whole interval is where it should not be.
+    /// The whole confidence interval violates the requirement.
     Fail,
-    /// The interval crosses the limit, or nothing was measured.
+    /// The confidence interval includes the threshold, or there was no data.
     Inconclusive,
 }
 
 impl Verdict {
-    /// In one word: "pass".
+    /// The serialised name of the verdict, such as "pass".
     pub const fn label(self) -> &'static str {
         match self {
             Verdict::Pass => "pass",
@@ -295,75 +295,75 @@ impl Verdict {
     }
 }
 
-/// Figures over time that share their columns, one group of rows a subject.
+/// A set of time series with the same columns, with one group of rows per subject.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Series {
-    /// File name and plot title: "traffic", "latency", "replicas".
+    /// The name of the series and of its output file, such as "traffic", "latency" or "replicas".
     pub name: String,
-    /// What a group is: "service", "region" …; the header of the column that names it.
+    /// The kind of the subjects, such as "service" or "region". It is also the header of the subject column.
     pub kind: String,
-    /// The columns of values.
+    /// The value columns.
     pub columns: Vec<Column>,
-    /// One group a subject, in the scenario's order.
+    /// One group per subject, in the scenario's order.
     pub groups: Vec<Group>,
 }
 
 /// A column of a [`Series`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct Column {
-    /// The column's header: "desired", "p99".
+    /// The column header, such as "desired" or "p99".
     pub name: String,
-    /// Its unit: "ms", "1/s".
+    /// The unit of the values, such as "ms" or "1/s".
     pub unit: String,
 }
 
-/// The rows of one subject.
+/// The rows of one subject in a [`Series`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct Group {
-    /// The subject's name.
+    /// The name of the subject.
     pub subject: String,
-    /// Virtual seconds at the end of each interval.
+    /// The end time of each sampling interval, in simulated seconds.
     pub t_s: Vec<f64>,
-    /// One vector a column, each as long as `t_s`; NaN where nothing was observed.
+    /// One vector per column, each as long as `t_s`. A value is NaN if nothing was observed in its interval.
     pub values: Vec<Vec<f64>>,
 }
 
-/// A log: what happened, entry by entry, ready to be shown.
+/// An event log, as a table of formatted cells.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Table {
-    /// File name and title: "healing", "scaling".
+    /// The name of the table and of its output file, such as "healing" or "scaling".
     pub name: String,
-    /// The columns' headers, with their units: "t_s".
+    /// The column headers, which include their units, such as "t_s".
     pub columns: Vec<String>,
-    /// The entries, each as long as `columns`.
+    /// The rows, each as long as `columns`.
     pub rows: Vec<Vec<String>>,
 }
 
-/// A whole distribution of durations (nanoseconds).
+/// A named histogram of durations, in nanoseconds.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Distribution {
-    /// What the subject is, as in [`Metric::kind`](crate::figure::Metric::kind).
+    /// The kind of the subject, as in [`Metric::kind`](crate::figure::Metric::kind).
     pub kind: String,
-    /// The subject's name.
+    /// The name of the subject.
     pub subject: String,
-    /// What is distributed: "latency".
+    /// The measured quantity, such as "latency".
     pub name: String,
-    /// The observations.
+    /// The observed values.
     pub histogram: Histogram,
 }
 
-/// The ends of the interval of `half_width` around a figure, as far as a figure of that unit can be there:
-/// nothing that is measured or counted is below zero, and no share above 100 %. What is above that already, such
-/// as the processors used of those asked for, is no share.
+/// Returns the interval `value ± half_width`, clamped to the values that are possible in `unit`.
 ///
-/// What is cut off holds no possible figure, so the interval covers as often as before.
+/// A non-negative value is clamped at zero, and a percentage at 100%. A percentage that already exceeds 100%, such as
+/// CPU usage relative to the request, has no upper limit. Clamping removes only impossible values, so it does not
+/// reduce the interval's coverage.
 pub fn possible(unit: &str, value: f64, half_width: f64) -> (f64, f64) {
     let most = if unit == "%" && value <= 100.0 { 100.0 } else { f64::INFINITY };
     ((value - half_width).max(value.min(0.0)), (value + half_width).min(most))
 }
 
 impl Series {
-    /// A series with these columns, each a name and a unit.
+    /// Creates a series. Each column is a name and a unit.
     pub fn new(name: &str, kind: &str, columns: &[(impl AsRef<str>, &str)], groups: Vec<Group>) -> Series {
         let columns = columns.iter().map(|(name, unit)| Column { name: name.as_ref().into(), unit: (*unit).into() });
         Series { name: name.to_owned(), kind: kind.to_owned(), columns: columns.collect(), groups }
@@ -371,14 +371,14 @@ impl Series {
 }
 
 impl Table {
-    /// A log whose columns are called as the header of a CSV file says: "t_s,what,why".
+    /// Creates a table. `header` lists the columns as in a CSV file, such as "t_s,what,why".
     pub fn new(name: &str, header: &str, rows: Vec<Vec<String>>) -> Table {
         Table { name: name.to_owned(), columns: header.split(',').map(str::to_owned).collect(), rows }
     }
 }
 
 impl Results {
-    /// The figure `name` of `subject` of `kind`, if it was measured.
+    /// Returns the metric `name` of the subject with this `kind` and name, if it was measured.
     pub fn figure(&self, kind: &str, subject: &str, name: &str) -> Option<&MetricValue> {
         self.of_kind(kind).find(|figure| figure.metric.subject == subject && figure.metric.name == name)
     }
@@ -388,12 +388,13 @@ impl Results {
         self.figure(kind, subject, name)
     }
 
-    /// The figures of all subjects of `kind`.
+    /// Returns the metrics of all subjects of `kind`.
     pub fn of_kind(&self, kind: &str) -> impl Iterator<Item = &MetricValue> {
         self.figures.iter().filter(move |figure| figure.metric.kind == kind)
     }
 
-    /// These columns of each entry of the log called `name`; nothing if it does not have them all.
+    /// Returns the given columns of each row of the table `name`. The result is empty if the table or a column is
+    /// missing.
     pub fn entries<'a, const N: usize>(&'a self, name: &str, columns: [&str; N]) -> Vec<[&'a str; N]> {
         let Some(table) = self.tables.iter().find(|table| table.name == name) else { return Vec::new() };
         let places = columns.map(|name| table.columns.iter().position(|column| column == name));
@@ -404,12 +405,12 @@ impl Results {
         table.rows.iter().map(|row| places.map(|place| cell(row, place).unwrap_or_default())).collect()
     }
 
-    /// How many checks came to `verdict`.
+    /// Returns the number of checks with this `verdict`.
     pub fn checked(&self, verdict: Verdict) -> usize {
         self.checks.iter().filter(|check| check.verdict == verdict).count()
     }
 
-    /// The series called `name`, if it was measured.
+    /// Returns the series `name`, if it was recorded.
     pub fn series(&self, name: &str) -> Option<&Series> {
         self.series.iter().find(|series| series.name == name)
     }

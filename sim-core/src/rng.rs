@@ -1,36 +1,41 @@
-//! Random numbers: named ChaCha streams, and the cheap stream that each request carries.
+//! Random numbers: named ChaCha streams, and a lightweight generator for each request.
 //!
-//! A model owns a stream named after what it is ("workload/web/arrivals"), so adding a pod, a fault
-//! or an observer shifts nobody else's draws. ChaCha8 costs about 2 ns a number but 300 bytes of
-//! state, so streams are dozens, not thousands; what belongs to one request is drawn from
-//! [`RequestRng`], a SplitMix64 sequence (Steele, Lea, Flood 2014) that starts at a number drawn from
-//! its workload's stream. Two strategies thus face the very same customers.
+//! Each model owns a stream with a stable name, such as "workload/web/arrivals", so adding a pod, fault or observer
+//! does not shift any other stream. ChaCha8 costs about 2 ns per number but has 300 bytes of state, which suits dozens
+//! of streams, not thousands.
+//!
+//! Each request therefore carries a [`RequestRng`], a SplitMix64 sequence (Steele, Lea and Flood, 2014) seeded from its
+//! workload's stream. This gives two strategies identical traffic (common random numbers).
 
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng as _, SeedableRng};
 
-/// A source of random 64-bit words, with the draws that models need.
+/// A source of random numbers. Implement [`next_u64`](Self::next_u64); the other methods are derived from it.
 pub trait Draw {
-    /// The next 64 random bits.
+    /// Returns the next 64 uniformly random bits.
     fn next_u64(&mut self) -> u64;
 
-    /// Uniform in [0, 1), a multiple of 2^-53.
+    /// Returns a uniform sample from [0, 1), as a multiple of 2^-53.
     fn unit(&mut self) -> f64 {
         (self.next_u64() >> 11) as f64 * (1.0 / (1u64 << 53) as f64)
     }
 
-    /// Uniform in (0, 1], for logarithms.
+    /// Returns a uniform sample from (0, 1], whose logarithm is always finite.
     fn unit_open(&mut self) -> f64 {
         1.0 - self.unit()
     }
 
-    /// Uniform in `0..bound`, by multiplication (bias below `bound` / 2^64); panics if `bound` is 0.
+    /// Returns a uniform integer in `0..bound`. The bias is less than `bound` / 2^64.
+    ///
+    /// # Panics
+    ///
+    /// Panics if `bound` is 0.
     fn below(&mut self, bound: usize) -> usize {
-        assert!(bound > 0, "no number is below zero");
+        assert!(bound > 0, "the bound must be at least 1");
         ((u128::from(self.next_u64()) * bound as u128) >> 64) as usize
     }
 
-    /// True with probability `p`; draws nothing when `p` is 0 or 1.
+    /// Returns true with probability `p`. Consumes no random number if `p` is at most 0 or at least 1.
     fn chance(&mut self, p: f64) -> bool {
         if p <= 0.0 {
             false
@@ -42,22 +47,22 @@ pub trait Draw {
     }
 }
 
-/// The root of all chance in a run.
+/// The random seed of a run, from which all its streams are derived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Seed(u64);
 
 impl Seed {
-    /// The seed that a user gives.
+    /// Creates a seed from a user-supplied number.
     pub const fn new(seed: u64) -> Seed {
         Seed(seed)
     }
 
-    /// The seed of replication `index`; replication 0 is the run itself.
+    /// Derives the seed of replication `index`. Replication 0 uses this seed unchanged.
     pub fn replication(self, index: u32) -> Seed {
         if index == 0 { self } else { Seed(mix(self.0 ^ mix(u64::from(index)))) }
     }
 
-    /// The stream called `name`; the same name gives the same stream.
+    /// Derives the stream called `name`. The same seed and name always give the same stream.
     pub fn stream(self, name: &str) -> Rng {
         let mut key = [0; 32];
         let mut hash = hash_text(self.0, name);
@@ -69,7 +74,7 @@ impl Seed {
     }
 }
 
-/// A named stream: ChaCha8, the same on every processor.
+/// A named random stream. It uses ChaCha8, and is identical on every platform.
 #[derive(Clone, Debug)]
 pub struct Rng(ChaCha8Rng);
 
@@ -80,7 +85,7 @@ impl Draw for Rng {
     }
 }
 
-/// The draws of one request: SplitMix64 from a number that its workload's stream gave.
+/// The random generator of one request: SplitMix64, seeded from its workload's stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct RequestRng(u64);
 
@@ -125,7 +130,7 @@ const fn finish(word: u64) -> u64 {
     word ^ (word >> 31)
 }
 
-/// A fixed hash of a name: what chance goes by where a name is too long to carry.
+/// A stable hash of a name, for use as a compact random key.
 pub fn hash_name(name: &str) -> u64 {
     hash_text(0, name)
 }

@@ -1,53 +1,60 @@
-//! Looking for a case that breaks something, and making it small. What a case is, and how it is run, is the caller's.
+//! Coverage-guided search for failing cases, and their minimisation. The caller defines what a case is and how to run
+//! it.
 //!
-//! Cases are drawn at first (swarm testing: Groce and others, 2012). Each run says which abstract states it has been in, and
-//! from when. Later cases mostly begin as one that reached a state which few runs have reached, and differ from that moment on:
-//! what takes three unlikely steps is then found in the sum of their odds rather than their product (coverage as in Mallory,
-//! Meng and others, 2023). An [`Explorer`] runs nothing: it proposes a round of cases and learns of them in order, so they may be
-//! run anywhere.
+//! The first cases are random (swarm testing: Groce et al., 2012). Each run reports which abstract states it reached,
+//! and when. Most later cases replay a run that reached a rare state, and diverge from that moment. The cost of finding
+//! a failure that needs three unlikely steps is then the sum of the costs of the steps, not their product. Coverage is
+//! used as in Mallory (Meng et al., 2023).
+//!
+//! An [`Explorer`] does not run cases. It proposes them and learns from their results in order, so they can run
+//! anywhere.
 
 use std::collections::BTreeMap;
 
 use crate::rng::hash_words;
 use crate::{Draw, RequestRng, Seed, Time};
 
-/// So many cases are drawn before any is made of another.
+/// The number of random cases that are run before any case is mutated.
 const SWARM: u64 = 16;
-/// The share of cases that are drawn after that: no change of a known case leads everywhere.
+/// The fraction of later cases that are still random, because mutation alone cannot reach every case.
 const FRESH: f64 = 0.25;
 
-/// All cases that may be tried.
+/// A search space: the cases that an [`Explorer`] can try.
+///
+/// Both methods must take all their randomness from `draws`, so that a search is reproducible.
 pub trait Space {
-    /// One of them.
+    /// One test case, such as a fault schedule.
     type Case: Clone;
 
-    /// Any case.
+    /// Generates a random case.
     fn draw(&self, draws: &mut RequestRng) -> Self::Case;
 
-    /// A case like `case`, which was in a rare state at `moment`.
+    /// Mutates `case`, whose run reached a rare state at time `moment`.
+    ///
+    /// The result should behave like `case` until `moment`, so that it reaches the same state, and differ afterwards.
     fn vary(&self, case: &Self::Case, moment: Time, draws: &mut RequestRng) -> Self::Case;
 }
 
-/// The abstract states that a run has been in, each with the first time.
+/// The hashes of the abstract states that a run reached, each with the time at which it was first reached.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Coverage(pub BTreeMap<u64, Time>);
 
 impl Coverage {
-    /// The run is in the state that these words describe.
+    /// Records that the run is in `state` at time `now`.
     pub fn reach(&mut self, now: Time, state: &[u64]) {
         self.0.entry(hash_words(state)).or_insert(now);
     }
 }
 
-/// A state that has been reached.
+/// An abstract state that some run has reached.
 struct State {
-    /// By so many runs.
+    /// The number of runs that reached it.
     runs: u32,
-    /// By which case of the corpus soonest, and when.
+    /// The corpus index of the case that reached it earliest, and that time.
     soonest: (usize, Time),
 }
 
-/// Proposes cases, and learns from their runs.
+/// A coverage-guided generator of cases.
 pub struct Explorer<C> {
     draws: RequestRng,
     learnt: u64,
@@ -56,18 +63,18 @@ pub struct Explorer<C> {
 }
 
 impl<C: Clone> Explorer<C> {
-    /// One that knows nothing. As long as it learns nothing, it searches at random.
+    /// Creates an explorer with an empty corpus. It searches at random until [`learn`](Self::learn) is called.
     pub fn new(seed: Seed) -> Explorer<C> {
         let draws = RequestRng::new(seed.stream("search").next_u64());
         Explorer { draws, learnt: 0, corpus: Vec::new(), states: BTreeMap::new() }
     }
 
-    /// How many abstract states all runs have reached together.
+    /// The number of distinct abstract states that all runs have reached.
     pub fn states(&self) -> usize {
         self.states.len()
     }
 
-    /// The next case to try.
+    /// Returns the next case to run.
     pub fn propose(&mut self, space: &impl Space<Case = C>) -> C {
         let mut draws = RequestRng::new(self.draws.next_u64());
         let is_guided = self.learnt >= SWARM && !draws.chance(FRESH);
@@ -77,7 +84,7 @@ impl<C: Clone> Explorer<C> {
         }
     }
 
-    /// The way to a state, which is the likelier the fewer runs have been there.
+    /// Picks a state, preferring those that few runs have reached, and returns its earliest case and time.
     fn rare(&self, draws: &mut RequestRng) -> Option<(usize, Time)> {
         let weight = |state: &State| 1.0 / (f64::from(state.runs) * f64::from(state.runs));
         let mut left = draws.unit() * self.states.values().map(weight).sum::<f64>();
@@ -88,7 +95,7 @@ impl<C: Clone> Explorer<C> {
         drawn.map(|state| state.soonest)
     }
 
-    /// `case` has been run. It is kept if it reached a state first, or sooner than all others.
+    /// Records the coverage of a run. `case` joins the corpus if it reached a new state, or a known state earlier.
     pub fn learn(&mut self, case: &C, coverage: &Coverage) {
         self.learnt += 1;
         let mut is_kept = false;
@@ -105,8 +112,10 @@ impl<C: Clone> Explorer<C> {
     }
 }
 
-/// Goes from `case` to one of those that are `simpler`, again and again, as long as one `breaks` the same thing; and no further
-/// once that says `None`, for lack of time. Simpler cases must come to an end.
+/// Minimises a failing `case` by repeatedly replacing it with a simpler case that still fails.
+///
+/// `simpler` lists the candidates for a case, and must eventually return none. `breaks` returns whether a candidate
+/// reproduces the failure, or `None` to stop, for example when time has run out.
 pub fn shrink<C>(mut case: C, simpler: impl Fn(&C) -> Vec<C>, mut breaks: impl FnMut(&C) -> Option<bool>) -> C {
     let mut candidates = simpler(&case);
     // What has just been in vain will hardly do now: it comes last.
@@ -125,7 +134,8 @@ pub fn shrink<C>(mut case: C, simpler: impl Fn(&C) -> Vec<C>, mut breaks: impl F
     case
 }
 
-/// `items` without each half, then without each quarter, and so on down to single ones, the last first (delta debugging).
+/// Returns copies of `items` with each half removed, then each quarter, and so on down to single items, starting from
+/// the end (delta debugging).
 pub fn fewer<T: Clone>(items: &[T]) -> Vec<Vec<T>> {
     let first = Some(items.len().div_ceil(2).max(1));
     let sizes = std::iter::successors(first, |size| (*size > 1).then(|| size.div_ceil(2)));

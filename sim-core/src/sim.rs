@@ -1,14 +1,15 @@
-//! The event loop: a [`World`] handles events one by one in virtual time, observers watch.
+//! The event loop: a [`World`] handles events one at a time in simulated time, and [`Observer`]s watch it.
 //!
-//! An event is a plain value of the world's own enum. Handling it may change the world, schedule
-//! and cancel events through [`Cx`], and tell facts; facts reach the observers right after the
-//! event that told them. Observers see everything and can change nothing, so adding one never
-//! changes a run. Left out on purpose: threads, wall clocks, and any notion of what is simulated.
+//! An event is a plain value of the world's own type. Its handler can change the world, and can schedule events, cancel
+//! them and emit facts through [`Cx`]. Observers receive the facts immediately after the event. They cannot change the
+//! world, so adding one never changes a run.
+//!
+//! The loop uses no threads or wall clock, and knows nothing about what is simulated.
 //!
 //! ```
-//! use sim_core::{Cx, Sim, Span, Time, World};
+//! use sim_core::{Cx, Sim, SimDuration, Time, World};
 //!
-//! /// Counts down from ten, one a second.
+//! /// Counts down once per second.
 //! struct Countdown(u32);
 //!
 //! impl World for Countdown {
@@ -17,14 +18,14 @@
 //!     fn handle(&mut self, cx: &mut Cx<'_, Self>, (): ()) {
 //!         self.0 -= 1;
 //!         if self.0 > 0 {
-//!             cx.after(Span::from_secs(1), ());
+//!             cx.after(SimDuration::from_secs(1), ());
 //!         }
 //!     }
 //! }
 //!
 //! let mut sim = Sim::new(Countdown(10), ());
-//! sim.prime(|_, cx| _ = cx.after(Span::from_secs(1), ()));
-//! sim.run_until(Time::ZERO + Span::from_secs(4));
+//! sim.prime(|_, cx| _ = cx.after(SimDuration::from_secs(1), ()));
+//! sim.run_until(Time::ZERO + SimDuration::from_secs(4));
 //! assert_eq!(sim.world().0, 6);
 //! ```
 
@@ -34,77 +35,85 @@ use crate::digest::Digest;
 use crate::queue::{EventHandle, Lane, Queue};
 use crate::time::{SimDuration, Time};
 
-/// What is simulated: state, and what each event does to it.
+/// A simulation model: its state, and the handler that applies each event to that state.
+///
+/// To be deterministic, a world must take time only from [`Cx::now`], and randomness only from seeded streams.
 pub trait World: Sized {
-    /// What can happen: a closed enum, kept small because pending events are stored by value. Its
-    /// hash goes into the digest.
+    /// The event type, usually an enum. Keep it small, because pending events are stored by value. Its hash is part of
+    /// the run's digest.
     type Event: Copy + Hash;
-    /// What happened and is worth telling to observers.
+    /// The type of the records that the world reports to observers with [`Cx::emit`].
     type Fact;
 
-    /// Lets `event` happen at `cx.now`.
+    /// Handles `event` at time `cx.now`. Use `cx` to schedule or cancel events and to emit facts.
     fn handle(&mut self, cx: &mut Cx<'_, Self>, event: Self::Event);
 }
 
-/// Watches a run: metrics, checkers, traces. Sees everything, changes nothing.
+/// A read-only listener on a run, such as a metrics collector, an invariant checker or a tracer.
+///
+/// Both methods do nothing by default. Use `()` for no observer, or a tuple to call several in order.
 pub trait Observer<W: World> {
-    /// `event` is about to be handled.
+    /// Called before the world handles an event, with the event's time.
     fn event(&mut self, _now: Time, _event: &W::Event) {}
 
-    /// The world told `fact` while it handled the latest event.
+    /// Called for each fact in the order of emission, after the handler that emitted it has returned.
     fn fact(&mut self, _now: Time, _fact: &W::Fact) {}
 }
 
-/// What a world may do while it handles an event.
+/// The context of an event handler: the current time, the event queue and the output to observers.
 pub struct Cx<'a, W: World> {
-    /// The current instant.
+    /// The current simulated time.
     pub now: Time,
     queue: &'a mut Queue<W::Event>,
     facts: &'a mut Vec<W::Fact>,
 }
 
 impl<W: World> Cx<'_, W> {
-    /// Schedules `event` after `delay`; with no delay it runs in this instant, after what is
-    /// already scheduled for it. [`SimDuration::MAX`] means never.
+    /// Schedules `event` to run after `delay`, and returns a handle for [`Cx::cancel`].
+    ///
+    /// Events with the same time run in the order in which they were scheduled, even with zero delay. With
+    /// [`SimDuration::MAX`] the event never runs.
     #[inline]
     pub fn after(&mut self, delay: SimDuration, event: W::Event) -> EventHandle {
         self.queue.push(self.now + delay, event)
     }
 
-    /// Schedules `event` at `time`; at [`Time::MAX`] it never runs.
+    /// Schedules `event` to run at `time`. With [`Time::MAX`] the event never runs.
     ///
     /// # Panics
-    /// If `time` is in the past.
+    ///
+    /// Panics if `time` is in the past.
     #[inline(always)]
     pub fn at(&mut self, time: Time, event: W::Event) -> EventHandle {
         assert!(time >= self.now, "an event cannot be scheduled in the past: {time} is before {}", self.now);
         self.queue.push(time, event)
     }
 
-    /// The lane of the fixed delay `delay`, made on first use; equal delays share one. Ask once and
-    /// keep it: lanes are for the delays that recur, such as a timeout.
+    /// Returns the FIFO lane for a fixed `delay`, creating it on first use. Equal delays share a lane.
+    ///
+    /// Use lanes for recurring delays, such as a timeout, and store the result instead of calling this for each event.
     pub fn lane(&mut self, delay: SimDuration) -> Lane {
         self.queue.lane(delay)
     }
 
-    /// Schedules `event` after the delay of `lane`: the same as [`Cx::after`], for less.
+    /// Schedules `event` after the delay of `lane`. This is equivalent to [`Cx::after`], but faster.
     #[inline]
     pub fn after_lane(&mut self, lane: Lane, event: W::Event) -> EventHandle {
         self.queue.push_lane(lane, self.now, event)
     }
 
-    /// Cancels a pending event, even one of this instant; false if it has run or was cancelled.
+    /// Cancels a pending event, even one that is due now. Returns false if it has already run or been cancelled.
     #[inline]
     pub fn cancel(&mut self, ticket: EventHandle) -> bool {
         self.queue.cancel(ticket)
     }
 
-    /// Ends the run with this event: what is pending never happens.
+    /// Ends the run after the current event. Pending events never run.
     pub fn halt(&mut self) {
         self.queue.halt();
     }
 
-    /// Whether the run ends with this event, because of [`Cx::halt`] or because too much is pending.
+    /// Whether the run ends after the current event, because of [`Cx::halt`] or because too many events are pending.
     #[inline]
     pub fn is_halted(&self) -> bool {
         self.queue.is_halted()
@@ -123,13 +132,13 @@ impl<W: World> Cx<'_, W> {
     }
 }
 
-/// A world, its observers and its pending events. A clone goes on as the original does.
+/// A simulation: a world, its observer and the pending events. A clone continues exactly as the original does.
 #[derive(Clone)]
 pub struct Sim<W: World, O> {
     world: W,
     observer: O,
     queue: Queue<W::Event>,
-    /// Told by the event in hand; kept between events to keep its memory.
+    /// The facts emitted by the current event. The buffer is reused between events.
     facts: Vec<W::Fact>,
     now: Time,
     events: u64,
@@ -137,7 +146,7 @@ pub struct Sim<W: World, O> {
 }
 
 impl<W: World, O: Observer<W>> Sim<W, O> {
-    /// A run of `world` at [`Time::ZERO`] with nothing scheduled; see [`Sim::prime`].
+    /// Creates a simulation at [`Time::ZERO`] with no pending events. Schedule the first ones with [`Sim::prime`].
     pub fn new(world: W, observer: O) -> Sim<W, O> {
         Sim {
             world,
@@ -150,8 +159,10 @@ impl<W: World, O: Observer<W>> Sim<W, O> {
         }
     }
 
-    /// Acts on the world from outside, at the current instant: schedules the first events, injects
-    /// one between two runs. What `act` does directly is not part of the digest; its events are.
+    /// Calls `act` with the world and a context at the current time, and returns its result.
+    ///
+    /// Use it to schedule the first events, or to inject one while the run is paused. Direct changes to the world are
+    /// not part of the digest, but the scheduled events are.
     pub fn prime<R>(&mut self, act: impl FnOnce(&mut W, &mut Cx<'_, W>) -> R) -> R {
         let mut cx = Cx { now: self.now, queue: &mut self.queue, facts: &mut self.facts };
         let answer = act(&mut self.world, &mut cx);
@@ -159,14 +170,16 @@ impl<W: World, O: Observer<W>> Sim<W, O> {
         answer
     }
 
-    /// Runs every event that is due at `end` or before, those scheduled meanwhile included; then
-    /// it is `end`. Does nothing if `end` is in the past, and stops where the world [halts](Cx::halt).
+    /// Runs all events that are due at or before `end`, including newly scheduled ones, then advances the time to
+    /// `end`.
+    ///
+    /// Does nothing if `end` is in the past, and stops early if the world [halts](Cx::halt).
     pub fn run_until(&mut self, end: Time) {
         while self.run_some(end, usize::MAX) {}
     }
 
-    /// As [`Sim::run_until`], but looks up after so much work, counted in events and the facts that they
-    /// tell: true if there is more to do.
+    /// Like [`Sim::run_until`], but returns after `work` events and facts in total. Returns true if there may be more
+    /// to do.
     pub fn run_some(&mut self, end: Time, work: usize) -> bool {
         let mut done = 0;
         while done < work {
@@ -182,7 +195,8 @@ impl<W: World, O: Observer<W>> Sim<W, O> {
         true
     }
 
-    /// Runs events as long as `go_on`, asked before each, says so; false if they ran out first.
+    /// Runs events while `go_on`, which is called before each one, returns true. Returns false if the events ran out or
+    /// the world halted first.
     pub fn run_while(&mut self, mut go_on: impl FnMut(&Self) -> bool) -> bool {
         while go_on(self) {
             if self.step().is_none() {
@@ -202,7 +216,7 @@ impl<W: World, O: Observer<W>> Sim<W, O> {
         Some(time)
     }
 
-    /// Lets an event happen; returns how many facts it told.
+    /// Runs one event, and returns the number of facts that it emitted.
     #[inline]
     fn execute(&mut self, time: Time, event: W::Event) -> usize {
         self.now = time;
@@ -226,27 +240,27 @@ impl<W: World, O: Observer<W>> Sim<W, O> {
 }
 
 impl<W: World, O> Sim<W, O> {
-    /// The current instant.
+    /// The current simulated time.
     pub fn now(&self) -> Time {
         self.now
     }
 
-    /// How many events have run.
+    /// The number of events that have run.
     pub fn events(&self) -> u64 {
         self.events
     }
 
-    /// Whether the world has ended the run, or has more pending than it may.
+    /// Whether the world has halted the run, or has exceeded the limit on pending events.
     pub fn is_halted(&self) -> bool {
         self.queue.is_halted()
     }
 
-    /// How many events are pending.
+    /// The number of pending events.
     pub fn pending(&self) -> usize {
         self.queue.len()
     }
 
-    /// The fingerprint of all events so far, their times and their order.
+    /// The digest of the run so far: a hash of all executed events, their times and their order.
     pub fn digest(&self) -> u64 {
         self.digest.finish()
     }
@@ -261,12 +275,12 @@ impl<W: World, O> Sim<W, O> {
         &self.observer
     }
 
-    /// The world, and the observer who looks at it between two runs.
+    /// Returns the world and the mutable observer, so that the observer can inspect the world while the run is paused.
     pub fn look(&mut self) -> (&W, &mut O) {
         (&self.world, &mut self.observer)
     }
 
-    /// The world and the observer, at the end.
+    /// Consumes the simulation, and returns the world and the observer.
     pub fn into_parts(self) -> (W, O) {
         (self.world, self.observer)
     }
@@ -282,7 +296,7 @@ impl<W: World, O: Observer<W> + ?Sized> Observer<W> for &mut O {
     }
 }
 
-/// Perhaps somebody watches.
+/// An optional observer.
 impl<W: World, O: Observer<W>> Observer<W> for Option<Box<O>> {
     fn event(&mut self, now: Time, event: &W::Event) {
         if let Some(observer) = self {
@@ -298,10 +312,10 @@ impl<W: World, O: Observer<W>> Observer<W> for Option<Box<O>> {
     }
 }
 
-/// Nobody watches.
+/// No observer.
 impl<W: World> Observer<W> for () {}
 
-/// Each in turn; tuples nest.
+/// Implements `Observer` for a tuple, whose elements are called in order. Tuples can be nested.
 macro_rules! observe_in_turn {
     ($($name:ident)+) => {
         impl<W: World, $($name: Observer<W>),+> Observer<W> for ($($name,)+) {

@@ -1,67 +1,73 @@
-//! The registry of strategies: one line a strategy gives its file syntax and its listing.
+//! The registry of pluggable strategies, such as load balancers and autoscalers.
 //!
-//! A strategy is a settings struct (serde, with defaults) with a family's trait: what is wrong with the settings, what
-//! they need, and the running thing that they build. [`strategies!`](crate::strategies) joins the settings of a family
-//! into one enum, as a scenario file names them. The enum derefs to that trait, so nobody matches on strategies to ask
-//! them something, and keeps their one-line descriptions for `gameday list`.
+//! A strategy is a serde settings struct that implements its family's trait, which validates the settings and builds
+//! the running algorithm. [`strategies!`](crate::strategies) combines a family into the enum that scenario files use,
+//! and keeps each strategy's description for `gameday list`. The enum dereferences to the trait, so callers do not need
+//! to match on it.
 
 #[doc(hidden)]
 pub use schema_derive::JsonSchema;
 
-/// One strategy as `gameday list` prints it.
+/// The entry of one strategy in `gameday list`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Listing {
-    /// The name a scenario file uses.
+    /// The name of the strategy in scenario files.
     pub name: &'static str,
-    /// One line on what it does.
+    /// A one-line description.
     pub about: &'static str,
 }
 
-/// A change worth trying when a day goes badly: `gameday advise` tries it on the same customers.
+/// A change to a scenario that may mitigate an incident. `gameday advise` evaluates it on identical traffic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CandidateChange {
-    /// What it brings, in a few plain words: "newest first".
+    /// A short description, such as "retry once".
     pub about: String,
-    /// What is set, below the thing that offers it; empty for the thing itself.
+    /// The path of the value to set, relative to the settings that propose the change. Empty to replace those settings.
     pub path: String,
-    /// To what, in RON.
+    /// The new value, in RON.
     pub value: String,
-    /// Whether it is about which of several servers is asked, and so does nothing where there is only one.
+    /// Whether the change affects only which replica is selected, and so has no effect with a single replica.
     pub is_choice: bool,
 }
 
 impl CandidateChange {
-    /// Sets `path` to `value`.
+    /// Creates a change that sets `path` to `value`, described by `about`.
     pub fn new(path: &str, value: impl ToString, about: impl Into<String>) -> CandidateChange {
         CandidateChange { about: about.into(), path: path.to_owned(), value: value.to_string(), is_choice: false }
     }
 
-    /// The same, about which of several servers is asked.
+    /// Marks the change as affecting only which replica is selected.
     pub fn of_choice(self) -> CandidateChange {
         CandidateChange { is_choice: true, ..self }
     }
 
-    /// The same, as the thing at `path` offers it that holds the one which offers it now.
+    /// Prefixes the change's path with `path`, the field that contains the settings which proposed it.
     pub fn below(self, path: &str) -> CandidateChange {
         let path = if self.path.is_empty() { path.to_owned() } else { format!("{path}.{}", self.path) };
         CandidateChange { path, ..self }
     }
 }
 
-/// Declares a family of strategies: an enum of settings for scenario files, with a listing.
+/// Declares a family of strategies as an enum of settings that scenario files can name.
 ///
 /// ```ignore
 /// strategies! {
-///     /// How a service spreads its calls.
+///     /// Load balancing algorithm.
 ///     pub enum Balancer: Settings {
-///         /// Each backend in turn.
+///         /// Selects each backend in turn.
 ///         RoundRobin(RoundRobin),
+///         /// Selects the less loaded of two random backends.
+///         PowerOfChoices(PowerOfChoices) => "use the less loaded of two backends",
 ///     }
 /// }
 /// ```
 ///
-/// `Settings` is the family's trait. Each variant's doc comment is its line in `gameday list`. A strategy that is worth trying
-/// where another does badly says so behind it, in a few words: `PowerOfChoices(PowerOfChoices) => "the less busy of two",`.
+/// - `Settings` is the family's trait, which each variant's settings type implements. The enum dereferences to it.
+/// - Each variant has a doc comment of exactly one line, which is its description in `gameday list`.
+/// - `=> "description"` makes the strategy, with default settings, a candidate change for `gameday advise`.
+///
+/// The enum implements `Serialize`, `Deserialize` and `JsonSchema`, and has the items `LIST`, `name` and `others`. The
+/// calling crate must depend on `serde` and `schemars`.
 #[macro_export]
 macro_rules! strategies {
     (
@@ -80,19 +86,19 @@ macro_rules! strategies {
         }
 
         impl $name {
-            /// Every strategy of this family, in the order of its declaration.
+            /// All strategies of this family, in declaration order.
             pub const LIST: &'static [$crate::strategy::Listing] = &[
                 $($crate::strategy::Listing { name: stringify!($variant), about: $about.trim_ascii() },)+
             ];
 
-            /// The name a scenario file uses for this strategy.
+            /// The name of this strategy in scenario files.
             pub fn name(&self) -> &'static str {
                 match self {
                     $(Self::$variant(_) => stringify!($variant),)+
                 }
             }
 
-            /// The other strategies of this family that are worth trying instead, as they are by default.
+            /// Candidate changes that replace this strategy with another of its family, with default settings.
             pub fn others(&self) -> Vec<$crate::strategy::CandidateChange> {
                 let all: &[(&str, &str)] = &[$($((stringify!($variant), $instead),)?)+];
                 let others = all.iter().filter(|(name, _)| *name != self.name());

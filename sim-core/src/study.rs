@@ -1,142 +1,142 @@
-//! What a study found, as plain data: points, figures at each, differences, winners.
+//! The results of a study (a parameter sweep or comparison) as plain data: points, estimates, comparisons and winners.
 //!
-//! As with [`results`](crate::results), scenarios and reports meet here. A point is a combination of
-//! settings; an estimate is one figure at one point over its replications. All points meet the same
-//! chance, replication by replication, so comparisons are of pairs.
+//! Like [`results`](crate::results), this is an interface between simulations and reports. A point is one
+//! configuration, and an estimate summarises one metric at one point over its replications. All points use the same
+//! seed for each replication (common random numbers), so comparisons are paired.
 
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::figure::Metric;
 
-/// Everything that a study yielded.
+/// The results of a study.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StudyResults {
-    /// The study's name.
+    /// The name of the study.
     pub study: String,
-    /// What it asks; may be empty.
+    /// The description of the study. It may be empty.
     pub description: String,
-    /// The name of the scenario at its base.
+    /// The name of the base scenario.
     pub scenario: String,
-    /// The seed of all points.
+    /// The random seed that all points share.
     pub seed: u64,
-    /// Virtual seconds at the start of each run that no figure includes.
+    /// The warm-up at the start of each replication, in simulated seconds.
     pub warm_up_seconds: f64,
-    /// Whether that warm-up was found by the study rather than given.
+    /// Whether the warm-up was detected automatically instead of being configured.
     pub warm_up_found: bool,
-    /// What was varied; none where whole files were compared.
+    /// The parameters that were varied. Empty if whole files were compared.
     pub factors: Vec<Factor>,
-    /// What was looked at.
+    /// The metrics that were measured.
     pub metrics: Vec<Metric>,
-    /// What was run.
+    /// The configurations that were run.
     pub points: Vec<Point>,
-    /// Pairs of points, metric by metric; the first of a pair is what the second is compared with.
+    /// Pairwise comparisons of points, one per pair and metric.
     pub comparisons: Vec<Comparison>,
-    /// The best of each group of points, where the study has a goal.
+    /// The best point of each group. Empty if the study has no goal.
     pub winners: Vec<Winner>,
-    /// The limits, as written, if nobody wins because no point keeps them all; empty otherwise.
+    /// The constraints as written, if there is no winner because no point satisfies them all. Otherwise empty.
     #[serde(default)]
     pub unmet: Vec<String>,
-    /// Points that no other beats in all of `frontier_metrics` at once; empty unless asked for.
+    /// The indices of the points on the Pareto frontier of `frontier_metrics`. Empty unless it was requested.
     pub frontier: Vec<usize>,
-    /// Which metrics the frontier is over.
+    /// The indices of the metrics that define the Pareto frontier.
     pub frontier_metrics: Vec<usize>,
 }
 
-/// Something that was varied.
+/// A parameter that a study varies.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Factor {
-    /// Its short name: "balancer".
+    /// The short name of the parameter, such as "balancer".
     pub name: String,
-    /// The path of the value in the scenario.
+    /// The path of the parameter in the scenario.
     pub path: String,
-    /// The settings that occur, in the study's order.
+    /// The values of the parameter, in the study's order.
     pub levels: Vec<Level>,
 }
 
-/// A setting of a factor.
+/// One value of a factor.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Level {
-    /// As it is written: "2000/s", "RoundRobin".
+    /// The value as written, such as "2000/s" or "RoundRobin".
     pub label: String,
-    /// How large it is (in seconds, per second, bytes, cores, as a fraction or as it is); `None` for what
-    /// is no quantity.
+    /// The numeric value in its base unit: seconds, events per second, bytes, cores, a fraction or a plain number.
+    /// `None` if the value is not a quantity.
     pub magnitude: Option<f64>,
 }
 
-/// A combination of settings, and what was measured there.
+/// One configuration of a study, and its measurements.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Point {
-    /// What tables call it: its settings, or a file's name.
+    /// The name of the point in tables: its parameter values, or a file name.
     pub label: String,
-    /// Its setting of each factor, as an index of [`Factor::levels`].
+    /// The point's value of each factor, as an index into [`Factor::levels`].
     pub levels: Vec<usize>,
-    /// How often it was run.
+    /// The number of replications.
     pub replications: u32,
-    /// The fingerprint of all its runs.
+    /// The combined digest of all its replications.
     pub digest: u64,
-    /// An estimate a metric.
+    /// One estimate per metric, in the order of [`StudyResults::metrics`].
     pub estimates: Vec<Estimate>,
 }
 
-/// One figure at one point.
+/// The estimate of one metric at one point.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Estimate {
-    /// The mean of the replications in which the figure makes sense; NaN if there is none.
+    /// The mean over the replications in which the metric is defined. NaN if there are none.
     #[serde(deserialize_with = "gap")]
     pub mean: f64,
-    /// Half of the 95 % interval of the mean, from two replications on.
+    /// The half-width of the 95% confidence interval of the mean. It requires at least two replications.
     pub half_width: Option<f64>,
-    /// The median and the ends of its interval by order statistics, from six replications on.
+    /// The median and the bounds of its confidence interval, from order statistics. It requires at least six
+    /// replications.
     pub median: Option<[f64; 3]>,
-    /// What each replication gave; NaN where the figure makes no sense.
+    /// The value in each replication. NaN where the metric is undefined.
     #[serde(deserialize_with = "gaps")]
     pub samples: Vec<f64>,
 }
 
-/// Two points, one metric: the second less the first.
+/// A paired comparison of one metric at two points: `other` minus `baseline`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Comparison {
-    /// Which metric.
+    /// The index of the metric.
     pub metric: usize,
-    /// The point compared with.
+    /// The index of the baseline point.
     pub baseline: usize,
-    /// The point compared.
+    /// The index of the point that is compared with the baseline.
     pub other: usize,
-    /// Pairs of replications.
+    /// The number of paired replications.
     pub pairs: u32,
-    /// The mean of the differences, in the metric's unit.
+    /// The mean difference, in the metric's unit.
     #[serde(deserialize_with = "gap")]
     pub difference: f64,
-    /// The ends of its 95 % Student interval.
+    /// The bounds of the 95% Student's t interval of the difference.
     pub interval: Option<(f64, f64)>,
-    /// The difference as a share of the baseline, with the ends of its 95 % interval (jackknifed).
+    /// The difference as a fraction of the baseline, followed by the bounds of its 95% jackknife interval.
     pub relative: Option<(f64, f64, f64)>,
-    /// The p-value, corrected by Holm for all comparisons of the same family.
+    /// The p-value, with Holm's correction for all comparisons in the same family.
     pub p: Option<f64>,
-    /// By what factor pairing has cut the variance of the difference: how many times as many
-    /// replications independent seeds would have taken.
+    /// The variance reduction from pairing: independent seeds would need this many times more replications.
     pub gain: Option<f64>,
-    /// What it amounts to.
+    /// The conclusion of the comparison.
     pub verdict: Verdict,
 }
 
-/// What a comparison amounts to.
+/// The conclusion of a comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Verdict {
-    /// It is better, with 95 % confidence over the family.
+    /// The point is better than the baseline, with 95% family-wise confidence.
     Better,
-    /// It is worse, with the same confidence.
+    /// The point is worse than the baseline, with 95% family-wise confidence.
     Worse,
-    /// It differs, with the same confidence, in a figure of which neither way is better.
+    /// The point differs significantly from the baseline, in a metric that has no preferred direction.
     Different,
-    /// If it differs, then by less than matters.
+    /// Any difference is too small to matter.
     NoDifference,
-    /// That cannot be told from so few replications.
+    /// There are too few replications to decide.
     Inconclusive,
 }
 
 impl Verdict {
-    /// In words.
+    /// The verdict as it appears in reports and CSV files, such as "no difference".
     pub fn words(self) -> &'static str {
         match self {
             Verdict::Better => "better",
@@ -148,25 +148,25 @@ impl Verdict {
     }
 }
 
-/// The best point of a group: of all points that share their settings but for one factor, or of all.
+/// The best point of a group. A group is either all points, or the points that differ in only one factor.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Winner {
-    /// The metric that decides.
+    /// The index of the metric that ranks the points.
     pub metric: usize,
-    /// What the points of the group share: settings by factor; `None` where they differ.
+    /// The level of each factor that the group shares. `None` for a factor in which its points differ.
     pub shared: Vec<Option<usize>>,
-    /// The point with the best mean.
+    /// The index of the point with the best mean.
     pub best: usize,
-    /// Points of the group that cannot be told from it, so that any of them may be the best.
+    /// The indices of the points that are not significantly different from the best.
     pub rivals: Vec<usize>,
-    /// Points of the group that break a limit, so that they cannot win.
+    /// The indices of the points that violate a constraint, and so cannot win.
     #[serde(default)]
     pub excluded: Vec<usize>,
-    /// The best compared with each other point of the group.
+    /// The comparison of the best point with each other point of the group.
     pub comparisons: Vec<Comparison>,
 }
 
-/// JSON has no NaN: null stands for it.
+/// Reads a number, or NaN for null, because JSON has no NaN.
 fn gap<'de, D: Deserializer<'de>>(deserializer: D) -> Result<f64, D::Error> {
     Ok(Option::deserialize(deserializer)?.unwrap_or(f64::NAN))
 }

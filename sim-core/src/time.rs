@@ -1,8 +1,7 @@
-//! Virtual time: [`Time`] is an instant, [`SimDuration`] a length, both whole nanoseconds in a `u64`.
+//! Simulated time: [`Time`] is an instant and [`SimDuration`] a duration, both in whole nanoseconds in a `u64`.
 //!
-//! Integers, because sums of floats depend on their order and two events "at the same time" must
-//! compare equal. 64 bits of nanoseconds reach 584 years. In a file a span is written with its
-//! unit, `"250ms"` or `"1h30min"`; a bare number is refused.
+//! Integers are used because floating-point sums depend on their order, and simultaneous events must compare equal. The
+//! range is 584 years. In a file, a duration must have a unit, as in `"250ms"` or `"1h30min"`.
 
 use std::fmt;
 use std::iter::Sum;
@@ -144,7 +143,7 @@ impl AddAssign for SimDuration {
 impl Sub for SimDuration {
     type Output = SimDuration;
     fn sub(self, other: SimDuration) -> SimDuration {
-        assert!(other <= self, "a span cannot be negative: {self} - {other}");
+        assert!(other <= self, "a duration cannot be negative: {self} - {other}");
         SimDuration(self.0 - other.0)
     }
 }

@@ -1,8 +1,8 @@
-//! Quantities that carry their unit in a file: [`Rate`] `"40/s"`, [`Ratio`] `"70%"`, [`Bytes`]
-//! `"512MiB"`, [`Cores`] `"500m"`.
+//! Quantities that are written with a unit: [`Rate`] (`"40/s"`), [`Ratio`] (`"70%"`), [`Bytes`] (`"512MiB"`) and
+//! [`Cores`] (`"500m"`).
 //!
-//! A bare number is refused everywhere: `rate: 40` could be a second's or a minute's. Each type
-//! reads what it writes.
+//! Bare numbers are rejected, because `rate: 40` could mean per second or per minute. Each type parses the text that it
+//! prints.
 
 use std::fmt;
 use std::str::FromStr;
@@ -71,7 +71,7 @@ pub struct Rate(f64);
 impl Rate {
     /// A rate of `per_second` events a second; panics if it is negative or not finite.
     pub fn per_second(per_second: f64) -> Rate {
-        assert!(per_second.is_finite() && per_second >= 0.0, "a rate is finite and not negative: {per_second}");
+        assert!(per_second.is_finite() && per_second >= 0.0, "a rate must be finite and not negative: {per_second}");
         Rate(per_second)
     }
 
@@ -117,7 +117,7 @@ impl Ratio {
 
     /// The share `fraction` (0.7 for 70 %); panics if it is negative or not finite.
     pub fn new(fraction: f64) -> Ratio {
-        assert!(fraction.is_finite() && fraction >= 0.0, "a share is finite and not negative: {fraction}");
+        assert!(fraction.is_finite() && fraction >= 0.0, "a ratio must be finite and not negative: {fraction}");
         Ratio(fraction)
     }
 

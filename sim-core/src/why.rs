@@ -1,89 +1,93 @@
-//! Why customers were served badly, as plain data: a chain of causes, each with what was measured of it.
+//! The root cause analysis of an incident, as plain data: a chain of causes, each with its supporting measurements.
 
 use serde::Serialize;
 
-/// The causes of a trouble.
+/// The root cause analysis of an incident.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Why {
-    /// What customers met, what brought that about, and so on: the root is the last. Empty where no one cause stands out.
+    /// The causal chain, from the symptom that clients saw to the root cause. Empty if no single cause dominates.
     pub chain: Vec<Cause>,
-    /// Virtual seconds when people began to turn customers away, if they did: all else is of the time before.
+    /// The time at which operators began to reject traffic, in simulated seconds. If set, the analysis covers only the
+    /// time before it.
     pub until_s: Option<f64>,
-    /// The share of requests that went badly, from 0 to 1, which go back to that root.
+    /// The fraction of failed or slow requests that are attributed to the root cause, from 0 to 1.
     pub share: f64,
-    /// The root that most of the others go back to, in words, and their share.
+    /// A description of the root cause of most of the remaining bad requests, and its fraction.
     pub besides: Option<(String, f64)>,
-    /// Whether it went on by itself when what had begun it was over.
+    /// Set if the incident sustained itself after its trigger had ended.
     pub metastable: Option<Metastable>,
 }
 
-/// Something that was wrong.
+/// One link in a causal chain.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Cause {
-    /// What: "overload", "lost node", "open breaker".
+    /// The kind of cause, such as "overload", "lost node" or "open breaker".
     pub kind: String,
-    /// At which service or component.
+    /// The name of the service or component at which it occurred.
     pub at: String,
-    /// The same in words: "stock is full".
+    /// A description for people, such as "stock is saturated".
     pub claim: String,
-    /// Virtual seconds when it began, where that was seen.
+    /// The start time in simulated seconds, if it was observed.
     pub from_s: Option<f64>,
-    /// Whether requests were followed to it and most of them led there; otherwise it is likely.
+    /// Whether most of the traced bad requests led to this cause. If false, the cause is only likely.
     pub is_certain: bool,
-    /// What was measured.
+    /// The measurements that support the cause.
     pub evidence: Vec<Evidence>,
 }
 
-/// What speaks for a cause. Rates are a second, shares from 0 to 1, and all are means over the trouble.
+/// A measurement that supports a cause. Rates are per second, fractions are from 0 to 1, and all values are means over
+/// the incident.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Evidence {
-    /// Capacity against demand, while the backlog grew.
+    /// Capacity and load while the backlog grew.
     Load {
-        /// Attempts that it answers when all of it is at work.
+        /// The attempts per second that the service completes at full utilisation.
         capacity: f64,
-        /// Attempts that were sent to it.
+        /// The attempts per second that were sent to the service.
         demand: f64,
     },
-    /// It stays full though it answers more than it is asked.
+    /// The service stays saturated by its backlog, although its throughput exceeds its load.
     Backlog {
-        /// Virtual seconds from which it does.
+        /// The time from which throughput exceeds load, in simulated seconds.
         from_s: f64,
     },
-    /// Requests arrive more than once.
+    /// Load is amplified, because requests arrive more than once.
     Amplified {
-        /// How often.
+        /// The mean number of attempts per request.
         times: f64,
-        /// Who does that: "retries of shop".
+        /// Descriptions of the sources of the extra attempts, such as a caller's retries.
         by: Vec<String>,
     },
-    /// A figure is not what it was.
+    /// A metric changed during the incident.
     Changed {
-        /// Which: "hit ratio".
+        /// The name of the metric, such as "hit ratio".
         what: String,
-        /// Its unit: "%".
+        /// The unit of the metric, such as "%".
         unit: String,
-        /// Its median before the trouble.
+        /// The median value before the incident.
         before: f64,
-        /// What it was then.
+        /// The value during the incident.
         during: f64,
     },
-    /// A share of something.
+    /// A fraction of some total.
     Share {
-        /// How much.
+        /// The fraction, from 0 to 1.
         share: f64,
-        /// Of what: "of its work is for callers who have given up".
+        /// The text that follows the percentage when it is displayed. It names the total and what the fraction means.
         of: String,
     },
-    /// Something else: "3 pods lost their node".
+    /// Any other observation, as text.
     Seen(String),
 }
 
-/// A trouble that feeds itself (Bronson and others, Metastable Failures in Distributed Systems, 2021).
+/// A metastable failure: an incident that sustains itself (Bronson et al., "Metastable Failures in Distributed
+/// Systems", 2021).
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Metastable {
-    /// Virtual seconds from which nothing else kept it up.
+    /// The time from which nothing else sustained the incident, in simulated seconds.
     pub from_s: f64,
-    /// First attempts a second from then on, where they are fewer than the bottleneck answers: then it is certain.
+    /// First attempts per second from then on. Set only if that is below the bottleneck's throughput, which confirms
+    /// the diagnosis.
     pub first_attempts: Option<f64>,
 }

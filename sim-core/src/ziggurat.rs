@@ -1,13 +1,13 @@
-//! Exponential and normal numbers by the ziggurat method: one random word and one multiplication a draw.
+//! Exponential and normal variates by the ziggurat method, which usually takes one random word and one multiplication.
 //!
-//! The density is covered by 256 horizontal layers of equal area. A draw picks a layer and a point
-//! along its width; 98.9 % of the points lie left of the next narrower layer, hence under the curve,
-//! and are done. The rest fall on a layer's edge, where the curve decides, or in the tail.
+//! The density is covered by 256 horizontal layers of equal area. A sample picks a layer and a point along its width.
+//! 98.9% of the points are within the width of the next narrower layer, so they are under the curve and are accepted
+//! immediately. The rest are tested against the curve, or sampled from the tail.
 //!
-//! Source: Marsaglia and Tsang, "The ziggurat method for generating random variables" (2000), with
-//! Doornik's correction (2005): the layer comes from bits 0 to 7 of the word, the sign from bit 8
-//! and the position from bits 11 to 63, so that none depends on another. The tables are computed by
-//! the compiler, in software arithmetic: they are the same on every machine and cost no start-up.
+//! Source: Marsaglia and Tsang, "The ziggurat method for generating random variables" (2000), with Doornik's correction
+//! (2005): the layer uses bits 0 to 7 of the word, the sign bit 8 and the position bits 11 to 63, so they are
+//! independent. The tables are computed at compile time in software arithmetic, so they are identical on every machine
+//! and have no startup cost.
 
 use crate::rng::Draw;
 

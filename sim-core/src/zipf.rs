@@ -1,12 +1,12 @@
-//! Zipf's law: the key of rank k is asked for in proportion to k^-exponent.
+//! The Zipf distribution: the probability of rank k is proportional to k^-exponent.
 //!
-//! Exact and without a table, whatever the number of keys: a point under the continuous curve x^-s
-//! is drawn by inverting its integral and rounded to the nearest rank; it is kept if it also lies
-//! under the histogram of k^-s, as all but a few do.
+//! Sampling is exact and needs no table, for any number of keys. A point under the continuous curve x^-s is drawn by
+//! inverting its integral, and rounded to the nearest rank. It is accepted if it also lies under the histogram of k^-s,
+//! as almost all points do.
 //!
-//! Source: Hörmann and Derflinger, "Rejection-inversion to generate variates from monotone discrete
-//! distributions", ACM TOMACS 6 (1996). Near s = 1, where the integral turns into a logarithm, it is
-//! written with expm1 and log1p, which stay exact.
+//! Source: Hörmann and Derflinger, "Rejection-inversion to generate variates from monotone discrete distributions", ACM
+//! TOMACS 6 (1996). Near s = 1 the integral becomes a logarithm, so it is computed with `expm1` and `log1p` to keep its
+//! precision.
 
 use crate::rng::Draw;
 
@@ -29,8 +29,8 @@ impl Zipf {
     ///
     /// If `keys` is 0 or above 2^53, or `exponent` is negative or not finite.
     pub fn new(keys: u64, exponent: f64) -> Zipf {
-        assert!(keys > 0 && keys <= 1 << 53, "a rank is between 1 and 2^53: {keys}");
-        assert!(exponent >= 0.0 && exponent.is_finite(), "an exponent is finite and not negative: {exponent}");
+        assert!(keys > 0 && keys <= 1 << 53, "the number of keys must be between 1 and 2^53: {keys}");
+        assert!(exponent >= 0.0 && exponent.is_finite(), "the exponent must be finite and not negative: {exponent}");
         let mut zipf = Zipf { keys: keys as f64, exponent, integral_low: 0.0, integral_high: 0.0, margin: 0.0 };
         // The first rank's bar has height 1 and is drawn from a strip of that area.
         zipf.integral_low = zipf.integral(1.5) - 1.0;

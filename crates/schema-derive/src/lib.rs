@@ -1,7 +1,7 @@
 //! A `JsonSchema` derive that keeps schema generation out of the optimised crates.
 //!
-//! schemars derives non-generic functions, which are compiled in the crate that defines the type. In `models` they would
-//! be almost a third of the machine code, fully optimised, although only `gameday list` calls them. Generic and
+//! schemars derives non-generic functions, which are compiled in the crate that defines the type. In `models` they
+//! would be almost a third of the machine code, fully optimised, although only `gameday list` calls them. Generic and
 //! `#[inline]` functions are compiled by their caller instead. So this macro applies schemars' derive to a generic copy
 //! of the type and forwards to that copy. The schema is the same.
 

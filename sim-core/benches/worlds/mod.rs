@@ -1,6 +1,7 @@
-//! What the kernel is measured on: M/M/1, PHOLD, and requests whose timeouts are nearly all
-//! cancelled. `cargo bench` times these worlds alone, tests/peers against the same work on other
-//! engines, which share [`Chance`] so that all draw the same numbers at the same price.
+//! The benchmark workloads: M/M/1, PHOLD, and requests whose timeouts are almost all cancelled.
+//!
+//! `cargo bench` times them on this kernel. tests/peers runs the same work on other engines, which share [`Chance`] so
+//! that all draw the same random numbers at the same cost.
 
 use std::collections::VecDeque;
 

@@ -1,11 +1,11 @@
-//! Distributions of durations, as a scenario file writes them: `LogNormal(mean: "20ms", cv: 0.8)`.
+//! Probability distributions of durations, as written in scenario files: `LogNormal(mean: "20ms", cv: 0.8)`.
 //!
-//! Every distribution is given by what an engineer measures (mean, spread, tail) and not by the
-//! parameters of its formula; `cv`, the coefficient of variation, is the standard deviation as a
-//! multiple of the mean. [`Distribution::validate`] says what is wrong with one, [`Sampler`] draws
-//! from it, `mean` and `mean_square` are exact.
+//! Distributions are parameterised by measurable quantities (mean, spread and tail), not by the parameters of their
+//! formulas. `cv` is the coefficient of variation: the standard deviation divided by the mean.
+//! [`Distribution::validate`] checks the parameters, [`Sampler`] draws samples, and `mean` and `mean_square` return
+//! exact moments.
 //!
-//! Left out: distributions of anything but time, and correlated draws; a traffic model makes those.
+//! Not included: distributions of quantities other than time, and correlated samples, which the traffic models provide.
 
 mod moments;
 mod recordings;
@@ -20,89 +20,92 @@ pub use sampler::{Sampler, beta};
 use crate::time::SimDuration;
 use crate::{SettingsError, forward_check};
 
-/// How long something takes, as a distribution.
+/// Probability distribution of a duration.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Distribution {
-    /// Always the same: `Constant("5ms")`.
+    /// A fixed duration, such as `Constant("5ms")`.
     Constant(SimDuration),
-    /// Every length between `low` and `high` equally likely.
+    /// Uniform distribution between `low` and `high`.
     Uniform {
-        /// The shortest.
+        /// Minimum duration.
         low: SimDuration,
-        /// The longest.
+        /// Maximum duration. It must be greater than `low`.
         high: SimDuration,
     },
-    /// The memoryless distribution, of times between independent events.
+    /// Exponential (memoryless) distribution, as for the time between independent events.
     Exponential {
-        /// The mean.
+        /// Mean duration.
         mean: SimDuration,
     },
-    /// The bell curve, with negative draws drawn again.
+    /// Normal distribution, truncated at zero: negative samples are drawn again.
     Normal {
-        /// The mean of the whole bell curve, before its part below zero is cut off; what is drawn
-        /// has a larger mean, see [`Distribution::mean`].
+        /// Mean before truncation. The mean of the samples is larger, because negative values are discarded.
         mean: SimDuration,
-        /// The standard deviation of the whole bell curve.
+        /// Standard deviation before truncation.
         sd: SimDuration,
     },
-    /// The product of many small factors: the usual shape of service times.
+    /// Log-normal distribution, the usual shape of service times.
     LogNormal {
-        /// The mean.
+        /// Mean duration.
         mean: SimDuration,
-        /// Standard deviation over mean.
+        /// Coefficient of variation: the standard deviation divided by the mean, from 0 to 1000.
         cv: f64,
     },
-    /// The sum of exponential stages; `cv` below 1 is steadier than exponential, above 1 burstier.
+    /// Gamma distribution, a sum of exponential stages. A `cv` below 1 is steadier than exponential, and above 1
+    /// burstier.
     Gamma {
-        /// The mean.
+        /// Mean duration.
         mean: SimDuration,
-        /// Standard deviation over mean.
+        /// Coefficient of variation: the standard deviation divided by the mean, from 0 to 1000.
         cv: f64,
     },
-    /// Times to failure: `shape` below 1 for infant mortality, 1 for exponential, above for wear.
+    /// Weibull distribution, for times to failure. A `shape` below 1 models early failures, 1 is exponential, and above
+    /// 1 models wear-out.
     Weibull {
-        /// The mean.
+        /// Mean duration.
         mean: SimDuration,
-        /// The exponent k of exp(-(x / scale)^k).
+        /// Shape parameter k in the survival function exp(-(x / scale)^k), at least 0.1.
         shape: f64,
     },
-    /// The heavy tail: a share (low / x)^alpha takes longer than x.
+    /// Pareto (heavy-tailed) distribution: a fraction (low / x)^alpha of the samples is longer than x.
     Pareto {
-        /// The shortest.
+        /// Minimum duration.
         low: SimDuration,
-        /// The tail's exponent; the mean is infinite up to 1, the variance up to 2.
+        /// Tail index, at least 0.01. Without `high`, the mean is infinite for values up to 1, and the variance up to
+        /// 2.
         alpha: f64,
-        /// The longest, if the tail ends: the distribution is cut there and scaled up.
+        /// Maximum duration, at which the distribution is truncated and renormalised. Default: unbounded.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         high: Option<SimDuration>,
     },
-    /// Values of a recording, each equally likely.
+    /// Empirical distribution: samples the values in a CSV file with equal probability.
     Empirical {
-        /// The CSV file that holds them.
+        /// Path of the CSV file.
         file: String,
-        /// The column's header; the first column if absent.
+        /// Header of the column that holds the values. Default: the first column.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         column: Option<String>,
     },
-    /// One of several distributions, chosen for each draw: `Mixture([(9, Constant("1ms")), (1, …)])`.
+    /// Weighted mixture: each sample comes from one of several distributions, as in
+    /// `Mixture([(9, Constant("1ms")), (1, Constant("50ms"))])`.
     Mixture(
-        /// Weights, in any unit, and distributions.
+        /// Pairs of a relative weight and a distribution.
         Vec<(f64, Distribution)>,
     ),
 }
 
-/// The coarsest coefficient of variation: beyond it, every draw that a run sees is zero.
+/// The largest coefficient of variation. Above it, practically every sample is zero.
 const CV_MAX: f64 = 1e3;
-/// The finest: below it, a draw differs from the mean by less than a nanosecond in a quarter of an hour.
+/// The smallest non-zero coefficient of variation. Below it, samples vary by less than 1 ns per 15 minutes.
 const CV_MIN: f64 = 1e-12;
-/// The heaviest Pareto: below it, the draws of an unbounded one are longer than any run.
+/// The smallest Pareto tail index. Below it, unbounded samples are longer than any run.
 const PARETO_ALPHA_MIN: f64 = 0.01;
-/// The heaviest Weibull: below it, the mean comes from one draw in 10^9.
+/// The smallest Weibull shape. Below it, the mean is dominated by one sample in 10^9.
 const WEIBULL_SHAPE_MIN: f64 = 0.1;
 
 impl Distribution {
-    /// The name that a scenario file uses.
+    /// The name of the distribution in scenario files.
     pub fn name(&self) -> &'static str {
         match self {
             Distribution::Constant(_) => "Constant",
@@ -118,11 +121,11 @@ impl Distribution {
         }
     }
 
-    /// Whether the parameters make sense.
+    /// Validates the parameters.
     ///
     /// # Errors
     ///
-    /// One sentence that names the distribution, the parameter, what was found and what would do.
+    /// Returns the first invalid parameter, with its allowed range. The error's path is the name of the distribution.
     pub fn validate(&self) -> Result<(), SettingsError> {
         match self {
             Distribution::Constant(_) | Distribution::Normal { .. } => Ok(()),
@@ -143,10 +146,9 @@ impl Distribution {
                 self.check_number("alpha", *alpha, fits, "at least 0.01")?;
                 high.map_or(Ok(()), |high| self.check_order(*low, high))
             }
-            Distribution::Empirical { file, .. } if file.is_empty() => Err(SettingsError::at(
-                "Empirical",
-                format_args!("`file` is empty; name the CSV file that holds the values"),
-            )),
+            Distribution::Empirical { file, .. } if file.is_empty() => {
+                Err(SettingsError::at("Empirical", format_args!("`file` must be the path of a CSV file")))
+            }
             Distribution::Empirical { .. } => Ok(()),
             Distribution::Mixture(parts) => check_mixture(parts),
         }
@@ -154,7 +156,7 @@ impl Distribution {
 
     forward_check!(pub fn check(&self));
 
-    /// The recordings that this distribution draws from; who builds a [`Sampler`] loads them first.
+    /// The recordings that this distribution samples from. Load them before building a [`Sampler`].
     pub fn recordings(&self) -> Vec<Recording<'_>> {
         match self {
             Distribution::Empirical { file, column } => vec![Recording { file, column: column.as_deref() }],
@@ -170,7 +172,7 @@ impl Distribution {
         let name = self.name();
         Err(SettingsError::at(
             name,
-            format_args!("`{parameter}` must be longer than zero; for no time at all write Constant(\"0s\")"),
+            format_args!("`{parameter}` must be greater than 0s; for a zero duration, write Constant(\"0s\")"),
         ))
     }
 
@@ -178,10 +180,7 @@ impl Distribution {
         if low < high {
             return Ok(());
         }
-        Err(SettingsError::at(
-            self.name(),
-            format_args!("`high` must be longer than `low`, found low {low} and high {high}"),
-        ))
+        Err(SettingsError::at(self.name(), format_args!("`high` must be greater than `low` ({low}), found {high}")))
     }
 
     fn check_number(&self, parameter: &str, found: f64, fits: bool, expected: &str) -> Result<(), SettingsError> {
@@ -194,11 +193,14 @@ impl Distribution {
 
 fn check_mixture(parts: &[(f64, Distribution)]) -> Result<(), SettingsError> {
     if parts.is_empty() {
-        return Err(SettingsError::at("Mixture", format_args!("no parts; write at least one (weight, distribution)")));
+        return Err(SettingsError::at("Mixture", format_args!("must have at least one (weight, distribution) pair")));
     }
     for (weight, part) in parts {
         if !weight.is_finite() || *weight < 0.0 {
-            return Err(SettingsError::at("Mixture", format_args!("a weight must be 0 or more, found {weight}")));
+            return Err(SettingsError::at(
+                "Mixture",
+                format_args!("a weight must be finite and at least 0, found {weight}"),
+            ));
         }
         part.validate().map_err(|error| error.under("Mixture"))?;
     }
@@ -206,7 +208,10 @@ fn check_mixture(parts: &[(f64, Distribution)]) -> Result<(), SettingsError> {
     if total > 0.0 && total.is_finite() {
         Ok(())
     } else {
-        Err(SettingsError::at("Mixture", format_args!("the weights must add up to more than 0, found {total}")))
+        Err(SettingsError::at(
+            "Mixture",
+            format_args!("the sum of the weights must be finite and greater than 0, found {total}"),
+        ))
     }
 }
 

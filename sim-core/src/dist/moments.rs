@@ -1,4 +1,5 @@
-//! Exact first and second moments, where they exist: what theory needs (utilisation, Pollaczek-Khinchine).
+//! Exact first and second moments of the distributions, where they exist. Queueing theory needs them for utilisation
+//! and the Pollaczek-Khinchine formula.
 
 use super::{CV_MIN, Distribution, Recordings};
 use crate::time::SimDuration;

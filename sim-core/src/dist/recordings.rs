@@ -1,4 +1,5 @@
-//! Values recorded elsewhere, by file and column; whoever reads files fills it, models only draw.
+//! Recorded durations for empirical distributions, indexed by file and column. The caller loads the files; models only
+//! sample from them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,11 +27,11 @@ impl Recordings {
     /// A sentence that says what is wrong, if there are none or one is negative or not finite.
     pub fn insert(&mut self, recording: Recording<'_>, seconds: &[f64]) -> Result<(), String> {
         if seconds.is_empty() {
-            return Err("the recording holds no values".to_owned());
+            return Err("the recording contains no values".to_owned());
         }
         if let Some(index) = seconds.iter().position(|value| !value.is_finite() || *value < 0.0) {
             let (value, ordinal) = (seconds[index], index + 1);
-            return Err(format!("value {ordinal} of the recording is {value}; a duration is finite and not negative"));
+            return Err(format!("value {ordinal} of the recording is {value}, but must be finite and at least 0"));
         }
         let mut values: Vec<SimDuration> = seconds.iter().map(|value| SimDuration::from_secs_f64(*value)).collect();
         values.sort_unstable();

@@ -1,10 +1,11 @@
-//! Draws from a distribution: constants computed once, then one match and a few operations a draw.
+//! Samples from a distribution. Constants are precomputed, so each sample costs one match and a few operations.
 //!
-//! Normal and exponential numbers come from the ziggurat. Gamma is by Marsaglia and Tsang, "A simple
-//! method for generating gamma variables" (2000); Weibull and Pareto are powers of exponential and
-//! uniform numbers, by way of logarithms, which is faster than libm's pow and exact enough. A
-//! recording is resampled as it is: no value is drawn that was not recorded, so mean and variance
-//! are those of the recording. Every draw is rounded to the nearest nanosecond.
+//! Normal and exponential variates use the ziggurat method. Gamma follows Marsaglia and Tsang, "A simple method for
+//! generating gamma variables" (2000). Weibull and Pareto are powers of exponential and uniform variates, computed with
+//! logarithms, which is faster than libm's `pow` and accurate enough.
+//!
+//! A recording is resampled without interpolation, so its mean and variance are preserved. Every sample is rounded to
+//! the nearest nanosecond.
 
 use std::f64::consts::{LN_2, LOG2_E};
 use std::sync::Arc;

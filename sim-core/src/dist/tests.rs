@@ -1,4 +1,4 @@
-//! Every distribution against its exact moments, its known quantiles and its written form.
+//! Tests of each distribution against its exact moments, known quantiles and RON syntax.
 
 use super::*;
 use crate::rng::{Draw, RequestRng};
@@ -149,18 +149,21 @@ fn bounds_are_kept_and_draws_depend_on_the_seed_alone() {
 #[test]
 fn mistakes_are_named() {
     for (text, expected) in [
-        (r#"Uniform(low:"5ms",high:"5ms")"#, "Uniform: `high` must be longer than `low`, found low 5ms and high 5ms"),
-        (r#"Exponential(mean:"0s")"#, "Exponential: `mean` must be longer than zero"),
+        (r#"Uniform(low:"5ms",high:"5ms")"#, "Uniform: `high` must be greater than `low` (5ms), found 5ms"),
+        (r#"Exponential(mean:"0s")"#, "Exponential: `mean` must be greater than 0s"),
         (r#"LogNormal(mean:"5ms",cv:-0.5)"#, "LogNormal: `cv` must be between 0 and 1000, found -0.5"),
         (r#"Gamma(mean:"5ms",cv:NaN)"#, "Gamma: `cv` must be between 0 and 1000, found NaN"),
         (r#"Weibull(mean:"5ms",shape:0)"#, "Weibull: `shape` must be at least 0.1, found 0"),
         (r#"Pareto(low:"5ms",alpha:0)"#, "Pareto: `alpha` must be at least 0.01, found 0"),
-        (r#"Pareto(low:"0s",alpha:1)"#, "Pareto: `low` must be longer than zero"),
-        (r#"Pareto(low:"5ms",alpha:2,high:"1ms")"#, "Pareto: `high` must be longer than `low`"),
-        (r#"Empirical(file:"")"#, "Empirical: `file` is empty"),
-        ("Mixture([])", "Mixture: no parts"),
-        (r#"Mixture([(0,Constant("1s"))])"#, "Mixture: the weights must add up to more than 0, found 0"),
-        (r#"Mixture([(-1,Constant("1s"))])"#, "Mixture: a weight must be 0 or more, found -1"),
+        (r#"Pareto(low:"0s",alpha:1)"#, "Pareto: `low` must be greater than 0s"),
+        (r#"Pareto(low:"5ms",alpha:2,high:"1ms")"#, "Pareto: `high` must be greater than `low`"),
+        (r#"Empirical(file:"")"#, "Empirical: `file` must be the path"),
+        ("Mixture([])", "Mixture: must have at least one"),
+        (
+            r#"Mixture([(0,Constant("1s"))])"#,
+            "Mixture: the sum of the weights must be finite and greater than 0, found 0",
+        ),
+        (r#"Mixture([(-1,Constant("1s"))])"#, "Mixture: a weight must be finite and at least 0, found -1"),
         (r#"Mixture([(1,Gamma(mean:"1s",cv:-1))])"#, "Mixture: Gamma: `cv` must be between"),
     ] {
         let error = read(text).unwrap().check().unwrap_err();

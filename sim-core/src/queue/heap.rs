@@ -1,10 +1,10 @@
-//! A four-ary min-heap of 128-bit keys.
+//! A four-ary min-heap of distinct 128-bit keys.
 //!
-//! Four children fit one cache line, so a level costs one line and the tree is half as deep as a
-//! binary one (LaMarca and Ladner 1996, "The influence of caches on the performance of heaps").
-//! Taking the minimum only leaves a hole at the root: the next key, which an event usually
-//! schedules, sinks from there, and one sift does the work of two. Missing children are keys that
-//! sort last, so that no level asks how many there are. The keys must differ from one another.
+//! Four children fit in one cache line, so each level costs one line and the tree is half as deep as a binary heap
+//! (LaMarca and Ladner, "The influence of caches on the performance of heaps", 1996).
+//!
+//! Popping the minimum leaves a hole at the root. An event usually schedules another, whose key sifts down from the
+//! hole, so one sift replaces two. Missing children are padded with keys that sort last, which avoids counting them.
 
 use std::hint::select_unpredictable;
 

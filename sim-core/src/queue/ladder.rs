@@ -1,14 +1,14 @@
-//! A heap that lays aside what is due later while very many keys are pending.
+//! A ladder queue: a heap that moves later keys into buckets when very many keys are pending.
 //!
-//! A heap that no longer fits the fast caches gets slow. So when it has grown too large it keeps only
-//! the keys that are due soon, and the others wait above it in buckets, unsorted, until their turn
-//! comes: a ladder queue (Tang, Goh and Thng 2005, "Ladder queue: an O(1) priority queue structure
-//! for large-scale discrete event simulation"). Which bucket a key waits in follows from the first
-//! digit in which it differs from the last key that the heap takes, as in a radix heap (Ahuja,
-//! Mehlhorn, Orlin and Tarjan 1990, "Faster algorithms for the shortest path problem"). So a key moves
-//! a few times in its life however many are pending, and keys of one instant are told apart as well.
+//! A heap slows down once it outgrows the CPU caches. This one then keeps only the keys that are due soon, and stores
+//! the rest unsorted in buckets (Tang, Goh and Thng, "Ladder queue: an O(1) priority queue structure for large-scale
+//! discrete event simulation", 2005).
 //!
-//! Left out: giving back the memory of buckets before the ladder is taken down.
+//! A key's bucket is determined by the first digit in which it differs from the last key that the heap accepts, as in a
+//! radix heap (Ahuja, Mehlhorn, Orlin and Tarjan, "Faster algorithms for the shortest path problem", 1990). Each key
+//! therefore moves only a few times, however many are pending, and keys with the same time stay ordered.
+//!
+//! Bucket memory is not released until the ladder is dismantled.
 
 use super::heap::{HOLE, Heap, is_hole};
 
@@ -125,7 +125,7 @@ impl Ladder {
             (self.until, self.above) = (HOLE, 0);
         }
         while self.above > 0 && self.heap.len < REFILL {
-            let first = self.buckets.iter().position(|keys| !keys.is_empty()).expect("keys are above");
+            let first = self.buckets.iter().position(|keys| !keys.is_empty()).expect("some bucket is not empty");
             let keys = std::mem::take(&mut self.buckets[first]);
             self.above -= keys.len();
             let least = keys.iter().copied().min().expect("the bucket is not empty");

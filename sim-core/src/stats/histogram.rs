@@ -1,12 +1,11 @@
-//! A log-linear histogram of durations: constant memory, and every value within 1 % of its bucket.
+//! A log-linear histogram of durations, with bounded memory and a relative error below 1%.
 //!
-//! Below 256 every whole number has its bucket; above, each doubling is cut into 128 buckets of
-//! equal width, so that a bucket is at most 1/128 (0.79 %) as wide as its lower end and its middle
-//! is at most 0.4 % from any value in it. Counts, sum, least and greatest are exact, and so is
-//! merging: the histogram of two runs is the merge of their histograms, to the bit.
+//! Each integer below 256 has its own bucket. Above that, each doubling is divided into 128 equal buckets, so a
+//! bucket's width is at most 1/128 (0.79%) of its lower bound, and its midpoint is within 0.4% of any value in it. The
+//! counts, sum, minimum and maximum are exact, and so is merging.
 //!
-//! Source: the layout of Tene's HdrHistogram. Left out: values above u64, removal, and correction
-//! for coordinated omission, which open arrivals in virtual time do not suffer from.
+//! Source: the layout of Tene's HdrHistogram. Not supported: values above `u64`, removal, and correction for
+//! coordinated omission, which does not affect open-loop arrivals in simulated time.
 
 /// log2 of the buckets a doubling.
 const PRECISION: u32 = 7;
@@ -135,7 +134,10 @@ impl Histogram {
     ///
     /// As for one, and if they are not in order.
     pub fn quantiles<const N: usize>(&self, qs: [f64; N]) -> [u64; N] {
-        assert!(qs.is_sorted() && qs.iter().all(|q| (0.0..=1.0).contains(q)), "quantiles are between 0 and 1: {qs:?}");
+        assert!(
+            qs.is_sorted() && qs.iter().all(|q| (0.0..=1.0).contains(q)),
+            "quantiles must be sorted and between 0 and 1: {qs:?}"
+        );
         // 0.07 * 100 is 7.000000000000001, and value number 8 would be wrong.
         self.ranked(qs.map(|q| (q * self.count as f64 * (1.0 - 4.0 * f64::EPSILON)).ceil() as u64))
     }

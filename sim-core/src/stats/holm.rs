@@ -1,9 +1,9 @@
-//! Holm's correction: many comparisons, one promise.
+//! Holm's correction for multiple comparisons.
 //!
-//! Of twenty comparisons in which nothing differs, one looks significant at 5 %. Holm (1979) keeps the
-//! chance of any false claim below the level, whatever the dependence between the comparisons, and
-//! gives up less than Bonferroni: the smallest p-value is multiplied by their number, the next by
-//! one less, and so on, and none may fall below the one before it.
+//! At the 5% level, one in twenty comparisons without a real difference appears significant. Holm's method (1979)
+//! controls the family-wise error rate under any dependence between the comparisons, and has more power than
+//! Bonferroni's. The smallest p-value is multiplied by the number of comparisons, the next by one less, and so on. No
+//! adjusted value may be smaller than the previous one.
 
 /// The p-values adjusted for there being so many of them, in the order given; claim a difference
 /// where the adjusted value is below the level.

@@ -1,12 +1,11 @@
-//! Confidence intervals over replications, and over paired differences of two strategies.
+//! Confidence intervals over replications and over paired differences.
 //!
-//! The mean of n independent replications, give or take Student's quantile times s / sqrt(n).
-//! Strategies that faced the very same customers are compared by the differences within each
-//! replication: what both shared cancels, and the interval is far narrower than either's own.
-//! Ratios are jackknifed (Quenouille 1956), since a mean of ratios is not the ratio of means;
-//! medians take their interval from order statistics, which needs no normality. A chance, seen as
-//! so many of n, takes Wilson's score interval (1927): where all of n agree, Student's has no width,
-//! as if the next could not differ.
+//! - The mean of n independent replications has a Student's t interval: ± t * s / sqrt(n).
+//! - Strategies that ran on identical traffic are compared by their difference in each replication. Shared noise
+//!   cancels, so the interval is much narrower than that of either strategy.
+//! - Ratios use the jackknife (Quenouille, 1956), because a mean of ratios is not the ratio of the means.
+//! - Medians use order statistics, which do not assume normality.
+//! - Proportions use Wilson's score interval (1927), because Student's has zero width when all n samples agree.
 
 use super::student::{binomial_below, normal_quantile};
 use super::{Welford, student};
@@ -39,7 +38,7 @@ impl Interval {
     ///
     /// If the two are not equally long, or `level` is not strictly between 0 and 1.
     pub fn paired(a: &[f64], b: &[f64], level: f64) -> Option<Interval> {
-        assert_eq!(a.len(), b.len(), "every sample needs its partner");
+        assert_eq!(a.len(), b.len(), "paired samples must have the same length");
         a.iter().zip(b).map(|(a, b)| a - b).collect::<Welford>().interval(level)
     }
 
@@ -50,7 +49,7 @@ impl Interval {
     ///
     /// If the two are not equally long, or `level` is not strictly between 0 and 1.
     pub fn ratio(a: &[f64], b: &[f64], level: f64) -> Option<Interval> {
-        assert_eq!(a.len(), b.len(), "every sample needs its partner");
+        assert_eq!(a.len(), b.len(), "paired samples must have the same length");
         let (sum_a, sum_b) = (a.iter().sum::<f64>(), b.iter().sum::<f64>());
         let n = a.len() as f64;
         let pseudo = |(a, b): (&f64, &f64)| n * sum_a / sum_b - (n - 1.0) * (sum_a - a) / (sum_b - b);
@@ -80,7 +79,7 @@ impl Interval {
     ///
     /// If `level` is not strictly between 0 and 1, or `times` is above `n`.
     pub fn share(times: u64, n: u64, level: f64) -> Option<Interval> {
-        assert!(times <= n, "no more than all can come true");
+        assert!(times <= n, "successes must not exceed trials");
         if n == 0 {
             return None;
         }

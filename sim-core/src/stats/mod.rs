@@ -1,9 +1,12 @@
-//! Statistics that say how sure they are.
+//! Statistics for simulation output.
 //!
-//! [`Histogram`], [`Welford`] and [`TimeWeighted`] describe one run; [`Interval`] says how sure a set of replications
-//! or a paired comparison is. [`holm`] corrects many comparisons, [`Selection`] finds the best of many, [`mser`] the
-//! end of a warm-up. [`redundancy`] is what copies promise by theory, [`answers`] what models know together, and
-//! [`experiment`] judges variants.
+//! - [`Histogram`], [`Welford`] and [`TimeWeighted`] summarise one run.
+//! - [`Interval`] gives confidence intervals over replications and paired comparisons.
+//! - [`holm`] corrects for multiple comparisons, and [`Selection`] selects the best of several alternatives.
+//! - [`mser`] detects the end of the warm-up.
+//! - [`redundancy`] computes the theoretical durability and availability of replicated data.
+//! - [`answers`] computes the accuracy of model ensembles and routers.
+//! - [`experiment`] analyses A/B tests.
 
 pub mod answers;
 pub mod experiment;

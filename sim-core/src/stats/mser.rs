@@ -1,12 +1,11 @@
-//! Where a run's warm-up ends: the marginal standard error rule.
+//! Warm-up detection with the marginal standard error rule (MSER).
 //!
-//! A run that starts empty tells of its start for a while. Cutting off more removes that bias, and
-//! takes observations away. MSER (White 1997) cuts where the standard error of what is left is
-//! smallest: while the start differs from the rest it widens the scatter, and cutting it helps; from
-//! then on cutting only costs. Applied to means of a few observations each, as MSER-5 is.
+//! A run that starts empty has an initial bias. Truncating more of it removes the bias, but leaves fewer observations.
+//! MSER (White, 1997) truncates where the standard error of the remaining data is smallest. It is applied to the means
+//! of small batches, as in MSER-5.
 //!
-//! Leaves out: runs that never settle. Their best cut comes late, and a cut in the second half of
-//! the run is no answer but a sign of that.
+//! Runs that never reach a steady state are not supported. An optimum in the second half of a run indicates such a run,
+//! and is not a valid warm-up.
 
 /// How many leading `values` to drop; `None` if the best cut is not in the first half, that is, the
 /// run is too short for its warm-up or never becomes steady, or there are fewer than four values.

@@ -1,14 +1,14 @@
-//! What copies, repairs and backups promise: how likely data is to be lost, and how long it cannot be reached.
+//! The theoretical durability and availability of data with replication, repair and backups.
 //!
-//! Pieces fail now and then, and are replaced. What is kept on them is lost when too many are missing at the same time;
-//! so the chance of that falls quickly with each piece more, and with each hour less until one is replaced. That is a
-//! Markov chain: its states are how many pieces are missing, and the last one is never left.
+//! Fragments fail at random and are replaced. Data is lost when too many are missing at once, so the probability of
+//! loss falls quickly with more fragments or faster repair. The model is a Markov chain whose state is the number of
+//! missing fragments, with data loss as the absorbing state.
 //!
-//! Numbers below 1e-15 come out of it as exact as others, as nothing is subtracted: the chance for a year is put
-//! together from that for a tiny part of it, by doubling.
+//! Probabilities below 1e-15 keep their precision because nothing is subtracted: the probability for a year is built
+//! from that for a very short interval by repeated doubling.
 //!
-//! Assumes that pieces fail independently, and that times to failures and repairs are exponential. Nothing here knows
-//! of the fire, the operator or the bug that takes all of them at once.
+//! The model assumes independent failures, and exponential failure and repair times. It ignores correlated causes such
+//! as fires, operator errors and bugs.
 
 use crate::time::SimDuration;
 

@@ -1,18 +1,17 @@
-//! Ranking and selection: the best of many, with a stated probability, without running all equally.
+//! Ranking and selection: finds the best of several alternatives with a given probability, while spending few
+//! replications on the poor ones.
 //!
-//! The procedure KN of Kim and Nelson (2001). A first stage gives the variance of each difference;
-//! then every alternative still in the race gets one more replication at a time, and one leaves when
-//! it is so far behind another that chance no longer explains it. How far that is shrinks as
-//! observations come in. Differences are taken replication by replication, so common random numbers
-//! help: what the alternatives share cancels, and the race is short.
+//! This is the KN procedure of Kim and Nelson (2001). A first stage estimates the variance of each pairwise difference.
+//! Each surviving alternative then gets one more replication per round, and is eliminated when it trails another by
+//! more than a margin that shrinks with each round. Differences are paired by replication, so common random numbers
+//! shorten the procedure.
 //!
-//! The promise: if the best is better than all others by at least the indifference zone, it is
-//! selected with at least the stated probability, for normal observations, whatever their variances
-//! and the dependence between alternatives. Where several are within the zone of the best, one of
-//! those is selected.
+//! If the best alternative leads all others by at least the indifference zone, it is selected with at least the given
+//! probability. This holds for normal observations with any variances and any dependence between alternatives. If
+//! several are within the zone of the best, one of them is selected.
 //!
-//! Leaves out: constraints (drop what violates them beforehand) and non-normal observations, for
-//! which means over a replication are close enough.
+//! Not supported: constraints (remove infeasible alternatives first), and non-normal observations. Means over a
+//! replication are close enough to normal.
 
 use super::Welford;
 
@@ -40,9 +39,12 @@ impl Selection {
     /// indifference zone is not positive, or `probability` is not between 0 and 1.
     pub fn new(samples: &[Vec<f64>], probability: f64, indifference: f64) -> Selection {
         let first = samples.first().map_or(0, Vec::len);
-        assert!(first >= 2, "a first stage has two replications at least");
-        assert!(samples.iter().all(|list| list.len() == first), "alternatives are sampled equally often");
-        assert!(indifference > 0.0, "an indifference zone is positive: {indifference}");
+        assert!(first >= 2, "the first stage must have at least two replications");
+        assert!(
+            samples.iter().all(|list| list.len() == first),
+            "all alternatives must have the same number of samples"
+        );
+        assert!(indifference > 0.0, "the indifference zone must be positive: {indifference}");
         let variance = |a: &Vec<f64>, b: &Vec<f64>| a.iter().zip(b).map(|(a, b)| a - b).collect::<Welford>().variance();
         let mut selection = Selection {
             indifference,
@@ -78,7 +80,7 @@ impl Selection {
     ///
     /// If there is not one sample for each survivor.
     pub fn record(&mut self, samples: &[f64]) {
-        assert_eq!(samples.len(), self.survivors.len(), "one sample a survivor");
+        assert_eq!(samples.len(), self.survivors.len(), "there must be one sample per survivor");
         for (&alternative, sample) in self.survivors.iter().zip(samples) {
             self.sums[alternative] += sample;
         }
@@ -90,7 +92,7 @@ impl Selection {
         let stays = |one: &usize| self.survivors.iter().all(|&other| !self.is_beaten(*one, other));
         self.survivors = self.survivors.iter().copied().filter(stays).collect();
         // Ties with no variance at all beat nobody; rounding may not beat everybody.
-        assert!(!self.survivors.is_empty(), "the leader is behind nobody");
+        assert!(!self.survivors.is_empty(), "the leader is never eliminated");
     }
 
     /// Whether `one` is further behind `other` than chance explains.
@@ -109,7 +111,7 @@ impl Selection {
 
 /// `h²` for `alternatives` and a first stage of `first` replications, dependent between alternatives.
 fn spread(alternatives: usize, first: usize, probability: f64) -> f64 {
-    assert!(probability > 0.0 && probability < 1.0, "a probability of selection is between 0 and 1: {probability}");
+    assert!(probability > 0.0 && probability < 1.0, "the selection probability must be between 0 and 1: {probability}");
     if alternatives < 2 {
         return 0.0;
     }

@@ -1,9 +1,9 @@
-//! Quantiles of the normal and Student's t distribution, and the binomial distribution function.
+//! Quantiles of the normal and Student's t distributions, and the binomial distribution function.
 //!
-//! Both quantiles come from one observation: the upper tail is a falling convex function, so Newton's
-//! method started left of the root climbs to it without ever stepping past. The tails are libm's
-//! erfc and the incomplete beta function, by Lentz's continued fraction (Press et al., Numerical
-//! Recipes, 6.4). About 1e-12 relative; not meant for inner loops.
+//! Both quantiles use Newton's method. The upper tail is decreasing and convex, so an iteration that starts left of the
+//! root converges without overshooting. The tails are libm's `erfc` and the incomplete beta function, evaluated by
+//! Lentz's continued fraction (Press et al., Numerical Recipes, 6.4). The relative error is about 1e-12. These
+//! functions are too slow for inner loops.
 
 use std::f64::consts::{FRAC_1_SQRT_2, PI};
 
@@ -13,7 +13,7 @@ use std::f64::consts::{FRAC_1_SQRT_2, PI};
 ///
 /// If `p` is not strictly between 0 and 1.
 pub fn normal_quantile(p: f64) -> f64 {
-    assert!(p > 0.0 && p < 1.0, "a probability to invert is between 0 and 1: {p}");
+    assert!(p > 0.0 && p < 1.0, "the probability must be between 0 and 1: {p}");
     if p > 0.5 {
         return -lower_normal_quantile(1.0 - p);
     }
@@ -34,8 +34,8 @@ fn lower_normal_quantile(p: f64) -> f64 {
 ///
 /// If `df` is not positive or `level` is not strictly between 0 and 1.
 pub fn student(df: f64, level: f64) -> f64 {
-    assert!(df > 0.0, "degrees of freedom are positive: {df}");
-    assert!(level > 0.0 && level < 1.0, "a level is between 0 and 1: {level}");
+    assert!(df > 0.0, "degrees of freedom must be positive: {df}");
+    assert!(level > 0.0 && level < 1.0, "the confidence level must be between 0 and 1: {level}");
     let tail = |t: f64| 0.5 * incomplete_beta(df / 2.0, 0.5, df / (df + t * t), t * t / (df + t * t));
     let log_peak = libm::lgamma((df + 1.0) / 2.0) - libm::lgamma(df / 2.0) - 0.5 * libm::log(df * PI);
     let density = |t: f64| libm::exp(log_peak - (df + 1.0) / 2.0 * libm::log1p(t * t / df));
@@ -48,7 +48,7 @@ pub fn student(df: f64, level: f64) -> f64 {
 ///
 /// If `df` is not positive.
 pub fn student_p_value(df: f64, t: f64) -> f64 {
-    assert!(df > 0.0, "degrees of freedom are positive: {df}");
+    assert!(df > 0.0, "degrees of freedom must be positive: {df}");
     if t.is_infinite() {
         return 0.0;
     }

@@ -1,9 +1,8 @@
-//! The mean over time of a whole number that changes at events: queue length, busy workers, replicas.
+//! The time-weighted mean of an integer gauge, such as a queue length or the number of busy workers or replicas.
 //!
-//! The integral of the value over virtual time is an integer, so it is exact and does not depend on
-//! how often the value was set; Little's law compares it with the sum of sojourns. A change by d at
-//! t adds d * (now - t) to the integral for every later now: it is enough to sum d * t, so that a
-//! change costs one addition.
+//! The gauge's integral over simulated time is an integer, so it is exact, does not depend on how often the gauge is
+//! set, and can be checked against Little's law. A change of d at time t adds d * (now - t) to the integral at any
+//! later time. Only the sum of d * t is stored, so an update costs one addition.
 
 use crate::time::Time;
 
@@ -45,7 +44,7 @@ impl TimeWeighted {
     /// If it is zero.
     #[inline]
     pub fn fall(&mut self, now: Time) {
-        assert!(self.value > 0, "a signal cannot fall below zero");
+        assert!(self.value > 0, "a gauge cannot fall below zero");
         self.value -= 1;
         self.shortfall -= i128::from(now.as_nanos());
     }
@@ -59,7 +58,7 @@ impl TimeWeighted {
     /// last change.
     pub fn integral(&self, now: Time) -> u128 {
         let integral = i128::from(self.value) * i128::from(now.as_nanos()) - self.shortfall;
-        u128::try_from(integral).expect("a signal is never read before its last change")
+        u128::try_from(integral).expect("a gauge is never read before its last change")
     }
 
     /// The mean from the beginning to `now`; the value itself where no time has passed.

@@ -1,4 +1,4 @@
-//! Mean and variance in one pass, without the cancellation of summed squares.
+//! Single-pass mean and variance, without the cancellation error of summed squares.
 //!
 //! Sources: Welford (1962); Chan, Golub and LeVeque (1979) for merging.
 

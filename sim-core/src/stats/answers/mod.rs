@@ -1,8 +1,8 @@
-//! Models that answer questions, some of them wrongly: what two have in common, what many are worth together, and
-//! whom to ask.
+//! The accuracy of combined prediction models: error correlation, voting and routing.
 //!
-//! How good each one is does not say how good they are together. That depends on whether they err on the same
-//! questions: two models that are right on 80 % each may be right together on 80 % or on all.
+//! Individual accuracies do not determine combined accuracy, which depends on whether the models fail on the same
+//! questions. For two models that are each 80% accurate, at least one is correct on anywhere from 80% to 100% of the
+//! questions.
 
 mod routing;
 mod skill;

@@ -1,8 +1,8 @@
-//! Whom to ask: a weak model that costs little, or a strong one.
+//! Routing between a cheap, weak model and a strong model.
 //!
-//! Questions come in groups, by subject or by how sure the weak model is of itself. Whoever sends the right ones to
-//! the strong model has most of its quality for a part of its calls. The order of the groups is the router: by what
-//! is gained in each, it knows all; by the weak model's confidence, it is a cascade, which has asked that one before.
+//! Questions are grouped by subject or by the weak model's confidence. Sending the right groups to the strong model
+//! achieves most of its accuracy with a fraction of its calls. The order of the groups defines the router: ordering by
+//! accuracy gain is an oracle, and ordering by confidence is a cascade, which calls the weak model first.
 
 /// Questions that go the same way.
 #[derive(Clone, Copy, Debug, PartialEq)]

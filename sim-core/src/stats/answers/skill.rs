@@ -1,8 +1,8 @@
-//! How often a model is right on a question, by how hard that is.
+//! A model's probability of a correct prediction, as a function of the question's difficulty.
 //!
-//! Two models that find the same questions hard err together. On each question a model has a chance of its own, from a
-//! Beta distribution whose mean is its accuracy (so does [`majority`](super::majority) see it): the harder the question,
-//! the lower the chance of all. Without correlation all questions are equally hard.
+//! Models that find the same questions hard have correlated errors. The probability for each question follows a Beta
+//! distribution whose mean is the model's accuracy, as in [`majority`](super::majority), and a harder question lowers
+//! it for all models. With zero correlation, all questions are equally hard.
 
 use std::sync::Arc;
 

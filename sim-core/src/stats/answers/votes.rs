@@ -1,10 +1,10 @@
-//! Voting: how often many are right together.
+//! The accuracy of majority and weighted voting.
 //!
-//! Voters better than chance gain by each one more (Condorcet 1785), if they err independently. If questions are hard
-//! for all of them alike, eleven hardly know more than one. Where some are better than others, the logarithm of their
-//! odds is the best weight (Nitzan and Paroush 1982).
+//! Each additional voter that is better than random improves accuracy if errors are independent (Condorcet, 1785). With
+//! strongly correlated errors, eleven voters are barely better than one. For voters of unequal accuracy, the optimal
+//! weight is the log-odds of being correct (Nitzan and Paroush, 1982).
 //!
-//! Two possible answers; a tie is decided by a fair coin.
+//! Predictions are binary, and ties are broken at random.
 
 /// How often most of so many `voters` are right, each of whom is with probability `accuracy`. `correlation` is that
 /// between two of them: each question has a difficulty of its own, from a Beta distribution.

@@ -1,10 +1,9 @@
-//! How many must take part in an experiment.
+//! Sample size calculation (power analysis) for A/B tests.
 //!
-//! Too few, and a difference that is there goes unnoticed more often than not; so the number follows from the
-//! smallest difference that would matter, and from how often that may be missed. Formulas in use differ by a few
-//! customers in thousands.
+//! The sample size follows from the minimum detectable effect and the acceptable probability of missing it. The common
+//! formulas differ by a few participants per thousand.
 //!
-//! Source: Cohen (1988); Fleiss (1981) for the pooled one.
+//! Sources: Cohen (1988); Fleiss (1981) for the pooled formula.
 
 use super::pooled_z;
 use crate::stats::{normal_quantile, student};

@@ -1,8 +1,7 @@
-//! How far two arms are apart, and how well that is known.
+//! The difference between two arms of an experiment, and its standard error.
 //!
-//! Shares of customers who did something, or means of what they did: either has a difference and a standard error,
-//! and whatever judges an experiment needs no more. What a customer did before the experiment explains part of what
-//! they do in it; taken out ([`slope`]), the rest scatters less, and fewer customers are enough.
+//! Both proportions and means reduce to a difference and a standard error, which is all that a test needs. Adjusting
+//! for each user's pre-experiment behaviour ([`slope`], CUPED) reduces the variance, and so the required sample size.
 //!
 //! Sources: Welch (1947); Newcombe (1998), method 10; Deng et al. (2013) for CUPED.
 

@@ -1,11 +1,10 @@
-//! Experiments: does a variant do better than the control, how sure is that, and how many customers does it take?
+//! A/B test analysis: significance tests, sample sizes and sequential testing.
 //!
-//! Two arms differ by chance alone. A test says how often chance does as much ([`Difference`], [`pooled_z`],
-//! [`welch`], [`mann_whitney`]); [`Aim`] says how many must take part before it can be expected to find what is
-//! there; [`sequential`] lets one look while it runs. Before anything else counts, each arm must have had the share
-//! of the customers that it was meant to have ([`sample_ratio`]).
+//! [`Difference`], [`pooled_z`], [`welch`] and [`mann_whitney`] test whether two arms differ significantly. [`Aim`]
+//! computes the required sample size, and [`sequential`] allows interim analyses. Check first that each arm received
+//! its planned fraction of the users, with [`sample_ratio`].
 //!
-//! All tests are two-sided, and differences are the variant's less the control's.
+//! All tests are two-sided, and differences are the variant minus the control.
 
 mod aim;
 mod difference;
@@ -34,7 +33,7 @@ pub fn sample_ratio(counts: &[u64], planned: &[f64]) -> f64 {
 ///
 /// If there are not as many of one as of the other.
 pub fn chi_square(counts: &[u64], planned: &[f64]) -> f64 {
-    assert_eq!(counts.len(), planned.len(), "each arm has its part of the ratio");
+    assert_eq!(counts.len(), planned.len(), "each arm must have a planned weight");
     let each = counts.iter().sum::<u64>() as f64 / planned.iter().sum::<f64>();
     let distance = |(count, part): (&u64, &f64)| {
         let wanted = each * part;

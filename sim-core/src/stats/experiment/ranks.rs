@@ -1,9 +1,9 @@
-//! Mann and Whitney's test: which arm has the greater values, whatever their distribution.
+//! The Mann-Whitney U test, a non-parametric test of which arm has the larger values.
 //!
-//! U counts the pairs of a value from each arm in which the variant's is greater; equal ones count half. Without a
-//! difference it is half of all pairs, give or take.
+//! U counts the pairs of one value from each arm in which the variant's is larger, and ties count as half. Under the
+//! null hypothesis, its expected value is half the number of pairs.
 //!
-//! Source: Mann and Whitney (1947), with the usual corrections for ties and for continuity.
+//! Source: Mann and Whitney (1947), with the usual tie and continuity corrections.
 
 use crate::stats::normal_p_value;
 

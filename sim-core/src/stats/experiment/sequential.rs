@@ -1,15 +1,14 @@
-//! To look at an experiment while it runs, and not be fooled.
+//! Sequential testing: interim analyses of an experiment that do not inflate the false positive rate.
 //!
-//! Who looks five times and stops at the first z beyond 1.96 finds a difference in 14 % of all experiments without
-//! one. Two ways out:
+//! Testing five times and stopping at the first z above 1.96 gives a false positive rate of 14%. Two methods avoid
+//! this:
 //!
-//! - **Planned looks**, equally many customers apart, with a bound that is further away. Pocock's is the same at each
-//!   look; that of O'Brien and Fleming begins far out, so that little is lost at the last. What a sum of normal steps
-//!   does between bounds follows look by look from its distribution at the one before (Armitage, McPherson and Rowe
-//!   1969).
-//! - **Any look**: the likelihood of what is seen, under a difference drawn from a normal law, over that under none.
-//!   It rises above 1 / p by chance with probability p at most, however often somebody looks (Robbins 1970; Johari et
-//!   al. 2017).
+//! - **Group sequential tests** use equally spaced analyses with stricter boundaries. Pocock's boundary is constant.
+//!   The O'Brien-Fleming boundary starts high, so little power is lost at the final analysis. Boundaries are computed
+//!   by recursive numerical integration (Armitage, McPherson and Rowe, 1969).
+//! - **Always-valid tests** use the likelihood ratio of a normal mixture of differences to no difference. Under the
+//!   null hypothesis it exceeds 1 / p with probability at most p, however often it is checked (Robbins, 1970; Johari et
+//!   al., 2017).
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -17,24 +16,23 @@ use serde::{Deserialize, Serialize};
 use super::{Aim, Difference};
 use crate::stats::normal_quantile;
 
-/// How far out the bounds of planned looks are.
+/// Stopping boundary for the planned interim analyses of a group sequential test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Rule {
-    /// The same bound at each look: stops early where the difference is large.
+    /// Pocock: the same boundary at every analysis. Stops early when the difference is large.
     Pocock,
-    /// Far out at first, at the last look hardly further than for a single one.
+    /// O'Brien-Fleming: a strict boundary at first, and close to that of a single test at the final analysis.
     ObrienFleming,
 }
 
 impl Rule {
-    /// The z at which to stop, for each of so many looks: in `alpha` of all experiments without a difference one of
-    /// them is reached.
+    /// The critical z value for each of `looks` analyses, for an overall false positive rate of `alpha`.
     ///
     /// # Panics
     ///
-    /// If there is no look, or `alpha` is not strictly between 0 and 1.
+    /// Panics if `looks` is 0, or `alpha` is not strictly between 0 and 1.
     pub fn bounds(self, looks: u32, alpha: f64) -> Vec<f64> {
-        assert!(looks > 0, "a bound is for a look");
+        assert!(looks > 0, "the number of looks must be at least 1");
         let bounds = |last: f64| {
             let bound = |look: u32| match self {
                 Rule::Pocock => last,
