@@ -1,24 +1,24 @@
-//! A service is slow and fails now and then: what a dependency in trouble looks like from outside.
+//! Brownout: a service is slow and fails intermittently, as a degraded dependency does.
 //!
-//! The trouble is behind the service, so that pods that come while it lasts have it too, unless its
-//! victims are drawn by number.
+//! The cause lies behind the service, so pods that start during the fault are also affected, unless the target selects
+//! a random subset.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Ratio;
 use sim_core::sim::Cx;
+use sim_core::{Ratio, SettingsError, forward_check};
 
 use super::{Disrupt, Hits, Injection, Settings, check_factor, check_share};
 use crate::service::Effect;
 use crate::world::World;
 
-/// How bad it is.
+/// Brownout: a service is slow and fails intermittently.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct BrownOut {
-    /// Work takes so many times as long. Default 5.
+    /// Factor by which service time increases; greater than 1. Default: 5.
     pub slow: f64,
-    /// This share of answers are errors. Default 10%.
+    /// Percentage of responses that are errors. Default: 10%.
     pub errors: Ratio,
 }
 
@@ -29,10 +29,12 @@ impl Default for BrownOut {
 }
 
 impl Settings for BrownOut {
-    fn check(&self) -> Result<(), String> {
-        check_factor(self.slow).map_err(|wrong| format!("slow: {wrong}"))?;
+    fn validate(&self) -> Result<(), SettingsError> {
+        check_factor(self.slow).map_err(|error| error.under("slow"))?;
         check_share("errors", self.errors)
     }
+
+    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Pods

@@ -1,23 +1,25 @@
-//! A share of new calls fails at once, because the name of the service is not resolved.
+//! DNS failure: a percentage of new calls fail immediately because the service name does not resolve.
 //!
-//! Calls in flight go on. Callers see it as having no backend. Left out: callers' caches of names, which
-//! would bridge a short failure; those are where names depend on the [API](crate::kubernetes::api).
+//! Callers see the outcome `NoBackend`. Calls in flight are unaffected.
+//!
+//! Not modelled: client-side DNS caches, which would hide a short failure. Caching is modelled only where DNS depends
+//! on the [Kubernetes API](crate::api).
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Ratio;
 use sim_core::sim::Cx;
+use sim_core::{Ratio, SettingsError, forward_check};
 
 use super::latency::all;
 use super::links::Disturbance;
 use super::{Disrupt, Hits, Injection, Settings, check_share};
 use crate::world::World;
 
-/// How many calls fail.
+/// DNS failure: new calls fail because the service name does not resolve.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct DnsFailure {
-    /// The share of new calls that fail. Default 100%.
+    /// Percentage of new calls that fail. Default: 100%.
     pub share: Ratio,
 }
 
@@ -28,9 +30,11 @@ impl Default for DnsFailure {
 }
 
 impl Settings for DnsFailure {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         check_share("share", self.share)
     }
+
+    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Calls

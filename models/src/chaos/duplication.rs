@@ -1,26 +1,31 @@
-//! Requests arrive twice and are executed twice: an at-least-once transport, a proxy that tries again.
+//! Request duplication: requests are delivered and executed twice, as with an at-least-once transport or a retrying
+//! proxy.
 //!
-//! The caller takes the first answer and ignores the second. What costs is the second execution, with
-//! all calls further down. Answers that arrive twice cost nothing and are left out.
+//! The caller uses the first response and ignores the second. The cost is the second execution and its downstream
+//! calls.
+//!
+//! Not modelled: duplicate responses, which cost nothing.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Ratio;
 use sim_core::sim::Cx;
+use sim_core::{Ratio, SettingsError, forward_check};
 
 use super::links::Disturbance;
 use super::{Disrupt, Hits, Injection, Settings, check_share};
 use crate::world::World;
 
-/// This share of requests arrives twice; written `Duplication("10%")`.
+/// Request duplication: this percentage of requests is delivered twice, as in `Duplication("10%")`.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Duplication(pub Ratio);
 
 impl Settings for Duplication {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         check_share("", self.0)
     }
+
+    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Messages

@@ -1,27 +1,27 @@
-//! Messages take longer: `tc netem delay`, toxiproxy's latency, Netflix's Latency Monkey.
+//! Network latency injection, like `tc netem delay`, Toxiproxy's latency toxic or Netflix's Latency Monkey.
 //!
-//! Each message that is hit takes a time of its own more; a distribution is delay and jitter in one.
-//! By default the way there alone is slow, so that calls take longer by this once.
+//! Each affected message draws its own extra delay, so the distribution expresses both delay and jitter. By default
+//! only one direction is affected, so a call is delayed once.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Distribution, Ratio, Sampler};
+use sim_core::{Distribution, Ratio, Sampler, SettingsError, forward_check};
 
 use super::links::Disturbance;
 use super::{Build, BuildContext, Disrupt, Hits, Injection, Settings, check_share};
 use crate::world::World;
 
-/// How much longer, and how many of them.
+/// Network latency injection: delays messages to the target.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Latency {
-    /// What is added to a message's time.
+    /// Distribution of the delay added to each affected message. Upstream: Chaos Mesh `delay.latency`.
     pub delay: Distribution,
-    /// The share of messages that are hit. Default 100%.
+    /// Percentage of messages that are delayed. Default: 100%.
     #[serde(default = "all")]
     pub share: Ratio,
-    /// Whether the way back is slow too. Default false.
+    /// Whether the reverse direction is also delayed. Default: false.
     #[serde(default)]
     pub both_ways: bool,
 }
@@ -31,10 +31,12 @@ pub(super) fn all() -> Ratio {
 }
 
 impl Settings for Latency {
-    fn check(&self) -> Result<(), String> {
-        self.delay.check().map_err(|wrong| format!("delay: {wrong}"))?;
+    fn validate(&self) -> Result<(), SettingsError> {
+        self.delay.validate().map_err(|error| error.under("delay"))?;
         check_share("share", self.share)
     }
+
+    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Messages

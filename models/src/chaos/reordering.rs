@@ -1,33 +1,35 @@
-//! A share of messages is held back for a while, so that those sent later overtake them.
+//! Message reordering: a percentage of messages is delayed, so that later ones overtake them.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Ratio, SimDuration};
+use sim_core::{Ratio, SettingsError, SimDuration, forward_check};
 
 use super::links::Disturbance;
 use super::{Disrupt, Hits, Injection, Settings, check_share};
 use crate::support::refuse::refuse;
 use crate::world::World;
 
-/// How many are held back, and for how long.
+/// Message reordering: delays a percentage of messages, so that later ones overtake them.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Reordering {
-    /// The share that is held back.
+    /// Percentage of messages that are delayed.
     pub share: Ratio,
-    /// For how long.
+    /// Delay added to each affected message.
     pub gap: SimDuration,
-    /// Whether on the way back too. Default false.
+    /// Whether the reverse direction is also affected. Default: false.
     #[serde(default)]
     pub both_ways: bool,
 }
 
 impl Settings for Reordering {
-    fn check(&self) -> Result<(), String> {
-        refuse!(self.gap == SimDuration::ZERO, "gap: what is held back for no time is not overtaken");
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.gap == SimDuration::ZERO, "gap", "must be longer than 0s");
         check_share("share", self.share)
     }
+
+    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Messages

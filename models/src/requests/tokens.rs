@@ -1,21 +1,22 @@
-//! How long prompts and their answers are, in tokens.
+//! Prompt and output lengths for language models, in tokens. A token is about four characters.
 //!
-//! A prompt has its length wherever it is read: it is drawn from the request's own chance. A token is about four characters.
+//! Lengths are drawn from the request's own random number generator, so every replica sees the same length for a
+//! request.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::dist::{Distribution, Recordings, Sampler};
-use sim_core::{RequestRng, SimDuration};
+use sim_core::{RequestRng, SettingsError, SimDuration};
 
 use crate::support::refuse::refuse;
 
-/// How many tokens, as a distribution with a long tail (LogNormal).
+/// A log-normal distribution of token counts.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Tokens {
-    /// The mean.
+    /// Mean number of tokens.
     pub mean: u32,
-    /// Standard deviation over mean. Default 0: always the same.
+    /// Coefficient of variation (standard deviation divided by mean), from 0 to 100. Default: 0, a constant length.
     #[serde(default)]
     pub cv: f64,
 }
@@ -30,10 +31,16 @@ impl Tokens {
     pub const OUTPUT: Tokens = Tokens { mean: 211, cv: 0.77 };
 
     /// What is wrong with it.
-    pub fn check(self) -> Result<(), String> {
-        refuse!(self.mean == 0, "mean: there is at least one token");
-        refuse!(!(0.0..=100.0).contains(&self.cv), "cv: {} is not between 0 and 100", self.cv);
+    pub fn validate(self) -> Result<(), SettingsError> {
+        refuse!(self.mean == 0, "mean", "must be at least 1");
+        refuse!(!(0.0..=100.0).contains(&self.cv), "cv", "must be from 0 to 100, found {}", self.cv);
         Ok(())
+    }
+
+    /// Calls [`validate`](Self::validate) and returns its error as text.
+    #[inline]
+    pub fn check(self) -> Result<(), String> {
+        self.validate().map_err(String::from)
     }
 
     fn sampler(self) -> Sampler {

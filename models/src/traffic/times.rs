@@ -1,15 +1,14 @@
-//! Recorded arrival times, replayed to the nanosecond, or faster, or from the middle; and with them, if the
-//! recording knows it, the work that each request brings.
+//! Replays recorded arrival times with nanosecond precision, optionally faster or from an offset.
 //!
-//! A log replayed with its works is the very same crowd: what still differs from the day it was written is the
-//! system. Faster than recorded, requests come closer together; what each costs stays as it was.
+//! A recording can also supply each request's service time. The replay then reproduces the recorded traffic exactly,
+//! and only the system differs. A faster replay shortens the gaps between requests but not their service times.
 
 use std::sync::Arc;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::units::Ratio;
-use sim_core::{Rng, SimDuration, Time};
+use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
 use super::clock;
 use super::curve::Clock;
@@ -17,31 +16,32 @@ use super::traces::{TimeTrace, Works};
 use super::{Arrive, BuildContext, Settings};
 use crate::support::refuse::refuse;
 
-/// Settings of recorded arrival times.
+/// Replay of recorded arrival times.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Times {
-    /// The CSV file, with a header.
+    /// Path of the CSV file, which must have a header.
     pub file: String,
-    /// The column with the times; its name ends in their unit (`_s`, `_ms`, `_us`, `_ns`).
+    /// Name of the column with the arrival times. It must end in the unit (`_s`, `_ms`, `_us` or `_ns`). Default:
+    /// `t_s`.
     #[serde(default = "column_default")]
     pub column: String,
-    /// The column with the work of each request, for steps that do [recorded work](crate::requests::plan::Step::RecordedWork);
-    /// its name ends in its unit too. Default none.
+    /// Name of the column with each request's service time, for `RecordedWork` steps. It must end in the unit. Default:
+    /// none.
     #[serde(default)]
     pub work: Option<String>,
-    /// The columns with the tokens of each request's prompt and of its answer, for language models: `("context_tokens",
-    /// "generated_tokens")`. Default none.
+    /// Names of the columns with each request's prompt and output token counts, for language models, such as
+    /// `("context_tokens", "generated_tokens")`. Default: none.
     #[serde(default)]
     pub tokens: Option<(String, String)>,
-    /// The time in the recording at which the run begins; earlier arrivals are left out.
+    /// Offset in the recording at which the run starts. Earlier arrivals are skipped. Default: 0s.
     #[serde(default)]
     pub from: SimDuration,
-    /// How much faster than recorded; 200% halves every gap.
+    /// Replay speed; 200% halves every gap between arrivals. Default: 100%.
     #[serde(default = "speed_default")]
     pub speed: Ratio,
-    /// Whether the recording begins anew when it is over, and comes as fast as the workload's `rate` says: a recorded hour along the curve
-    /// of a day. Default false.
+    /// Whether the recording loops, with its gaps scaled to the workload's `rate`. For example, a recorded hour can
+    /// follow a daily profile. Default: false.
     #[serde(default)]
     pub repeat: bool,
 }
@@ -109,11 +109,11 @@ fn replayed(recorded: Time, from: Time, speed: f64) -> Time {
 }
 
 impl Settings for Times {
-    fn check(&self, surroundings: &BuildContext) -> Result<(), String> {
+    fn validate(&self, surroundings: &BuildContext) -> Result<(), SettingsError> {
         let traces = &surroundings.traces;
-        refuse!(self.speed == Ratio::ZERO, "speed: must be above 0%");
+        refuse!(self.speed == Ratio::ZERO, "speed", "must be above 0%");
         let trace = traces.times(&self.file, &self.column);
-        let unread = || format!("file: {:?} has not been read", self.file);
+        let unread = || SettingsError::at("file", format_args!("{:?} has not been read", self.file));
         let trace = trace.ok_or_else(unread)?;
         if let Some(work) = &self.work {
             traces.works(&self.file, work).ok_or_else(unread)?;
@@ -122,30 +122,36 @@ impl Settings for Times {
             traces.tokens(&self.file, tokens).ok_or_else(unread)?;
         }
         if self.repeat {
-            refuse!(self.speed != Ratio::ONE, "speed: where it repeats, `rate` says how fast");
-            let times = &trace.times[self.first(trace).min(trace.times.len())..];
             refuse!(
-                times.first() == times.last(),
-                "repeat: arrivals at one instant have no gaps that could be repeated"
+                self.speed != Ratio::ONE,
+                "speed",
+                "cannot be combined with `repeat`; set the workload's `rate` instead"
             );
+            let times = &trace.times[self.first(trace).min(trace.times.len())..];
+            refuse!(times.first() == times.last(), "repeat", "requires at least two different arrival times");
             return Ok(());
         }
         let last = trace.times.last().map_or(SimDuration::ZERO, |last| last.since(Time::ZERO));
-        refuse!(self.from > last, "from: {} is after the last arrival of {:?}, at {last}", self.from, self.file);
+        refuse!(self.from > last, "from", "{} is after the last arrival of {:?}, at {last}", self.from, self.file);
         let first = trace.times[self.first(trace)].since(Time::ZERO);
         if surroundings.end.is_some_and(|end| {
             replayed(trace.times[self.first(trace)], Time::ZERO + self.from, self.speed.fraction()) > end
         }) {
             let whole = SimDuration::from_secs(first.as_nanos() / 1_000_000_000);
-            return Err(format!(
-                "from: the first arrival of {:?} is at {whole}, after the run's end; write `from: \"{whole}\"`",
-                self.file
+            return Err(SettingsError::at(
+                "from",
+                format_args!(
+                    "the first arrival of {:?} is at {whole}, after the run's end; write `from: \"{whole}\"`",
+                    self.file
+                ),
             ));
         }
         Ok(())
     }
 
-    /// Panics if the file has not been read, see [`Arrivals::check`](super::Arrivals::check).
+    forward_check!(fn check(&self, surroundings: &BuildContext));
+
+    /// Panics if the file has not been read, see [`Arrivals::validate`](super::Arrivals::validate).
     fn have_own_times(&self) -> bool {
         !self.repeat
     }

@@ -111,7 +111,7 @@ impl Session {
     }
 
     /// The scenario text with which `gameday run` reproduces the displayed branch, as a single replication.
-#[inline]
+    #[inline]
     pub fn text(&self) -> String {
         let Future { source, loaded, .. } = self.future();
         let once = source.set("replications=1").ok().filter(|_| loaded.scenario.replications > 1);
@@ -123,7 +123,7 @@ impl Session {
     /// # Errors
     ///
     /// The diagnostics, if the text is not a valid scenario.
-#[inline]
+    #[inline]
     pub fn check(&self, text: &str) -> Result<Diagnostics, Diagnostics> {
         let source = Source::new(self.future().source.name(), text);
         Ok(crate::warnings_of(&self.load(&source)?, &source))
@@ -134,7 +134,7 @@ impl Session {
     /// # Errors
     ///
     /// The diagnostics, if the command would make the scenario invalid. The session is then unchanged.
-#[inline]
+    #[inline]
     pub fn obey(&mut self, command: Command, enough: &dyn Fn() -> bool) -> Result<(), Diagnostics> {
         match command {
             Command::Advance(seconds) => {

@@ -25,7 +25,7 @@ const JOURNAL_MAX: usize = 200;
 impl Session {
     /// The session state for the page. `seen` is the `stamps` value of an earlier view; an unchanged plan or charts are
     /// omitted. During a seek, only the progress (`replayed` and `of`) is returned.
-#[inline]
+    #[inline]
     pub fn view(&self, seen: &Value) -> Value {
         let (future, present) = (self.future(), self.present.as_secs_f64());
         if self.shown.now() != self.present {

@@ -1,29 +1,28 @@
-//! Sampling: which traces are kept. Most tell nothing new, and all of them cost money.
+//! Models trace sampling.
 //!
-//! The **head** decides when a trace begins, by its number alone, and whoever is called keeps to that: it costs
-//! nothing, and knows nothing of how the request will end. The **tail** decides when all is over: a [`Collector`] holds
-//! what comes of each trace until then, and asks [policies](Policy).
+//! **Head sampling** decides from the trace ID when a trace starts, and downstream services follow the decision. It is
+//! cheap, but cannot consider the outcome. **Tail sampling** decides after the trace ends: a [`Collector`] buffers its
+//! spans and then applies [policies](Policy).
 //!
-//! Source: OpenTelemetry's samplers `ParentBased` and `TraceIdRatioBased`. Left out: services that sample by rules of
-//! their own.
+//! Source: OpenTelemetry's `ParentBased` and `TraceIdRatioBased` samplers. Not modelled: per-service sampling rules.
 
 mod collector;
 mod policy;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Ratio;
+use sim_core::{Ratio, SettingsError, forward_check};
 
 pub use collector::{Collector, Tail, Trace};
 pub use policy::{AtMost, Decide, Errors, Policy, Settings, Share, Slower};
 
-/// Which requests leave a trace.
+/// Distributed tracing: which requests are sampled.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Tracing {
-    /// The share of traces that are made at all, decided by the service where each begins. Default 100%.
+    /// Head sampling rate: the percentage of traces that are recorded, decided where each trace starts. Default: 100%.
     pub head: Ratio,
-    /// What is kept of those once they are over. Default all.
+    /// Tail sampling of the recorded traces. If omitted, all of them are kept.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tail: Option<Tail>,
 }
@@ -35,17 +34,19 @@ impl Default for Tracing {
 }
 
 impl Tracing {
-    /// What is wrong with the settings, if anything is: "field: complaint".
+    /// Validates the settings.
     ///
     /// # Errors
     ///
-    /// That.
-    pub fn check(&self) -> Result<(), String> {
+    /// Returns the first invalid field.
+    pub fn validate(&self) -> Result<(), SettingsError> {
         if self.head > Ratio::ONE {
-            return Err("head: more than 100% of the traces are not to be had".to_owned());
+            return Err(SettingsError::at("head", format_args!("must be at most 100%")));
         }
-        self.tail.iter().try_for_each(|tail| tail.check().map_err(|wrong| format!("tail: {wrong}")))
+        self.tail.iter().try_for_each(|tail| tail.validate().map_err(|error| error.under("tail")))
     }
+
+    forward_check!(pub fn check(&self));
 
     /// Whether the service where this trace begins has it made: by the lower half of its number.
     pub fn begins(&self, trace: u128) -> bool {
@@ -57,6 +58,16 @@ impl Tracing {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn errors_have_the_path_of_their_field() {
+        let policies = vec![Policy::Errors(Errors {}), Policy::Share(Share(Ratio::new(1.5)))];
+        let tail = Tail { policies, decision_wait: sim_core::SimDuration::from_secs(30), num_traces: 1 };
+        let tracing = Tracing { head: Ratio::ONE, tail: Some(tail) };
+        let error = tracing.validate().unwrap_err();
+        assert_eq!((error.path(), error.message()), ("tail.policies[1]", "must be at most 100%"));
+        assert_eq!(tracing.check().unwrap_err(), "tail: policies[1]: must be at most 100%");
+    }
 
     #[test]
     fn the_head_decides_by_the_number() {

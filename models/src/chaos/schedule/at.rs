@@ -1,20 +1,22 @@
-//! Once.
+//! A schedule with one injection at a fixed time.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rng, SimDuration, Time};
+use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Recur, Settings, happens};
 
-/// Once, so long after the beginning; written `At("5min")`.
+/// One injection at this time after the start of the run, as in `At("5min")`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct At(pub SimDuration);
 
 impl Settings for At {
-    fn check(&self, duration: SimDuration) -> Result<(), String> {
+    fn validate(&self, duration: SimDuration) -> Result<(), SettingsError> {
         happens("", self.0, duration)
     }
+
+    forward_check!(fn check(&self, duration: SimDuration));
 }
 
 impl Recur for At {

@@ -1,21 +1,21 @@
-//! Again and again, after a fixed interval.
+//! A schedule with injections at a fixed interval.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rng, SimDuration, Time};
+use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Recur, Settings, before, check_window, happens};
 
-/// Once every interval.
+/// Periodic injections at a fixed interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Every {
-    /// From one injection to the next.
+    /// Interval between injections.
     pub interval: SimDuration,
-    /// The first. Default after one interval.
+    /// Time of the first injection. Default: one interval after the start of the run.
     #[serde(default)]
     pub from: Option<SimDuration>,
-    /// There is none at this time or later. Default to the end.
+    /// Time at which injections stop (exclusive). Default: the end of the run.
     #[serde(default)]
     pub until: Option<SimDuration>,
 }
@@ -27,10 +27,12 @@ impl Every {
 }
 
 impl Settings for Every {
-    fn check(&self, duration: SimDuration) -> Result<(), String> {
+    fn validate(&self, duration: SimDuration) -> Result<(), SettingsError> {
         check_window("interval", self.interval, self.first(), self.until)?;
-        happens("from: ", self.first(), duration)
+        happens("from", self.first(), duration)
     }
+
+    forward_check!(fn check(&self, duration: SimDuration));
 
     fn interval(&self) -> Option<SimDuration> {
         Some(self.interval)

@@ -1,30 +1,32 @@
-//! At random: a Poisson process of accidents.
+//! A schedule with injections at random times: a Poisson process.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rng, SimDuration, Time};
+use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Recur, Settings, before, check_window, exponential, happens};
 
-/// After times drawn from an exponential distribution.
+/// Random injections with exponentially distributed intervals (a Poisson process).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Random {
-    /// The mean time from one injection to the next.
+    /// Mean interval between injections.
     pub mean: SimDuration,
-    /// There is none before. Default from the beginning.
+    /// Earliest time of an injection. Default: the start of the run.
     #[serde(default)]
     pub from: SimDuration,
-    /// There is none at this time or later. Default to the end.
+    /// Time at which injections stop (exclusive). Default: the end of the run.
     #[serde(default)]
     pub until: Option<SimDuration>,
 }
 
 impl Settings for Random {
-    fn check(&self, duration: SimDuration) -> Result<(), String> {
+    fn validate(&self, duration: SimDuration) -> Result<(), SettingsError> {
         check_window("mean", self.mean, self.from, self.until)?;
-        happens("from: ", self.from, duration)
+        happens("from", self.from, duration)
     }
+
+    forward_check!(fn check(&self, duration: SimDuration));
 
     fn interval(&self) -> Option<SimDuration> {
         Some(self.mean)

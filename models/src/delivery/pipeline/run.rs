@@ -1,7 +1,9 @@
-//! A run of a pipeline: which of its jobs may begin, and which are skipped.
+//! One run of a pipeline: decides which jobs start and which are skipped.
 //!
-//! By the rules of GitHub Actions, read in its documentation. A job is looked at once all that it needs is through, however
-//! that ended; its condition then decides. A run has failed if a job has, unless that one says `continue_on_error`.
+//! Source: the GitHub Actions documentation. A job's condition is evaluated once all jobs in its `needs` have finished,
+//! whatever their result. A run fails if any job without `continue_on_error` fails.
+
+use sim_core::SettingsError;
 
 use sim_core::order::Order;
 
@@ -42,20 +44,24 @@ impl Graph {
     ///
     /// # Errors
     ///
-    /// "field: complaint", if one needs what is not there, or itself in the end, or has a condition that cannot be understood.
-    pub fn new<'a>(jobs: impl IntoIterator<Item = (&'a String, &'a Job)> + Clone) -> Result<Graph, String> {
+    /// If one needs what is not there, or itself in the end, or has a condition that cannot be understood.
+    pub fn try_new<'a>(jobs: impl IntoIterator<Item = (&'a String, &'a Job)> + Clone) -> Result<Graph, SettingsError> {
         let names: Vec<&String> = jobs.clone().into_iter().map(|(name, _)| name).collect();
         let mut nodes = Vec::new();
         for (name, job) in jobs {
             let number = |need: &String| {
                 let found = names.iter().position(|other| *other == need);
-                found.ok_or_else(|| format!("{name}.needs: there is no job {need:?}"))
+                found.ok_or_else(|| SettingsError::at(&format!("{name}.needs"), format_args!("unknown job {need:?}")))
             };
-            let needs = job.needs.iter().map(number).collect::<Result<Vec<usize>, String>>()?;
+            let needs = job.needs.iter().map(number).collect::<Result<Vec<usize>, SettingsError>>()?;
             let parsed = job.r#if.as_deref().map(Condition::parse).transpose();
-            let condition = parsed.map_err(|error| format!("{name}.if: {error}"))?;
+            let condition =
+                parsed.map_err(|error| SettingsError::at(&format!("{name}.if"), format_args!("{error}")))?;
             if let Some(stranger) = condition.as_ref().and_then(|condition| condition.stranger(&job.needs)) {
-                return Err(format!("{name}.if: {stranger:?} is none of its `needs`"));
+                return Err(SettingsError::at(
+                    &format!("{name}.if"),
+                    format_args!("job {stranger:?} must be listed in `needs`"),
+                ));
             }
             let (name, continue_on_error) = (name.clone(), job.continue_on_error);
             nodes.push(Node { name, condition, continue_on_error, needs, ancestors: Vec::new() });
@@ -73,9 +79,18 @@ impl Graph {
             (nodes[next].ancestors, known[next]) = (ancestors, true);
         }
         match known.iter().position(|known| !known) {
-            Some(job) => Err(format!("{}.needs: it would wait for itself", nodes[job].name)),
+            Some(job) => Err(SettingsError::at(
+                &format!("{}.needs", nodes[job].name),
+                format_args!("job dependencies must not form a cycle"),
+            )),
             None => Ok(Graph(nodes)),
         }
+    }
+
+    /// Calls [`Graph::try_new`] and returns its error as text.
+    #[inline]
+    pub fn new<'a>(jobs: impl IntoIterator<Item = (&'a String, &'a Job)> + Clone) -> Result<Graph, String> {
+        Graph::try_new(jobs).map_err(String::from)
     }
 
     /// A run in which nothing has happened.
@@ -198,11 +213,14 @@ mod tests {
     #[test]
     fn what_cannot_be_is_refused() {
         let told = |jobs| graph(jobs).unwrap_err();
-        assert_eq!(told(&[("a", &["b"], None)]), "a.needs: there is no job \"b\"");
-        assert_eq!(told(&[("a", &["b"], None), ("b", &["a"], None)]), "a.needs: it would wait for itself");
+        assert_eq!(told(&[("a", &["b"], None)]), "a.needs: unknown job \"b\"");
+        assert_eq!(
+            told(&[("a", &["b"], None), ("b", &["a"], None)]),
+            "a.needs: job dependencies must not form a cycle"
+        );
         assert_eq!(
             told(&[("a", &[], None), ("b", &[], Some("needs.a.result == ''"))]),
-            "b.if: \"a\" is none of its `needs`"
+            "b.if: job \"a\" must be listed in `needs`"
         );
     }
 }

@@ -1,23 +1,25 @@
-//! Recreate: all old pods end, and when the last is gone the new ones start.
+//! The Recreate strategy of a Kubernetes Deployment: terminates all old pods, then starts the new ones.
 //!
-//! For programs of which two versions must never run at once. The gap is as long as the slowest end of an
-//! old pod and the start of the first new one. As in Kubernetes, a missed deadline is reported, no more.
+//! It suits applications that must never run two versions at once. The downtime is the slowest termination of an old
+//! pod plus the startup of the first new one. As in Kubernetes, a missed progress deadline is only reported.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
-use sim_core::{SimDuration, Time};
+use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use super::progress::{Progress, forward};
 use super::{Phase, Plan, Reason, RollOut, Settings, View, sync};
 
-/// An update that leaves a gap.
+/// The Kubernetes Recreate strategy: all old pods terminate before the new ones start, which causes downtime.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Recreate {
-    /// How long a pod must be ready to count. Default 0s.
+    /// The time that a pod must be ready before it counts as available. Default: 0s.
+    /// Upstream: Kubernetes `spec.minReadySeconds`.
     pub min_ready: SimDuration,
-    /// Without progress for longer than this it has failed. Default 10min.
+    /// The time without progress after which the rollout is reported as stalled. Default: 10min.
+    /// Upstream: Kubernetes `spec.progressDeadlineSeconds`.
     pub progress_deadline: SimDuration,
 }
 
@@ -28,9 +30,11 @@ impl Default for Recreate {
 }
 
 impl Settings for Recreate {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), SettingsError> {
         sync::check_deadline(self.progress_deadline, self.min_ready)
     }
+
+    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         super::careful_ways()

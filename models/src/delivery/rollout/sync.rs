@@ -1,16 +1,16 @@
-//! The rules of Kubernetes' deployment controller, as functions of counts.
+//! The rules of the Kubernetes Deployment controller, as pure functions of pod counts.
 //!
-//! One sync first tries to grow the new set, as far as the surge leaves room, and only if that was not to
-//! be done shrinks the old ones, as far as enough pods stay available. Whatever comes in between (pods
-//! that never start, a scale in the middle of it) is taken care of by the same two rules.
+//! A sync first scales up the new replica set as far as the surge allows. Only if that changes nothing does it scale
+//! down the old sets, as far as the availability limit allows. The same two rules handle pods that never start and
+//! scaling during an update.
 //!
-//! Source: kubernetes/kubernetes, pkg/controller/deployment/{rolling,sync,progress}.go and
-//! util/deployment_util.go. Left out: paused deployments.
+//! Source: kubernetes/kubernetes, pkg/controller/deployment/{rolling,sync,progress}.go and util/deployment_util.go. Not
+//! modelled: paused Deployments.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::order::Order;
-use sim_core::SimDuration;
+use sim_core::{SettingsError, SimDuration};
 
 use super::SetView;
 use crate::kubernetes::amount::Amount;
@@ -29,13 +29,14 @@ pub fn fenceposts(max_surge: Amount, max_unavailable: Amount, replicas: u32) -> 
 /// # Errors
 ///
 /// Which of the two is wrong, and why.
-pub(super) fn check_bounds(max_surge: Amount, max_unavailable: Amount) -> Result<(), String> {
+pub(super) fn check_bounds(max_surge: Amount, max_unavailable: Amount) -> Result<(), SettingsError> {
     let is_none = |amount| matches!(amount, Amount::Count(0) | Amount::Percent(0));
     match max_unavailable {
-        Amount::Percent(percent @ 101..) => Err(format!("max_unavailable: {percent}% is more than all of them")),
+        Amount::Percent(percent @ 101..) => {
+            Err(SettingsError::at("max_unavailable", format_args!("must be at most 100%, found {percent}%")))
+        }
         amount if is_none(amount) && is_none(max_surge) => {
-            Err("max_unavailable: with no pod more and no pod less nothing can move; one of the two is above 0"
-                .to_owned())
+            Err(SettingsError::at("max_unavailable", format_args!("must be greater than 0 when `max_surge` is 0")))
         }
         _ => Ok(()),
     }
@@ -46,14 +47,13 @@ pub(super) fn check_bounds(max_surge: Amount, max_unavailable: Amount) -> Result
 /// # Errors
 ///
 /// Why there is none.
-pub(super) fn check_deadline(progress_deadline: SimDuration, min_ready: SimDuration) -> Result<(), String> {
+pub(super) fn check_deadline(progress_deadline: SimDuration, min_ready: SimDuration) -> Result<(), SettingsError> {
     match progress_deadline > min_ready {
         true => Ok(()),
-        false => {
-            let why =
-                format!("{progress_deadline} is over before any pod can count; it is more than min_ready, {min_ready}");
-            Err(format!("progress_deadline: {why}"))
-        }
+        false => Err(SettingsError::at(
+            "progress_deadline",
+            format_args!("must be greater than `min_ready` ({min_ready}), found {progress_deadline}"),
+        )),
     }
 }
 
@@ -62,14 +62,14 @@ pub fn unavailable_max(max_surge: Amount, max_unavailable: Amount, replicas: u32
     fenceposts(max_surge, max_unavailable, replicas).1.min(replicas)
 }
 
-/// When pods that are ending leave their place to others.
+/// The pod replacement policy: when a terminating pod can be replaced during a rolling update.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum PodReplacement {
-    /// As soon as they have been told.
+    /// A pod can be replaced as soon as it starts terminating.
     #[default]
     TerminationStarted,
-    /// When they are gone.
+    /// A pod can be replaced only after it has terminated.
     TerminationComplete,
 }
 

@@ -1,64 +1,69 @@
-//! Metrics and targets as a scenario file gives them.
+//! HPA metrics and targets, as written in a scenario file.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Bytes, Cores, Rate, Ratio};
+use sim_core::{Bytes, Cores, Rate, Ratio, SettingsError};
 
 use super::measure::{Measure, PodMetric, Resource, Shared, SharedKind};
 use crate::kubernetes::scale::Signal;
 use crate::support::refuse::refuse;
 
-/// What to scale by; of several metrics the one that asks for the most replicas wins.
+/// A metric and target for a HorizontalPodAutoscaler. With several metrics, the highest proposed replica count applies.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Metric {
-    /// The pods' CPU.
+    /// The CPU usage of the pods. Set either `utilization` or `average`.
     Cpu {
-        /// A share of what they request, in whole percent.
+        /// The target usage as a whole percentage of the CPU request.
+        /// Upstream: Kubernetes `resource.target.averageUtilization`.
         #[serde(default)]
         utilization: Option<Ratio>,
-        /// Or so much a pod.
+        /// The target usage per pod, in cores. Upstream: Kubernetes `resource.target.averageValue`.
         #[serde(default)]
         average: Option<Cores>,
     },
-    /// The pods' memory.
+    /// The memory usage of the pods. Set either `utilization` or `average`.
     Memory {
-        /// A share of what they request, in whole percent.
+        /// The target usage as a whole percentage of the memory request.
+        /// Upstream: Kubernetes `resource.target.averageUtilization`.
         #[serde(default)]
         utilization: Option<Ratio>,
-        /// Or so much a pod.
+        /// The target usage per pod, in bytes with a unit. Upstream: Kubernetes `resource.target.averageValue`.
         #[serde(default)]
         average: Option<Bytes>,
     },
-    /// Requests that a pod serves a second.
+    /// The rate of requests served per pod.
     Requests {
-        /// So many a pod.
+        /// The target request rate per pod. Upstream: Kubernetes `pods.target.averageValue`.
         average: Rate,
     },
-    /// Requests in service or in line at a pod.
+    /// The number of requests in flight per pod, whether executing or queued.
     InFlight {
-        /// So many a pod.
+        /// The target number of requests in flight per pod. Upstream: Kubernetes `pods.target.averageValue`.
         average: f64,
     },
-    /// A signal of an object in the cluster, such as requests a second at the ingress.
+    /// A metric of an object in the cluster, such as the request rate at an ingress. Set either `value` or `average`.
     Object {
-        /// What is measured.
+        /// The signal to measure.
         signal: Signal,
-        /// It shall be this: requests, or requests a second.
+        /// The target total, in requests or requests per second depending on the signal.
+        /// Upstream: Kubernetes `object.target.value`.
         #[serde(default)]
         value: Option<f64>,
-        /// Or this for each replica.
+        /// The target per replica, in the unit of the signal. Upstream: Kubernetes `object.target.averageValue`.
         #[serde(default)]
         average: Option<f64>,
     },
-    /// A signal from elsewhere, such as the length of a queue; counts like an object's.
+    /// A metric from outside the cluster, such as a queue length. It is evaluated like `Object`. Set either `value` or
+    /// `average`.
     External {
-        /// What is measured.
+        /// The signal to measure.
         signal: Signal,
-        /// It shall be this: requests, or requests a second.
+        /// The target total, in requests or requests per second depending on the signal.
+        /// Upstream: Kubernetes `external.target.value`.
         #[serde(default)]
         value: Option<f64>,
-        /// Or this for each replica.
+        /// The target per replica, in the unit of the signal. Upstream: Kubernetes `external.target.averageValue`.
         #[serde(default)]
         average: Option<f64>,
     },
@@ -71,7 +76,7 @@ impl Metric {
     }
 
     /// In the controller's units, with what it names added to `signals`; the error says what is wrong with it.
-    pub(super) fn measure(&self, signals: &mut Vec<Signal>) -> Result<Measure, String> {
+    pub(super) fn measure(&self, signals: &mut Vec<Signal>) -> Result<Measure, SettingsError> {
         match self {
             Metric::Cpu { utilization, average } => {
                 resource(Resource::Cpu, *utilization, average.map(|cores| cores.as_milli() as f64 / 1e3))
@@ -92,27 +97,32 @@ impl Metric {
 }
 
 /// The target percentage that a share comes to.
-pub(super) fn whole_percent(share: Ratio) -> Result<i32, String> {
+pub(super) fn whole_percent(share: Ratio) -> Result<i32, SettingsError> {
     let percent = share.fraction() * 100.0;
     let whole = percent.round();
     refuse!(
         whole < 1.0 || (percent - whole).abs() > 1e-9 || whole > f64::from(i32::MAX),
-        "utilization: {share} is not a whole percentage of at least 1%"
+        "utilization",
+        "must be a whole percentage of at least 1%, found {share}"
     );
     Ok(whole as i32)
 }
 
 /// A target in thousandths.
-pub(in crate::kubernetes::scale) fn target(field: &str, value: f64) -> Result<i64, String> {
+pub(in crate::kubernetes::scale) fn target(field: &str, value: f64) -> Result<i64, SettingsError> {
     let milli = (value * 1e3).round();
-    if milli >= 1.0 { Ok(milli as i64) } else { Err(format!("{field}: a target of {value} is not above zero")) }
+    if milli >= 1.0 {
+        Ok(milli as i64)
+    } else {
+        Err(SettingsError::at(field, format_args!("must be at least 0.001, found {value}")))
+    }
 }
 
-fn resource(resource: Resource, utilization: Option<Ratio>, average: Option<f64>) -> Result<Measure, String> {
+fn resource(resource: Resource, utilization: Option<Ratio>, average: Option<f64>) -> Result<Measure, SettingsError> {
     match (utilization, average) {
         (Some(share), None) => Ok(Measure::Utilization(resource, whole_percent(share)?)),
         (None, Some(average)) => Ok(Measure::PerPod(PodMetric::Usage(resource), target("average", average)?)),
-        _ => Err("either utilization or average".to_owned()),
+        _ => Err(SettingsError::new(format_args!("requires exactly one of `utilization` and `average`"))),
     }
 }
 
@@ -122,13 +132,13 @@ fn shared(
     signal: &Signal,
     value: Option<f64>,
     average: Option<f64>,
-) -> Result<Measure, String> {
-    signal.check().map_err(|complaint| format!("signal: {complaint}"))?;
+) -> Result<Measure, SettingsError> {
+    signal.validate().map_err(|error| error.under("signal"))?;
     let shared = Shared { kind, signal: signals.len() };
     signals.push(signal.clone());
     match (value, average) {
         (Some(value), None) => Ok(Measure::Value(shared, target("value", value)?)),
         (None, Some(average)) => Ok(Measure::PerReplica(shared, target("average", average)?)),
-        _ => Err("either value or average".to_owned()),
+        _ => Err(SettingsError::new(format_args!("requires exactly one of `value` and `average`"))),
     }
 }
