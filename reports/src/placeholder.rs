@@ -6,11 +6,8 @@
 //!
 //! A real latency of an hour or more cannot be distinguished from the placeholder.
 
-use sim_core::metric;
+use sim_core::metric::{self, FAILURE_MS};
 use sim_core::study::{Comparison, StudyResults};
-
-/// The latency assigned to a failed request, in milliseconds. Must equal the value that `scenarios` uses.
-const FAILURE_MS: f64 = 3_600_000.0;
 
 /// The metrics that can hold the placeholder, each with the text that replaces it.
 const METRICS: [(&str, &str); 2] =

@@ -2,6 +2,10 @@
 //!
 //! The names are part of the output format and never change. `docs/reference/metrics.md` lists every metric.
 
+/// The latency that the `latency_all` metrics assign to a failed request, in milliseconds. It is one hour, whatever the
+/// length of the run, and is never shown as a measurement.
+pub const FAILURE_MS: f64 = 3_600_000.0;
+
 // Requests of the run, a workload, a region or a service.
 
 /// Requests started. Retries and hedges are not counted separately.

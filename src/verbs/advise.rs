@@ -11,7 +11,7 @@ use scenarios::study::{Advice, Factor, INDIFFERENCE, Mitigation, Request, Share,
 use scenarios::text::{Code, Diagnostic, Diagnostics};
 use serde_json::json;
 use sim_core::figure::{Attention, Metric};
-use sim_core::metric;
+use sim_core::metric::{self, FAILURE_MS};
 use sim_core::study::Estimate;
 
 use crate::args::{AdviseArgs, Format};
@@ -27,8 +27,6 @@ use crate::study::{Place, hand_over, stopped, threads};
 const RUNS_LEAST: u64 = 8;
 /// The fraction of the budget that is planned for, because some changes make a run slower.
 const PLANNED: f64 = 0.7;
-/// The placeholder that the `latency_all` metrics use for a failed request: one hour, in milliseconds.
-const FAILURE_MS: f64 = 3_600_000.0;
 
 pub(crate) fn advise(args: &AdviseArgs, console: &Console) -> anyhow::Result<Exit> {
     args.out.iter().try_for_each(|path| folder::check(path, Kind::Study))?;

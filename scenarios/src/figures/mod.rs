@@ -52,8 +52,8 @@ const LEVEL: f64 = 0.95;
 /// The unit of what came true in a replication, or did not: 1 or 0.
 pub(crate) const CHANCE: &str = "of 1";
 
-/// What no answer counts as among latencies. Longer than anybody waits, and the same however long a run is.
-const ENDLESS: SimDuration = SimDuration::from_secs(3_600);
+/// The latency that stands for a failed request.
+const ENDLESS: SimDuration = SimDuration::from_millis(metric::FAILURE_MS as u64);
 
 /// Services with at most this many replicas get figures for each of them.
 const REPLICAS_LISTED: usize = 32;

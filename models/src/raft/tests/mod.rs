@@ -93,7 +93,7 @@ fn a_canary_is_found_and_shrunk() {
     assert!(trial::run(&plan, Some(Mutant::LocalRead), ()).1.is_err() && trial::run(&plan, None, ()).1.is_ok());
 }
 
-/// The table of docs/search.md: so many `HUNTS` for each bug from `SEED` on, each of so many `TRIALS` at most.
+/// Prints the table in docs/raft.md: `HUNTS` searches per bug, starting at `SEED`, of at most `TRIALS` trials each.
 #[test]
 #[ignore = "takes minutes"]
 #[expect(clippy::print_stdout, reason = "its result is a table")]
