@@ -19,7 +19,7 @@ stage=$work/$name
 
 mkdir -p "$stage"/{bin,completions,notices}
 cp "$gameday" "$stage/bin"
-cp README.md CHANGELOG.md LICENSE-* "$stage"
+cp README.md README.ar.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md LICENSE-* "$stage"
 cp -R docs "$stage"
 cp scenarios/data/*-NOTICE.txt reports/fonts/LICENSE-OFL.txt "$stage/notices"
 python3 scripts/licences.py "$host" > "$stage/notices/DEPENDENCIES.txt"
