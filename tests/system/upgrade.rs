@@ -256,3 +256,15 @@ fn shards_of_a_monitored_scenario_merge_and_a_changed_rule_is_reported() {
     scratch.replace("rules.yaml", "abs(", "ceil(");
     assert!(scratch.expect(0, "sweep study.ron --out merged").contains("simulated again"));
 }
+
+#[test]
+fn a_long_number_in_an_ignored_yaml_field_is_accepted() {
+    let scratch = stored("long-number", CURRENT);
+    let config = "global: { smtp_auth_password: 123456789012345678901234, smtp_hello: -123456789012345678901234 }
+route: { receiver: on-call }
+receivers: [{ name: on-call, pagerduty_configs: [{}] }]";
+    scratch.write("am.yaml", config);
+    let monitoring = r#"monitoring: (alertmanager: "am.yaml", slos: { "web": (objective: "99%") }), services: {"#;
+    scratch.replace("shop.ron", "services: {", monitoring);
+    scratch.expect(0, "check shop.ron");
+}

@@ -80,6 +80,15 @@ impl<'de> de::Visitor<'de> for Visitor<'_> {
         self.scalar(Input::Unsigned(value))
     }
 
+    // YAML reports any long run of digits this way, even in a field that is ignored.
+    fn visit_i128<E: de::Error>(self, value: i128) -> Result<(), E> {
+        self.scalar(i64::try_from(value).map_or(Input::Float(value as f64), Input::Signed))
+    }
+
+    fn visit_u128<E: de::Error>(self, value: u128) -> Result<(), E> {
+        self.scalar(u64::try_from(value).map_or(Input::Float(value as f64), Input::Unsigned))
+    }
+
     fn visit_f64<E: de::Error>(self, value: f64) -> Result<(), E> {
         self.scalar(Input::Float(value))
     }

@@ -6,7 +6,7 @@
 //!
 //! `erased-serde` does the same, but turns the format's errors into strings, and our diagnostics need them typed.
 //!
-//! This crate is internal to gameday. It does not support borrowed data, bytes, 128-bit integers, structs that are
+//! This crate is internal to gameday. It does not support borrowed data, bytes, 128-bit fields, structs that are
 //! written as sequences, or untagged enums in RON.
 
 mod error;
