@@ -12,7 +12,7 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
-use http_body_util::{BodyExt, Full, Limited};
+use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
 use hyper::body::{Bytes, Incoming};
 use hyper::header::{self, HeaderValue};
 use hyper::server::conn::http1;
@@ -97,6 +97,7 @@ struct Site {
 
 impl Site {
     async fn respond(self: Arc<Site>, request: Request) -> Result<Response, Infallible> {
+        let allowed = if request.uri().path().ends_with("/session") { "POST" } else { "GET,HEAD" };
         let (status, (kind, body)) = match self.route(request).await {
             Ok(content) => (StatusCode::OK, content),
             Err(StatusCode::FORBIDDEN) => {
@@ -106,7 +107,8 @@ impl Site {
         };
         let mut response = Response::new(Full::new(body));
         *response.status_mut() = status;
-        for (name, value) in HEADERS.into_iter().chain([("content-type", kind)]) {
+        let allow = (status == StatusCode::METHOD_NOT_ALLOWED).then_some(("allow", allowed));
+        for (name, value) in HEADERS.into_iter().chain([("content-type", kind)]).chain(allow) {
             response.headers_mut().insert(name, HeaderValue::from_static(value));
         }
         Ok(response)
@@ -127,7 +129,11 @@ impl Site {
             return Err(StatusCode::METHOD_NOT_ALLOWED);
         }
         let body = Limited::new(request.into_body(), BODY_MAX).collect().await;
-        let body = body.or(Err(StatusCode::PAYLOAD_TOO_LARGE))?.to_bytes();
+        let body = match body {
+            Ok(body) => body.to_bytes(),
+            Err(error) if error.is::<LengthLimitError>() => return Err(StatusCode::PAYLOAD_TOO_LARGE),
+            Err(_) => return Err(StatusCode::BAD_REQUEST),
+        };
         let (sender, reply) = oneshot::channel();
         self.session.send((body, sender)).or(Err(StatusCode::SERVICE_UNAVAILABLE))?;
         let reply = reply.await.or(Err(StatusCode::SERVICE_UNAVAILABLE))?;
