@@ -9,7 +9,6 @@ use scenarios::Loaded;
 use sim_core::SimDuration;
 
 mod paths;
-#[path = "../../sim-core/benches/worlds/mod.rs"]
 #[expect(dead_code, reason = "of the kernel's worlds only PHOLD is needed here")]
 mod worlds;
 
