@@ -9,11 +9,11 @@ mod built_in;
 mod ci;
 mod cli;
 mod determinism;
+mod docs;
 mod library;
 #[cfg(feature = "mcp")]
 mod mcp;
 mod programs;
-mod readme;
 mod reference;
 mod relations;
 mod results_folder;
