@@ -1,10 +1,10 @@
-//! A request costs no allocation once the run has seen its peak, and memory does not grow with
-//! simulated time: what is freed is used again, whatever the path through the world.
+//! Tests that requests allocate no memory after a run's peak load, and that memory does not grow with simulated time.
+//! Freed storage must be reused on every request path.
 //!
-//! Each run begins with a rush, which fills every line and stretches latencies to their timeouts, so
-//! that every list and histogram reaches its size. Then come quieter times, with many more requests,
-//! in which nothing at all may be allocated. Gauges are sampled only once, as each sample adds rows
-//! to the series; what those cost is a test of its own.
+//! Each run starts with a load spike that fills every queue and raises latencies to their timeouts, so that every list
+//! and histogram reaches its full size. A quieter period with many more requests follows, in which nothing may be
+//! allocated. Gauges are sampled only once, because each sample adds rows to the time series. A separate test covers
+//! the memory of those rows.
 
 use std::path::Path;
 

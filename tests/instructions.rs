@@ -1,8 +1,8 @@
-//! What a request costs in instructions: the same on a busy machine, so that a test can hold it.
+//! Tests the number of CPU instructions per request, which is stable even on a busy machine.
 //!
-//! Runs itself under valgrind, each world for two lengths: the difference is what the requests between them took,
-//! without start and end. After a change that is meant to cost more, or that saves something, write the new numbers
-//! here: `cargo test --release --test instructions`.
+//! The test runs itself under valgrind, simulating each world for two durations. The difference is the cost of the
+//! additional requests, without set-up and teardown. After an intended change in cost, update the numbers in this file
+//! from the output of `cargo test --release --test instructions`.
 
 #![expect(clippy::print_stdout, reason = "a report of its own")]
 

@@ -1,4 +1,5 @@
-//! Alertmanager against recordings of the real one: whom its routes lead to, and who is told of what, and when.
+//! Compares the Alertmanager model with recordings of Alertmanager: routing, and the contents and times of
+//! notifications.
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,7 @@
-//! Numenta's score against the published ones, and what the detectors are worth by it.
+//! Checks the Numenta Anomaly Benchmark scorer against published scores, and uses it to rank the anomaly detectors.
 //!
-//! A detector is ranked: with one threshold for all series it has to stand above the weakest of those that have published what they
-//! found. The series are others' data: they are read from where the cases are, and without them no detector is judged.
+//! With one threshold for all series, each detector must score above the weakest published detector. The series are
+//! third-party data, read from the case inputs. Without them, the detectors are not tested.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;

@@ -1,4 +1,4 @@
-//! Round robin and least connections against recorded runs of nginx and HAProxy.
+//! Compares round-robin and least-connections balancing with recorded runs of nginx and HAProxy.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! Burn rates by Sloth's own tests: what its windows and shares of the budget make, and whether both windows have to be above it.
+//! Checks burn-rate alerts against Sloth's tests: the thresholds derived from windows and error budget percentages, and
+//! whether both windows must exceed the threshold.
 
 use monitoring::promql::Settings;
 use monitoring::rules::Rules;

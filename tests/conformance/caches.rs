@@ -1,4 +1,5 @@
-//! Caches: who has to go, against libCacheSim and formulas; who waits and who gets an old answer, against Varnish and nginx.
+//! Compares cache eviction with libCacheSim and formulas, and request coalescing and stale responses with Varnish and
+//! nginx.
 
 use std::collections::BTreeMap;
 use std::io::Read;

@@ -1,4 +1,4 @@
-//! One case of a family, after it was run.
+//! The result of one conformance case.
 
 use crate::sample;
 

@@ -1,10 +1,9 @@
-//! Figures held against what is expected of them, on as many replications as that takes.
+//! Compares simulated metrics with their expected values, running as many replications as the precision requires.
 //!
-//! The tolerance is 3.5 standard errors of the tested runs, and it is only worth something if those
-//! are small: replications are added until the half width of the 95 % interval is under its limit.
-//! Among a thousand true figures one or two stray beyond 3.5 standard errors by chance. So a
-//! deviation has to show again on fresh customers, three times as many, before it counts: a real one
-//! then stands out all the more.
+//! The tolerance is 3.5 standard errors of the tested runs. That is meaningful only if the standard error is small, so
+//! replications are added until the half-width of the 95% interval is below its limit. Of a thousand correct values,
+//! one or two still deviate by more than 3.5 standard errors. A deviation therefore fails only if it recurs on a fresh
+//! sample three times as large, in which a real error is more evident.
 
 use crate::estimate::{Control, Estimate};
 use crate::experiment::{Experiment, Figure, Run};

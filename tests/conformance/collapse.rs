@@ -1,4 +1,4 @@
-//! Brooker's collapse: a system that a short spike tips into retrying for good, or does not.
+//! Brooker's metastable failure model: checks whether a short load spike causes a self-sustaining retry storm.
 
 use std::path::Path;
 

@@ -1,7 +1,7 @@
-//! The products' defaults against the constants in their sources.
+//! Compares the models' defaults with the constants in the upstream source code.
 //!
-//! Each name leads to what the settings take where a scenario says nothing. What the models leave out has its value
-//! here, so that a file may ask for it.
+//! Each name maps to the value that a setting has when a scenario omits it. Constants that are not modelled are listed
+//! here with their values, so that a case file can still refer to them.
 
 mod cluster_autoscaler;
 mod hpa;

@@ -1,4 +1,5 @@
-//! Copies that follow a leader, copies that take turns, and transactions over several shards, as real servers and closed forms have them.
+//! Compares leader-based replication, quorum replication and cross-shard transactions with real database servers and
+//! closed-form results.
 
 use models::component::database::CopyId;
 use models::component::database::copies::{Commit, Following, ShardReplicas, State, Synchronous};

@@ -1,6 +1,6 @@
-//! What copies, repairs and backups promise, against exact values.
+//! Compares the durability that replication, repair and backups provide with exact values.
 //!
-//! Left out: after how long the data is back from a backup, which is the time that restoring it takes, and given.
+//! Not tested: the time to recover data from a backup, which equals the restore time and is an input.
 
 use serde::Deserialize;
 use serde_json::Value;

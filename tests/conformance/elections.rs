@@ -1,9 +1,9 @@
-//! How long a Raft group is without a leader, against the trials of the Raft paper's figure 16.
+//! Compares the time that a Raft group has no leader with the trials in Figure 16 of the Raft paper.
 //!
-//! Each case is five servers whose leader has just sent heartbeats to all and crashes at a uniformly random moment until
-//! the next; two of the four others lack its last entries and cannot be elected. It ends when all four know the new
-//! leader. What network and disks are like is in the file's `source`. The distribution of 10,000 elections must be
-//! within a Kolmogorov-Smirnov distance of 0.08 of the recorded one.
+//! Each case has five members. The leader sends heartbeats to all of them, then crashes at a uniformly random time
+//! before the next heartbeat. Two of the four followers lack its last entries and cannot be elected. A trial ends when
+//! all four know the new leader. The file's `source` field describes the network and disks. The distribution of 10,000
+//! elections must be within a Kolmogorov-Smirnov distance of 0.08 of the recorded one.
 
 use models::raft::group::{Group, GroupSettings};
 use models::raft::{Body, Entry, Input, Loss, MemberId, Members, Message, Payload, Position, Settings};

@@ -1,4 +1,4 @@
-//! What a real Envoy did: concurrency limits, outlier detection, priority levels and panic.
+//! Compares concurrency limits, outlier detection, priority levels and panic mode with recordings of Envoy.
 
 use std::path::Path;
 

@@ -1,9 +1,9 @@
-//! An expectation from independent samples, sharpened by controls.
+//! Estimates a mean from independent samples, using control variates to reduce its variance.
 //!
-//! A control is a figure of the same runs whose expectation is known, such as the utilisation: where
-//! more work came in than is to be expected, waits were longer than is to be expected, and linear
-//! regression takes that part of the chance out. In heavy traffic it halves the variance of the mean
-//! wait. (Lavenberg and Welch 1981; Asmussen and Glynn, Stochastic Simulation, V.2.)
+//! A control variate is a metric of the same runs whose expected value is known, such as utilisation. A run that
+//! receives more work than expected also has longer waits than expected, and linear regression removes that part of the
+//! noise. In heavy traffic, this halves the variance of the mean waiting time. Sources: Lavenberg and Welch 1981;
+//! Asmussen and Glynn, Stochastic Simulation, V.2.
 
 use sim_core::stats::student;
 

@@ -1,10 +1,10 @@
-//! A system under a load that lasts: its scenario, its replications, and what each shows.
+//! A steady-state experiment: a system under constant load, with its scenario, replications and their metrics.
 //!
-//! A queue under heavy load remembers for 1 / (1 - sqrt(rho))^2 service times where it began, so an
-//! empty start would take most of a run to forget. Here it first gets as much work as it can do, for
-//! a quarter of that time: a queue without drift spreads like a random walk, and after that time has
-//! the mean square of the steady state, which is what the lasting bias of its start depends on. (The
-//! Poisson equation of reflected Brownian motion has the solution x^2 / 2.)
+//! A heavily loaded queue has a relaxation time of 1 / (1 - sqrt(rho))^2 service times, so starting empty would bias
+//! most of a run. The queue is therefore first loaded at full capacity for a quarter of that time. Without drift, its
+//! length spreads like a random walk and reaches the mean square of the steady state by then. The long-run bias from
+//! the initial state depends on that mean square, because the Poisson equation of reflected Brownian motion has the
+//! solution x^2 / 2.
 
 use std::collections::VecDeque;
 use std::ops::Range;

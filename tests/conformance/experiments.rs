@@ -1,6 +1,7 @@
-//! Experiments, votes and routers against scipy, statsmodels, exact sums and dynamic programming.
+//! Compares experiments, voting and model routers with scipy, statsmodels, exact sums and dynamic programming.
 //!
-//! Left out: the calls that published routers needed for a score, as the cases do not say how good the two models are.
+//! Not tested: the number of calls that published routers needed to reach a score, because the cases do not give the
+//! quality of the two models.
 
 use models::rollout::bandit::{Arm, Bandit, EpsilonGreedy, Thompson, Ucb1};
 use serde::Deserialize;

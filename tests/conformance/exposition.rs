@@ -1,4 +1,5 @@
-//! The writer of Prometheus' text format against Prometheus' own tests, and what its parser refuses.
+//! Checks the Prometheus text format against Prometheus' own tests: the writer's output, and the input that the parser
+//! rejects.
 
 use reports::exposition::{self, check};
 use serde_json::Value;

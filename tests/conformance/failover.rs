@@ -1,8 +1,8 @@
-//! How long a shard of a Redis Cluster is without a master, against runs of a real one.
+//! Compares the time that a Redis Cluster shard has no master with recorded runs of a real cluster.
 //!
-//! A few recorded runs say little about the slowest and the fastest of all, and a model that was right would often
-//! stray beyond them. The range of n runs holds (n - 1) / (n + 1) of all others on average. So at least such a share of
-//! ours must be within it, widened by 15 %; and ours must be as wide apart: all that was recorded is within their
+//! A few recorded runs say little about the extremes, so a correct model would often fall outside their range. On
+//! average, the range of n runs contains (n - 1) / (n + 1) of all other runs. At least that fraction of the simulated
+//! runs must be within the recorded range, widened by 15%. Conversely, every recorded run must be within the simulated
 //! range.
 
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! Calls that fork and join: the slowest leaf is the answer's time.
+//! Fork-join calls, whose response time is that of the slowest leaf.
 
 use crate::check::{Check, Expected, Width};
 use crate::experiment::{Experiment, Figure};

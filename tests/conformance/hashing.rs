@@ -1,8 +1,8 @@
-//! Consistent hashing against real proxies and an ensemble of random rings.
+//! Compares consistent hashing with real proxies and an ensemble of random rings.
 //!
-//! Which server a key gets depends on the hash function, so what can be compared is how evenly keys
-//! spread and how many of them move. One real ring is one draw from an ensemble: our own ensemble,
-//! over different server identities, must make it credible.
+//! The backend for a given key depends on the hash function, so the tests compare only how evenly keys are distributed
+//! and how many move. A real ring is a single sample. It must be plausible within the simulated ensemble, which is
+//! generated from different backend identities.
 
 use models::balance::{BackendId, Balancer, BuildContext, Choice, ConsistentHash, Pool, Settled, Table};
 use models::outcome::Outcome;

@@ -1,7 +1,8 @@
-//! Requests for one object at recorded times, to Varnish and nginx: who is given which answer, and how often the origin is asked.
+//! Replays requests for one object, recorded against Varnish and nginx, and compares each response and the number of
+//! origin requests.
 //!
-//! A scenario says how long an entry is good, not in which header; here the recorded headers are turned into that by the rules of each
-//! program. So what is left out are the cases that are about headers alone.
+//! A scenario specifies an entry's lifetime directly, not through headers, so the recorded headers are converted by the
+//! rules of each proxy. Cases that concern only headers are skipped.
 
 use std::collections::{BTreeMap, BTreeSet};
 

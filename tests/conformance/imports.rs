@@ -1,9 +1,8 @@
-//! Real configuration files: what an importer has to find in them, and whether a scenario comes of it that runs.
+//! Imports real configuration files, and checks the extracted values and that the resulting scenario runs.
 //!
-//! The files are other people's: they are read beside the cases, or from `shared/cases` beside the project, and without
-//! them the cases are left out. Recorded are the names and numbers that stand in a file, or are its program's defaults;
-//! they are compared one by one, whatever the order. Warnings are compared by what they mean, in the comments of the
-//! scenario.
+//! The files are third-party inputs, read from the cases folder or from `shared/cases` beside the project. Without
+//! them, the cases are skipped. A case lists the names and numbers that are in a file or are upstream defaults. They
+//! are compared individually, in any order. Warnings are matched by meaning against the comments in the scenario.
 
 use std::path::Path;
 

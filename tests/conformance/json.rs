@@ -1,4 +1,4 @@
-//! Families whose files are a list of cases, each with its kind, its input and what is expected.
+//! Reads families whose files are JSON lists of cases, each with a kind, an input and an expected result.
 
 use dyn_deserialize::Dynamic;
 use models::pod::Phase;

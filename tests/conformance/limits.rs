@@ -1,4 +1,4 @@
-//! Breakers and rate limits against recordings of resilience4j and nginx, and against formulas.
+//! Compares circuit breakers and rate limiters with recordings of resilience4j and nginx, and with formulas.
 
 use models::policy::concurrency::{Aimd, Estimate, EstimateSettings, Gradient2, Sample, Vegas};
 use models::policy::limit::{Cycles, LeakyBucket, Limit, LimitSettings, Permits};

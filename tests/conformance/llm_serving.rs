@@ -1,5 +1,5 @@
-//! Language models: the steps and times of vLLM's scheduler, the choices of sglang's router, the times of GPUs; and whether whole servers are as
-//! fast as another simulator says, give or take a factor of ten.
+//! Checks LLM serving: the steps and timing of vLLM's scheduler, the choices of sglang's router, and GPU timings. The
+//! performance of a whole replica must be within a factor of ten of another simulator's.
 
 use models::balance::{BackendId, BuildContext, CacheAware, Choice, Part, Pool, RoundRobin, Router, Settings};
 use models::component::model_server::{

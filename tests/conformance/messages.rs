@@ -1,7 +1,9 @@
-//! Queues and streams: who gets which message or partition, what moves, what comes twice, how lag grows and drains.
+//! Checks queues and streams: message delivery, partition assignment and movement, duplicates, and how lag grows and
+//! drains.
 //!
-//! The rules are told what happened when, and asked what they do. Kafka's assignors look at members in the order of a hash table,
-//! which is part of the recording: [`bucket`]. In a real group names are random, and so is that order.
+//! The tests replay timed events into the models and compare their decisions. Kafka's assignors visit members in hash
+//! table order, which is part of the recording (see [`bucket`]). In a real group, member names are random, and so is
+//! that order.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

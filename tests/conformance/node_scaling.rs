@@ -1,4 +1,4 @@
-//! The cluster autoscaler against the table tests of kubernetes/autoscaler.
+//! Checks the cluster autoscaler against the table tests of kubernetes/autoscaler.
 
 mod packing;
 

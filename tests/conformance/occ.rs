@@ -1,9 +1,9 @@
-//! Brooker's optimistic-concurrency program ("Exponential Backoff and Jitter", AWS 2015) with the
-//! waits of the real retry policy.
+//! Brooker's optimistic concurrency simulation ("Exponential Backoff and Jitter", AWS 2015), using the delays of
+//! gameday's retry policy.
 //!
-//! N clients each read a version and write with it, each message taking |N(10 ms, 2 ms)|. A write
-//! with an outdated version fails; its client backs off and begins again with the read. A run ends
-//! when the last client has its answer; a call is a write.
+//! Each of N clients reads a version and writes with it. Each message takes |N(10 ms, 2 ms)|. A write with an outdated
+//! version fails, and its client backs off and restarts from the read. A run ends when the last client has its
+//! response. Only writes count as calls.
 
 use models::policy::{Jitter, Retry};
 use sim_core::sim::{Cx, Sim, World};

@@ -1,4 +1,4 @@
-//! Delivery pipelines: which jobs run, and which runs survive in a concurrency group, by GitHub's documentation.
+//! Checks delivery pipelines against GitHub's documentation: which jobs run, and which runs a concurrency group keeps.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
-//! From the rows of a file to experiments and their checks, and back to the rows' verdicts.
+//! Converts the rows of a case file into experiments and checks, and maps the results back to a verdict per row.
 //!
-//! Rows and families that ask about the same system are answered by the same runs.
+//! Rows and families that test the same system share the same runs.
 
 use std::collections::BTreeMap;
 

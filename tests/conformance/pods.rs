@@ -1,4 +1,4 @@
-//! Back-off, endpoints, disruption budgets and the order of deletion against Kubernetes' own tests.
+//! Checks back-off, endpoints, disruption budgets and pod deletion order against Kubernetes' own tests.
 
 use std::cmp::Ordering;
 

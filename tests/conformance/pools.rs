@@ -1,8 +1,10 @@
-//! Connection pools against recordings of PgBouncer and HikariCP: who gets which connection when, and who gets none.
+//! Compares connection pools with recordings of PgBouncer and HikariCP: which connection each client gets and when, and
+//! which clients get none.
 //!
-//! The rules are told what happened, at the times of the recording: clients ask, and give back what they had when they did
-//! then. So threads that woke late do not add up, and what is compared is what the pool decides. When the pool looks at the clock is not recorded, so a case passes if there is a beginning of its rounds with
-//! which all is as recorded. What was chance in the recording, by how much lifetimes were shortened, is read off it.
+//! Clients acquire and release connections at the recorded times. Thread wake-up delays therefore do not accumulate,
+//! and only the pool's decisions are compared. The phase of the pool's periodic maintenance is not recorded, so a case
+//! passes if any phase reproduces the recording. The random reduction of connection lifetimes is taken from the
+//! recording.
 
 use std::collections::BTreeMap;
 

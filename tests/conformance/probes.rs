@@ -1,4 +1,5 @@
-//! The prober against the kubelet's own tests: one worker, tick by tick, each with its outcome at once.
+//! Checks the prober against the kubelet's own tests. One worker runs tick by tick, and each probe completes
+//! immediately.
 
 use models::pod::probe::{
     ContainerState, ContainerView, ProbeKind, ProbeOutcome, ProbeSettings, ProbedPod, Prober, Tick, Verdict,

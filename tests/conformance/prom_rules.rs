@@ -1,6 +1,7 @@
-//! PromQL and the life of alerts against what Prometheus made of the same series.
+//! Compares PromQL results and alert state transitions with those of Prometheus on the same series.
 //!
-//! Each case is asked twice where both are recorded: by the windows of version 3, and by those of version 2.
+//! Where both results are recorded, a case runs twice: with the range windows of version 3, and with those of version
+//! 2.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! One service against queueing formulas: M/M/1, M/M/c, M/M/c/K, Erlang's loss system, M/G/1.
+//! Compares a single service with queueing formulas: M/M/1, M/M/c, M/M/c/K, the Erlang loss system and M/G/1.
 
 use crate::check::{Check, Expected, Width};
 use crate::experiment::{Experiment, Figure, Twin};

@@ -1,4 +1,4 @@
-//! What replication promises: what becomes of writes that did not know of each other; the rest is in [`copies`].
+//! Checks how concurrent writes to replicas are resolved. The other replication cases are in [`copies`].
 
 use std::cmp::Ordering;
 

@@ -1,4 +1,4 @@
-//! What retries do to the load, in one layer and in several.
+//! Checks load amplification by retries, in one layer and in several.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! Ways to spread customers over servers: exact results, limits, and a long simulation by others.
+//! Compares load-balancing policies with exact results, asymptotic limits and a long independent simulation.
 
 use crate::check::{Check, Expected};
 use crate::experiment::{Experiment, Figure};

@@ -1,6 +1,6 @@
-//! The scheduler's plug-ins against kube-scheduler's table tests.
+//! Checks the scheduler's plug-ins against kube-scheduler's table tests.
 //!
-//! Each case builds a cluster of its nodes and pods and asks the one plug-in that it is about.
+//! Each case builds a cluster from its nodes and pods, and calls only the plug-in under test.
 
 mod cluster;
 mod pods;

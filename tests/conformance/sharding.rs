@@ -1,4 +1,5 @@
-//! Sharding: how hot the hottest shard is, what moves when one comes, which ranges split and which move.
+//! Checks sharding: the load on the hottest shard, the data that moves when a shard is added, and which ranges split or
+//! move.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Burn-rate alerts on synthetic outages: when each of the file's policies fires, by the rules that we generate.
+//! Checks when the generated burn-rate rules fire during synthetic outages, for each policy in the case file.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Rows of a CSV file by the names in its header.
+//! Reads the rows of a CSV file, with access by column name.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! Trace context against the tests of the standard: what a service takes over from the headers that it gets.
+//! Checks trace context against the W3C test suite: which values a service propagates from the headers that it
+//! receives.
 
 use monitoring::trace_context::TraceContext;
 use serde_json::{Value, json};

@@ -1,8 +1,8 @@
-//! A real browser for tests: headless chromium, driven through chromedriver by the W3C's WebDriver protocol.
+//! A browser for tests: headless Chromium, driven through chromedriver with the W3C WebDriver protocol.
 //!
-//! Input goes the way that a user's does, so what covers a button or swallows a key is noticed. Nothing sleeps: each
-//! input is followed by the frame that shows it. The protocol is a request of JSON a command; a client library would
-//! bring an asynchronous runtime for that.
+//! Input takes the same path as a user's, so tests detect covered buttons and intercepted keys. Instead of sleeping,
+//! each input waits for the frame that shows its effect. Each command is a single JSON request, sent directly because a
+//! client library would require an asynchronous runtime.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;

@@ -1,4 +1,4 @@
-//! The library's scenarios, and how tests run them.
+//! Helpers to load and run the library's scenarios in tests.
 
 pub(crate) mod browser;
 mod glimpses;

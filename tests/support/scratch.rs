@@ -1,4 +1,4 @@
-//! A folder of its own for a test of the command line, removed at its end.
+//! A temporary folder for a command-line test, removed when the test ends.
 
 use std::fs;
 use std::path::PathBuf;

@@ -1,7 +1,8 @@
-//! The same file and seed give the same results: twice, on one thread and on two, optimised or not.
+//! Tests that the same file and seed give identical results: on repeated runs, on one or two threads, and with or
+//! without optimisation.
 //!
-//! The digests are kept in a snapshot that every build compares with. After a change that is meant
-//! to move them: `INSTA_UPDATE=always cargo test --release --test system determinism`.
+//! Every build compares its digests with a stored snapshot. After an intended change, update it with
+//! `INSTA_UPDATE=always cargo test --release --test system determinism`.
 
 use models::world::World;
 use scenarios::Loaded;

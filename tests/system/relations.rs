@@ -1,7 +1,7 @@
-//! Relations between runs: what must not change when something else does, and what must change with it.
+//! Metamorphic tests (Chen, Cheung and Yiu 1998): how results must change, or stay the same, when a scenario changes.
 //!
-//! Nobody knows the right figure of a whole system, but everybody knows that a service which nobody calls
-//! moves no figure of another (metamorphic testing; Chen, Cheung, Yiu 1998).
+//! The correct metrics of a whole system are unknown, but relations between runs are known. For example, a service that
+//! is never called must not affect the metrics of any other service.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The cluster autoscaler.
+//! Defaults of the cluster autoscaler.
 
 use models::cluster_autoscaler::{ClusterAutoscalerSettings, UNREMOVABLE_RECHECK_TIME};
 use sim_core::SimDuration;

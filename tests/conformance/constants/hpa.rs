@@ -1,4 +1,4 @@
-//! The Horizontal Pod Autoscaler.
+//! Defaults of the Horizontal Pod Autoscaler.
 
 use models::scale::Hpa;
 use models::scale::hpa::CPU_UTILIZATION;

@@ -1,4 +1,4 @@
-//! Pods, nodes and the kubelet, by the names of Kubernetes.
+//! Defaults of pods, nodes and the kubelet, under their Kubernetes names.
 
 use models::cluster::{EVICTION_MONITORING_PERIOD, EVICTION_PRESSURE_TRANSITION_PERIOD};
 use models::node::lifecycle::{LEASE_RENEW_INTERVAL, LifecycleSettings, UNHEALTHY_NODES_TOLERATED};

@@ -1,4 +1,4 @@
-//! Deployments, Argo Rollouts (utils/defaults/defaults.go) and Flagger (pkg/apis/flagger/v1beta1/canary.go,
+//! Defaults of Deployments, Argo Rollouts (utils/defaults/defaults.go) and Flagger (pkg/apis/flagger/v1beta1/canary.go,
 //! pkg/controller/scheduler.go).
 
 use models::rollout::analysis::CONSECUTIVE_ERROR_LIMIT;

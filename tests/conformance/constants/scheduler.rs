@@ -1,4 +1,4 @@
-//! The scheduler.
+//! Defaults of kube-scheduler.
 
 use models::schedule::defaults::{
     DEFAULT_HOSTNAME_SKEW, DEFAULT_ZONE_SKEW, MIN_FEASIBLE_NODES, UNSTATED_CPU, UNSTATED_MEMORY,

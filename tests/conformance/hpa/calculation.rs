@@ -1,4 +1,4 @@
-//! One metric's replicas, and the steps on the way there.
+//! The desired replica count for one metric, and the intermediate steps of its calculation.
 
 use std::collections::BTreeMap;
 

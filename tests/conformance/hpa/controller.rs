@@ -1,4 +1,4 @@
-//! One look of the controller at everything.
+//! One complete reconciliation of the HPA controller.
 
 use models::pod::Phase;
 use models::scale::hpa::behavior::Behavior;

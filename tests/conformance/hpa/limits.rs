@@ -1,4 +1,4 @@
-//! Rate limits, scale events and stabilisation.
+//! The HPA's scaling rate limits, scale events and stabilisation.
 
 use models::scale::Bounds;
 use models::scale::hpa::behavior::Rules;

@@ -1,7 +1,7 @@
-//! The HorizontalPodAutoscaler against Kubernetes' own table tests.
+//! Checks the HorizontalPodAutoscaler against Kubernetes' own table tests.
 //!
-//! Times in the files are seconds relative to now, down to "a zero timestamp" of two billion; now is
-//! taken to be late enough for them.
+//! Times in the files are in seconds relative to the current time. The earliest is the "zero timestamp", two billion
+//! seconds ago, so the tests use a current time that is late enough to represent it.
 
 mod calculation;
 mod controller;

@@ -1,4 +1,4 @@
-//! How many nodes pending pods need.
+//! Bin packing: the number of nodes that pending pods need.
 
 use models::cluster_autoscaler::{PodGroup, estimate};
 use models::schedule::{

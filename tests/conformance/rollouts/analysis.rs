@@ -1,4 +1,4 @@
-//! Verdicts from counters.
+//! Argo Rollouts analysis verdicts, computed from measurement counts.
 
 use models::rollout::analysis::{Counters, Limits, Status, verdict};
 use serde::Deserialize;

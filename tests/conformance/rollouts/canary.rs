@@ -1,4 +1,4 @@
-//! Sizes of canary and stable.
+//! Replica counts of the canary and stable versions.
 
 use models::amount::Amount;
 use models::rollout::canary::WEIGHT_MAX;

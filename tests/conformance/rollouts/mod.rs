@@ -1,4 +1,4 @@
-//! Rollouts: the rules of Kubernetes' deployments, Argo Rollouts and Flagger against their own tests.
+//! Checks the rollout rules of Kubernetes Deployments, Argo Rollouts and Flagger against their upstream tests.
 
 mod analysis;
 mod canary;

@@ -1,4 +1,4 @@
-//! Clusters as the cases describe them.
+//! Builds the clusters that the scheduler cases describe.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! InterPodAffinity.
+//! Cases for the InterPodAffinity plug-in.
 
 use models::schedule::{
     ClassId, ClassSpec, InterPodAffinity, Labels, Namespaces, PodAffinity, PodTerm, Requirement, Selector,

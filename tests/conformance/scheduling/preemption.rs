@@ -1,4 +1,4 @@
-//! The node that preemption picks.
+//! Cases for node selection during preemption.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! NodeResourcesFit and NodeResourcesBalancedAllocation.
+//! Cases for the NodeResourcesFit and NodeResourcesBalancedAllocation plug-ins.
 
 use models::schedule::{
     ClassSpec, FilterChain, FilterPlugin, FitStrategy, InitContainer, Insufficient, NodeResourcesBalancedAllocation,

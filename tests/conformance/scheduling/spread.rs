@@ -1,8 +1,8 @@
-//! PodTopologySpread.
+//! Cases for the PodTopologySpread plug-in.
 //!
-//! A case gives the number of matching pods by node and constraint; each constraint gets a label of
-//! its own, by which its pods are selected. A pod without constraints follows the system's, which all
-//! count the same pods; a case may list them all the same.
+//! A case gives the number of matching pods per node and constraint. Each constraint selects its pods by a separate
+//! label. A pod without constraints uses the system defaults, which all count the same pods; a case may still list
+//! them.
 
 use models::place::NodeId;
 use models::schedule::{

@@ -1,4 +1,4 @@
-//! TaintToleration.
+//! Cases for the TaintToleration plug-in.
 
 use models::schedule::{ClassId, ClassSpec, Effect, NodeSpec, Taint, TaintToleration, Toleration};
 use serde::Deserialize;

@@ -1,5 +1,5 @@
-//! The least an event loop can be: std's BinaryHeap of (time, sequence, event), and nothing else:
-//! no handles, no digest, no observers. What a careful person would write for one model.
+//! A minimal event loop: std's BinaryHeap of (time, sequence, event), without handles, a digest or observers. It
+//! represents a carefully written simulator for a single model.
 
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};

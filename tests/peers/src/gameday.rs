@@ -1,4 +1,4 @@
-//! This kernel: the very worlds that `cargo bench` times.
+//! The workloads on gameday's kernel. These are the same worlds that `cargo bench` times.
 
 use sim_core::SimDuration;
 

@@ -1,10 +1,10 @@
-//! The same work on this kernel, on simcore, on nexosim and on a bare BinaryHeap loop, in one
-//! process: `cargo run --release --manifest-path tests/peers/Cargo.toml`.
+//! Benchmarks the same workloads on gameday's kernel, simcore, nexosim and a bare BinaryHeap loop, in one process:
+//! `cargo run --release --manifest-path tests/peers/Cargo.toml`.
 //!
-//! Machines differ and are seldom quiet, so ratios count: runs are interleaved, a round runs every
-//! engine on every workload, and medians are taken over the rounds. Every engine is used in the
-//! cheapest way that its documentation offers, draws the same numbers from the same generator, and
-//! must arrive at the same result. The last line is one JSON object of ns a unit of work.
+//! Timings depend on the machine and its load, so compare ratios. Runs are interleaved: each round runs every engine on
+//! every workload, and the result is the median over the rounds. Each engine is used in its fastest documented way,
+//! draws the same numbers from the same generator, and must produce the same result. The last line of output is a JSON
+//! object of nanoseconds per unit of work.
 
 use serde_json::{Map, Value};
 

@@ -1,8 +1,8 @@
-//! NeXosim: asynchronous models that schedule their own inputs, time in nanoseconds.
+//! The workloads on NeXosim, whose asynchronous models schedule their own inputs. Time is in nanoseconds.
 //!
-//! One model stands for all objects and one thread runs it: a model an object, joined by ports,
-//! would cost it more. Cancellation is by event keys, as its documentation has it. Its deadlines
-//! must lie in the future, so a delay is 1 ns at least.
+//! One model on one thread represents all objects, because a model per object, connected by ports, would be slower.
+//! Events are cancelled with event keys, as its documentation describes. Deadlines must be in the future, so the
+//! minimum delay is 1 ns.
 
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -1,8 +1,8 @@
-//! simcore (formerly dslab-core): components that receive boxed events, time in f64 seconds.
+//! The workloads on simcore (formerly dslab-core), whose components receive boxed events. Time is in f64 seconds.
 //!
-//! One component stands for all objects, which spares it a dispatch an event; timeouts, all of one
-//! delay, are emitted as its ordered events, which wait in a FIFO beside its heap; and it is stepped
-//! in a bare loop, cheaper than its `step_until_time`, which looks at each event twice.
+//! One component represents all objects, which saves one dispatch per event. All timeouts have the same delay, so they
+//! are emitted as ordered events, which use a FIFO queue instead of the heap. The simulation is stepped in a plain
+//! loop, which is faster than `step_until_time` because that inspects each event twice.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;

@@ -1,4 +1,4 @@
-//! Random chaos: every fault, schedule and selector, checks and the guard.
+//! Generates random chaos settings: all fault types, schedules and selectors, plus checks and the guard.
 
 use sim_core::Draw;
 

@@ -1,4 +1,4 @@
-//! Random clusters: nodes, autoscalers, probes, lives and ends of pods.
+//! Generates random clusters: nodes, autoscalers, probes, and pod lifecycle and termination settings.
 
 use sim_core::Draw;
 

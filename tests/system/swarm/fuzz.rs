@@ -1,8 +1,9 @@
-//! No file is too strange: it is refused with its place, or it runs. It never panics, hangs or fills the machine.
+//! Fuzzes scenario files. Each must either run or be rejected with a source location, and must never panic, hang or
+//! exhaust the machine's resources.
 //!
-//! Mutants of the library's scenarios and of the swarm's, one a number, are read, checked and, if they are
-//! accepted, run for some tens of thousands of events. What was found so is kept in `tests/mistakes/`, whose
-//! files say in their first line how they end.
+//! Each seed yields one mutant of a library or swarm scenario. It is parsed, validated and, if accepted, run for tens
+//! of thousands of events. Files that exposed bugs are kept in `tests/mistakes/`, with the expected outcome in their
+//! first line.
 
 use std::fs;
 use std::panic::{AssertUnwindSafe, catch_unwind};

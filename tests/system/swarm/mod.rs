@@ -1,8 +1,8 @@
-//! Random scenarios, one a seed: each must load, run, keep its invariants, and run the same again.
+//! Tests one random scenario per seed. Each must load, run, satisfy its invariants and be reproducible.
 //!
-//! The seed draws what is in the scenario before it draws the values (swarm testing, Groce et al.
-//! 2012), so that rare combinations come up. A failure prints the file that reproduces it. How many
-//! seeds are tried, and from which on, can be set: `GAMEDAY_SEEDS=5000..6000 cargo test --release --test system swarm`.
+//! The seed selects the scenario's features before their values (swarm testing, Groce et al. 2012), so that rare
+//! combinations occur. A failure prints the file that reproduces it. To choose the range of seeds, run
+//! `GAMEDAY_SEEDS=5000..6000 cargo test --release --test system swarm`.
 
 mod author;
 mod chaos;

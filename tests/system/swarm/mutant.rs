@@ -1,9 +1,8 @@
-//! Scenario files broken on purpose, in ways that still look like scenarios.
+//! Mutates scenario files while keeping their overall structure.
 //!
-//! Random bytes are refused by the parser and test nothing else. So a file is taken apart into its elements,
-//! what stands between two commas, and those are left out, doubled, exchanged, or given the value that the
-//! same field has in another file; quantities become the least and the most of their kind, names anything
-//! that a keyboard yields.
+//! Random bytes would test only the parser, which rejects them. A file is therefore split into its comma-separated
+//! elements, which are deleted, duplicated, swapped, or given the same field's value from another file. Quantities are
+//! replaced by the extremes of their type, and names by arbitrary text.
 
 use std::ops::Range;
 use std::str::FromStr;
