@@ -2,7 +2,7 @@
 //!
 //! | Name | Subjects | Unit | Definition |
 //! |---|---|---|---|
-//! | `error_rate` | run, workload, region, service | % | `failed` as a percentage of completed requests |
+//! | `error_rate` | run, workload, region, service | % | 100 minus `ok_share`, so requests that hang count as errors |
 //! | `throughput` | run, workload, region, service | 1/s | Successful requests per second. `rate` is the offered load. |
 //! | `replicas` | run, service | replicas | The mean replica count. For the run, the total of all services. |
 //! | `replica_hours` | run | h | The total of all services |
@@ -17,7 +17,7 @@ use sim_core::Time;
 use sim_core::figure::Metric;
 use sim_core::metric;
 
-/// The percentage of completed requests that failed.
+/// The percentage of requests that failed or hang.
 pub const ERROR_RATE: &str = "error_rate";
 /// Successful requests per second.
 pub const THROUGHPUT: &str = "throughput";
@@ -74,7 +74,7 @@ pub(crate) fn value(metric: &Metric, rows: &[Row]) -> f64 {
     };
     match metric.name.as_str() {
         name if !is_derived(metric) => own(name),
-        ERROR_RATE => 100.0 * own(metric::FAILED) / (own(metric::OK) + own(metric::FAILED)),
+        ERROR_RATE => 100.0 - own(metric::OK_SHARE),
         THROUGHPUT if own(metric::OK) == 0.0 => 0.0,
         // The measured time is not stored, but it is `requests / rate`.
         THROUGHPUT => own(metric::OK) / own(metric::REQUESTS) * own(metric::RATE),
@@ -87,7 +87,7 @@ pub(crate) fn value(metric: &Metric, rows: &[Row]) -> f64 {
 /// The mean of `metric` and the half-width of its confidence interval, for a run of `scenario` whose replications were
 /// not kept. `recorded` has the same pair for each stored metric, by kind, subject and name.
 ///
-/// The interval of `error_rate` is that of `ok_share`, its complement unless requests hang. The interval of a total is
+/// The interval of `error_rate` is that of `ok_share`, its complement. The interval of a total is
 /// the sum of its parts' intervals, which is an upper bound. Returns `None` if the metric is undefined.
 pub fn estimate(
     metric: &Metric,

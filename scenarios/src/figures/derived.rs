@@ -13,7 +13,7 @@ use sim_core::metric;
 use super::checks::tallies;
 use super::{Replication, chunk_means, mean};
 use crate::derived::{ERROR_RATE, REPLICAS, THROUGHPUT};
-use crate::measure::Meter;
+use crate::measure::{Meter, Tally};
 
 /// The derived metrics of the window `during`, always the same ones in the same order.
 pub(super) fn figures(layout: &Layout<'_>, replication: &Replication, during: During) -> Vec<MetricValue> {
@@ -23,12 +23,12 @@ pub(super) fn figures(layout: &Layout<'_>, replication: &Replication, during: Du
     let is_inside = |end: &Time| window.is_none_or(|window| window.ends.binary_search(end).is_ok());
     let requests = |kind: &str, subject: &str, meter: &Meter| {
         let batches = tallies(meter, &measure.windows, during);
-        let (ok, failed) = batches.iter().fold((0, 0), |sum, batch| (sum.0 + batch.ok(), sum.1 + batch.failed()));
-        let percent = |ok: u64, failed: u64| 100.0 * failed as f64 / (ok + failed) as f64;
-        let completed = batches.iter().filter(|batch| batch.ended() > 0);
+        let total = Tally::total(batches);
+        let ok = total.ok();
+        let percent = |tally: &Tally| tally.served(None).map(|share| 100.0 - 100.0 * share);
         let error_rate = MetricValue {
-            sections: completed.map(|batch| percent(batch.ok(), batch.failed())).collect(),
-            ..MetricValue::new(kind, subject, ERROR_RATE, "%", percent(ok, failed))
+            sections: batches.iter().filter_map(percent).collect(),
+            ..MetricValue::new(kind, subject, ERROR_RATE, "%", percent(&total).unwrap_or(f64::NAN))
         };
         let steps = meter.steps.iter().filter(|step| is_inside(&step.end));
         let rates: Vec<_> = steps.map(|step| (step.end, step.ok as f64 / step.length.as_secs_f64())).collect();

@@ -86,6 +86,17 @@ fn windows_have_their_own_values() {
 }
 
 #[test]
+fn requests_that_hang_count_as_errors() {
+    let freeze = r#"faults: [(what: Pause, target: (service: "shop"), when: At("2min"), lasts: "1h")],"#;
+    let results = checked(freeze, &[r#""error_rate", below: "20%""#, r#""error_rate", below: "20%", during: Faults"#]);
+    let [whole, during] = values(&results);
+    // A tenth of the first two minutes' requests fail, and all later ones hang.
+    near(whole, 70.0, 0.02);
+    near(during, 100.0, 0.01);
+    assert!(results.checks.iter().all(|check| check.verdict == Verdict::Fail), "{:?}", results.checks);
+}
+
+#[test]
 fn cost_is_the_price_of_nodes_or_else_their_hours() {
     for (price, name, unit, expected) in [("", "cost (node_hours)", "h", 0.4), ("price: 2.0", "cost", "$", 0.8)] {
         let nodes = format!(r#"nodes: {{ "pool": (count: 4, cpu: "8", memory: "16GiB", {price}) }},"#);
