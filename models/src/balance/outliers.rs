@@ -40,10 +40,10 @@ pub struct Outliers {
     /// Upstream: Envoy `failure_percentage_threshold`.
     pub failures: Option<Ratio>,
     /// Number of replicas that must reach `requests_min` before success and error rates are evaluated. Default: 5.
-    /// Upstream: Envoy `success_rate_minimum_hosts`.
+    /// Upstream: Envoy `success_rate_minimum_hosts` and `failure_percentage_minimum_hosts`.
     pub backends_min: u32,
     /// Number of requests that a replica must handle in an interval for its rates to be evaluated. Default: 100.
-    /// Upstream: Envoy `success_rate_request_volume`.
+    /// Upstream: Envoy `success_rate_request_volume` and `failure_percentage_request_volume`.
     pub requests_min: u32,
 }
 

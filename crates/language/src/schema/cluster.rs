@@ -104,7 +104,7 @@ pub struct Pod {
     /// Kubernetes `metadata.labels`.
     pub labels: Labels,
     /// Node selector and node affinity: the nodes that the pod requires or prefers. Default: any node. Upstream:
-    /// Kubernetes `spec.affinity.nodeAffinity`.
+    /// Kubernetes `spec.nodeSelector` and `spec.affinity.nodeAffinity`.
     pub nodes: NodeAffinity,
     /// Tolerations for node taints. Default: none. Upstream: Kubernetes `spec.tolerations`.
     pub tolerations: Vec<Toleration>,

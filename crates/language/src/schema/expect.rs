@@ -143,8 +143,14 @@ impl Bound {
     /// A message with an example of a valid threshold.
     pub fn in_unit(&self, unit: &str) -> Result<f64, String> {
         let text = self.0.trim();
+        let unit_name = match unit {
+            "ms" => "milliseconds",
+            "s" => "seconds",
+            "h" => "hours",
+            other => other,
+        };
         let wrong =
-            |example: &str| format!("{text:?} is not a valid threshold for a metric in {unit}: write {example}");
+            |example: &str| format!("{text:?} is not a valid threshold for a metric in {unit_name}: write {example}");
         let seconds = || text.parse::<SimDuration>().map(SimDuration::as_secs_f64);
         match unit {
             "ms" => seconds().map(|seconds| seconds * 1e3).map_err(|_| wrong("a duration such as \"250ms\"")),

@@ -43,7 +43,8 @@ use crate::support::refuse::refuse;
 pub struct Stream {
     /// Endpoint that consumes the records, as "service/endpoint".
     pub to: String,
-    /// Number of partitions, which is also the maximum number of active consumers. Upstream: Kafka `num.partitions`.
+    /// Number of partitions, which is also the maximum number of active consumers.
+    /// Upstream: Kafka `kafka-topics --partitions`.
     pub partitions: u32,
     /// Partition assignment strategy. Default: `Range`, as in Kafka. Upstream: Kafka `partition.assignment.strategy`.
     #[serde(default)]

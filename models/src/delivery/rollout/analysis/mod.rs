@@ -33,8 +33,8 @@ pub struct Analysis {
     /// The time between measurements, and before the first one. Default: 60s.
     /// Upstream: Argo Rollouts `metrics[].interval`.
     pub interval: SimDuration,
-    /// The number of measurements. `None` continues until the release ends. Default: 1.
-    /// Upstream: Argo Rollouts `metrics[].count`.
+    /// The number of measurements. `None` continues until the release ends. Default: 1, whereas Argo Rollouts
+    /// measures indefinitely if `interval` is set. Upstream: Argo Rollouts `metrics[].count`.
     pub count: Option<u32>,
     /// The number of failed measurements tolerated per check, or -1 for no limit. Default: 0.
     /// Upstream: Argo Rollouts `metrics[].failureLimit`.

@@ -49,7 +49,7 @@ pub struct Progressive {
     /// `matching` or `mirror`. Default: 0, which uses weights. Upstream: Flagger `spec.analysis.iterations`.
     pub iterations: u32,
     /// The percentage of users routed to the new version during `iterations`. If omitted, no user is routed to it.
-    /// Upstream: Flagger `spec.analysis.match`.
+    /// This approximates Flagger's `match` conditions on headers.
     pub matching: Option<Ratio>,
     /// Whether requests are first mirrored to the new version. Default: false.
     /// Upstream: Flagger `spec.analysis.mirror`.
