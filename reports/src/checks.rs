@@ -31,16 +31,9 @@ pub(crate) fn is_violation(check: &Check) -> bool {
     check.verdict == Verdict::Fail && check.value.is_none()
 }
 
-/// The workload and the latency threshold (" within 500ms", or empty) of an SLO check.
-///
-/// [`Check::figure`] is an identifier that JUnit test names depend on: `users: good within 500ms`.
-fn slo(check: &Check) -> Option<(&str, &str)> {
-    check.figure.rsplit_once(": good").filter(|(_, within)| within.is_empty() || within.starts_with(" within "))
-}
-
 /// The displayed name of a check: its metric, "users SLO (within 500ms)" or "consistency guarantees of config".
 pub(crate) fn name(check: &Check) -> String {
-    match (slo(check), check.figure.strip_prefix("promises of ")) {
+    match (check.slo(), check.guarantees_of()) {
         (Some((workload, "")), _) => format!("{workload} SLO"),
         (Some((workload, within)), _) => format!("{workload} SLO ({})", within.trim_start()),
         (None, Some(store)) => format!("consistency guarantees of {store}"),
@@ -60,7 +53,7 @@ pub(crate) fn describe(results: &Results, check: &Check, margin: bool) -> String
     }
     let during = if check.during == WHOLE_RUN { String::new() } else { format!(", {}", check.during) };
     let value = observed(results, check, margin);
-    let result = match (slo(check), check.value) {
+    let result = match (check.slo(), check.value) {
         (_, None) => format!("{}{during}: not measured", name(check)),
         (Some((workload, within)), _) => format!("{workload} SLO{during}: {value} of requests succeeded{within}"),
         (None, _) => format!("{}{during}: {value}", check.figure),

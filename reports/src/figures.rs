@@ -130,6 +130,7 @@ pub(crate) fn told<'a>(results: &'a Results, kind: &'a str) -> Vec<(&'a str, Vec
     let mut told: Vec<(&str, Vec<String>)> = Vec::new();
     for figure in results.of_kind(kind) {
         let Metric { subject, name, unit, .. } = &figure.metric;
+        let unit = if unit == name { "" } else { unit };
         let words =
             format!("{} {}", name.replace(['_', '.'], " "), words::with_margin(figure.value, interval(figure), unit));
         match told.last_mut().filter(|(last, _)| last == subject) {

@@ -147,7 +147,7 @@ pub(crate) fn margins(results: &Results) -> Option<&'static str> {
     let known: Vec<(f64, (f64, f64))> = results.figures.iter().filter_map(with_interval).collect();
     let uneven = known.iter().any(|&(value, ends)| words::is_uneven(value, ends));
     (!known.is_empty()).then_some(match uneven {
-        true => "± is the half-width of the 95% confidence interval; (a to b) gives its ends.",
+        true => "± is the half-width of the 95% confidence interval; a range in parentheses is an asymmetric interval.",
         false => "± is the half-width of the 95% confidence interval.",
     })
 }

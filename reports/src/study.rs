@@ -68,7 +68,8 @@ pub(crate) fn failure_change(results: &StudyResults, one: &Comparison) -> Option
     };
     let errors = means(metric::OK_SHARE).map(|means| ("error rate", means.map(|ok| 100.0 - ok)));
     let (name, [from, to]) = errors.or_else(|| Some(("good request rate", means(metric::GOOD_SHARE)?)))?;
-    Some(format!("{name} from {} to {}", words::percent(from), words::percent(to)))
+    let [from, to] = [from, to].map(words::percent);
+    Some(if from == to { format!("{name} {from} in both") } else { format!("{name} from {from} to {to}") })
 }
 
 /// The total number of replications of all points.
@@ -139,7 +140,11 @@ pub(crate) fn relative(results: &StudyResults, one: &Comparison) -> Option<(f64,
 pub(crate) fn behind(one: &Comparison, unit: &str) -> String {
     let size = one.difference.abs();
     let half = one.interval.map(|(low, high)| (high - low) / 2.0).filter(|half| *half > ROUNDING * size);
-    words::with_margin(size, half.map(|half| (size - half, size + half)), difference_unit(unit))
+    let text = words::with_margin(size, half.map(|half| (size - half, size + half)), difference_unit(unit));
+    match text.as_str() {
+        "1 replicas" | "1 nodes" | "1 pods" | "1 requests" => text.trim_end_matches('s').to_owned(),
+        _ => text,
+    }
 }
 
 /// Percentages differ by percentage points.

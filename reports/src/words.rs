@@ -199,7 +199,8 @@ pub(crate) fn list(items: &[String], most: usize) -> String {
 
 /// A percentage without its sign. Values close to 100 or 0 are never rounded to them: 99.9996, 0.0000021.
 pub(crate) fn percentage(value: f64) -> String {
-    if value > 90.0 && value < 100.0 {
+    // Closer to 100 than this, the difference is a rounding error.
+    if value > 90.0 && value < 100.0 - 1e-11 {
         let shown = (2..=8).map(|decimals| grouped(value, decimals)).find(|shown| !shown.starts_with("100"));
         return shown.unwrap_or_else(|| "> 99.99999999".to_owned());
     }

@@ -284,6 +284,33 @@ pub enum Verdict {
     Inconclusive,
 }
 
+// `Check::figure` is a stable identifier: JUnit test names and JSON output contain it.
+#[doc(hidden)]
+impl Check {
+    const SLO: &str = ": good";
+    const GUARANTEES: &str = "promises of ";
+
+    /// The identifier of the SLO check of `workload`. `within` is " within 500ms", or empty.
+    pub fn slo_id(workload: &str, within: &str) -> String {
+        format!("{workload}{}{within}", Check::SLO)
+    }
+
+    /// The arguments of [`Check::slo_id`], if this is an SLO check.
+    pub fn slo(&self) -> Option<(&str, &str)> {
+        self.figure.rsplit_once(Check::SLO).filter(|(_, within)| within.is_empty() || within.starts_with(" within "))
+    }
+
+    /// The identifier of the check that `store` keeps its consistency guarantees.
+    pub fn guarantees_id(store: &str) -> String {
+        format!("{}{store}", Check::GUARANTEES)
+    }
+
+    /// The argument of [`Check::guarantees_id`], if this is such a check.
+    pub fn guarantees_of(&self) -> Option<&str> {
+        self.figure.strip_prefix(Check::GUARANTEES)
+    }
+}
+
 impl Verdict {
     /// The serialised name of the verdict, such as "pass".
     pub const fn label(self) -> &'static str {

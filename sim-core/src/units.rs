@@ -12,6 +12,12 @@ pub(crate) fn unfit(found: &str, expected: &str) -> String {
     format!("found {found:?}, expected {expected}")
 }
 
+/// The quoted input and the expected form in an error of a quantity. serde passes such errors on only as text.
+#[doc(hidden)]
+pub fn split_unfit(message: &str) -> Option<(&str, &str)> {
+    message.strip_prefix("found ")?.split_once(", expected ")
+}
+
 /// Splits `"1.5ms…"` into number, unit and the rest; `None` if either is missing.
 pub(crate) fn split_quantity(text: &str) -> Option<(&str, &str, &str)> {
     let number_len = text.find(|c: char| !c.is_ascii_digit() && c != '.')?;

@@ -116,6 +116,13 @@ impl<'a> Session<'a> {
 
     /// Says that some points never settle, where a warm-up was looked for.
     pub(crate) fn note_unsettled(&self, prepared: &Prepared) {
+        for limit in &prepared.plan.limits {
+            let named = limit.text.split(['<', '>']).next().unwrap_or_default().trim();
+            if named.rsplit('.').next() == Some(sim_core::metric::COST) && limit.metric.name != sim_core::metric::COST {
+                let instead = limit.metric.label();
+                self.console.warning(&format!("there is no price for {named}, so `{}` limits {instead}", limit.text));
+            }
+        }
         let unsettled = &prepared.plan.unsettled;
         if let Some(first) = unsettled.first() {
             self.console.note(&format!(

@@ -197,7 +197,7 @@ fn told(advice: &Advice, columns: usize) -> String {
     let rest = if tried < all { format!(" of {all}") } else { String::new() };
     let sure = match advice.probability {
         Some(sure) => {
-            format!("The first is the best of them, or equivalent to it, with {:.0}% probability", 100.0 * sure)
+            format!("With {:.0}% probability, no tested change is meaningfully better than the top one", 100.0 * sure)
         }
         None => "More runs (--runs, --budget) may change the ranking".to_owned(),
     };

@@ -190,7 +190,7 @@ fn compared(rows: &[Row]) -> String {
             };
             // The success rate is compared in percentage points, and weighted because each point is many requests.
             let (error, unit, weight) = match quantity {
-                Quantity::Success => (simulated - measured, " pt", 10.0),
+                Quantity::Success => (simulated - measured, " pp", 10.0),
                 Quantity::Rate | Quantity::Latency => (simulated / measured - 1.0, "%", 1.0),
             };
             let error_text = format!("{:+.1}{unit}", error * 100.0);

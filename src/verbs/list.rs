@@ -23,6 +23,8 @@ const WIDE: usize = 40;
 const SUGGESTIONS_MAX: usize = 6;
 /// The name that lists all metrics.
 const METRICS: &str = "metrics";
+/// k6 metrics, with the metrics that correspond to them.
+const METRIC_ALIASES: &[(&str, &str)] = &[("http_req_failed", "error_rate")];
 
 pub(crate) fn list(args: &ListArgs, console: &Console) -> anyhow::Result<Exit> {
     let text = match &args.name {
@@ -59,6 +61,8 @@ pub(crate) fn list(args: &ListArgs, console: &Console) -> anyhow::Result<Exit> {
 
 /// Describes every metric, type, variant and field that `name` matches.
 fn look_up(name: &str, format: Format, console: &Console) -> anyhow::Result<String> {
+    let alias = METRIC_ALIASES.iter().find(|(alias, _)| alias.eq_ignore_ascii_case(name));
+    let name = alias.map_or(name, |(_, metric)| *metric);
     let found = search(name);
     // `Lock` is the component, not the metric `lock.mean`.
     let metrics = metrics_named(&if found.is_ok() { name.to_owned() } else { name.to_lowercase() });

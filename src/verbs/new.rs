@@ -52,8 +52,6 @@ pub(crate) fn new(args: &NewArgs, console: &Console) -> anyhow::Result<Exit> {
         // An existing file is reported by `write`, and no data is written for it.
         Some(path) if path.exists() => {}
         Some(path) => {
-            let folder = path.parent().map_or(Ok(()), std::fs::create_dir_all);
-            folder.with_context(|| format!("cannot write {}", path.display()))?;
             for file in data::extract(&data, path)? {
                 console.note(&format!("wrote {}", file.display()));
             }
@@ -73,6 +71,8 @@ pub(super) fn write(text: &str, out: Option<&Path>, console: &Console) -> anyhow
     match out {
         None => console.result(text)?,
         Some(path) => {
+            let folder = path.parent().map_or(Ok(()), std::fs::create_dir_all);
+            folder.with_context(|| format!("cannot write {}", path.display()))?;
             let file = File::create_new(path).and_then(|mut file| file.write_all(text.as_bytes()));
             if file.as_ref().is_err_and(|error| error.kind() == ErrorKind::AlreadyExists) {
                 bail!("{} already exists; choose another name", path.display());

@@ -63,10 +63,12 @@ pub(crate) fn svg(chart: &HeatChart, canvas: &Canvas) -> String {
     })
 }
 
-/// From the least value to the largest, as far as the colours go.
+/// From the least value to the largest, as far as the colours go. Values that all display the same get one colour.
 pub(super) fn scale(chart: &HeatChart) -> Axis {
     let values = chart.values.iter().flatten().copied().filter(|value| value.is_finite());
     let (from, to) = values.fold((f64::INFINITY, f64::NEG_INFINITY), |(a, b), value| (a.min(value), b.max(value)));
+    let is_uniform = from < to && words::quantity(from, &chart.unit) == words::quantity(to, &chart.unit);
+    let to = if is_uniform { from } else { to };
     Axis { from, to, logarithmic: chart.logarithmic && from > 0.0, ticks: Vec::new() }
 }
 
@@ -165,6 +167,10 @@ fn paint_legend(sheet: &Sheet<'_>, scale: &Axis, chart: &HeatChart, place: (f64,
     let (left, baseline) = (canvas.margin.max(place.0), place.1 + 1.2 * face.size);
     sheet.text(&from, face, Anchor::Start, left, baseline);
     let (mut x, top) = (left + face.width(&from) + 8.0, place.1 + 0.3 * face.size);
+    if scale.from >= scale.to {
+        sheet.rectangle(Area { left: x, right: x + 14.0, top, bottom: top + face.size }, HEAT[0]);
+        return;
+    }
     for color in HEAT {
         sheet.rectangle(Area { left: x, right: x + 14.0, top, bottom: top + face.size }, color);
         x += 14.0;

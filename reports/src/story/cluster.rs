@@ -123,7 +123,8 @@ fn healing(healed: &[Healed]) -> Option<String> {
         let all = words::plural(one.tried(), noun);
         let took =
             if one.took_s.is_finite() { format!(", {} on average", words::lasting(one.took_s)) } else { String::new() };
-        format!("{} of {all} {done} ({}){}{took}", words::count(one.succeeded), one.cause, one.under_way())
+        let cause = if one.cause == done { String::new() } else { format!(" ({})", one.cause) };
+        format!("{} of {all} {done}{cause}{}{took}", words::count(one.succeeded), one.under_way())
     };
     let mut parts: Vec<String> = healed.iter().take(LISTED_MAX).map(clause).collect();
     if healed.len() > LISTED_MAX {

@@ -75,7 +75,7 @@ fn period(results: &Results, incident: &DegradedPeriod) -> String {
         }
         (Some(from), None) => format!("{} to the end of the run, not recovered", words::clock(from)),
         (None, Some(to)) => format!("the start of the run to {}, {}", words::clock(to), outcome(to)),
-        (None, None) => "the start to the end of the run".to_owned(),
+        (None, None) => "throughout the run".to_owned(),
     }
 }
 

@@ -10,8 +10,6 @@ use crate::words;
 
 /// The smallest percentage of slow, degraded or unfinished requests that is reported.
 const REPORTED_MIN: f64 = 1.0;
-/// Above this percentage of slow responses, a scenario without checks is assumed to be slow by design.
-const SLOW_BY_DESIGN: f64 = 50.0;
 /// From this percentage of requests unfinished at the end, the system did not keep up with its load.
 const OVERRUN: f64 = 10.0;
 /// A latency is unstable if its interval is at least this fraction of its value wide.
@@ -119,11 +117,10 @@ pub(crate) fn impaired(results: &Results) -> Vec<String> {
 }
 
 /// The percentage of requests that succeeded but exceeded the latency threshold, if it is worth reporting.
-fn slow(results: &Results) -> Option<f64> {
+pub(crate) fn slow(results: &Results) -> Option<f64> {
     let share = |name: &str| results.figure("run", "", name).map(|figure| figure.value);
     let slow = share(metric::OK_SHARE)? - share(metric::GOOD_SHARE)?;
-    let is_by_design = slow > SLOW_BY_DESIGN && results.checks.is_empty();
-    (slow >= REPORTED_MIN && results.limit_s.is_finite() && !is_by_design).then_some(slow)
+    (slow >= REPORTED_MIN && results.limit_s.is_finite()).then_some(slow)
 }
 
 /// The percentage of requests that were still in flight at the end of the run.
@@ -150,7 +147,11 @@ pub(crate) fn latency(results: &Results) -> Option<String> {
     let percentiles = percentiles.filter_map(|((_, name), figure)| Some(format!("{name} {}", percentile(figure?)?)));
     let percentiles: Vec<String> = percentiles.collect();
     let mixed = if figures::rows(results, "workload").len() > 1 { ", all workloads" } else { "" };
-    (!percentiles.is_empty()).then(|| format!("{} (successful requests{mixed})", percentiles.join(", ")))
+    let list = percentiles.join(", ");
+    (!list.is_empty()).then(|| match list.ends_with(')') {
+        true => format!("{list} for successful requests{mixed}"),
+        false => format!("{list} (successful requests{mixed})"),
+    })
 }
 
 /// "p99 212 ms". `None` with several workloads, because their combined p99 describes none of them.

@@ -70,7 +70,7 @@ fn lead(results: &StudyResults, winner: &Winner) -> String {
     let name = |point: usize| own(results, winner, point);
     let metric = &results.metrics[winner.metric];
     let best = value(results, winner.best, winner.metric);
-    let mut text = format!("the best is {} with {} {best}", name(winner.best), words::spoken(&metric.label()));
+    let mut text = format!("the best is {} with {}", name(winner.best), named_value(metric, &best));
     let Some(next) = nearest(winner) else { return text };
     let far: Vec<String> = winner.comparisons.iter().filter(|one| is_far(one)).map(|one| name(one.other)).collect();
     if !far.is_empty() && far.len() < winner.comparisons.len() {
@@ -87,6 +87,12 @@ fn lead(results: &StudyResults, winner: &Winner) -> String {
         Some(_) => "",
     };
     format!("{text}; next is {}, {gap}{caveat}", name(next.other))
+}
+
+/// "p99 latency 90.0 ms", or "9 replicas" if the unit already names the metric.
+fn named_value(metric: &sim_core::figure::Metric, value: &str) -> String {
+    let name = words::spoken(&metric.label());
+    if name == metric.unit { value.to_owned() } else { format!("{name} {value}") }
 }
 
 /// "5 of 16 configurations miss a constraint". `None` if every point of the group is feasible.
@@ -160,7 +166,11 @@ fn counted(names: Vec<String>) -> String {
 fn verdicts(results: &StudyResults) -> String {
     let all = [Verdict::Better, Verdict::Worse, Verdict::Different, Verdict::NoDifference, Verdict::Inconclusive];
     let count = |verdict: Verdict| results.comparisons.iter().filter(|one| one.verdict == verdict).count();
-    let counts = all.into_iter().map(|verdict| (count(verdict), verdict.words())).filter(|(n, _)| *n > 0);
+    let label = |verdict: Verdict| match verdict {
+        Verdict::NoDifference => "with no difference",
+        other => other.words(),
+    };
+    let counts = all.into_iter().map(|verdict| (count(verdict), label(verdict))).filter(|(n, _)| *n > 0);
     let counts: Vec<String> = counts.map(|(n, words)| format!("{n} {words}")).collect();
     let configurations = words::plural(results.points.len() as f64, "configuration");
     match results.comparisons.len() {

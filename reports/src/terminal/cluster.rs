@@ -27,8 +27,11 @@ fn replicas(results: &Results, width: usize, pen: Pen) -> Vec<String> {
 
 fn healing(results: &Results, width: usize, pen: Pen) -> Vec<String> {
     let healed = cluster::healed(results);
-    let names: Vec<String> =
-        healed.iter().map(|one| format!("{}: {}", one.cause, cluster::spaced(&one.action))).collect();
+    let name = |one: &Healed| match (one.cause.as_str(), one.action.as_str()) {
+        ("drained", "drain") => "node drain".to_owned(),
+        (cause, action) => format!("{cause}: {}", cluster::spaced(action)),
+    };
+    let names: Vec<String> = healed.iter().map(name).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let column = |heading, importance, of: &dyn Fn(&Healed) -> String| {
         Column::new(heading, importance, healed.iter().map(of).collect())

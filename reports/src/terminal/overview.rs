@@ -48,7 +48,11 @@ fn verdict(results: &Results) -> (Verdict, String) {
     } else {
         let errors = requests::error_rate(results).filter(|rate| *rate > 0.0);
         let errors = errors.map_or_else(String::new, |rate| format!("{} error rate; ", words::percent(rate)));
-        (color, format!("NO INCIDENTS ({errors}no checks)"))
+        // A system that is slow from start to end has no incident, because that may be intended.
+        let slow = requests::slow(results)
+            .map(|share| format!("{} slower than {}; ", words::percent(share), words::length(results.limit_s)));
+        let color = if slow.is_some() { Verdict::Inconclusive } else { color };
+        (color, format!("NO INCIDENTS ({errors}{}no checks)", slow.unwrap_or_default()))
     }
 }
 

@@ -40,7 +40,7 @@ pub fn study_with_constraints(results: &StudyResults, constraints: &[Constraint]
     joined(vec![
         opening,
         ranking,
-        points(results, width, pen),
+        points(results, constraints, width, pen),
         differences(results, width, pen),
         frontier(results, width, pen),
         closing.iter().map(|line| pen.paint(DIM, line)).collect(),
@@ -123,15 +123,23 @@ fn table(
 /// The values of a metric at `points`.
 fn column(results: &StudyResults, points: &[usize], metric: usize, importance: u8) -> Column {
     let cells = points.iter().map(|point| text::value(results, *point, metric)).collect();
-    Column::new(&results.metrics[metric].label(), importance, cells)
+    let label = results.metrics[metric].label();
+    let is_parameter = results.factors.iter().any(|factor| factor.name == label);
+    let heading = if is_parameter { format!("{label} (metric)") } else { label };
+    Column::new(&heading, importance, cells)
 }
 
-/// Every metric at every point.
-fn points(results: &StudyResults, width: usize, pen: Pen) -> Vec<String> {
+/// Every metric at every point. The goal's metric and the constrained metrics come first, and are dropped last.
+fn points(results: &StudyResults, constraints: &[Constraint], width: usize, pen: Pen) -> Vec<String> {
     let shown: Vec<usize> = (0..results.points.len().min(ROWS_MAX)).collect();
     let metrics = results.metrics.len();
+    let goals = results.winners.iter().map(|winner| winner.metric);
+    let constrained = constraints.iter().map(|constraint| constraint.metric);
+    let mut seen = BTreeSet::new();
+    let ordered = goals.chain(constrained).chain(0..metrics).filter(|metric| seen.insert(*metric));
+    let importance = |at: usize| metrics.min(255).saturating_sub(at) as u8;
     let mut columns: Vec<Column> =
-        (0..metrics).map(|metric| column(results, &shown, metric, (metrics - metric).min(255) as u8)).collect();
+        ordered.enumerate().map(|(at, metric)| column(results, &shown, metric, importance(at))).collect();
     if results.points.iter().any(|point| point.replications != results.points[0].replications) {
         let cells = shown.iter().map(|point| results.points[*point].replications.to_string()).collect();
         columns.push(Column::new("replications", 1, cells));

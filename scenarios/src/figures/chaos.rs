@@ -131,7 +131,7 @@ pub(crate) fn journal(layout: &Layout<'_>, measure: &Measure) -> Table {
         let title = &layout.faults[usize::from(record.fault.0)];
         note(record.begun, 0, "strike", title, victims(layout, &record.hit, record.victims));
         if let Some(ended) = record.ended.filter(|ended| *ended > record.begun) {
-            note(ended, 3, "mended", title, format!("injection {}", record.injection.0));
+            note(ended, 3, "mended", title, format!("strike {}", record.injection.0));
         }
     }
     for deed in &chaos.deeds {

@@ -63,7 +63,7 @@ fn broken_promises(layout: &Layout<'_>, replications: &[Replication]) -> Vec<Che
             all => format!(", in {} of {all} replications", broken.len()),
         };
         Check {
-            figure: format!("promises of {}", layout.council(of).0),
+            figure: Check::guarantees_id(&layout.council(of).0),
             demand: "kept".to_owned(),
             during: During::Whole.to_string(),
             value: None,
@@ -283,8 +283,8 @@ fn empty_replication(layout: &Layout<'_>) -> Replication {
 
 fn name(expect: &Expect) -> String {
     match (&expect.slo, expect.within) {
-        (Some(workload), Some(within)) => format!("{workload}: good within {within}"),
-        (Some(workload), None) => format!("{workload}: good"),
+        (Some(workload), Some(within)) => Check::slo_id(workload, &format!(" within {within}")),
+        (Some(workload), None) => Check::slo_id(workload, ""),
         (None, _) => expect.metric.clone().unwrap_or_default(),
     }
 }

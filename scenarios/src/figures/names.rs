@@ -132,11 +132,13 @@ fn unknown(text: &str, known: &[&Metric]) -> Unclear {
     let head = text.split('.').next().unwrap_or_default();
     let bare = known().filter(|metric| metric.subject.is_empty()).map(|metric| metric.name.as_str());
     let bare: Vec<&str> = bare.clone().chain(bare.filter_map(|name| name.strip_prefix("latency."))).collect();
-    match closest(text, bare.iter().copied()).filter(|_| closest(head, subjects.iter().copied()).is_none()) {
+    let is_near_subject = closest(head, subjects.iter().copied()).is_some();
+    let common = if is_near_subject { "" } else { "; common metrics: error_rate, availability, p95, p99, throughput" };
+    match closest(text, bare.iter().copied()).filter(|_| !is_near_subject) {
         Some(near) => Unclear { message, help: format!("did you mean `{near}`?") },
         None => Unclear {
             message: format!("{message}: no service, workload or other subject is named {head:?}"),
-            help: did_you_mean(head, subjects),
+            help: did_you_mean(head, subjects) + common,
         },
     }
 }
@@ -183,6 +185,7 @@ mod tests {
         assert!(said("web.p99").contains("write services.web.latency.p99 or workloads.web.latency.p99"));
         assert!(said("latency.p9").contains("did you mean `latency.p99`"));
         assert!(said("web.latency.p9").contains("did you mean `web.latency.p99`"));
+        assert!(said("http_req_failed").contains("common metrics: error_rate"));
         assert!(said("wep.p99").contains("did you mean `web`"));
         assert!(said("availabilty").contains("did you mean `availability`"));
     }

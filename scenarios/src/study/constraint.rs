@@ -154,7 +154,7 @@ impl Term {
         match self {
             Term::Number(number) => Ok(*number),
             Term::Factor(index) => {
-                point[*index].magnitude().ok_or_else(|| format!("`{}` is no quantity", point[*index].label))
+                point[*index].magnitude().ok_or_else(|| format!("`{}` is not a number", point[*index].label))
             }
             Term::Word(word) => Err(format!("`{word}` is not a number or a quantity")),
         }

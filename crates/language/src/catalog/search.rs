@@ -10,6 +10,9 @@ use super::{Choice, OPERATOR_ACTION, Setting, all_types, choices};
 const ALIASES: &[(&[&str], &[&str])] = &[
     (&["pdb", "PodDisruptionBudget"], &["DisruptionBudget"]),
     (&["affinity"], &["NodeAffinity", "Neighbour"]),
+    (&["nodeSelector"], &["NodeAffinity"]),
+    (&["Deployment"], &["Service"]),
+    (&["vus"], &["Users"]),
     (&["podAffinity", "podAntiAffinity", "antiAffinity"], &["Neighbour"]),
     (&["topologySpreadConstraints"], &["Spread"]),
     (&["probe", "livenessProbe", "readinessProbe", "startupProbe"], &["Probes", "ProbeSettings"]),
@@ -18,6 +21,9 @@ const ALIASES: &[(&[&str], &[&str])] = &[
     (&["LoadBalancer"], &["Balancer"]),
     (&["OperatorAction"], &[OPERATOR_ACTION]),
 ];
+
+/// Names that users know from other tools, with the variants that correspond to them.
+const VARIANT_ALIASES: &[(&str, &str)] = &[("cordon", "Drain")];
 
 /// The matches within one family or type.
 #[derive(Clone, Debug)]
@@ -37,6 +43,8 @@ pub struct Group {
 ///
 /// All known names, if nothing matches.
 pub fn search(name: &str) -> Result<Vec<Group>, Vec<String>> {
+    let variant = VARIANT_ALIASES.iter().find(|(alias, _)| alias.eq_ignore_ascii_case(name));
+    let name = variant.map_or(name, |(_, variant)| *variant);
     let schema = all_types();
     let definitions = definitions::of(&schema);
     let family = |all: &[Choice]| Group { title: all[0].family.clone(), about: String::new(), choices: all.to_vec() };
@@ -176,6 +184,10 @@ mod tests {
             ("PodDisruptionBudget", "MinAvailable"),
             ("affinity", "NodeAffinity"),
             ("affinity", "Neighbour"),
+            ("nodeSelector", "NodeAffinity"),
+            ("deployment", "Service"),
+            ("vus", "Users"),
+            ("cordon", "Drain"),
             ("hpa", "Hpa"),
             ("circuit-breaker", "CircuitBreaker"),
             ("Study", "Study"),

@@ -115,9 +115,15 @@ impl Scene<'_> {
         let found = self.outline.describe(self.hit.node);
         let expected = of.map_or("one of its variants".to_owned(), |name| format!("a variant of `{name}`"));
         let mistake = self.mistake(Code::WrongType, format!("expected {expected}, found {found}"));
-        let content = self.raw().trim_matches('"');
+        let raw = self.raw();
+        // In `(minAvailable: 2)`, the first key is meant as the variant.
+        let has_fields = raw.starts_with(['(', '{']);
+        let first_word = raw.split(|c: char| !c.is_alphanumeric() && c != '_').find(|word| !word.is_empty());
+        let content = if has_fields { first_word.unwrap_or(raw) } else { raw.trim_matches('"') };
         mistake.help(match closest(content, known.iter().copied()) {
-            Some(near) => format!("write {near} without quotes (known: {})", known.join(", ")),
+            Some(near) if has_fields => format!("write {near}(…) (known: {})", known.join(", ")),
+            Some(near) if raw.starts_with('"') => format!("write {near} without quotes (known: {})", known.join(", ")),
+            Some(near) => format!("write {near} (known: {})", known.join(", ")),
             None => format!("known: {}", known.join(", ")),
         })
     }
@@ -138,10 +144,9 @@ impl Scene<'_> {
     /// Failures about values.
     fn values(&self) -> Problem {
         match &self.failure.error {
-            Error::Message(message) => match message.split_once(", expected ") {
-                // A quantity that could not be read says both; see `sim_core::units`.
-                Some((found, expected)) if message.starts_with("found ") => {
-                    let mistake = self.mistake(Code::Unit, format!("expected {expected}, {found}"));
+            Error::Message(message) => match sim_core::units::split_unfit(message) {
+                Some((found, expected)) => {
+                    let mistake = self.mistake(Code::Unit, format!("expected {expected}, found {found}"));
                     let text = self.raw().trim_matches('"');
                     match other_unit(text, expected) {
                         _ if is_number(text) => mistake.help(unit_help(text, expected)),

@@ -263,10 +263,12 @@ impl Inquiry<'_> {
         let is_short = CHANGED * ready < wanted && ready.round() < wanted.round();
         let short = is_short.then(|| Evidence::Seen(format!("{ready:.0} of {wanted:.0} desired replicas are ready")));
         let incidents = self.incidents(id, steps).into_iter().take(2);
-        let incidents: Vec<String> =
-            incidents.map(|(cause, count)| format!("{} ({count})", cause.label().replace('_', " "))).collect();
-        let ended =
-            (!incidents.is_empty()).then(|| Evidence::Seen(format!("pod terminations: {}", incidents.join(", "))));
+        let describe = |(cause, count): (incident::Cause, f64)| {
+            let noun = if count == 1.0 { "termination" } else { "terminations" };
+            format!("{count} pod {noun} ({})", cause.label().replace('_', " "))
+        };
+        let incidents: Vec<String> = incidents.map(describe).collect();
+        let ended = (!incidents.is_empty()).then(|| Evidence::Seen(incidents.join(", ")));
         [fewer.or(short), ended, self.leaderless(ConsensusGroupId::ControlPlane)].into_iter().flatten().collect()
     }
 
