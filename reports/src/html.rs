@@ -331,29 +331,29 @@ mod tests {
         let told: Vec<&str> = lines.iter().filter(|line| !later(line)).map(String::as_str).collect();
         insta::assert_snapshot!(told.join("\n").replace('\u{a0}', " "), @"
         nodes | 10.4 on average · 9.90 ready
-        pods | 71 running · 2.50 pending · 0.310 ending
-        CPU | 88.0 % requested · 41.2 % used
+        pods | 71 running · 2.50 pending · 0.310 terminating
+        CPU | 88.0% requested · 41.2% used
         node-hours | 5.20
         cost | $12.30
-        commands | 1,832
-        Replicas of services that were scaled or changed
-        service | on average | most wanted | most ready | wanted at the end | replica-hours | scaled out | scaled in
+        control plane commands | 1,832
+        Replica counts of services that were scaled or changed
+        service | mean | max desired | max ready | final desired | replica-hours | scale-outs | scale-ins
         shop | 61.4 | 72 | 70 | 70 | 30.7 | 16 | 1
-        Healing, by cause and action
-        cause | action | succeeded | failed | under way at the end | mean time to heal
+        Self-healing, by cause and action
+        cause | action | succeeded | failed | in progress at end | mean time to recover
         node lost | replace | 58 | 1 | 1 | 5 min 43 s
         out of memory | restart | 4 | 0 | 0 | 12.3 s
         Faults: 2
-        Detected: when the first check of the steady state broke; recovered: when all held again. Without such checks: when a probe failed, a node was missed or a pod was replaced, and when all were well again.
-        fault | from | to | victims | hit | detected after | recovered after | served well meanwhile
-        Crash 1 of payments | 0:05:00 | 0:05:00 | 3 | node-1 node-4 node-7 | 2.50 s | 41.0 s | 97.50 %, 100 % before
-        LoseNodes 20% of shop | 0:10:00 | 0:15:00 | 3 | node-1 node-4 node-7 | 2.50 s | 41.0 s | 97.50 %, 100 % before
-        Scale events: 16
+        A fault is detected when a steady-state check first fails, and recovery is when all checks pass again. Without steady-state checks, it is detected when a probe fails, a node stops reporting or a pod is replaced, and recovery is when all targets are healthy again.
+        fault | start | end | target count | targets | time to detect | time to recover | good requests during fault
+        Crash 1 of payments | 0:05:00 | 0:05:00 | 3 | node-1 node-4 node-7 | 2.50 s | 41.0 s | 97.50% (100% before)
+        LoseNodes 20% of shop | 0:10:00 | 0:15:00 | 3 | node-1 node-4 node-7 | 2.50 s | 41.0 s | 97.50% (100% before)
+        Scaling events: 16
         time | deployment | from | to | reason
         0:05:00 | shop | 40 | 42 | DesiredWithinRange
-        Healing log: 60
-        time | what | cause | action | success | took
-        These are the first 50; healing.csv has all of them.
+        Self-healing events: 60
+        time | subject | cause | action | succeeded | duration
+        Showing the first 50 entries. See healing.csv for all of them.
         ");
     }
 

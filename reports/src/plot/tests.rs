@@ -112,9 +112,9 @@ fn charts_are_chosen_by_what_the_results_hold() {
     let first =
         |results: &Results| plots(results).into_iter().take(3).map(|plot| plot.title).collect::<Vec<_>>().join("\n");
     insta::assert_snapshot!(first(&sample::cluster()), @"
-    The run at a glance
-    shop: load, replicas, CPU, latency and failures
-    The cluster: its nodes, their pods, and how full they are
+    Run overview
+    Scaling of shop: load, replicas, CPU, latency and failures
+    Cluster nodes, pods and utilisation
     ");
     insta::assert_snapshot!(names(&sample::quiet()), @"
     overview
@@ -167,9 +167,9 @@ fn studies() -> [StudyResults; 6] {
 fn what_replications_and_calls_tell_is_drawn() {
     let all: Vec<Plot> = [sample::meshed(), crowded()].iter().flat_map(plots).collect();
     let described = |name: &str| all.iter().find(|plot| plot.name == name).map_or("missing", |plot| plot.alt.as_str());
-    insta::assert_snapshot!(described("spread"), @"How replications differ: median, middle half, and 95 % of them. 99th percentile of latency (ms): median: at most 2.00 s, at 0:15:00. failed requests per second: median: at most 300/s, at 0:15:00. n = 10,267,055 requests in 5 replications · seed 42 · 10 s intervals.");
-    insta::assert_snapshot!(described("call-graph"), @"Who calls whom: calls a second, and how many of them fail. crowd: p99 217 ms. shop: p99 207 ms · CPU 30.6 %. partners & friends: p99 117 ms. stock: p99 27.0 ms · CPU 39.5 %. payments: p99 63.6 ms · CPU 11.0 %. crowd calls shop: 927/s, 2.97 % fail. partners & friends calls shop: 100/s, 0.230 % fail. shop calls stock. shop calls payments: 205/s. shop calls recommendations-and-more: 1,027/s. shop calls search: 800/s. payments calls ledger: 205/s. payments calls fraud: 205/s, 12.5 % fail. search calls stock. recommendations-and-more calls profiles: 1,027/s. fraud calls profiles. n = 10,267,055 requests in 5 replications · seed 42 · edges: of the first replication.");
-    insta::assert_snapshot!(described("latency-tail-by-workload"), @"How many requests were answered within a time, and how many took longer. answered within (%): crowd: 0.500 % at 12.2, 100 % at 4,882. answered within (%): partners & friends: 0.500 % at 6.11, 100 % at 2,441. slower than that (%, logarithmic): crowd: 93.33 % at 14.8, 0.000100 % at 4,882. slower than that (%, logarithmic): partners & friends: 93.33 % at 7.39, 0.000100 % at 2,441. n = 10,267,055 requests in 5 replications · seed 42.");
+    insta::assert_snapshot!(described("spread"), @"Variation across replications: median, 50% and 95% ranges. p99 latency (ms): median: peak 2.00 s at 0:15:00. failed requests per second: median: peak 300/s at 0:15:00. n = 10,267,055 requests in 5 replications · seed 42 · 10 s intervals.");
+    insta::assert_snapshot!(described("call-graph"), @"Call graph with call rates and error rates. crowd: p99 217 ms. shop: p99 207 ms · CPU 30.6%. partners & friends: p99 117 ms. stock: p99 27.0 ms · CPU 39.5%. payments: p99 63.6 ms · CPU 11.0%. crowd calls shop: 927/s, 2.97% errors. partners & friends calls shop: 100/s, 0.230% errors. shop calls stock. shop calls payments: 205/s. shop calls recommendations-and-more: 1,027/s. shop calls search: 800/s. payments calls ledger: 205/s. payments calls fraud: 205/s, 12.5% errors. search calls stock. recommendations-and-more calls profiles: 1,027/s. fraud calls profiles. n = 10,267,055 requests in 5 replications · seed 42 · edges show the first replication.");
+    insta::assert_snapshot!(described("latency-tail-by-workload"), @"Latency distribution of successful requests. requests at or below this latency (%): crowd: 0.500% at 12.2, 100% at 4,882. requests at or below this latency (%): partners & friends: 0.500% at 6.11, 100% at 2,441. requests above this latency (%, log scale): crowd: 93.33% at 14.8, 0.000100% at 4,882. requests above this latency (%, log scale): partners & friends: 93.33% at 7.39, 0.000100% at 2,441. n = 10,267,055 requests in 5 replications · seed 42.");
     assert!(described("service-cpu-over-time").contains("CPU utilisation by service over time. Minimum: "));
 }
 
@@ -193,11 +193,11 @@ fn charts_of_studies_are_chosen_by_their_design() {
     ");
     let [small, ..] = studies();
     let described = study_plots(&small, None).into_iter().map(|plot| plot.alt).collect::<Vec<_>>().join("\n");
-    insta::assert_snapshot!(described, @r"
-    latency.p99 by rate, a line a setting of balancer. Random: 51.0 ms at 100/s, 150 ms at 180/s. LeastConnections: 50.0 ms at 100/s, 90.0 ms at 180/s. n = 8 runs at 4 points · seed 1 · bands: 95 % confidence interval.
-    latency.p99 by balancer and rate. Least: LeastConnections at 100/s: 50.0 ms. Most: Random at 180/s: 150 ms. n = 8 runs at 4 points · seed 1 · framed: the best of each column.
-    latency.p99: what differs, and how sure that is. rate 100/s, against Random, LeastConnections: −1.0 % · inconclusive. rate 180/s, against Random, LeastConnections: −60.0 % · better. n = 8 runs at 4 points · seed 1 · paired, with 95 % intervals; verdicts corrected by Holm.
-    What each factor does to latency.p99, the strongest first. rate, 100/s: 50 ± 13 ms. rate, 180/s: 120 ± 13 ms. balancer, Random: 100 ± 13 ms. balancer, LeastConnections: 70 ± 13 ms. n = 8 runs at 4 points · seed 1 · each setting is the mean over all others · whiskers: 95 % confidence interval · line: the mean of all points.
+    insta::assert_snapshot!(described, @"
+    p99 latency by rate for each value of balancer. balancer=Random: 51.0 ms at 100/s, 150 ms at 180/s. balancer=LeastConnections: 50.0 ms at 100/s, 90.0 ms at 180/s. n = 8 replications of 4 configurations · seed 1 · bands: 95% confidence interval.
+    p99 latency by balancer and rate. Minimum: balancer=LeastConnections at rate=100/s: 50.0 ms. Maximum: balancer=Random at rate=180/s: 150 ms. n = 8 replications of 4 configurations · seed 1 · outlined: best or tied for best in its group.
+    Differences in p99 latency. rate=100/s, compared with balancer=Random, balancer=LeastConnections: −1.0% · inconclusive. rate=180/s, compared with balancer=Random, balancer=LeastConnections: −60.0% · better. n = 8 replications of 4 configurations · seed 1 · paired runs, 95% confidence intervals, Holm-corrected significance.
+    Effect of each parameter on p99 latency, largest first. rate, rate=100/s: 50 ± 13 ms. rate, rate=180/s: 120 ± 13 ms. balancer, balancer=Random: 100 ± 13 ms. balancer, balancer=LeastConnections: 70 ± 13 ms. n = 8 replications of 4 configurations · seed 1 · averaged over the other parameters · error bars: 95% confidence interval · vertical line: overall mean.
     ");
 }
 
@@ -296,7 +296,7 @@ fn names_are_escaped_and_described() {
     let plots = plots(&results);
     let latency = plots.iter().find(|plot| plot.name == "latency").expect("a latency");
     assert!(latency.svg.contains("partners &amp; friends"));
-    insta::assert_snapshot!(latency.alt, @"Latency: median, 95th and 99th percentile. crowd: ms (logarithmic): p99: at most 8.45 s, at 0:14:50. crowd: ms (logarithmic): p95: at most 4.82 s, at 0:11:10. crowd: ms (logarithmic): p50: at most 1.60 s, at 0:13:20. partners & friends: ms (logarithmic): p99: at most 3.62 s, at 0:14:00. partners & friends: ms (logarithmic): p95: at most 2.00 s, at 0:11:50. partners & friends: ms (logarithmic): p50: at most 794 ms, at 0:13:10. n = 10,267,055 requests in 5 replications · seed 42 · the first replication is shown · 10 s intervals.");
+    insta::assert_snapshot!(latency.alt, @"Latency: p50, p95 and p99. crowd: ms (log scale): p99: peak 8.45 s at 0:14:50. crowd: ms (log scale): p95: peak 4.82 s at 0:11:10. crowd: ms (log scale): p50: peak 1.60 s at 0:13:20. partners & friends: ms (log scale): p99: peak 3.62 s at 0:14:00. partners & friends: ms (log scale): p95: peak 2.00 s at 0:11:50. partners & friends: ms (log scale): p50: peak 794 ms at 0:13:10. n = 10,267,055 requests in 5 replications · seed 42 · first replication · 10 s intervals.");
 }
 
 #[test]

@@ -56,15 +56,15 @@ fn figures_that_are_not_known() {
         r#"(slo: "shop", good: "99%")"#,
     ];
     assert_snapshot!(all.map(said).join("\n"), @r#"
-    error[E008]: unknown figure "crowd.latency.p9"
+    error[E008]: unknown metric "crowd.latency.p9"
       --> shop.ron:35:23
        |
     35 |     expect: [(metric: "crowd.latency.p9", below: "250ms")],
        |                       ^^^^^^^^^^^^^^^^^^ at expect[0].metric
        |
-       = help: did you mean `crowd.latency.p95`? (known: crowd.requests, crowd.ok, crowd.failed, crowd.rate, crowd.good_share, crowd.latency_all.p50, crowd.latency_all.p99, crowd.ok_share, crowd.latency.mean, crowd.latency.p50, crowd.latency.p95, crowd.latency.p99, crowd.latency.p999)
+       = help: did you mean `crowd.latency.p95`? (known: crowd.requests, crowd.ok, crowd.failed, crowd.rate, crowd.good_share, crowd.latency_all.p50, crowd.latency_all.p99, crowd.ok_share, crowd.latency.mean, crowd.latency.p50, crowd.latency.p95, crowd.latency.p99, crowd.latency.p999, crowd.error_rate, crowd.throughput, crowd.availability)
 
-    error[E008]: unknown figure "crwd.latency.p99": nothing is called "crwd"
+    error[E008]: unknown metric "crwd.latency.p99": no service, workload or other subject is named "crwd"
       --> shop.ron:35:23
        |
     35 |     expect: [(metric: "crwd.latency.p99", below: "250ms")],
@@ -72,21 +72,21 @@ fn figures_that_are_not_known() {
        |
        = help: did you mean `crowd`? (known: run, crowd, us, eu, shop, stock, cluster, LoseNodes eu zone 1, Crash 50% of shop, Drain 1 of small)
 
-    error[E008]: unknown figure "shop.cost"
+    error[E008]: unknown metric "shop.cots"
       --> shop.ron:35:23
        |
-    35 |     expect: [(metric: "shop.cost", below: 5)],
+    35 |     expect: [(metric: "shop.cots", below: 5)],
        |                       ^^^^^^^^^^^ at expect[0].metric
        |
-       = help: did you mean `shop.ok`? (known: shop.requests, shop.ok, shop.failed, shop.rate, shop.ok_share, shop.latency.mean, shop.latency.p50, shop.latency.p95, shop.latency.p99, shop.latency.p999, shop.attempts, shop.utilisation, shop.cpu, shop.in_service, shop.waiting, shop.wait.mean, shop.wait.p99, shop.replicas.mean, shop.replicas.desired.max, shop.replicas.ready.max, shop.replicas.desired.end, shop.replica_hours, shop.scaled.out, shop.scaled.in)
+       = help: did you mean `shop.cost`? (known: shop.requests, shop.ok, shop.failed, shop.rate, shop.ok_share, shop.latency.mean, shop.latency.p50, shop.latency.p95, shop.latency.p99, shop.latency.p999, shop.attempts, shop.utilisation, shop.cpu, shop.in_service, shop.waiting, shop.wait.mean, shop.wait.p99, shop.replicas.mean, shop.replicas.desired.max, shop.replicas.ready.max, shop.replicas.desired.end, shop.replica_hours, shop.scaled.out, shop.scaled.in, shop.forecast_error, shop.probes.startup.ok, shop.probes.startup.failed, shop.probes.liveness.ok, shop.probes.liveness.failed, shop.probes.readiness.ok, shop.probes.readiness.failed, shop.probes.deep.ok)
 
-    error[E007]: shop.replica_hours is known of the whole run only
+    error[E007]: shop.replica_hours is only measured over the whole run
       --> shop.ron:35:23
        |
     35 |     expect: [(metric: "shop.replica_hours", below: 5, during: Faults)],
        |                       ^^^^^^^^^^^^^^^^^^^^ at expect[0].metric
        |
-       = help: leave `during` out; parts have requests, failures, latencies and what services were loaded with
+       = help: remove `during`; windows only have request, latency and load metrics, and `replicas`
 
     error[E008]: unknown workload "shop"
       --> shop.ron:35:20
@@ -120,31 +120,31 @@ fn limits_that_do_not_fit() {
         r#"(metric: "crowd.rate", above: "10/s", during: Fault)"#,
     ];
     assert_snapshot!(all.map(said).join("\n"), @r#"
-    error[E005]: "250" does not fit a figure in ms: write a duration such as "250ms"
+    error[E005]: "250" is not a valid threshold for a metric in ms: write a duration such as "250ms"
       --> shop.ron:35:51
        |
     35 |     expect: [(metric: "crowd.latency.p99", below: "250")],
        |                                                   ^^^^^ at expect[0].below
 
-    error[E005]: "250" does not fit a figure in ms: write a duration such as "250ms"
+    error[E005]: "250" is not a valid threshold for a metric in ms: write a duration such as "250ms"
       --> shop.ron:35:51
        |
     35 |     expect: [(metric: "crowd.latency.p99", below: 250)],
        |                                                   ^^^ at expect[0].below
 
-    error[E005]: "0.999" does not fit a figure in %: write a share such as "99.9%"
+    error[E005]: "0.999" is not a valid threshold for a metric in %: write a percentage such as "99.9%"
       --> shop.ron:35:48
        |
     35 |     expect: [(metric: "crowd.ok_share", above: "0.999")],
        |                                                ^^^^^^^ at expect[0].above
 
-    error[E005]: "10ms" does not fit a figure in 1/s: write a rate such as "100/s"
+    error[E005]: "10ms" is not a valid threshold for a metric in 1/s: write a rate such as "100/s"
       --> shop.ron:35:44
        |
     35 |     expect: [(metric: "crowd.rate", above: "10ms")],
        |                                            ^^^^^^ at expect[0].above
 
-    error[E005]: "1%" does not fit a figure in requests: write a number such as 100
+    error[E005]: "1%" is not a valid threshold for a metric in requests: write a number such as 100
       --> shop.ron:35:46
        |
     35 |     expect: [(metric: "crowd.failed", below: "1%")],
@@ -158,55 +158,55 @@ fn limits_that_do_not_fit() {
        |
        = help: write "true"
 
-    error[E003]: an expectation needs `below`, `above` or both
+    error[E003]: an expectation requires `below`, `above` or both
       --> shop.ron:35:14
        |
     35 |     expect: [(metric: "crowd.failed")],
        |              ^ at expect[0]
 
-    error[E007]: nothing is above the one and below the other
+    error[E007]: `below` must be greater than `above`
       --> shop.ron:35:59
        |
     35 |     expect: [(metric: "crowd.rate", above: "10/s", below: "9/s")],
        |                                                           ^^^^^ at expect[0].below
 
-    error[E007]: 101% is more than all of them
+    error[E007]: must be at most 100%, found 101%
       --> shop.ron:35:35
        |
     35 |     expect: [(slo: "crowd", good: "101%")],
        |                                   ^^^^^^ at expect[0].good
 
-    error[E003]: an objective needs `good`, a share such as "99.9%"
+    error[E003]: an SLO requires `good`, a percentage such as "99.9%"
       --> shop.ron:35:14
        |
     35 |     expect: [(slo: "crowd")],
        |              ^ at expect[0]
 
-    error[E007]: this goes with `metric`; an objective has `good` and `within`
+    error[E007]: `below` applies only to `metric`; an `slo` takes `good` and `within`
       --> shop.ron:35:49
        |
     35 |     expect: [(slo: "crowd", good: "99%", below: "5ms")],
        |                                                 ^^^^^ at expect[0].below
 
-    error[E007]: this goes with `slo`; a metric has `below` and `above`
+    error[E007]: `good` applies only to `slo`; a `metric` takes `below` and `above`
       --> shop.ron:35:58
        |
     35 |     expect: [(metric: "crowd.rate", above: "10/s", good: "99%")],
        |                                                          ^^^^^ at expect[0].good
 
-    error[E007]: metric says what is expected already; remove one of the two
+    error[E007]: `metric` and `slo` cannot both be set
       --> shop.ron:35:42
        |
     35 |     expect: [(metric: "crowd.rate", slo: "crowd", good: "99%")],
        |                                          ^^^^^^^ at expect[0].slo
 
-    error[E003]: an expectation needs a `metric`, or an `slo` with the name of a workload
+    error[E003]: an expectation requires a `metric`, or an `slo` that names a workload
       --> shop.ron:35:14
        |
     35 |     expect: [(below: "5ms")],
        |              ^ at expect[0]
 
-    error[E007]: there is no time between 5min and 5min
+    error[E007]: the range must end after it starts, found 5min to 5min
       --> shop.ron:35:60
        |
     35 |     expect: [(metric: "crowd.rate", above: "10/s", during: Between("5min", "5min"))],
@@ -226,7 +226,7 @@ fn limits_that_do_not_fit() {
 fn a_name_that_two_share() {
     let text = expecting(r#"(metric: "shop.rate", above: "1/s")"#).replace("\"crowd\"", "\"shop\"");
     assert_snapshot!(complaints(&text).unwrap_or_default(), @r#"
-    error[E008]: "shop.rate" could be one of 2
+    error[E008]: "shop.rate" matches 2 metrics
       --> shop.ron:35:23
        |
     35 |     expect: [(metric: "shop.rate", above: "1/s")],
@@ -244,13 +244,13 @@ fn parts_need_faults_and_time() {
         "{faults}    warm_up: \"5min\",\n    expect: [\n        (metric: \"run.ok\", above: 1, during: Faults),\n        (metric: \"run.ok\", above: 1, during: Between(\"1min\", \"5min\")),\n    ],\n)\n"
     );
     assert_snapshot!(complaints(&text).unwrap_or_default(), @r#"
-    error[E007]: there are no faults in this scenario; leave this out
+    error[E007]: `during` refers to faults, but the scenario has none
       --> shop.ron:37:46
        |
     37 |         (metric: "run.ok", above: 1, during: Faults),
        |                                              ^^^^^^ at expect[0].during
 
-    error[E007]: all of this is within the warm-up of 5min, which is not measured
+    error[E007]: the range must end after the warm-up (5min), which is not measured
       --> shop.ron:38:46
        |
     38 |         (metric: "run.ok", above: 1, during: Between("1min", "5min")),

@@ -117,19 +117,19 @@ fn work_that_nobody_brings_or_nobody_does_is_a_mistake() {
     ];
     let said: Vec<String> = said.iter().map(|text| complaint("wrong", text)).collect();
     insta::assert_snapshot!(said.join("\n\n"), @r#"
-    error[E007]: the requests of "log" come here, and no work is recorded of them
-      = help: say how long it takes, `Work("20ms")`, or name the column: `arrivals: Times(file: …, column: …, work: "cpu_ms")`
+    error[E007]: the requests of "log" reach this step, but have no recorded work
+      = help: use a duration, such as `Work("20ms")`, or name the recorded column: `arrivals: Times(file: …, column: …, work: "cpu_ms")`
 
-    error[E007]: the requests of "log" come here, and no work is recorded of them
-      = help: say how long it takes, `Work("20ms")`, or name the column: `arrivals: Times(file: …, column: …, work: "cpu_ms")`
+    error[E007]: the requests of "log" reach this step, but have no recorded work
+      = help: use a duration, such as `Work("20ms")`, or name the recorded column: `arrivals: Times(file: …, column: …, work: "cpu_ms")`
 
-    error[E007]: nobody does this work: no endpoint that the requests reach has a `RecordedWork`
-      = help: write `RecordedWork` in place of `Work(…)` where it is done
+    error[E007]: `work` is unused: no endpoint that these requests reach has a `RecordedWork` step
+      = help: replace `Work(…)` with `RecordedWork` in the endpoint that does this work
 
     error[E016]: log.csv:1: no column "gpu_ms"; the header has t_ms, cpu_ms, db_ms
 
-    error[E007]: the probes of "shop" come here, and no work is recorded of them
-      = help: say how long it takes, `Work("20ms")`, or name the column: `arrivals: Times(file: …, column: …, work: "cpu_ms")`
+    error[E007]: the probes of "shop" reach this step, but have no recorded work
+      = help: use a duration, such as `Work("20ms")`, or name the recorded column: `arrivals: Times(file: …, column: …, work: "cpu_ms")`
     "#);
 }
 

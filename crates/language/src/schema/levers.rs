@@ -148,28 +148,28 @@ mod tests {
     #[test]
     fn every_part_offers_its_own_and_each_can_be_set() {
         insta::assert_snapshot!(told(SHOP), @r#"
-        at most 100 requests at once at my shop: services."my shop".workers=100
-        2 servers at my shop: services."my shop".replicas=2
-        no retries from my shop to stock: services."my shop".endpoints.buy[0][0].steps[0].policies[0].attempts=1
-        one retry only from my shop to stock: services."my shop".endpoints.buy[0][0].steps[0].policies[0].attempts=2
-        1s before the first retry from my shop to stock: services."my shop".endpoints.buy[0][0].steps[0].policies[0].first="1s"
-        10s before the first retry from my shop to stock: services."my shop".endpoints.buy[0][0].steps[0].policies[0].first="10s"
-        retries that go to another server from my shop to stock: services."my shop".endpoints.buy[0][0].steps[0].policies[0].elsewhere=true
-        a deadline that travels along from my shop to stock: services."my shop".endpoints.buy[0][0].steps[0].policies[1]=Deadline("250ms")
-        a timeout of 125ms from my shop to stock: services."my shop".endpoints.buy[0][0].steps[0].policies[1]=Timeout("125ms")
-        a timeout of 500ms from my shop to stock: services."my shop".endpoints.buy[0][0].steps[0].policies[1]=Timeout("500ms")
-        a circuit breaker from my shop to stock: services."my shop".endpoints.buy[0][0].steps[0].policies=[CircuitBreaker(wait: "10s"), Retry(), Timeout("250ms")]
-        a queue of 20 at stock: services.stock.queue=20
-        a queue of 100 at stock: services.stock.queue=100
-        newest first at stock: services.stock.discipline=Lifo
-        turning some away when there is always a line at stock: services.stock.shedding=CoDel()
-        failing servers left alone for 10s at stock: services.stock.health=(max_fails: 3)
-        3 servers at stock: services.stock.replicas=3
-        an autoscaler, up to 4 servers at stock: services.stock.autoscaler=Hpa(min: 2, max: 4, cpu: "70%")
-        the less busy of two at stock: services.stock.balancer=PowerOfChoices()
-        whoever should answer soonest at stock: services.stock.balancer=PeakEwma()
-        one retry for crowd: workloads.crowd.policies=[Retry(attempts: 2)]
-        giving up after 1s for crowd: workloads.crowd.policies=[Timeout("1s")]
+        limit my shop to 100 concurrent requests per replica: services."my shop".workers=100
+        scale my shop to 2 replicas: services."my shop".replicas=2
+        disable retries on calls from my shop to stock: services."my shop".endpoints.buy[0][0].steps[0].policies[0].attempts=1
+        retry only once on calls from my shop to stock: services."my shop".endpoints.buy[0][0].steps[0].policies[0].attempts=2
+        raise the initial retry backoff to 1s on calls from my shop to stock: services."my shop".endpoints.buy[0][0].steps[0].policies[0].first="1s"
+        raise the initial retry backoff to 10s on calls from my shop to stock: services."my shop".endpoints.buy[0][0].steps[0].policies[0].first="10s"
+        retry on another replica on calls from my shop to stock: services."my shop".endpoints.buy[0][0].steps[0].policies[0].elsewhere=true
+        propagate the timeout as a deadline on calls from my shop to stock: services."my shop".endpoints.buy[0][0].steps[0].policies[1]=Deadline("250ms")
+        set the timeout to 125ms on calls from my shop to stock: services."my shop".endpoints.buy[0][0].steps[0].policies[1]=Timeout("125ms")
+        set the timeout to 500ms on calls from my shop to stock: services."my shop".endpoints.buy[0][0].steps[0].policies[1]=Timeout("500ms")
+        add a circuit breaker on calls from my shop to stock: services."my shop".endpoints.buy[0][0].steps[0].policies=[CircuitBreaker(wait: "10s"), Retry(), Timeout("250ms")]
+        limit the queue of stock to 20: services.stock.queue=20
+        limit the queue of stock to 100: services.stock.queue=100
+        make the queue of stock LIFO (newest request first): services.stock.discipline=Lifo
+        add CoDel load shedding to stock: services.stock.shedding=CoDel()
+        eject failing replicas of stock for 10s: services.stock.health=(max_fails: 3)
+        scale stock to 3 replicas: services.stock.replicas=3
+        autoscale stock up to 4 replicas: services.stock.autoscaler=Hpa(min: 2, max: 4, cpu: "70%")
+        use power-of-two-choices load balancing for stock: services.stock.balancer=PowerOfChoices()
+        use peak EWMA load balancing for stock: services.stock.balancer=PeakEwma()
+        retry once for crowd: workloads.crowd.policies=[Retry(attempts: 2)]
+        add a timeout of 1s for crowd: workloads.crowd.policies=[Timeout("1s")]
         "#);
     }
 
@@ -186,20 +186,20 @@ mod tests {
             },
         )"#;
         insta::assert_snapshot!(told(text), @r#"
-        at most 100 requests at once at app: services.app.workers=100
-        2 servers at app: services.app.replicas=2
-        a readiness probe at app: services.app.probes.readiness=(period: "5s")
-        6s more for balancers to notice that a server ends at app: services.app.pod.termination.pre_stop=6s
-        5 members at config: components.config.group.members=5
-        an answer within 1s or none at config: components.config.timeout="1s"
-        leases of 20s at config: components.config.lease="20s"
-        elections after 300ms to 600ms at config: components.config.group.raft.election_timeout=("300ms", "600ms")
-        a limit of 25/s for many: workloads.many.policies[0].by.rate="25/s"
-        a limit of 100/s for many: workloads.many.policies[0].by.rate="100/s"
-        a limit of 2 in 1s for few: workloads.few.policies[0].by.limit=2
-        a limit of 10 in 1s for few: workloads.few.policies[0].by.limit=10
-        9 API servers in front of the control plane: cluster.api.servers=9
-        all names kept in memory by name servers: cluster.api.dns=None
+        limit app to 100 concurrent requests per replica: services.app.workers=100
+        scale app to 2 replicas: services.app.replicas=2
+        add a readiness probe for app: services.app.probes.readiness=(period: "5s")
+        add a 6s preStop hook for app: services.app.pod.termination.pre_stop=6s
+        5 members for config: components.config.group.members=5
+        a timeout of 1s for config: components.config.timeout="1s"
+        a lease of 20s for config: components.config.lease="20s"
+        an election timeout of 300ms to 600ms for config: components.config.group.raft.election_timeout=("300ms", "600ms")
+        set the rate limit to 25/s for many: workloads.many.policies[0].by.rate="25/s"
+        set the rate limit to 100/s for many: workloads.many.policies[0].by.rate="100/s"
+        set the rate limit to 2 per 1s for few: workloads.few.policies[0].by.limit=2
+        set the rate limit to 10 per 1s for few: workloads.few.policies[0].by.limit=10
+        run 9 API servers in the control plane: cluster.api.servers=9
+        keep all records in memory in cluster DNS: cluster.api.dns=None
         "#);
     }
 

@@ -33,47 +33,47 @@ fn form() {
     }
     writeln!(all, "{}\n", broken(&"(".repeat(100_000))).unwrap();
     insta::assert_snapshot!(all, @r#"
-    error[E006]: `crowd` is given twice
+    error[E006]: duplicate key `crowd`
       --> shop.ron:16:9
        |
     16 |         "crowd": (to: "shop/buy", rate: "10/s"),
        |         ^^^^^^^
        |
-       = help: it was given on line 15 before
+       = help: first defined on line 15
 
-    error[E006]: `to` is given twice
+    error[E006]: duplicate key `to`
       --> shop.ron:15:28
        |
     15 |         "crowd": (to: "x", to: "shop/buy", rate: Steps([("0s", "1000/s"), ("5min", "14000/s")])),
        |                            ^^
        |
-       = help: it was given on line 15 before
+       = help: first defined on line 15
 
-    error[E010]: a comma is missing after `"20ms"`
+    error[E010]: missing comma after `"20ms"`
       --> shop.ron:10:61
        |
     10 | ...   endpoints: { "buy": [Work(LogNormal(mean: "20ms" cv: 0.8)), Call(to: "stock/reserve", policies: [Timeout("250ms"), Retry(attem...
        |                                                       ^
 
-    error[E010]: a comma is missing after `40`
+    error[E010]: missing comma after `40`
       --> shop.ron:12:31
        |
     12 |         "stock": (replicas: 40 balancer: LeastConnections, endpoints: { "reserve": [Work("5ms"), Parallel([[Work("1ms")], []])] }),
        |                               ^
 
-    error[E010]: a comma is missing after `"5min"`
+    error[E010]: missing comma after `"5min"`
       --> shop.ron:15:89
        |
     15 |         "crowd": (from: "europe", to: "shop/buy", rate: Steps([("0s", "1000/s"), ("5min" "14000/s")])),
        |                                                                                         ^
 
-    error[E010]: a comma is missing after `}`
+    error[E010]: missing comma after `}`
       --> shop.ron:13:6
        |
     13 |     }
        |      ^
 
-    error[E010]: a comma is missing after `LeastConnections`
+    error[E010]: missing comma after `LeastConnections`
       --> shop.ron:12:59
        |
     12 |         "stock": (replicas: 40, balancer: LeastConnections endpoints: { "reserve": [Work("5ms"), Parallel([[Work("1ms")], []])] }),
@@ -93,15 +93,15 @@ fn form() {
     3 |     name: Black Friday,
       |                ^
       |
-      = help: text stands in quotes: "Black Friday"
+      = help: put the string in quotes: "Black Friday"
 
-    error[E010]: typographic quotes do not count
+    error[E010]: typographic quotes are not allowed
      --> shop.ron:3:11
       |
     3 |     name: “Black Friday”,
       |           ^
       |
-      = help: text stands in straight double quotes: "…"
+      = help: use straight double quotes: "…"
 
     error[E010]: expected a comma or `)` here
      --> shop.ron:4:16
@@ -109,7 +109,7 @@ fn form() {
     4 |     duration: "30min",
       |                ^
       |
-      = help: perhaps the string that begins on line 3 is never closed
+      = help: the string that starts on line 3 may be missing its closing quote
 
     error[E010]: expected `)`, found `}`
       --> shop.ron:11:9
@@ -117,7 +117,7 @@ fn form() {
     11 |         },
        |         ^
        |
-       = help: the `(` of line 6 is still open
+       = help: the `(` on line 6 is not closed
 
     error[E010]: expected `)`, found `}`
       --> shop.ron:13:5
@@ -125,23 +125,23 @@ fn form() {
     13 |     },
        |     ^
        |
-       = help: the `(` of line 12 is still open
+       = help: the `(` on line 12 is not closed
 
-    error[E010]: this `(` is never closed
+    error[E010]: unclosed `(`
      --> shop.ron:2:9
       |
     2 | Scenario(
       |         ^
       |
-      = help: it needs a `)`
+      = help: add a closing `)`
 
-    error[E010]: nothing is open that this `)` could close
+    error[E010]: unmatched closing `)`
       --> shop.ron:18:2
        |
     18 | ))
        |  ^
 
-    error[E010]: this comment is never closed
+    error[E010]: unclosed block comment
      --> shop.ron:1:1
       |
     1 | /* A shop and its stock.
@@ -153,7 +153,7 @@ fn form() {
     10 | ...   endpoints: { "buy": [Work(LogNormal(mean: "20ms", cv: 0.8)), Call("stock/reserve", policies: [Timeout("250ms"), Retry(attempts...
        |                                                                                          ^^^^^^^^
        |
-       = help: name all of them: (field: value, …)
+       = help: name every value: (field: value, …)
 
     error[E010]: expected a value before this `)`
       --> shop.ron:10:67
@@ -167,7 +167,7 @@ fn form() {
     10 | ...   endpoints: { "buy": [Work(LogNormal(mean: "20ms", cv: 0.8.1)), Call(to: "stock/reserve", policies: [Timeout("250ms"), Retry(at...
        |                                                             ^^^^^ at services.shop.endpoints.buy[0].cv
 
-    error[E010]: unknown escape character (here: the string "Black \q Friday")
+    error[E010]: unknown escape character (found the string "Black \q Friday")
      --> shop.ron:3:11
       |
     3 |     name: "Black \q Friday",

@@ -146,9 +146,9 @@ fn names() {
     2 | Scenery(
       | ^^^^^^^
       |
-      = help: write Scenario(…), or leave the name out
+      = help: write Scenario(…), or omit the name
 
-    error[E010]: a field's name stands without quotes
+    error[E010]: field names must not be quoted
      --> shop.ron:4:5
       |
     4 |     "duration": "30min",

@@ -84,13 +84,13 @@ fn overrides_that_fit_nothing() {
       |
       = help: did you mean `shop`? (known: shop, stock)
 
-    error[E017]: no `x` in `services.shop.replicas`: that is the number 100
+    error[E017]: no `x` in `services.shop.replicas`: the value is the number 100
      --> --set:1:24
       |
     1 | services.shop.replicas.x.y=3
       |                        ^
 
-    error[E017]: no element 7 in `services.shop.endpoints.buy`: it has 2, counted from 0
+    error[E017]: index 7 is out of range in `services.shop.endpoints.buy`: the length is 2 and indices start at 0
      --> --set:1:28
       |
     1 | services.shop.endpoints.buy[7]=Work("1ms")
@@ -108,7 +108,7 @@ fn overrides_that_fit_nothing() {
     1 | services.shop.replicas=3)
       |                        ^^ at services.shop.replicas
 
-    error[E017]: this `(` is never closed
+    error[E017]: unclosed `(`
      --> --set:1:36
       |
     1 | services.shop.endpoints.buy[0]=Work("1ms"
@@ -136,7 +136,7 @@ fn overrides_that_fit_nothing() {
     1 | services..shop=3
       |          ^
       |
-      = help: an override is written path=value, such as services.shop.replicas=20
+      = help: write an override as path=value, such as services.shop.replicas=20
 
     error[E017]: expected `=` and a value here
      --> --set:1:23
@@ -144,7 +144,7 @@ fn overrides_that_fit_nothing() {
     1 | services.shop.replicas
       |                       ^
       |
-      = help: an override is written path=value, such as services.shop.replicas=20
+      = help: write an override as path=value, such as services.shop.replicas=20
 
     error[E017]: expected a value after `=`
      --> --set:1:24
@@ -152,7 +152,7 @@ fn overrides_that_fit_nothing() {
     1 | services.shop.replicas=
       |                        ^
       |
-      = help: an override is written path=value, such as services.shop.replicas=20
+      = help: write an override as path=value, such as services.shop.replicas=20
 
     error[E017]: expected a path before `=`
      --> --set:1:1
@@ -160,6 +160,6 @@ fn overrides_that_fit_nothing() {
     1 | =3
       | ^
       |
-      = help: an override is written path=value, such as services.shop.replicas=20
+      = help: write an override as path=value, such as services.shop.replicas=20
     "#);
 }

@@ -26,36 +26,36 @@ fn files_that_cannot_be_read() {
     let marked = read("marked.ron").unwrap();
     std::fs::remove_dir_all(&folder).unwrap();
     assert_eq!(marked.text(), GOOD);
-    insta::assert_snapshot!(all.replace(folder.to_str().unwrap(), "FOLDER"), @r#"
-    error[E012]: there is no file FOLDER/goood.ron
+    insta::assert_snapshot!(all.replace(folder.to_str().unwrap(), "FOLDER"), @"
+    error[E012]: file not found: FOLDER/goood.ron
     --> FOLDER/goood.ron
      = help: did you mean FOLDER/good.ron?
 
-    error[E012]: there is no file FOLDER/good
+    error[E012]: file not found: FOLDER/good
     --> FOLDER/good
      = help: did you mean FOLDER/good.ron?
 
-    error[E012]: there is no file FOLDER/none/x.ron
+    error[E012]: file not found: FOLDER/none/x.ron
     --> FOLDER/none/x.ron
-     = help: the folder FOLDER/none does not exist either
+     = help: the folder FOLDER/none does not exist
 
     error[E012]: FOLDER/folder.ron is a folder, not a scenario file
     --> FOLDER/folder.ron
 
     error[E015]: the file is empty
     --> FOLDER/empty.ron
-     = help: a scenario begins with `Scenario(`; `gameday new` writes one that runs
+     = help: a scenario starts with `Scenario(`; run `gameday new` to create one
 
-    error[E015]: the file holds only comments
+    error[E015]: the file contains only comments
     --> FOLDER/comments.ron
-     = help: a scenario begins with `Scenario(`; `gameday new` writes one that runs
+     = help: a scenario starts with `Scenario(`; run `gameday new` to create one
 
-    error[E013]: not UTF-8 text: byte 0xe9 at offset 22, line 2
+    error[E013]: invalid UTF-8: byte 0xe9 at offset 22, line 2
     --> FOLDER/latin1.ron:2:13
      = help: save the file as UTF-8
 
-    error[E014]: a scenario has at most 4 MiB; this file has 100000000 bytes
+    error[E014]: a scenario file must be at most 4 MiB; this one is 100000000 bytes
     --> FOLDER/huge.ron
-     = help: a recorded workload belongs in a CSV file of its own, which the scenario names
-    "#);
+     = help: put recorded traffic in a separate CSV file, and refer to it from the scenario
+    ");
 }

@@ -55,7 +55,7 @@ fn values() {
     12 |         "stock": (replicas: 4.5, balancer: LeastConnections, endpoints: { "reserve": [Work("5ms"), Parallel([[Work("1ms")], []])] }),
        |                             ^^^ at services.stock.replicas
 
-    error[E007]: the number -1 is out of range here
+    error[E007]: the number -1 is out of range
       --> shop.ron:12:29
        |
     12 |         "stock": (replicas: -1, balancer: LeastConnections, endpoints: { "reserve": [Work("5ms"), Parallel([[Work("1ms")], []])] }),
@@ -69,7 +69,7 @@ fn values() {
     12 |         "stock": (replicas: 40x, balancer: LeastConnections, endpoints: { "reserve": [Work("5ms"), Parallel([[Work("1ms")], []])] }),
        |                             ^^^ at services.stock.replicas
 
-    error[E007]: the number 99999999999 is out of range here
+    error[E007]: the number 99999999999 is out of range
       --> shop.ron:12:29
        |
     12 | ...   "stock": (replicas: 99999999999, balancer: LeastConnections, endpoints: { "reserve": [Work("5ms"), Parallel([[Work("1ms")], []...
@@ -83,7 +83,7 @@ fn values() {
     10 | ...   endpoints: { "buy": [Work(LogNormal(mean: "20ms", cv: high)), Call(to: "stock/reserve", policies: [Timeout("250ms"), Retry(att...
        |                                                             ^^^^ at services.shop.endpoints.buy[0].cv
 
-    error[E004]: expected text in quotes, found `Friday`
+    error[E004]: expected a quoted string, found `Friday`
      --> shop.ron:3:11
       |
     3 |     name: Friday,
@@ -91,7 +91,7 @@ fn values() {
       |
       = help: write "Friday"
 
-    error[E004]: expected text in quotes, found the key shop
+    error[E004]: expected a quoted string, found the key shop
      --> shop.ron:6:9
       |
     6 |         shop: (
@@ -211,7 +211,7 @@ fn values() {
        |
        = help: add the unit, for example "14000/s"
 
-    error[E004]: one value too many: the number 3
+    error[E004]: unexpected extra value: the number 3
       --> shop.ron:15:102
        |
     15 |         "crowd": (from: "europe", to: "shop/buy", rate: Steps([("0s", "1000/s"), ("5min", "14000/s", 3)])),
@@ -229,7 +229,7 @@ fn values() {
     12 |         "stock": (replicas: 40, balancer: LeastConnections, endpoints: [Work("5ms")]),
        |                                                             ^^^^^^^^^ at services.stock.endpoints
        |
-       = help: a map stands in braces: { "key": value, … }
+       = help: write a map in braces: { "key": value, … }
 
     error[E004]: expected a map {…}, found fields in parentheses
       --> shop.ron:12:61
@@ -237,7 +237,7 @@ fn values() {
     12 |         "stock": (replicas: 40, balancer: LeastConnections, endpoints: (reserve: [Work("5ms")])),
        |                                                             ^^^^^^^^^ at services.stock.endpoints
        |
-       = help: a map stands in braces, its keys in quotes: { "key": value, … }
+       = help: write a map in braces, with quoted keys: { "key": value, … }
 
     error[E004]: expected a list […], found `Timeout(…)`
       --> shop.ron:10:110
@@ -245,20 +245,20 @@ fn values() {
     10 |             endpoints: { "buy": [Work(LogNormal(mean: "20ms", cv: 0.8)), Call(to: "stock/reserve", policies: Timeout("250ms"))] },
        |                                                                                                              ^^^^^^^ at services.shop.endpoints.buy[1].policies
        |
-       = help: a list stands in brackets: [value, …]
+       = help: write a list in square brackets: [value, …]
 
-    error[E004]: expected `Workload`, fields in parentheses (…), found the string "shop/buy"
+    error[E004]: expected the fields of `Workload` in parentheses (…), found the string "shop/buy"
       --> shop.ron:16:17
        |
     16 |         "bots": "shop/buy",
        |                 ^^^^^^^^^^ at workloads.bots
 
-    error[E004]: expected `Workload`, fields in parentheses (…), found a map
+    error[E004]: expected the fields of `Workload` in parentheses (…), found a map
       --> shop.ron:16:9
        |
     16 |         "bots": { "to": "shop/buy" },
        |         ^^^^^^ at workloads.bots
        |
-       = help: fields stand in parentheses: (field: value, …)
+       = help: write fields in parentheses: (field: value, …)
     "#);
 }

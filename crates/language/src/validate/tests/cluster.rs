@@ -16,13 +16,13 @@ fn settings_of_the_cluster() {
         ("monitor_period: \"5s\"", "monitor_period: \"1min\""),
     ]);
     assert_snapshot!(said, @r#"
-    error[E007]: with a delay of 30min nothing would take effect in a run of 30min
+    error[E007]: the control plane delay must be shorter than the run (30min), found 30min
      --> shop.ron:6:24
       |
     6 |         control_plane: Delay("30min"),
       |                        ^^^^^ at cluster.control_plane
 
-    error[E007]: `mean` must be longer than zero; for no time at all write Constant("0s")
+    error[E007]: `mean` must be greater than 0s; for a zero duration, write Constant("0s")
      --> shop.ron:7:23
       |
     7 |         endpoint_lag: Exponential(mean: "0s"),
@@ -34,25 +34,25 @@ fn settings_of_the_cluster() {
     7 |         endpoint_lag: Empirical(file: "no-lag.csv"),
       |                       ^^^^^^^^^ at cluster.endpoint_lag
 
-    error[E007]: readings need time between them
+    error[E007]: `every` must be greater than 0s
      --> shop.ron:8:26
       |
     8 |         metrics: (every: "0s", delay: "5s"),
       |                          ^^^^ at cluster.metrics.every
 
-    error[E007]: each 1ns would be 1800000000000 times in this run, more than 10000000
+    error[E007]: a period of 1ns repeats 1800000000000 times in this run; the limit is 10000000
      --> shop.ron:8:26
       |
     8 |         metrics: (every: "1ns", delay: "5s"),
       |                          ^^^^^ at cluster.metrics.every
 
-    error[E007]: 10min is not between 1s and 5min
+    error[E007]: must be between 1s and 5min, found 10min
      --> shop.ron:9:27
       |
     9 |         crash_loop: (max: "10min"),
       |                           ^^^^^^^ at cluster.crash_loop.max
 
-    error[E007]: 40s is less than monitor_period, 1min
+    error[E007]: 40s is too short; must be at least `monitor_period` (1min)
       --> shop.ron:10:9
        |
     10 |         node_lifecycle: (monitor_period: "1min"),
@@ -71,27 +71,27 @@ fn pods() {
         ("cv: 0.5", "cv: -1"),
     ]);
     assert_snapshot!(said, @r#"
-    error[E007]: without any processor no work gets done; leave the limit out for none
+    error[E007]: `cpu_limit` must be greater than 0; omit it for no limit
       --> shop.ron:17:40
        |
     17 |             pod: (cpu: "1", cpu_limit: "0", memory: "256MiB", pull: "5s", startup: LogNormal(mean: "3s", cv: 0.5)),
        |                                        ^^^ at services.shop.pod.cpu_limit
 
-    error[E007]: a request of 1 is more than cpu_limit, 500m
+    error[E007]: the CPU request must be at most `cpu_limit` (500m), found 1
       --> shop.ron:17:24
        |
     17 |             pod: (cpu: "1", cpu_limit: "0.5", memory: "256MiB", pull: "5s", startup: LogNormal(mean: "3s", cv: 0.5)),
        |                        ^^^ at services.shop.pod.cpu
 
-    error[E007]: there is nothing to limit: each of unlimited workers has a core of its own
+    error[E007]: `cpu_limit` has no effect with unlimited workers, because each worker has its own core
       --> shop.ron:29:45
        |
     29 |             workers: None, pod: (cpu_limit: "2"),
        |                                             ^^^ at services.stock.pod.cpu_limit
        |
-       = help: say how many `workers` there are, or `discipline: Sharing(cores: …)`
+       = help: set `workers`, or `discipline: Sharing(cores: …)`
 
-    error[E007]: a request of 1GiB is more than the service's memory.limit, 512MiB
+    error[E007]: the memory request must be at most the service's `memory.limit` (512MiB), found 1GiB
       --> shop.ron:17:53
        |
     17 |             pod: (cpu: "1", cpu_limit: "2", memory: "1GiB", pull: "5s", startup: LogNormal(mean: "3s", cv: 0.5)),
@@ -124,7 +124,7 @@ fn probes_and_budgets() {
         ("MinAvailable(\"80%\")", "MinAvailable(\"800%\")"),
     ]);
     assert_snapshot!(said, @r#"
-    error[E008]: unknown endpoint of its service, "helth"
+    error[E008]: unknown probe endpoint "helth"
       --> shop.ron:20:38
        |
     20 |                 liveness: (endpoint: "helth"),
@@ -132,7 +132,7 @@ fn probes_and_budgets() {
        |
        = help: did you mean `health`? (known: buy, health)
 
-    error[E003]: a deep probe asks an endpoint that calls what is further down; name it
+    error[E003]: a deep probe requires an `endpoint` that calls the service's dependencies
       --> shop.ron:22:17
        |
     22 |                 deep: (period: "5s"),
@@ -140,37 +140,37 @@ fn probes_and_budgets() {
        |
        = help: known: buy, health
 
-    error[E007]: a probe needs time between its tries
+    error[E007]: must be greater than 0s
       --> shop.ron:21:37
        |
     21 |                 readiness: (period: "0s"),
        |                                     ^^^^ at services.shop.probes.readiness.period
 
-    error[E007]: a limit of zero fails every probe before it begins
+    error[E007]: must be greater than 0s
       --> shop.ron:21:38
        |
     21 |                 readiness: (timeout: "0s"),
        |                                      ^^^^ at services.shop.probes.readiness.timeout
 
-    error[E007]: each 1ns would be 1800000000000 times in this run, more than 10000000
+    error[E007]: a period of 1ns repeats 1800000000000 times in this run; the limit is 10000000
       --> shop.ron:21:37
        |
     21 |                 readiness: (period: "1ns"),
        |                                     ^^^^^ at services.shop.probes.readiness.period
 
-    error[E007]: a failure takes at least 1
+    error[E007]: must be at least 1
       --> shop.ron:19:80
        |
     19 |                 startup: (endpoint: "health", period: "1s", failure_threshold: 0),
        |                                                                                ^ at services.shop.probes.startup.failure_threshold
 
-    error[E007]: must be 1 for liveness and startup, as Kubernetes demands
+    error[E007]: must be 1 for liveness and startup probes, as in Kubernetes
       --> shop.ron:20:47
        |
     20 |                 liveness: (success_threshold: 2),
        |                                               ^ at services.shop.probes.liveness.success_threshold
 
-    error[E007]: 800% is more than all of them
+    error[E007]: must be at most 100%, found 800%
       --> shop.ron:25:21
        |
     25 |             budget: MinAvailable("800%"),

@@ -34,7 +34,7 @@ fn targets() {
        |
        = help: did you mean `eu`? (known: us, eu)
 
-    error[E008]: unknown pool of nodes "smal"
+    error[E008]: unknown node pool "smal"
       --> shop.ron:38:38
        |
     38 |         (what: Drain, target: (pool: "smal", count: 1), when: At("15min")),
@@ -42,13 +42,13 @@ fn targets() {
        |
        = help: did you mean `small`? (known: big, small)
 
-    error[E007]: zones are counted from 0, here to 1
+    error[E007]: `zone` must be between 0 and 1, found 2
       --> shop.ron:36:56
        |
     36 |         (what: LoseNodes, target: (region: "eu", zone: 2), when: At("5min"), lasts: "5min"),
        |                                                        ^ at faults[0].target.zone
 
-    error[E003]: zone 1 of which region?
+    error[E003]: zone 1 is ambiguous, because the scenario has several regions
       --> shop.ron:36:42
        |
     36 |         (what: LoseNodes, target: (zone: 1), when: At("5min"), lasts: "5min"),
@@ -56,25 +56,25 @@ fn targets() {
        |
        = help: add `region: …` (known: us, eu)
 
-    error[E007]: a fault that hits none breaks nothing
+    error[E007]: `count` must be at least 1
       --> shop.ron:38:54
        |
     38 |         (what: Drain, target: (pool: "small", count: 0), when: At("15min")),
        |                                                      ^ at faults[2].target.count
 
-    error[E007]: a fault that hits none breaks nothing
+    error[E007]: `percent` must be greater than 0%
       --> shop.ron:37:58
        |
     37 |         (what: Crash, target: (service: "shop", percent: "0%"), when: At("10min")),
        |                                                          ^^^^ at faults[1].target.percent
 
-    error[E007]: 150% is more than all of them
+    error[E007]: must be at most 100%, found 150%
       --> shop.ron:37:58
        |
     37 |         (what: Crash, target: (service: "shop", percent: "150%"), when: At("10min")),
        |                                                          ^^^^^^ at faults[1].target.percent
 
-    error[E007]: count says how many already; remove one of the two
+    error[E007]: `count` and `percent` cannot both be set
       --> shop.ron:37:58
        |
     37 |         (what: Crash, target: (service: "shop", percent: "50%", count: 2), when: At("10min")),
@@ -94,25 +94,25 @@ fn times() {
         ),
     ]);
     assert_snapshot!(said, @r#"
-    error[E007]: 30min never happens in a run of 30min
+    error[E007]: 30min must be before the end of the run (30min)
       --> shop.ron:36:66
        |
     36 |         (what: LoseNodes, target: (region: "eu", zone: 1), when: At("30min"), lasts: "5min"),
        |                                                                  ^^ at faults[0].when
 
-    error[E007]: what lasts no time does nothing; leave this out if it is never healed
+    error[E007]: `lasts` must be greater than 0s; omit it to last until the end of the run
       --> shop.ron:36:85
        |
     36 |         (what: LoseNodes, target: (region: "eu", zone: 1), when: At("5min"), lasts: "0s"),
        |                                                                                     ^^^^ at faults[0].lasts
 
-    error[E007]: there is nothing to heal: pods come back by themselves; remove this
+    error[E007]: a crash is instantaneous and containers restart automatically; remove this field
       --> shop.ron:37:92
        |
     37 |         (what: Crash, target: (service: "shop", percent: "50%"), when: At("10min"), lasts: "1min"),
        |                                                                                            ^^^^^^ at faults[1].lasts
 
-    error[E007]: nodes that are taken back are gone for good; remove this
+    error[E007]: reclaimed nodes are removed permanently; remove this field
       --> shop.ron:37:58
        |
     37 |         (what: Reclaim("30s"), when: At("10min"), lasts: "5min"),

@@ -23,19 +23,19 @@ fn nodes_and_what_fits_on_them() {
        |
        = help: write "8"
 
-    error[E007]: a node without a processor runs nothing
+    error[E007]: `cpu` must be greater than 0
       --> shop.ron:12:37
        |
     12 |     nodes: { "big": (count: 9, cpu: "0", memory: "32GiB"), "small": (count: 3, cpu: "2", memory: "8GiB", regions: ["eu"]) },
        |                                     ^^^ at nodes.big.cpu
 
-    error[E007]: a node that takes no pods is no use
+    error[E007]: `pods` must be at least 1
       --> shop.ron:12:112
        |
     12 | ..., "small": (count: 3, cpu: "2", memory: "8GiB", pods: 0, price: -1, regions: ["eu"]) },
        |                                                          ^ at nodes.small.pods
 
-    error[E007]: an hour of a node costs from 0 to 1000000000, not -1
+    error[E007]: the price per node-hour must be between 0 and 1000000000, found -1
       --> shop.ron:12:122
        |
     12 | ...(count: 3, cpu: "2", memory: "8GiB", pods: 0, price: -1, regions: ["eu"]) },
@@ -49,15 +49,15 @@ fn nodes_and_what_fits_on_them() {
        |
        = help: did you mean `eu`? (known: us, eu)
 
-    error[E007]: no node has room for a pod with 9 cores and 256MiB
+    error[E007]: no node is large enough for a pod that requests CPU 9, memory 256MiB
       --> shop.ron:17:13
        |
     17 |             pod: (cpu: "9", cpu_limit: "10", memory: "256MiB", pull: "5s", startup: LogNormal(mean: "3s", cv: 0.5)),
        |             ^^^ at services.shop.pod
        |
-       = help: "big" has 8 and 32GiB, "small" has 2 and 8GiB
+       = help: pool "big" has CPU 8, memory 32GiB; pool "small" has CPU 2, memory 8GiB
 
-    error[E007]: 1000002 nodes are more than the 100000 of a scenario
+    error[E007]: too many nodes: the limit is 100000, found 1000002
       --> shop.ron:12:5
        |
     12 |     nodes: { "big": (count: 999999, cpu: "8", memory: "32GiB"), "small": (count: 3, cpu: "2", memory: "8GiB", regions: ["eu"]) },
@@ -80,13 +80,13 @@ fn nodes_that_come_and_go() {
         ("crash_loop: (max: \"1min\")", "node_autoscaler: (scan_interval: \"0s\")"),
     ]);
     assert_snapshot!(said, @r#"
-    error[E007]: 3 is less than min, 5
+    error[E007]: `max` must be at least `min` (5), found 3
       --> shop.ron:12:80
        |
     12 |     nodes: { "big": (count: 9, cpu: "8", memory: "32GiB", scale: (min: 5, max: 3)), "small": (count: 3, cpu: "2", memory: "8GiB", re...
        |                                                                                ^ at nodes.big.scale.max
 
-    error[E007]: 9 is outside of the pool's own bounds, 0 to 0
+    error[E007]: `count` must be within the pool's `scale` range, 0 to 0, found 9
       --> shop.ron:12:29
        |
     12 |     nodes: { "big": (count: 9, cpu: "8", memory: "32GiB", scale: (max: 0)), "small": (count: 3, cpu: "2", memory: "8GiB", regions: [...
@@ -98,25 +98,25 @@ fn nodes_that_come_and_go() {
     12 |     nodes: { "big": (count: 9, cpu: "8", memory: "32GiB", provision: Empirical(file: "no-provision.csv")), "small": (count: 3, cpu: ...
        |                                                                      ^^^^^^^^^ at nodes.big.provision
 
-    error[E007]: `mean` must be longer than zero; for no time at all write Constant("0s")
+    error[E007]: `mean` must be greater than 0s; for a zero duration, write Constant("0s")
       --> shop.ron:12:76
        |
     12 |     nodes: { "big": (count: 9, cpu: "8", memory: "32GiB", spot: (lifetime: Exponential(mean: "0s"))), "small": (count: 3, cpu: "2", ...
        |                                                                            ^^^^^^^^^^^ at nodes.big.spot.lifetime.Exponential
 
-    error[E007]: `pool` is the name of the pool; choose another label
+    error[E007]: label `pool` is reserved for the pool name; use another key
       --> shop.ron:12:76
        |
     12 |     nodes: { "big": (count: 9, cpu: "8", memory: "32GiB", labels: {"pool": "mine"}), "small": (count: 3, cpu: "2", memory: "8GiB", r...
        |                                                                            ^^^^^^ at nodes.big.labels.pool
 
-    error[E007]: a taint has a key that says what it is about
+    error[E007]: a taint's `key` must not be empty
       --> shop.ron:12:74
        |
     12 |     nodes: { "big": (count: 9, cpu: "8", memory: "32GiB", taints: [(key: "", effect: NoSchedule)]), "small": (count: 3, cpu: "2", me...
        |                                                                          ^^ at nodes.big.taints[0].key
 
-    error[E007]: the autoscaler needs time between its looks
+    error[E007]: must be greater than 0s
      --> shop.ron:9:42
       |
     9 |         node_autoscaler: (scan_interval: "0s"),
@@ -142,37 +142,37 @@ fn wishes_of_pods() {
         ),
     ]);
     assert_snapshot!(said, @r#"
-    error[E007]: `app` is the name of the service; choose another label
+    error[E007]: label `app` is reserved for the service name; use another key
       --> shop.ron:17:79
        |
     17 |             pod: (cpu: "1", cpu_limit: "2", memory: "256MiB", labels: {"app": "shop"}, startup: LogNormal(mean: "3s", cv: 0.5)),
        |                                                                               ^^^^^^ at services.shop.pod.labels.app
 
-    error[E007]: no number of pods is as even as that; at least 1
+    error[E007]: `max_skew` must be at least 1
       --> shop.ron:17:95
        |
     17 | ...   pod: (cpu: "1", cpu_limit: "2", memory: "256MiB", spread: [(over: Zone, max_skew: 0)], startup: LogNormal(mean: "3s", cv: 0.5)),
        |                                                                                         ^ at services.shop.pod.spread[0].max_skew
 
-    error[E007]: a weight is from 1 to 100, not 101
+    error[E007]: the weight must be between 1 and 100, found 101
       --> shop.ron:17:115
        |
     17 | ...(labels: {"app": "stock"}, on: Node, weight: 101)], startup: LogNormal(mean: "3s", cv: 0.5)),
        |                                                 ^^^ at services.shop.pod.near[0].weight
 
-    error[E007]: which pods? Such as { "app": "shop" }
+    error[E007]: `labels` must select pods, for example { "app": "shop" }
       --> shop.ron:17:72
        |
     17 | ...   pod: (cpu: "1", cpu_limit: "2", memory: "256MiB", apart: [(labels: {}, on: Zone)], startup: LogNormal(mean: "3s", cv: 0.5)),
        |                                                                  ^^^^^^ at services.shop.pod.apart[0].labels
 
-    error[E007]: no node in us has room for its pods
+    error[E007]: no node in us is large enough for the service's pods
       --> shop.ron:14:9
        |
     14 |         "shop": ( regions: ["us"],
        |         ^^^^^^ at services.shop
 
-    error[E008]: unknown pool of nodes "small"
+    error[E008]: unknown node pool "small"
       --> shop.ron:38:38
        |
     38 |         (what: Drain, target: (pool: "small", count: 1), when: At("15min")),
@@ -180,13 +180,13 @@ fn wishes_of_pods() {
        |
        = help: known: big
 
-    error[E007]: a percentage is at most 100, not 300
+    error[E007]: must be at most 100, found 300
      --> shop.ron:9:76
       |
     9 |         scheduler: (pod_max_backoff: "10ms", percentage_of_nodes_to_score: 300),
       |                                                                            ^^^ at cluster.scheduler.percentage_of_nodes_to_score
 
-    error[E007]: the weight of NodeResourcesFit is from 1 to 100, not 0
+    error[E007]: the weight of NodeResourcesFit must be between 1 and 100, found 0
      --> shop.ron:9:121
       |
     9 |         scheduler: (scores: [(plugin: NodeResourcesFit(strategy: RequestedToCapacityRatio([(50, 3), (20, 9)])), weight: 0)]),

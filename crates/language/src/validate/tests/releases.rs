@@ -70,13 +70,13 @@ fn analyses_get_the_requests_that_they_need() {
         said(&format!("Canary(steps: [SetWeight({weight}), Analysis(checks: [ErrorRate(max: \"2%\")], {rest})])"))
     };
     insta::assert_snapshot!(step(1, r#"interval: "30s""#), @r#"
-    error[E007]: 1% of 10/s is 3 requests in 30s, and 20 are needed
+    error[E007]: too little traffic for the analysis: 1% of 10 req/s is 3 requests in 30s, but 20 are required
       --> shop.ron:35:113
        |
     35 | ...v2"), rollout: Canary(steps: [SetWeight(1), Analysis(checks: [ErrorRate(max: "2%")], interval: "30s")]))],
        |                                                ^^^^^^^^ at releases[0].rollout.steps[1]
        |
-       = help: let the interval be 6min27s or more, or the new version have more of the traffic
+       = help: increase `interval` to at least 6min27s, or send more traffic to the new version
     "#);
     assert_eq!(step(7, r#"interval: "30s""#), "");
     assert_eq!(step(1, r#"interval: "30s", count: 2, inconclusive_limit: 2"#), "", "nothing waits for these");

@@ -16,43 +16,43 @@ fn limits() {
         ("replicas: 4", "replicas: 0"),
     ]);
     assert_snapshot!(said, @r#"
-    error[E007]: 10 is less than min, 11
+    error[E007]: must be at least `min` (11), found 10
       --> shop.ron:24:34
        |
     24 |             autoscaler: Hpa(max: 10, min: 11, cpu: "70%", memory: "80%", metrics: [External(signal: Waiting("stock"), average: 9)]),
        |                                  ^^ at services.shop.autoscaler.max
 
-    error[E007]: 1000000 replicas are more than the 100000 of a service
+    error[E007]: too many replicas: the limit per service is 100000, found 1000000
       --> shop.ron:24:34
        |
     24 |             autoscaler: Hpa(max: 1000000, cpu: "70%", memory: "80%", metrics: [External(signal: Waiting("stock"), average: 9)]),
        |                                  ^^^^^^^ at services.shop.autoscaler.max
 
-    error[E007]: it must be longer than zero
+    error[E007]: must be greater than 0s
       --> shop.ron:24:51
        |
     24 | ...   autoscaler: Hpa(max: 10, sync_period: "0s", cpu: "70%", memory: "80%", metrics: [External(signal: Waiting("stock"), average: 9...
        |                                             ^^^^ at services.shop.autoscaler.sync_period
 
-    error[E007]: each 1ns would be 1800000000000 times in this run, more than 10000000
+    error[E007]: a period of 1ns repeats 1800000000000 times in this run; the limit is 10000000
       --> shop.ron:24:51
        |
     24 | ...   autoscaler: Hpa(max: 10, sync_period: "1ns", cpu: "70%", memory: "80%", metrics: [External(signal: Waiting("stock"), average: ...
        |                                             ^^^^^ at services.shop.autoscaler.sync_period
 
-    error[E007]: 1s500ms is not a whole number of seconds
+    error[E007]: must be a whole number of seconds and at least 1s, found 1s500ms
       --> shop.ron:30:81
        |
     30 |             groups: [(replicas: 2, autoscaler: QueueLength(average: 5, polling: "1500ms", queue: "shop")), (replicas: 1)],
        |                                                                                 ^^^^^^^^ at services.stock.groups[0].autoscaler.polling
 
-    error[E007]: zero replicas serve nobody
+    error[E007]: `replicas` must be at least 1, unless an autoscaler can scale from zero
       --> shop.ron:30:33
        |
     30 |             groups: [(replicas: 0), (replicas: 1)],
        |                                 ^ at services.stock.groups[0].replicas
 
-    error[E007]: zero replicas serve nobody
+    error[E007]: `replicas` must be at least 1, unless an autoscaler can scale from zero
       --> shop.ron:15:23
        |
     15 |             replicas: 0,
@@ -70,39 +70,39 @@ fn what_is_measured() {
         ("cpu: \"70%\"", "cpu: \"70.5%\""),
     ]);
     assert_snapshot!(said, @r#"
-    error[E007]: CPU is compared with what pods request, and they request none
+    error[E007]: scaling on CPU utilisation requires a CPU request, but the pods have none
       --> shop.ron:30:48
        |
     30 |             groups: [(replicas: 2, autoscaler: Hpa(max: 4)), (replicas: 1)],
        |                                                ^^^ at services.stock.groups[0].autoscaler
        |
-       = help: set the service's `pod.cpu`, limit its `workers`, or scale by requests or a signal
+       = help: set the service's `pod.cpu`, limit its `workers`, or scale on requests or an external signal
 
-    error[E007]: CPU is compared with what pods request, and they request none
+    error[E007]: scaling on CPU utilisation requires a CPU request, but the pods have none
       --> shop.ron:30:70
        |
     30 |             groups: [(replicas: 2, autoscaler: Hpa(max: 4, metrics: [Cpu(utilization: "50%")])), (replicas: 1)],
        |                                                                      ^^^ at services.stock.groups[0].autoscaler.metrics[0]
        |
-       = help: set the service's `pod.cpu`, limit its `workers`, or scale by requests or a signal
+       = help: set the service's `pod.cpu`, limit its `workers`, or scale on requests or an external signal
 
-    error[E007]: CPU is compared with what pods request, and they request none
+    error[E007]: scaling on CPU utilisation requires a CPU request, but the pods have none
       --> shop.ron:30:48
        |
     30 |             groups: [(replicas: 2, autoscaler: Threshold(max: 4)), (replicas: 1)],
        |                                                ^^^^^^^^^ at services.stock.groups[0].autoscaler
        |
-       = help: set the service's `pod.cpu`, limit its `workers`, or scale by requests or a signal
+       = help: set the service's `pod.cpu`, limit its `workers`, or scale on requests or an external signal
 
-    error[E007]: nothing is known of the service's memory
+    error[E007]: scaling on memory requires the service's `memory` settings
       --> shop.ron:30:68
        |
     30 |             groups: [(replicas: 2, autoscaler: Hpa(max: 4, memory: "50%")), (replicas: 1)],
        |                                                                    ^^^^^ at services.stock.groups[0].autoscaler.memory
        |
-       = help: set its `memory: (base: …, per_request: …, limit: …)`
+       = help: set the service's `memory: (base: …, per_request: …, limit: …)`
 
-    error[E007]: 70.5% is not a whole percentage of at least 1%
+    error[E007]: must be a whole percentage of at least 1%, found 70.5%
       --> shop.ron:24:43
        |
     24 |             autoscaler: Hpa(max: 10, cpu: "70.5%", memory: "80%", metrics: [External(signal: Waiting("stock"), average: 9)]),
@@ -147,7 +147,7 @@ fn signals() {
        |
        = help: did you mean `crowd`? (known: crowd)
 
-    error[E007]: a workload has a name
+    error[E007]: the workload name must not be empty
       --> shop.ron:30:93
        |
     30 |             groups: [(replicas: 2, autoscaler: Predictive(max: 9, per_replica: "5/s", load: Workload(""))), (replicas: 1)],
@@ -192,7 +192,7 @@ fn histories() {
     30 | ...ica: "5/s", history: (file: "data/worldcup98.csv", column: "hits"))), (replicas: 1)],
        |                                ^^^^^^^^^^^^^^^^^^^^^ at services.stock.groups[0].autoscaler.history.file
 
-    error[E007]: "data/worldcup98.csv" is only 2d long
+    error[E007]: must be within the recording "data/worldcup98.csv", which lasts 2d
       --> shop.ron:30:133
        |
     30 | ...le: "data/worldcup98.csv", until: "9999h"))), (replicas: 1)],

@@ -20,7 +20,7 @@ fn values_that_are_nearly_right() {
     25 |             budget: MaxUnavailable(-2),
        |                                    ^^ at services.shop.budget
        |
-       = help: less than nothing makes no sense here
+       = help: the value must not be negative
 
     error[E005]: expected cores, such as "500m" or "2", found "-4"
       --> shop.ron:17:24
@@ -28,7 +28,7 @@ fn values_that_are_nearly_right() {
     17 |             pod: (cpu: "-4", cpu_limit: "2", memory: "256MiB", pull: "5s", startup: LogNormal(mean: "3s", cv: 0.5)),
        |                        ^^^^ at services.shop.pod.cpu
        |
-       = help: less than nothing makes no sense here
+       = help: the value must not be negative
 
     error[E005]: expected a duration with a unit (d, h, min, s, ms, us, ns), such as "250ms" or "1h30min", found "2"
       --> shop.ron:21:37
@@ -71,25 +71,25 @@ fn mistakes_inside_a_block_are_shown_where_they_are() {
         ),
     ]);
     assert_snapshot!(said, @r#"
-    error[E007]: 300% is more than all of them
+    error[E007]: must be at most 100%, found 300%
      --> shop.ron:9:46
       |
     9 |         node_autoscaler: (max_total_unready: "300%", max_scale_down_parallelism: 3),
       |                                              ^^^^^^ at cluster.node_autoscaler.max_total_unready
 
-    error[E007]: 10ms is less than pod_initial_backoff, 1s
+    error[E007]: must be at least `pod_initial_backoff` (1s), found 10ms
      --> shop.ron:9:38
       |
     9 |         scheduler: (pod_max_backoff: "10ms"),
       |                                      ^^^^^^ at cluster.scheduler.pod_max_backoff
 
-    error[E007]: a target of 0 is not above zero
+    error[E007]: must be at least 0.001, found 0
       --> shop.ron:24:141
        |
     24 | ...stock"), average: 9), InFlight(average: 0)]),
        |                                            ^ at services.shop.autoscaler.metrics[1].average
 
-    error[E007]: a policy that allows nothing; say select: Disabled
+    error[E007]: `value` must be greater than 0; use `select: Disabled` to disable scaling
       --> shop.ron:24:191
        |
     24 | ...Pods(value: 1, period: "1min"), Pods(value: 0, period: "1min")]))),
