@@ -40,6 +40,11 @@ pub(crate) fn sampled<T>(suite: &str, cases: impl IntoIterator<Item = T>) -> Vec
     run.into_iter().map(|(_, case)| case).collect()
 }
 
+/// The short versions of the library's scenarios that are in the sample.
+pub(crate) fn sampled_library() -> Vec<&'static (&'static str, &'static [&'static str])> {
+    sampled("scenarios", GLIMPSES)
+}
+
 fn test_name() -> String {
     std::thread::current().name().expect("the test harness names its threads").to_owned()
 }

@@ -18,6 +18,9 @@ const SHOP: &str = r#"Scenario(
 
 #[test]
 fn what_helps_is_found_on_any_number_of_threads() {
+    if crate::support::skip_long() {
+        return;
+    }
     let scratch = Scratch::new("advise", "shop.ron", SHOP);
     let ask = |more: &[&str]| {
         let output = scratch.run(&[&["advise", "shop.ron", "--runs", "60", "-q"], more].concat());

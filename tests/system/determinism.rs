@@ -39,7 +39,7 @@ fn neither_threads_nor_repetition_nor_the_build_change_a_result() {
 
 #[test]
 fn a_clone_of_a_running_world_ends_as_the_original() {
-    for &(name, overrides) in GLIMPSES {
+    for &(name, overrides) in support::sampled_library() {
         let Loaded { scenario, inputs, .. } = support::load(name, overrides);
         let world = assemble(&scenario, &inputs, Seed::new(scenario.seed));
         let mut original = Sim::new(world, Measure::new(&Layout::of(&scenario)));
@@ -59,7 +59,7 @@ fn a_clone_of_a_running_world_ends_as_the_original() {
 fn another_seed_gives_another_run() {
     // All its requests are recorded, and nothing else there is left to chance.
     const RECORDED: &str = "llm-day";
-    for &(name, overrides) in GLIMPSES.iter().filter(|(name, _)| *name != RECORDED) {
+    for &(name, overrides) in support::sampled_library().into_iter().filter(|(name, _)| *name != RECORDED) {
         let seed = |seed: &str| support::run(name, &[overrides, &[seed, "replications=1"]].concat());
         assert_ne!(seed("seed=101").digest, seed("seed=102").digest, "{name}");
     }
@@ -68,7 +68,7 @@ fn another_seed_gives_another_run() {
 #[test]
 fn a_replication_does_not_depend_on_how_many_there_are() {
     // Series are of the first replication, but for the one that lays several over each other.
-    for &(name, overrides) in GLIMPSES {
+    for &(name, overrides) in support::sampled_library() {
         let alone = support::run(name, &[overrides, &["replications=1"]].concat());
         let first = support::run(name, overrides);
         let series = |results: &Results| {

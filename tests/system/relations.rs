@@ -10,7 +10,7 @@ use scenarios::schema::ControlPlane;
 use sim_core::figure::MetricValue;
 use sim_core::results::Results;
 
-use crate::support::{self, GLIMPSES};
+use crate::support;
 
 /// Faults that are over at once.
 const AT_ONCE: [&str; 3] = ["Crash", "DeletePods", "Reclaim(\"0s\")"];
@@ -77,7 +77,7 @@ fn what_nobody_uses_changes_nothing_for_the_others() {
         |what: &str, lasts: &str| format!("(what: {what}, target: (service: \"idle\"), when: At(\"1s\"){lasts}), ");
     let faults: String = AT_ONCE.iter().map(|what| fault(what, "")).collect();
     let faults = LASTING.iter().fold(faults, |all, what| all + &fault(what, ", lasts: \"2s\""));
-    for &(name, overrides) in GLIMPSES {
+    for &(name, overrides) in support::sampled_library() {
         let mut before = glimpse(name, overrides);
         if before.scenario.raft_group().is_some() {
             // Members agree on one log: whoever else decides anything moves the time of the next election.
@@ -124,7 +124,7 @@ fn a_pool_that_nobody_may_use_changes_no_fault_of_another() {
 
 #[test]
 fn the_order_of_names_means_nothing() {
-    for &(name, overrides) in GLIMPSES {
+    for &(name, overrides) in support::sampled_library() {
         let before = glimpse(name, overrides);
         let mut after = before.clone();
         let scenario = &mut after.scenario;
@@ -243,7 +243,7 @@ fn a_policy_that_never_acts_changes_nothing() {
 
 #[test]
 fn a_shorter_run_is_the_beginning_of_a_longer_one() {
-    for &(name, overrides) in GLIMPSES {
+    for &(name, overrides) in support::sampled_library() {
         let mut short = glimpse(name, overrides);
         // Both are read at the same times.
         let step = short.scenario.step();

@@ -308,6 +308,9 @@ fn kill_at(file: &Path, removed: bool, mut child: Child) -> bool {
 /// 200 kills, each somewhere between the first file of new results and the last of the old ones.
 #[test]
 fn whoever_is_killed_when_leaves_old_or_new_results() {
+    if crate::support::skip_long() {
+        return;
+    }
     let scratch = with_tiny("kill");
     // So short that there is nothing to draw, which takes longest.
     let run = ["run", "tiny.ron", "-q", "--duration", "10ms"];

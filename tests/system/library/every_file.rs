@@ -127,7 +127,7 @@ impl Observer<World> for Count {
 
 #[test]
 fn no_request_is_lost_or_counted_twice() {
-    for &(name, overrides) in GLIMPSES {
+    for &(name, overrides) in support::sampled_library() {
         let overrides = [overrides, &["warm_up=0s", "replications=1"]].concat();
         let loaded = support::load(name, &overrides);
         let scenario = &loaded.scenario;
@@ -157,7 +157,7 @@ fn no_request_is_lost_or_counted_twice() {
 
 #[test]
 fn counts_add_up_and_no_interval_holds_the_impossible() {
-    for &(name, overrides) in GLIMPSES {
+    for &(name, overrides) in support::sampled_library() {
         let results = support::run(name, &[overrides, &["warm_up=2s"]].concat());
         for all in results.figures.iter().filter(|figure| figure.metric.name == "requests") {
             let same = |figure: &&MetricValue| {
