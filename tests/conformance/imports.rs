@@ -179,21 +179,21 @@ fn calls(wanted: &Value, found: &Value) -> Result<(), String> {
 
 /// What each warning says in our words; the others explain themselves.
 const MEANINGS: &[(&str, &str)] = &[
-    ("calls-unknown", "who calls whom is not in the files"),
-    ("no-cpu-request", "requests no processor"),
-    ("utilization-without-request", "requested, and none is"),
+    ("calls-unknown", "no calls between services"),
+    ("no-cpu-request", "no CPU request"),
+    ("utilization-without-request", "has no effect without"),
     ("metric-needs-a-source", "needs a source"),
     ("several-autoscalers-on-one-target", "several autoscalers"),
     ("target-missing", "not in the files"),
     ("service-selects-nothing", "selects nothing"),
     ("service-selects-several", "selects several"),
     ("exec-probe", "probe runs a command"),
-    ("manual-gate", "waits for a person"),
-    ("webhook", "a webhook decides"),
+    ("manual-gate", "waits for manual approval"),
+    ("webhook", "Flagger webhook"),
     ("health-check-may-be-in-image", "may be in its image"),
     ("waits-for-health-without-check", "has no health check"),
     ("upstream-without-servers", "has no servers"),
-    ("commercial-only", "only the commercial version has"),
+    ("commercial-only", "require NGINX Plus"),
     ("cache-unused", "no location uses it"),
 ];
 

@@ -31,7 +31,7 @@ fn a_local_file_wins_and_is_never_overwritten() {
     assert!(scratch.expect(3, "run worldcup89").contains("did you mean worldcup98?"));
 
     scratch.expect(0, "new retry-storm --out hello/copy.ron");
-    scratch.expect(0, "compare hello --set duration=1min --reps 2");
+    scratch.expect(0, "compare hello --set duration=2min --reps 2");
 
     scratch.write("data/worldcup98.csv", "mine\n");
     assert!(scratch.expect(3, "check worldcup98").contains("data/worldcup98.csv"));

@@ -161,7 +161,7 @@ fn what_would_be_run_can_be_checked() {
     assert_eq!(scratch.code(&["check", "hello.ron", "--set", "services.shop.replicas=3"]), 0);
     let output = scratch.run(&["check", "hello.ron", "--set", "services.shop.replicas=0"]);
     assert_eq!(output.status.code(), Some(3));
-    assert!(text(&output.stderr).contains("zero replicas serve nobody"), "{}", text(&output.stderr));
+    assert!(text(&output.stderr).contains("`replicas` must be at least 1"), "{}", text(&output.stderr));
     let study = r#"Study(name: "n", scenario: "hello.ron", factors: { "services.shop.workers": [1, 2] })"#;
     fs::write(scratch.0.join("study.ron"), study).unwrap();
     assert_eq!(scratch.code(&["check", "study.ron", "--set", "workloads.customers.rate=5/s"]), 0);
@@ -173,7 +173,7 @@ fn who_is_asked_for_too_much_is_warned_of() {
     let scratch = with_hello("overload");
     let arguments = ["check", "hello.ron", "--set", "workloads.customers.rate=50000/s"];
     let (code, told) = scratch.say(&arguments);
-    assert!(code == 0 && told.contains("hello.ron: ok, 1 warning") && told.contains("is asked 50000/s"), "{told}");
+    assert!(code == 0 && told.contains("hello.ron: ok, 1 warning") && told.contains("load 50000 req/s"), "{told}");
     let output = scratch.run(&[&arguments[..], &["--format", "json"]].concat());
     let checked: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!((&checked[0]["ok"], &checked[0]["diagnostics"][0]["severity"]), (&true.into(), &"warning".into()));
@@ -266,11 +266,11 @@ fn manifests_become_a_scenario_that_runs() {
     let (code, told) = scratch.say(&["import", &sample("k8s"), "--out", "shop.ron"]);
     assert!(code == 0 && told.contains("5 lines have placeholders"), "{told}");
     let text = fs::read_to_string(scratch.0.join("shop.ron")).unwrap();
-    assert!(text.contains("// Is not scaled: the autoscaler shop scales stock."), "{text}");
+    assert!(text.contains("// Not autoscaled: the autoscaler shop has the same name but targets stock."), "{text}");
     assert_eq!(scratch.code(&["import", &sample("k8s"), "--out", "shop.ron"]), 1, "it is there already");
 
     let (code, told) = scratch.say(&["check", "shop.ron"]);
-    assert!(code == 0 && told.contains("rests on 5 figures that nobody has given"), "{told}");
+    assert!(code == 0 && told.contains("5 inputs are placeholders"), "{told}");
     let run = scratch.run(&["run", "shop.ron", "--duration", "1min", "--set", "workloads.customers.rate=50/s"]);
     let summary = self::text(&run.stdout).split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(summary.contains("4 inputs are placeholders"), "{summary}");

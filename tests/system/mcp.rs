@@ -79,7 +79,10 @@ fn an_assistant_writes_a_scenario_and_runs_it() {
     assert!(!names.contains(&"mcp") && !names.contains(&"play") && !names.contains(&"reference"));
 
     let (told, failed) = assistant.call("write", json!({ "file": "shop.ron", "text": SHOP }));
-    assert!(!failed && told.starts_with("shop.ron: ok, 1 warning\n") && told.contains("nobody has given"), "{told}");
+    assert!(
+        !failed && told.starts_with("shop.ron: ok, 1 warning\n") && told.contains("1 input is a placeholder"),
+        "{told}"
+    );
     let (told, failed) =
         assistant.call("run", json!({ "file": "shop.ron", "set": ["services.shop.workers=2"], "reps": 2 }));
     assert!(

@@ -53,11 +53,7 @@ fn the_pages_are_current() {
     scratch.expect(0, "reference pages");
     for (path, bytes) in scratch.files("pages") {
         let is_current = pages.iter().any(|(name, text)| path == Path::new(name) && text.as_bytes() == bytes);
-        assert!(
-            is_current,
-            "docs/reference/{} is out of date; run `cargo run --release -- reference docs/reference`",
-            path.display()
-        );
+        assert!(is_current, "docs/reference/{} is out of date; run scripts/update-reference.sh", path.display());
     }
 }
 

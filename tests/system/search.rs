@@ -152,8 +152,8 @@ fn what_cannot_be_searched_is_refused() {
         ("--expect", "nobody charged twise", "did you mean"),
         ("--expect", "own writes read", "requires a Database"),
         ("--expect", "buyers.ok_shar > 99%", "buyers.ok_share"),
-        ("--expect", "p99 < 5%", "does not fit"),
-        ("--set", "search.at_most=0", "from 1 to 20"),
+        ("--expect", "p99 < 5%", "is not a valid threshold"),
+        ("--set", "search.at_most=0", "between 1 and 20"),
         ("--set", r#"search.faults=["Deploy"]"#, "cannot inject Deploy"),
         ("--set", r#"search=(faults: ["Crash", "Pause"], targets: ["bank"])"#, "single point of failure"),
     ];

@@ -230,7 +230,7 @@ fn a_zone_with_most_of_the_control_plane_takes_the_autoscaler_along() {
     assert_between(failed(&results), 20.0, 26.0);
     let journal: Vec<&str> = rows(&results, "journal").iter().map(|row| row[1].as_str()).collect();
     assert_eq!(journal.iter().filter(|what| ["leads", "no leader"].contains(what)).count(), 3);
-    let told = "The control plane had no leader for 5 min 1 s; decisions waited up to 4 min 31 s.";
+    let told = "The control plane had no leader for 5 min 1 s; its decisions were delayed by up to 4 min 31 s.";
     assert!(reports::terminal::summary(&results, 200, false).contains(told));
 
     // The same zone, the same servers lost, and somebody left who decides.

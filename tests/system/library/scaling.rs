@@ -116,7 +116,7 @@ fn a_provider_that_is_sold_out_stops_an_autoscaler_that_knows_no_other_machine()
         0.12 * 8.0 * 40.0 / 60.0 + 0.20 * on_demand - 1e-6,
         0.12 * 8.0 * 40.0 / 60.0 + 0.20 * on_demand + 1e-6,
     );
-    let told = "The provider had no more machines when ";
+    let told = "The cloud provider had no capacity for ";
     assert!(reports::terminal::summary(&results, 200, false).contains(told));
 
     let (badly, dear, _) = run(&["nodes.large.scale.max=10"]);
