@@ -365,7 +365,8 @@ fn suggested_commands_repeat_the_overrides() {
 
     // Without the overrides, `advise` would analyse a healthy system.
     let advice = paste(&scratch, &format!("{advise} --runs 40 --format json"));
-    let data: serde_json::Value = serde_json::from_slice(&advice.stdout).expect(text(&advice.stderr));
+    let data: serde_json::Value =
+        serde_json::from_slice(&advice.stdout).unwrap_or_else(|_| panic!("{}", text(&advice.stderr)));
     assert_eq!(data["is_well"], false, "{data:#}");
 
     // Its own suggestion adds the best change to the same overrides.
@@ -383,7 +384,8 @@ fn a_search_suggests_commands_that_keep_its_overrides() {
     let [run, advise] = suggestions(&found)[..] else { panic!("{}{}", text(&found.stdout), text(&found.stderr)) };
     assert_eq!(advise, "gameday advise 'my findings/finding-1.ron'");
     let repeated = paste(&scratch, &format!("{run} --format json"));
-    let summary: serde_json::Value = serde_json::from_slice(&repeated.stdout).expect(text(&repeated.stderr));
+    let summary: serde_json::Value =
+        serde_json::from_slice(&repeated.stdout).unwrap_or_else(|_| panic!("{}", text(&repeated.stderr)));
     assert_eq!((repeated.status.code(), &summary["seed"]), (Some(99), &7.into()));
 
     // A goal that fails without faults leaves nothing to search for.

@@ -89,7 +89,7 @@ impl Goal {
     /// That of all members who agree by Raft, if there are any.
     pub(crate) fn promises(scenario: &Scenario) -> Option<Goal> {
         let has_store = scenario.components.values().any(|component| matches!(component, Component::Store(_)));
-        has_store.then(|| Goal { kind: Kind::Consistency, expect: None })
+        has_store.then_some(Goal { kind: Kind::Consistency, expect: None })
     }
 
     /// For a scenario that expects nothing: the named goals that fit it, and that it recovers.

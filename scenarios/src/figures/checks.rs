@@ -63,7 +63,7 @@ fn broken_promises(layout: &Layout<'_>, replications: &[Replication]) -> Vec<Che
             all => format!(", in {} of {all} replications", broken.len()),
         };
         Check {
-            figure: Check::guarantees_id(&layout.council(of).0),
+            figure: Check::guarantees_id(layout.council(of).0),
             demand: "kept".to_owned(),
             during: During::Whole.to_string(),
             value: None,
