@@ -66,7 +66,7 @@ impl WaitQueue {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn is_empty(&self) -> bool {
         match self {
             WaitQueue::Fifo(line) => line.is_empty(),

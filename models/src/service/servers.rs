@@ -45,7 +45,7 @@ impl Servers {
     }
 
     /// A replica and its service.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn with_service(&mut self, id: ReplicaId) -> (&mut Replica, &mut Service) {
         let replica = &mut self.replicas[id];
         let service = replica.service;

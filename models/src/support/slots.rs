@@ -110,7 +110,7 @@ impl<T, Tag> Slots<T, Tag> {
     }
 
     /// Removes the thing called `id`; panics if it was removed before.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn remove(&mut self, id: SlotId<Tag>) {
         let slot = &mut self.slots[id.index as usize];
         assert!(slot.0 == id.generation, "a thing is removed once");
@@ -145,7 +145,7 @@ impl<T, Tag> std::ops::Index<SlotId<Tag>> for Slots<T, Tag> {
 }
 
 impl<T, Tag> std::ops::IndexMut<SlotId<Tag>> for Slots<T, Tag> {
-    #[inline]
+    #[inline(always)]
     fn index_mut(&mut self, id: SlotId<Tag>) -> &mut T {
         self.get_mut(id).expect("the id's owner keeps it alive")
     }
