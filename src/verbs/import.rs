@@ -270,7 +270,7 @@ mod tests {
             let row = Row { place: "shop/buy".into(), measured: figures(measured), simulated: figures(simulated) };
             compared(&[row]).lines().last().unwrap_or_default().to_owned()
         };
-        assert!(verdict(0.909, 1.0).starts_with("Mismatch: the success rate of shop/buy is off by 9 pt."));
+        assert!(verdict(0.909, 1.0).starts_with("Mismatch: the success rate of shop/buy is off by 9 pp."));
         assert!(verdict(0.98, 1.0).starts_with("The simulation matches approximately"));
         assert!(verdict(0.999, 1.0).starts_with("The simulation matches the measurements within"));
     }

@@ -1,4 +1,4 @@
-//! The format's side: the only seed and the only visitor that it is compiled for.
+//! The one seed and visitor that a format's parser is compiled for. They forward every call to a trait object.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! The types' side: the only deserializer that they are compiled for.
+//! The one `Deserializer` that target types are compiled for. It forwards every call to a trait object.
 
 use std::fmt;
 
