@@ -120,13 +120,13 @@ fn limits_that_do_not_fit() {
         r#"(metric: "crowd.rate", above: "10/s", during: Fault)"#,
     ];
     assert_snapshot!(all.map(said).join("\n"), @r#"
-    error[E005]: "250" is not a valid threshold for a metric in ms: write a duration such as "250ms"
+    error[E005]: "250" is not a valid threshold for a metric in milliseconds: write a duration such as "250ms"
       --> shop.ron:35:51
        |
     35 |     expect: [(metric: "crowd.latency.p99", below: "250")],
        |                                                   ^^^^^ at expect[0].below
 
-    error[E005]: "250" is not a valid threshold for a metric in ms: write a duration such as "250ms"
+    error[E005]: "250" is not a valid threshold for a metric in milliseconds: write a duration such as "250ms"
       --> shop.ron:35:51
        |
     35 |     expect: [(metric: "crowd.latency.p99", below: 250)],
