@@ -18,10 +18,10 @@ mod skip;
 
 /// A world, two lengths in milliseconds, and the instructions that a request took when this was last changed.
 const RECORDED: [(&str, [u64; 2], u64); 4] = [
-    ("fleet", [100, 300], 2_850),
-    ("fleet-guarded", [100, 300], 4_560),
-    ("fleet-apart", [100, 300], 3_630),
-    ("worldcup98", [20_000, 60_000], 3_230),
+    ("fleet", [100, 300], 2_830),
+    ("fleet-guarded", [100, 300], 4_550),
+    ("fleet-apart", [100, 300], 3_610),
+    ("worldcup98", [20_000, 60_000], 3_210),
 ];
 
 /// So much more is a failure, in percent; so much less is to be written down.
@@ -72,11 +72,11 @@ fn main() -> ExitCode {
         let note = if rises {
             ": MORE"
         } else if falls {
-            ": less, write it down"
+            ": fewer; update the recorded count"
         } else {
             ""
         };
-        println!("{name:<12} {each:5} instructions a request, recorded {recorded}{note}");
+        println!("{name:<12} {each:5} instructions per request, recorded {recorded}{note}");
         has_risen |= rises;
     }
     if has_risen { ExitCode::FAILURE } else { ExitCode::SUCCESS }
