@@ -9,6 +9,7 @@ mod built_in;
 mod ci;
 mod cli;
 mod determinism;
+mod diagnosis;
 mod docs;
 mod library;
 #[cfg(feature = "mcp")]
