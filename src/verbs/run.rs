@@ -99,7 +99,8 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
         console.note("interrupted: the metrics cover only the completed part of the run");
         return Ok(Exit::Interrupted);
     }
-    let failed = run.results.checked(Verdict::Fail);
+    let inconclusive = if args.fail_on_inconclusive { run.results.checked(Verdict::Inconclusive) } else { 0 };
+    let failed = run.results.checked(Verdict::Fail) + inconclusive;
     Ok(if failed > 0 && !args.no_fail { Exit::CheckFailed } else { Exit::Pass })
 }
 
