@@ -121,9 +121,37 @@ pub fn checked(
     observer: &mut dyn Observer<World>,
     stop: &AtomicBool,
 ) -> Option<(Vec<Check>, u64)> {
+    assess((scenario, inputs), index, prepare, observer, stop).map(|found| (found.checks, found.events))
+}
+
+/// The checks and incidents of a single replication.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Assessment {
+    /// The result of each of the scenario's expectations.
+    pub checks: Vec<Check>,
+    /// The incidents, worst first, without their triggers and root causes.
+    pub incidents: Vec<DegradedPeriod>,
+    /// The number of events executed.
+    pub events: u64,
+}
+
+/// As [`checked`], but also detects the incidents of the replication.
+pub fn assess(
+    (scenario, inputs): (&Scenario, &Inputs),
+    index: u32,
+    prepare: &dyn Fn(&mut World),
+    observer: &mut dyn Observer<World>,
+    stop: &AtomicBool,
+) -> Option<Assessment> {
     let seed = Seed::new(scenario.seed).replication(index);
     let one = replicate(scenario, inputs, seed, prepare, observer, stop, &|_, _| {});
-    one.whole.then(|| (figures::checks(&Layout::of(scenario), &[one.replication]), one.events))
+    let layout = Layout::of(scenario);
+    one.whole.then(|| Assessment {
+        incidents: figures::troubles(&layout, &one.replication),
+        checks: figures::checks(&layout, &[one.replication]),
+        events: one.events,
+    })
 }
 
 /// How many requests were in the system on average in each step of the first replication, from its very

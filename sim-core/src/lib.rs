@@ -67,6 +67,7 @@ pub mod digest;
 pub mod dist;
 pub mod figure;
 pub mod format;
+pub mod harm;
 pub mod keys;
 pub mod metric;
 #[doc(hidden)]

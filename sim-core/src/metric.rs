@@ -129,6 +129,13 @@ pub const DEAD_LETTERS: &str = "dead_letters";
 /// Messages that a full queue dropped.
 pub const DROPPED: &str = "dropped";
 
+// Incidents. The size of each kind of harm is named by `Harm::metric`.
+
+/// Incidents of any kind of harm.
+pub const INCIDENTS: &str = "incidents";
+/// Incidents that lasted until the end of the run.
+pub const INCIDENTS_UNRECOVERED: &str = "incidents.unrecovered";
+
 // Releases and pipelines.
 
 /// Requests that a release harmed.

@@ -99,12 +99,15 @@ impl Mark {
     }
 }
 
-/// An incident: a period of one replication in which many requests failed or were slow.
+/// An incident: a period of one replication with one kind of [harm](DegradedPeriod::harm) to one subject.
+///
+/// The counts are described here for requests. For other harm, they count its [unit](crate::harm::Harm::unit).
 #[derive(Clone, Debug, PartialEq)]
 pub struct DegradedPeriod {
-    /// The kind of the affected subject: "workload" or "region".
+    /// For failed or slow requests, the kind of the affected subject: "workload" or "region". For other harm, its
+    /// [identifier](crate::harm::Harm::id).
     pub kind: String,
-    /// The name of the workload or region.
+    /// The name of the affected workload, region, component, service or release.
     pub subject: String,
     /// The start time in simulated seconds. `None` if the incident was present from the start of the run.
     pub from_s: Option<f64>,

@@ -11,6 +11,7 @@ mod cluster;
 mod derived;
 mod expectations;
 mod graph;
+mod harm;
 mod health;
 pub(crate) mod names;
 mod pipeline;
@@ -149,10 +150,12 @@ pub(crate) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
     list.extend(pipeline::figures(layout, replication));
     list.extend(cluster::whole(scenario, replication));
     list.extend(chaos::figures(layout, replication));
+    let incidents = troubles(layout, replication);
     if let Some(monitoring) = &scenario.monitoring {
-        list.extend(alerts::figures(monitoring, replication, &troubles(layout, replication)));
+        list.extend(alerts::figures(monitoring, replication, &incidents));
     }
     list.extend(telemetry::figures(layout, replication));
+    list.extend(harm::figures(&incidents));
     list
 }
 

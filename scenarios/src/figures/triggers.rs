@@ -17,7 +17,7 @@ use sim_core::results::DegradedPeriod;
 use sim_core::{SimDuration, Time};
 
 use super::Replication;
-use super::troubles::{BAD, PAUSE, Served, served};
+use super::troubles::requests::{BAD, PAUSE, Served, served};
 use crate::measure::Meter;
 use crate::measure::chaos::{DeedRecord, InjectionRecord};
 

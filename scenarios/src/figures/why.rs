@@ -7,6 +7,7 @@
 //!
 //! Not explained: incorrect responses, data loss, and why a replica terminated beyond what its kubelet observed.
 
+mod background;
 mod evidence;
 mod load;
 
@@ -17,6 +18,7 @@ use language::layout::{Caller, Layout};
 use models::chaos::Named;
 use models::requests::plan::SiteId;
 use models::requests::setback::{DegradationCause, Held, Holder, Kind, Part};
+use sim_core::harm::Harm;
 use sim_core::order::Order;
 use sim_core::results::{DegradedPeriod, Group, Series, Table};
 use sim_core::why::Why;
@@ -44,7 +46,11 @@ pub(crate) fn explain(
 ) -> Vec<DegradedPeriod> {
     let mut roots = Vec::new();
     for trouble in troubles.iter_mut().take(EXPLAINED) {
-        let (why, root) = Inquiry::of(layout, &replication.measure, trouble).why(trouble);
+        let inquiry = Inquiry::of(layout, &replication.measure, trouble);
+        let (why, root) = match trouble.harm() {
+            Harm::Requests => inquiry.why(trouble),
+            _ => background::why(inquiry, replication, trouble),
+        };
         trouble.why = why;
         roots.push(root);
     }
