@@ -8,6 +8,7 @@
 //! Not explained: incorrect responses, data loss, and why a replica terminated beyond what its kubelet observed.
 
 mod background;
+mod calls;
 mod evidence;
 mod load;
 
@@ -18,6 +19,7 @@ use language::layout::{Caller, Layout};
 use models::chaos::Named;
 use models::requests::plan::SiteId;
 use models::requests::setback::{DegradationCause, Held, Holder, Kind, Part};
+use models::requests::workload::WorkloadId;
 use sim_core::harm::Harm;
 use sim_core::order::Order;
 use sim_core::results::{DegradedPeriod, Group, Series, Table};
@@ -58,7 +60,8 @@ pub(crate) fn explain(
     troubles
 }
 
-/// A look at the steps of one trouble.
+/// The analysis of one incident, over its sampling steps.
+#[derive(Clone)]
 struct Inquiry<'a> {
     layout: &'a Layout<'a>,
     measure: &'a Measure,
@@ -139,6 +142,12 @@ impl<'a> Inquiry<'a> {
         // Where late answers are how the system is meant to be, they were no part of the trouble.
         let count = |bad: &Bad| if trouble.late == 0 { bad.failed as f64 } else { bad.all() };
         let met = links(theirs.map(|((setback, _), bad)| (Some(*setback), count(bad))));
+        let (why, root) = self.explain_links(met, workload, &triggers::reached(self.layout, trouble).0);
+        (Why { until_s: until_s.filter(|_| root.is_some()), ..why }, root)
+    }
+
+    /// Follows each of the first causes `met` to its root, and describes the chain that explains the most.
+    fn explain_links(&mut self, met: Vec<Link>, workload: Option<WorkloadId>, reached: &[bool]) -> (Why, Option<Part>) {
         let chains: Vec<Vec<Link>> = met.into_iter().map(|link| self.follow(link)).collect();
         let root = |chain: &[Link]| chain[chain.len() - 1].setback;
         let roots = ranked(chains.iter().map(|chain| (subject(&root(chain)), chain[0].share)));
@@ -162,7 +171,7 @@ impl<'a> Inquiry<'a> {
         let mut at = root(chain).at;
         if let Some(cold) = self.cold_cache(&root(chain)) {
             causes.push(cold);
-        } else if let Some((id, grown)) = self.grown(&root(chain), &triggers::reached(self.layout, trouble).0) {
+        } else if let Some((id, grown)) = self.grown(&root(chain), reached) {
             at = Part::Service(id);
             causes.pop();
             causes.push(grown);
@@ -170,7 +179,7 @@ impl<'a> Inquiry<'a> {
         let besides = found.next().filter(|(_, share)| *share >= MENTIONED);
         let why = Why {
             chain: causes,
-            until_s,
+            until_s: None,
             share,
             besides: besides.map(|(chain, share)| (self.claim(&root(chain)), share)),
             metastable: self.metastable(&root(chain)),

@@ -1,8 +1,8 @@
 //! Samples which requests hold contended resources and what they wait for, like a thread dump of the whole system.
 //!
 //! A queue alone does not show whether a service lacks capacity or its workers are blocked on a dependency; this sample
-//! does. It is taken with the gauges while requests are failing or slow, so contention that starts and ends between two
-//! samples is missed.
+//! does. It is taken with the gauges while calls are failing, requests are slow or messages are waiting. Contention
+//! that starts and ends between two samples is missed.
 
 use std::collections::BTreeMap;
 
@@ -55,8 +55,10 @@ pub struct Lines {
 }
 
 impl World {
-    /// Tells who holds what, and where lines are.
+    /// Reports the failed attempts since the last sample, the holders of contended resources, and the queues.
     pub(in crate::requests) fn take_census(&mut self, cx: &mut Cx<'_, World>) {
+        self.requests.is_troubled |=
+            !self.requests.failures.is_empty() || self.components.iter().any(|component| component.backlog() > 0);
         for ((site, setback), count) in std::mem::take(&mut self.requests.failures) {
             let holder =
                 Holder { held: Held::Failure(site), kept_by: Some(setback), workload: None, is_in_vain: false };
@@ -89,7 +91,8 @@ impl World {
             {
                 awaited.insert(task, id);
             }
-            if call.in_flight && !requests.plan.sites[call.site].is_plain {
+            let is_background = matches!(call.origin, Origin::Component { .. } | Origin::Probe(..));
+            if call.in_flight && (is_background || !requests.plan.sites[call.site].is_plain) {
                 let (kept_by, workload) = (requests.held_up_by(now, id), call.customer.workload());
                 let holder = Holder { held: Held::Call(call.site), kept_by, workload, is_in_vain: false };
                 *holders.entry(holder).or_default() += 1;

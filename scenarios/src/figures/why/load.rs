@@ -41,12 +41,12 @@ impl Inquiry<'_> {
         }
     }
 
-    fn seconds(&self, steps: &Range<usize>) -> f64 {
+    pub(super) fn seconds(&self, steps: &Range<usize>) -> f64 {
         self.time(steps.end) - self.time(steps.start)
     }
 
     /// By how much a second a counter rose.
-    fn rate(&self, steps: &Range<usize>, counter: impl Fn(&SetbackStep) -> u64) -> f64 {
+    pub(super) fn rate(&self, steps: &Range<usize>, counter: impl Fn(&SetbackStep) -> u64) -> f64 {
         let at = |step: usize| step.checked_sub(1).map_or(0, |before| counter(&self.measure.setbacks[before])) as f64;
         (at(steps.end) - at(steps.start)) / self.seconds(steps)
     }
