@@ -262,6 +262,13 @@ impl World {
         })
     }
 
+    /// The site, the called service and the start time of each call in flight that will end in a [`Fact::Returned`].
+    pub fn open_calls(&self) -> impl Iterator<Item = (SiteId, ServiceId, Time)> {
+        let is_reported = |origin| !matches!(origin, Origin::Probe(..) | Origin::Mirror | Origin::Fork(..));
+        let calls = self.requests.calls().iter().filter(move |call| is_reported(call.origin));
+        calls.map(|call| (call.site, self.requests.target(call.site).1, call.began))
+    }
+
     /// What each of the [open requests](World::open_requests) has met so far, in their order.
     pub fn open_setbacks(&self, now: Time) -> impl Iterator<Item = DegradationCause> {
         let asked = self.requests.calls().ids().filter(|id| matches!(self.requests[*id].origin, Origin::Workload(_)));
