@@ -6,6 +6,7 @@
 use scenarios::run::Run;
 use serde_json::{Map, Value, json};
 use sim_core::figure::MetricValue;
+use sim_core::harm::Harm;
 use sim_core::metric;
 use sim_core::results::{DegradedPeriod, Results};
 
@@ -50,12 +51,22 @@ pub(crate) fn object(run: &Run) -> Value {
     crate::stored::marked(object)
 }
 
-/// When whose requests went badly, and why.
+/// An incident: its kind of harm, subject, period, size and cause.
+///
+/// `failed`, `late` and `requests` always count client requests, so they are zero for harm to anything else.
 fn trouble_object(trouble: &DegradedPeriod) -> Value {
-    let DegradedPeriod { kind, subject, from_s, to_s, failed, late, ended, trigger, why, .. } = trouble;
+    let DegradedPeriod { kind, subject, from_s, to_s, trigger, why, .. } = trouble;
+    let harm = trouble.harm();
+    let (subject_kind, failed, late, requests) = match harm {
+        Harm::Requests => (kind.as_str(), trouble.failed, trouble.late, trouble.ended),
+        Harm::DegradedResponses => ("workload", 0, 0, trouble.ended),
+        Harm::BlockedDrain => ("service", 0, 0, 0),
+        Harm::BlockedRollout => ("release", 0, 0, 0),
+        _ => ("component", 0, 0, 0),
+    };
     json!({
-        kind: subject, "from_s": from_s, "to_s": to_s, "failed": failed, "late": late, "requests": ended,
-        "just_before": trigger, "why": why,
+        subject_kind: subject, "from_s": from_s, "to_s": to_s, "failed": failed, "late": late, "requests": requests,
+        "just_before": trigger, "why": why, "harm": harm.id(), "size": trouble.size(), "unit": harm.unit(),
     })
 }
 

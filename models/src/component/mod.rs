@@ -23,6 +23,7 @@ pub mod cache;
 pub mod database;
 mod effect;
 mod env;
+mod harm;
 mod ledger;
 mod lock;
 mod mesh;
@@ -41,6 +42,7 @@ pub use cache::Cache;
 pub use database::{Database, Migration};
 pub use effect::{Effect, SideEffect};
 pub use env::Env;
+pub use harm::{HarmSignal, Names};
 pub use ledger::Ledger;
 pub use lock::Lock;
 pub use mesh::Mesh;
@@ -155,6 +157,12 @@ pub trait Settings {
 
     /// Returns the component's metrics. [`Env::emit`] refers to them by index.
     fn readings(&self) -> &'static [Reading];
+
+    /// Returns the kinds of harm that the component can suffer without failing a request, and the readings that show
+    /// them. Runs report them as incidents. The default is none.
+    fn harms(&self) -> Vec<HarmSignal> {
+        Vec::new()
+    }
 
     /// Whether the component depends on request keys. If so, validation requires a workload with `keys`.
     fn needs_keys(&self) -> bool {

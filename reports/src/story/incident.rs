@@ -1,5 +1,6 @@
 //! Describes incidents: their period, impact, trigger, root cause and alerts.
 
+use sim_core::harm::Harm;
 use sim_core::results::{Alarm, DegradedPeriod, Notice, Results};
 
 use super::{LISTED_MAX, rest, why};
@@ -12,7 +13,7 @@ pub(crate) type Fact = (&'static str, String);
 pub(crate) struct Incident {
     /// When it happened and how it ended: "0:02:01 to 0:03:02 (1 min 1 s), recovered".
     pub(crate) period: String,
-    /// The share of requests that it affected: "19% error rate, peak 33%".
+    /// The kind and size of the harm: "19% error rate, peak 33%".
     pub(crate) impact: String,
     /// The trigger, operator actions that are still active, and the affected replications.
     pub(crate) context: Vec<Fact>,
@@ -68,7 +69,12 @@ fn replications(results: &Results) -> Option<String> {
 }
 
 fn period(results: &Results, incident: &DegradedPeriod) -> String {
-    let outcome = |to| if has_stopped(results, incident, to) { "ended when the traffic stopped" } else { "recovered" };
+    let outcome = |to| match incident.harm() {
+        harm if harm.is_permanent() => "not undone",
+        Harm::BlockedDrain | Harm::BlockedRollout => "ended",
+        _ if has_stopped(results, incident, to) => "ended when the traffic stopped",
+        _ => "recovered",
+    };
     match (incident.from_s, incident.to_s) {
         (Some(from), Some(to)) => {
             format!("{} to {} ({}), {}", words::clock(from), words::clock(to), words::length(to - from), outcome(to))
@@ -86,8 +92,34 @@ fn has_stopped(results: &Results, incident: &DegradedPeriod, to: f64) -> bool {
     own.is_some_and(|group| group.t_s.iter().zip(&group.values[0]).all(|(at, offered)| *at <= to || *offered == 0.0))
 }
 
+fn percent(share: f64) -> String {
+    format!("{}%", words::grouped(100.0 * share, usize::from(share < 0.0995)))
+}
+
 fn impact(results: &Results, incident: &DegradedPeriod) -> String {
-    let percent = |share: f64| format!("{}%", words::grouped(100.0 * share, usize::from(share < 0.0995)));
+    let (subject, size) = (&incident.subject, incident.size() as f64);
+    let count = |noun| words::plural(size, noun);
+    let (was, share) = (if incident.size() == 1 { "was" } else { "were" }, percent(incident.share()));
+    match incident.harm() {
+        Harm::Requests => impact_on_requests(results, incident),
+        Harm::Backlog => format!("the backlog of {subject} grew to {}", count("message")),
+        Harm::DeadLetters => {
+            format!("{} in {subject} {was} dead-lettered or dropped, and never processed", count("message"))
+        }
+        Harm::Redelivery => format!("{} in {subject} {was} redelivered ({share} of deliveries)", count("message")),
+        Harm::RepeatedOperations => format!("{} in {subject} {was} repeated", count("operation")),
+        Harm::LostWrites => format!("{} to {subject} {was} lost", count("acknowledged write")),
+        Harm::StaleReads => format!("{} from {subject} ({share}) missed an acknowledged write", count("read")),
+        Harm::DegradedResponses => {
+            format!("{} of workload {subject} ({share}) got a degraded response", count("request"))
+        }
+        Harm::BlockedDrain => format!("the drain of {} was blocked by pods of {subject}", count("node")),
+        Harm::BlockedRollout => format!("the rollout of {subject} was blocked: it neither finished nor rolled back"),
+        harm => format!("{} at {subject}: {} {}", harm.label(), words::count(size), harm.unit()),
+    }
+}
+
+fn impact_on_requests(results: &Results, incident: &DegradedPeriod) -> String {
     let subject = &incident.subject;
     let scope = match incident.kind.as_str() {
         "region" => format!(" in region {subject}"),

@@ -1,15 +1,69 @@
-//! Detects the incidents of a replication, for every kind of [harm](sim_core::harm).
+//! Detects the incidents of a replication, for every kind of [harm](sim_core::harm). docs/harm.md gives the rules.
 
+mod backlog;
+pub(super) mod blocked;
+mod counts;
 pub(super) mod requests;
+pub(super) mod signals;
 
 use language::layout::Layout;
-use sim_core::results::DegradedPeriod;
+use sim_core::harm::Harm;
+use sim_core::order::Order;
+use sim_core::results::{DegradedPeriod, Notice};
 
 use super::{Replication, alerts};
+
+/// From this fraction of bad requests on, an incident of requests ranks above all other harm.
+const MAJOR: f64 = 0.05;
 
 /// The incidents of a replication, worst first, before they are [explained](super::explain).
 pub(crate) fn troubles(layout: &Layout<'_>, replication: &Replication) -> Vec<DegradedPeriod> {
     let mut incidents = requests::incidents(layout, replication);
+    let minor = incidents.split_off(incidents.iter().rposition(|one| one.share() >= MAJOR).map_or(0, |last| last + 1));
+    let mut others = signals::incidents(layout, &replication.measure);
+    others.extend(blocked::drains(layout, replication).into_iter().map(|(incident, _)| incident));
+    others.extend(blocked::rollouts(layout, replication).into_iter().map(|(incident, _)| incident));
+    // The sorts are stable, so the incidents of requests keep their own order.
+    others.order_by(|a, b| b.size().cmp(&a.size()));
+    others.extend(minor);
+    others.order_by_key(rank);
+    incidents.extend(others);
     alerts::notice_all(replication, &mut incidents);
     incidents
+}
+
+/// Orders the kinds of harm: what cannot be undone, what keeps getting worse, what users notice, and then the rest.
+fn rank(incident: &DegradedPeriod) -> u8 {
+    match incident.harm() {
+        Harm::LostWrites => 0,
+        Harm::RepeatedOperations => 1,
+        Harm::DeadLetters => 2,
+        Harm::Backlog if incident.to_s.is_none() => 3,
+        Harm::Requests => 4,
+        Harm::DegradedResponses => 5,
+        Harm::Backlog => 6,
+        Harm::StaleReads => 7,
+        Harm::Redelivery => 8,
+        _ => 9,
+    }
+}
+
+/// An incident without a period, in which `size` of `total` units were harmed.
+fn incident(harm: Harm, subject: &str, size: u64, total: u64) -> DegradedPeriod {
+    DegradedPeriod {
+        kind: harm.id().to_owned(),
+        subject: subject.to_owned(),
+        from_s: None,
+        to_s: None,
+        failed: size,
+        late: 0,
+        ended: total.max(size),
+        limit_s: 0.0,
+        worst: (1.0, 0.0),
+        in_bursts: false,
+        trigger: None,
+        why: Default::default(),
+        in_force: Vec::new(),
+        notice: Notice::default(),
+    }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use models::api;
-use models::cluster::{ClusterGauge, ReplicaSetId};
+use models::cluster::{ClusterGauge, RefusedEvictions, ReplicaSetId, Unready};
 use models::council::{ConsensusGroupId, Status};
 use models::incident::{Action, Affected, Cause, Recovery};
 use models::pod::probe::ProbeKind;
@@ -11,7 +11,7 @@ use models::raft::check::Rule;
 use models::raft::{MemberId, Role, Term};
 use models::scale::Reason;
 use models::service::ServiceId;
-use models::world::Fact;
+use models::world::{Fact, World};
 use sim_core::stats::Welford;
 use sim_core::{SimDuration, Time};
 
@@ -57,6 +57,10 @@ pub(crate) struct ClusterMeter {
     pub(crate) sold_out: u64,
     /// The longest that the provider let anybody wait for a node before it began with it.
     pub(crate) launch_wait_max: SimDuration,
+    /// The periods in which disruption budgets refused evictions.
+    pub(crate) refusals: Vec<RefusedEvictions>,
+    /// The replica set of each pod that is not ready at the end of the run, with the reason.
+    pub(crate) unready: Vec<(ReplicaSetId, Unready)>,
 }
 
 /// What was seen of those who lead a council.
@@ -243,6 +247,12 @@ impl ClusterMeter {
             }
             _ => {}
         }
+    }
+
+    /// Reads what holds up drains and rollouts at the end of the run.
+    pub(super) fn finish(&mut self, world: &World) {
+        self.refusals = world.refused_evictions().to_vec();
+        self.unready = world.unready_pods().collect();
     }
 
     /// A decision has waited so long for its effect.

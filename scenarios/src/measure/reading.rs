@@ -25,7 +25,7 @@ pub(crate) struct ReadingMeter {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Sum {
     pub(crate) sum: u128,
-    weight: u128,
+    pub(crate) weight: u128,
 }
 
 impl Sum {

@@ -20,6 +20,7 @@ use std::collections::BTreeMap;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
+use sim_core::harm::Harm;
 use sim_core::strategy::CandidateChange;
 use sim_core::{Bytes, Distribution, Draw, EventHandle, Recordings, RequestRng, Sampler, SimDuration, Time};
 use sim_core::{SettingsError, forward_check, metric};
@@ -28,7 +29,9 @@ pub use entries::{Entries, EntryId, EntryState, List};
 pub use evict::{Arc, Clock, Evict, Eviction, Fifo, IncomingEntry, Lfu, Lru, S3Fifo, Sieve, Slru, TwoQ, WTinyLfu};
 pub use store::{Coalesce, Found, Store, WokenWaiter};
 
-use super::{AccessContext, Admission, BuildContext, ComponentModel, Env, Kind, ProcessEvent, Reading, Settings, Use};
+use super::{
+    AccessContext, Admission, BuildContext, ComponentModel, Env, HarmSignal, Kind, ProcessEvent, Reading, Settings, Use,
+};
 use crate::ids::{ReplicaId, TaskId};
 use crate::outcome::Outcome;
 use crate::support::refuse::refuse;
@@ -261,6 +264,14 @@ impl Settings for Cache {
 
     fn needs_keys(&self) -> bool {
         true
+    }
+
+    fn harms(&self) -> Vec<HarmSignal> {
+        let mut signals = vec![HarmSignal::every(Harm::LostWrites, &[metric::LOST])];
+        if self.stale_while_revalidate > SimDuration::ZERO {
+            signals.push(HarmSignal::degraded_by_design(&[metric::STALE]));
+        }
+        signals
     }
 
     fn has_contents(&self) -> bool {

@@ -32,6 +32,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
+use sim_core::harm::Harm;
 use sim_core::strategy::CandidateChange;
 use sim_core::{Bytes, Draw, RequestRng, SimDuration, Time};
 use sim_core::{SettingsError, forward_check, metric};
@@ -48,8 +49,8 @@ use self::rows::{Lock, Owner, Rows, TransactionId};
 use self::shards::{Move, Sharding, Shards};
 use super::timer::Timer;
 use super::{
-    AccessContext, Admission, BuildContext, ComponentModel, DataOwner, Division, EligibleReplicas, Env, Kind,
-    ProcessEvent, Reading, RoutingQuery, Settings, SideEffect, Use,
+    AccessContext, Admission, BuildContext, ComponentModel, DataOwner, Division, EligibleReplicas, Env, HarmSignal,
+    Kind, ProcessEvent, Reading, RoutingQuery, Settings, SideEffect, Use,
 };
 use crate::ids::{EndpointId, ReplicaId, ReplicaSetId, ServiceId};
 use crate::outcome::Outcome;
@@ -210,6 +211,13 @@ impl Settings for Database {
     fn readings(&self) -> &'static [Reading] {
         let all = self.replication.readings();
         if self.backup.is_some() { all } else { &all[..all.len() - OF_BACKUPS.len()] }
+    }
+
+    fn harms(&self) -> Vec<HarmSignal> {
+        vec![
+            HarmSignal::every(Harm::LostWrites, &[metric::LOST, metric::DESTROYED]),
+            HarmSignal::rate(Harm::StaleReads, &[metric::STALE], &["reads"]),
+        ]
     }
 
     fn has_contents(&self) -> bool {

@@ -17,13 +17,16 @@ use std::collections::BTreeMap;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
+use sim_core::harm::Harm;
 use sim_core::strategy::CandidateChange;
 use sim_core::{SettingsError, forward_check, metric};
 use sim_core::{SimDuration, Time};
 
 pub use self::broker::{Act, Broker, Why};
 use super::timer::Timer;
-use super::{AccessContext, Admission, BuildContext, ComponentModel, Env, Kind, ProcessEvent, Reading, Settings, Use};
+use super::{
+    AccessContext, Admission, BuildContext, ComponentModel, Env, HarmSignal, Kind, ProcessEvent, Reading, Settings, Use,
+};
 use crate::ids::{ReplicaId, SiteId};
 use crate::outcome::Outcome;
 use crate::support::refuse::refuse;
@@ -112,10 +115,11 @@ const DELAY: u8 = 2;
 const WAITING: u8 = 3;
 const UNACKNOWLEDGED: u8 = 4;
 const REDELIVERED: u8 = 5;
-const GIVEN_UP: u8 = 6;
-const EXPIRED: u8 = 7;
-const DROPPED: u8 = 8;
-const REFUSED: u8 = 9;
+const FLUSHED: u8 = 6;
+const GIVEN_UP: u8 = 7;
+const EXPIRED: u8 = 8;
+const DROPPED: u8 = 9;
+const REFUSED: u8 = 10;
 
 const READINGS: &[Reading] = &[
     Reading { name: "published", kind: Kind::Count("messages"), better: Better::Neither },
@@ -126,6 +130,7 @@ const READINGS: &[Reading] = &[
     // With a consumer, or resting after a failure.
     Reading { name: "unacknowledged", kind: Kind::Level("messages"), better: Better::Lower },
     Reading { name: "redelivered", kind: Kind::Count("messages"), better: Better::Lower },
+    Reading { name: "flushed", kind: Kind::Count("messages"), better: Better::Lower },
     Reading { name: metric::DEAD_LETTERS, kind: Kind::Count("messages"), better: Better::Lower },
     Reading { name: "expired", kind: Kind::Count("messages"), better: Better::Lower },
     Reading { name: metric::DROPPED, kind: Kind::Count("messages"), better: Better::Lower },
@@ -180,9 +185,17 @@ impl Settings for Queue {
         vec![("to", &self.to)]
     }
 
-    /// What cannot happen is not counted.
+    /// Omits the counters of events that the settings rule out.
     fn readings(&self) -> &'static [Reading] {
-        if self.gives_up() { READINGS } else { &READINGS[..=usize::from(REDELIVERED)] }
+        if self.gives_up() { READINGS } else { &READINGS[..=usize::from(FLUSHED)] }
+    }
+
+    fn harms(&self) -> Vec<HarmSignal> {
+        vec![
+            HarmSignal::backlog(&["waiting", "unacknowledged"], &["published"], "delay"),
+            HarmSignal::every(Harm::DeadLetters, &[metric::DEAD_LETTERS, "expired", metric::DROPPED, "flushed"]),
+            HarmSignal::rate(Harm::Redelivery, &["redelivered"], &["delivered"]),
+        ]
     }
 
     fn has_contents(&self) -> bool {
@@ -308,9 +321,11 @@ impl ComponentModel for Messages {
         self.broker.len() as u64
     }
 
-    /// Consumers keep what they have.
+    /// Messages that consumers hold survive.
     fn flush(&mut self, env: &mut Env<'_, '_>) {
+        let before = self.broker.len();
         self.broker.flush();
+        env.emit(FLUSHED, (before - self.broker.len()) as u64);
         self.messages.retain(|message, _| self.broker.has(*message));
         self.act(env);
     }

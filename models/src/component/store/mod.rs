@@ -25,6 +25,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
+use sim_core::harm::Harm;
 use sim_core::rng::{Draw, RequestRng};
 use sim_core::strategy::CandidateChange;
 use sim_core::{EventHandle, SimDuration, Time};
@@ -32,7 +33,9 @@ use sim_core::{SettingsError, forward_check, metric};
 
 use self::history::{Did, Histories};
 use self::lock::Locks;
-use super::{AccessContext, Admission, BuildContext, ComponentModel, Env, Kind, ProcessEvent, Reading, Settings, Use};
+use super::{
+    AccessContext, Admission, BuildContext, ComponentModel, Env, HarmSignal, Kind, ProcessEvent, Reading, Settings, Use,
+};
 use crate::council::{ConsensusGroup, RaftGroup};
 use crate::ids::{ReplicaId, ServiceId, TaskId};
 use crate::outcome::Outcome;
@@ -149,6 +152,10 @@ impl Settings for Store {
     fn readings(&self) -> &'static [Reading] {
         const ALWAYS: usize = READINGS.len() - 1;
         const { &READINGS }.split_at(if self.check { READINGS.len() } else { ALWAYS }).0
+    }
+
+    fn harms(&self) -> Vec<HarmSignal> {
+        vec![HarmSignal::rate(Harm::StaleReads, &[metric::STALE], &["get", "peek"])]
     }
 
     fn group(&self) -> Option<&RaftGroup> {

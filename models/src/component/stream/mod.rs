@@ -24,6 +24,7 @@ use std::collections::{BTreeMap, VecDeque};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
+use sim_core::harm::Harm;
 use sim_core::rng::hash_words;
 use sim_core::strategy::CandidateChange;
 use sim_core::{EventHandle, SimDuration, Time};
@@ -32,7 +33,9 @@ use sim_core::{SettingsError, forward_check, metric};
 use self::assign::Assignor;
 use self::group::{Group, Rules};
 use self::log::{Commit, Log};
-use super::{AccessContext, Admission, BuildContext, ComponentModel, Env, Kind, ProcessEvent, Reading, Settings, Use};
+use super::{
+    AccessContext, Admission, BuildContext, ComponentModel, Env, HarmSignal, Kind, ProcessEvent, Reading, Settings, Use,
+};
 use crate::ids::{ReplicaId, SiteId};
 use crate::outcome::Outcome;
 use crate::support::refuse::refuse;
@@ -112,6 +115,7 @@ const LAG_OF_WORST: u8 = 6;
 const STOPPED: u8 = 7;
 const REBALANCES: u8 = 8;
 const EXPELLED: u8 = 9;
+const FLUSHED: u8 = 10;
 
 impl Settings for Stream {
     fn validate(&self) -> Result<(), SettingsError> {
@@ -184,6 +188,15 @@ impl Settings for Stream {
             Reading { name: "rebalances", kind: Kind::Count("rebalances"), better: Better::Lower },
             // They live, but stood still or took too long for what they had polled.
             Reading { name: "expelled", kind: Kind::Count("readers"), better: Better::Lower },
+            Reading { name: "flushed", kind: Kind::Count("records"), better: Better::Lower },
+        ]
+    }
+
+    fn harms(&self) -> Vec<HarmSignal> {
+        vec![
+            HarmSignal::backlog(&["lag"], &["published"], "delay"),
+            HarmSignal::every(Harm::DeadLetters, &[metric::SKIPPED, "flushed"]),
+            HarmSignal::rate_with_failures(Harm::Redelivery, &[metric::HANDLED_AGAIN], &["handled"], &["expelled"]),
         ]
     }
 
@@ -569,8 +582,10 @@ impl ComponentModel for Partitions {
         self.lags.sum
     }
 
-    /// Readers finish what they are at.
+    /// Consumers finish the records that they are processing.
     fn flush(&mut self, env: &mut Env<'_, '_>) {
+        let in_progress: usize = self.readers.values().map(|reader| reader.batch.len()).sum();
+        env.emit(FLUSHED, self.lags.sum.saturating_sub(in_progress as u64));
         for reader in self.readers.values_mut() {
             reader.batch.values_mut().for_each(|(_, records)| records.truncate(1));
         }

@@ -13,8 +13,8 @@ use crate::kubernetes::pod::budget::{BudgetStatus, Guarded};
 use crate::place::NodeId;
 use crate::world::{Event, Fact, World};
 
-/// From an eviction that was refused until it is asked for again (kubectl).
-const RETRY: SimDuration = SimDuration::from_secs(5);
+/// The delay before `kubectl drain` retries a refused eviction.
+pub(super) const RETRY: SimDuration = SimDuration::from_secs(5);
 
 impl World {
     /// A node takes no more pods, and those on it are to go.
@@ -28,7 +28,7 @@ impl World {
         self.drain_on(cx, id);
     }
 
-    /// Asks for the eviction of what is left on a node that is being drained.
+    /// Requests the eviction of the pods that remain on a draining node.
     pub(crate) fn drain_on(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
         let Some(incident) = self.cluster.node(id).drain else { return };
         let mut refused = false;
@@ -38,14 +38,18 @@ impl World {
                 continue;
             }
             let (replica_set, phase, ready) = (record.replica_set, record.phase, record.ready);
-            match self.cluster.budget(replica_set).is_none_or(|mut budget| budget.evict(phase, ready)) {
-                true => self.mark_for_deletion(cx, pod, Some(incident.cause)),
-                false => refused = true,
+            let budget = self.cluster.budget(replica_set);
+            if let Some(budget) = budget.filter(|budget| !{ *budget }.evict(phase, ready)) {
+                refused = true;
+                self.note_refusal(cx.now, id, replica_set, budget);
+            } else {
+                self.note_eviction(cx.now, replica_set);
+                self.mark_for_deletion(cx, pod, Some(incident.cause));
             }
         }
         self.drain_done(cx, id);
         let node = self.cluster.node(id);
-        // Whoever takes a machine away also looks whether what is left there will ever end.
+        // A node that is being removed is checked again, in case its terminating pods never finish.
         if node.drain.is_some() && (refused || node.leaving.is_some()) {
             cx.after(RETRY, Event::Drain(id));
         }

@@ -20,6 +20,7 @@ mod endpoint;
 mod lifecycle;
 mod needs;
 mod node;
+mod obstacles;
 mod pod;
 mod pressure;
 mod probing;
@@ -48,6 +49,7 @@ use control_plane::Decisions;
 pub use defects::{Defects, Leak, UnderLoad};
 pub use needs::Needs;
 pub(crate) use node::Node;
+pub use obstacles::{RefusedEvictions, Unready};
 pub use pod::PodEvent;
 pub(crate) use pod::{Container, PodRecord};
 pub use pressure::{EVICTION_MONITORING_PERIOD, EVICTION_PRESSURE_TRANSITION_PERIOD};
@@ -166,6 +168,8 @@ pub(crate) struct Cluster {
     lifecycle: Lifecycle,
     /// Hours of nodes that are gone, by pool; of those without one last.
     hours: Vec<f64>,
+    /// The periods in which disruption budgets refused evictions.
+    refusals: Vec<RefusedEvictions>,
     seed: Seed,
 }
 
@@ -242,6 +246,7 @@ impl Cluster {
             provider,
             nodes: Table::default(),
             hours: vec![0.0],
+            refusals: Vec::new(),
             free_nodes: Vec::new(),
             seed,
         }

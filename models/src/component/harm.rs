@@ -1,0 +1,102 @@
+//! How a component declares its kinds of harm: which of its metrics show them.
+//!
+//! The declarations only name [readings](super::Settings::readings). The rules that turn them into incidents are the
+//! same for all components; see docs/harm.md.
+
+use sim_core::harm::Harm;
+
+/// Names of readings whose values are added up.
+///
+/// A name refers to a reading of the component or, if it has none of that name, of its shards. A reading that the
+/// component does not have counts as zero.
+pub type Names = &'static [&'static str];
+
+/// The readings of a component that show one kind of harm. Returned by [`Settings::harms`](super::Settings::harms).
+///
+/// ```
+/// use models::component::HarmSignal;
+/// use sim_core::harm::Harm;
+///
+/// let signals = [
+///     HarmSignal::every(Harm::DeadLetters, &["discarded"]),
+///     HarmSignal::rate(Harm::Redelivery, &["resent"], &["sent"]),
+/// ];
+/// assert_eq!(signals[1].harm(), Harm::Redelivery);
+/// ```
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum HarmSignal {
+    /// Every counted event is harm.
+    #[non_exhaustive]
+    Every {
+        /// The kind of harm.
+        harm: Harm,
+        /// The counters of the events.
+        events: Names,
+    },
+    /// A few events are normal, but a high or rising rate is harm.
+    #[non_exhaustive]
+    Rate {
+        /// The kind of harm.
+        harm: Harm,
+        /// The counters of the events.
+        events: Names,
+        /// The counters or durations of all operations, of which the events are a part.
+        total: Names,
+        /// The counters of failures that are never normal if they repeat, such as expelled consumers. While they
+        /// repeat, any rate is harm.
+        failures: Names,
+    },
+    /// Work waits for consumers: those of the first of [`Settings::calls`](super::Settings::calls), if there is one.
+    #[non_exhaustive]
+    Backlog {
+        /// The gauges of the items that are not yet processed.
+        level: Names,
+        /// The counters of new items.
+        arrivals: Names,
+        /// The duration from the arrival of an item until it is processed.
+        delay: &'static str,
+    },
+    /// The component degrades responses on purpose, even while nothing fails. These are not harm.
+    #[non_exhaustive]
+    DegradedByDesign {
+        /// The counters of the responses.
+        events: Names,
+    },
+}
+
+impl HarmSignal {
+    /// Creates an [`Every`](Self::Every) signal.
+    pub const fn every(harm: Harm, events: Names) -> HarmSignal {
+        HarmSignal::Every { harm, events }
+    }
+
+    /// Creates a [`Rate`](Self::Rate) signal without failures.
+    pub const fn rate(harm: Harm, events: Names, total: Names) -> HarmSignal {
+        HarmSignal::rate_with_failures(harm, events, total, &[])
+    }
+
+    /// Creates a [`Rate`](Self::Rate) signal.
+    pub const fn rate_with_failures(harm: Harm, events: Names, total: Names, failures: Names) -> HarmSignal {
+        HarmSignal::Rate { harm, events, total, failures }
+    }
+
+    /// Creates a [`Backlog`](Self::Backlog) signal.
+    pub const fn backlog(level: Names, arrivals: Names, delay: &'static str) -> HarmSignal {
+        HarmSignal::Backlog { level, arrivals, delay }
+    }
+
+    /// Creates a [`DegradedByDesign`](Self::DegradedByDesign) signal.
+    pub const fn degraded_by_design(events: Names) -> HarmSignal {
+        HarmSignal::DegradedByDesign { events }
+    }
+
+    /// The kind of harm that the signal is about.
+    pub const fn harm(&self) -> Harm {
+        match *self {
+            HarmSignal::Every { harm, .. } | HarmSignal::Rate { harm, .. } => harm,
+            HarmSignal::Backlog { .. } => Harm::Backlog,
+            HarmSignal::DegradedByDesign { .. } => Harm::DegradedResponses,
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! Detects backlogs: periods in which messages waited much longer than normal, or in which the backlog kept growing.
+//!
+//! The wait is the time in which the waiting messages arrived: the age of the oldest, if they are processed in order.
+//! Unlike the delay of processed messages, it also grows while nothing is processed.
+
+use std::ops::Range;
+
+use sim_core::harm::Harm;
+use sim_core::results::DegradedPeriod;
+
+/// The normal delay is the lowest mean of this many consecutive messages.
+const SAMPLES_MIN: f64 = 20.0;
+/// A smaller backlog is never an incident.
+const MESSAGES_MIN: f64 = 10.0;
+/// A wait is harm from twice the normal delay plus this many seconds on.
+const WAIT: f64 = 30.0;
+/// The same for a backlog that has been growing for [`WAIT`] seconds when the run ends.
+const WAIT_GROWING: f64 = 5.0;
+/// A stable queue fluctuates by about the square root of its arrivals. A backlog must be this many times as large.
+const SIGNIFICANT: f64 = 4.0;
+/// A batch arrives within this fraction of the time that it takes to drain, and drains within this many seconds.
+const BATCH: (f64, f64) = (0.2, 1_800.0);
+
+/// The state of a queue in each step.
+pub(super) struct Backlog<'a> {
+    /// The start and end of each step, in seconds. Not empty.
+    pub(super) times: &'a [(f64, f64)],
+    /// The mean number of messages that wait.
+    pub(super) waiting: &'a [f64],
+    pub(super) arrivals: &'a [f64],
+    /// The number of messages that were processed, and the sum of their delays in seconds.
+    pub(super) delays: &'a [(f64, f64)],
+}
+
+impl Backlog<'_> {
+    pub(super) fn incidents(&self, subject: &str) -> Vec<DegradedPeriod> {
+        let (normal, waits) = (self.normal_delay(), self.waits());
+        let mut periods: Vec<Range<usize>> = Vec::new();
+        for at in (0..waits.len()).filter(|at| self.waiting[*at] >= 1.0 && waits[*at] > normal + 1.0) {
+            match periods.last_mut() {
+                Some(period) if at <= period.end + 1 => period.end = at + 1,
+                _ => periods.push(at..at + 1),
+            }
+        }
+        periods.iter().filter_map(|steps| self.incident(subject, steps, normal, &waits)).collect()
+    }
+
+    fn incident(&self, subject: &str, steps: &Range<usize>, normal: f64, waits: &[f64]) -> Option<DegradedPeriod> {
+        let peak = steps.clone().reduce(|a, b| if self.waiting[b] > self.waiting[a] { b } else { a })?;
+        let (size, last) = (self.waiting[peak], steps.end - 1);
+        let is_open = steps.end == self.times.len();
+        // The first messages of the backlog arrived before their wait was noticeable.
+        let began = self.middle(steps.start) - waits[steps.start];
+        let first = self.times.partition_point(|(_, end)| *end <= began);
+        // A backlog may stay at a limit, so its growth is measured until it is close to its peak.
+        let grown = steps.clone().find(|at| self.waiting[*at] >= 0.9 * size)?;
+        let arrived: f64 = self.arrivals[first..=grown].iter().sum();
+        let is_significant = size >= SIGNIFICANT * arrived.sqrt() || (is_open && size >= 0.8 * arrived);
+
+        let delays = self.delays[steps.clone()].iter().map(|(count, seconds)| seconds / count.max(1.0));
+        let longest = waits[steps.clone()].iter().copied().chain(delays).fold(0.0, f64::max);
+        let limit = 2.0 * normal + WAIT;
+        let is_growing = is_open
+            && self.waiting[last] >= 0.9 * size
+            && self.times[last].1 - began >= WAIT
+            && waits[last] >= 2.0 * normal + WAIT_GROWING;
+        let is_harm = size >= MESSAGES_MIN && is_significant && (longest >= limit || is_growing);
+        if !is_harm || (!is_open && self.is_batch(first..steps.end, grown, limit)) {
+            return None;
+        }
+        let total = self.arrivals[first..steps.end].iter().sum::<f64>().max(size);
+        Some(DegradedPeriod {
+            from_s: (first > 0).then(|| self.times[steps.start].0),
+            to_s: (!is_open).then(|| self.times[last].1),
+            limit_s: limit,
+            worst: (size / total, self.times[peak].0),
+            ..super::incident(Harm::Backlog, subject, size.round() as u64, total as u64)
+        })
+    }
+
+    /// Whether the backlog arrived almost at once and then drained without a stall, which is what a queue is for.
+    fn is_batch(&self, steps: Range<usize>, grown: usize, stall: f64) -> bool {
+        let (began, ended) = (self.times[steps.start].0, self.times[steps.end - 1].1);
+        let rise = self.times[grown].1 - began;
+        // An outage of consumers with little spare capacity has the same shape, but not the burst of arrivals.
+        let rate = |steps: Range<usize>, seconds: f64| self.arrivals[steps].iter().sum::<f64>() / seconds;
+        let is_burst = rate(steps.start..grown + 1, rise) > 3.0 * rate(grown + 1..steps.end, ended - began - rise);
+        let (mut lowest, mut since) = (f64::INFINITY, began);
+        let drains = (grown + 2..steps.end).all(|at| {
+            if self.waiting[at] < lowest {
+                (lowest, since) = (self.waiting[at], self.times[at].0);
+            }
+            self.times[at].0 - since < stall
+        });
+        let step = self.times[grown].1 - self.times[grown].0;
+        is_burst && drains && rise <= BATCH.0 * (ended - began) + 2.0 * step && ended - began <= BATCH.1
+    }
+
+    fn middle(&self, step: usize) -> f64 {
+        self.times[step].0.midpoint(self.times[step].1)
+    }
+
+    /// The delay of a message in the best part of the run, in seconds.
+    fn normal_delay(&self) -> f64 {
+        let (mut lowest, mut count, mut seconds) = (f64::INFINITY, 0.0, 0.0);
+        for step in self.delays {
+            (count, seconds) = (count + step.0, seconds + step.1);
+            if count >= SAMPLES_MIN {
+                (lowest, count, seconds) = (lowest.min(seconds / count), 0.0, 0.0);
+            }
+        }
+        // With fewer messages, a backlog would dominate the mean.
+        let steps = self.delays.iter().filter(|(count, _)| *count > 0.0).map(|(count, seconds)| seconds / count);
+        if lowest.is_finite() { lowest } else { steps.reduce(f64::min).unwrap_or(0.0) }
+    }
+
+    /// The wait in the middle of each step, in seconds.
+    fn waits(&self) -> Vec<f64> {
+        let mut total = 0.0;
+        let mut add = |count: &f64| {
+            total += count;
+            total
+        };
+        let arrived: Vec<f64> = self.arrivals.iter().map(&mut add).collect();
+        let wait = |at: usize| {
+            // The half message keeps rounding from dating the oldest back to the arrivals before an idle period.
+            let oldest = (arrived[at] - self.arrivals[at] / 2.0 - self.waiting[at] + 0.5).min(arrived[at]);
+            // A burst early in a step makes its mean level exceed half of its arrivals, although none of it is old.
+            let was_empty = at > 0 && self.waiting[at - 1] < 1.0;
+            let step = if was_empty { at } else { arrived[..at].partition_point(|count| *count < oldest) };
+            let (start, end) = self.times[step];
+            let later = ((arrived[step] - oldest) / self.arrivals[step].max(1.0)).clamp(0.0, 1.0);
+            (self.middle(at) - (end - later * (end - start))).max(0.0)
+        };
+        (0..self.times.len()).map(wait).collect()
+    }
+}

@@ -1,0 +1,120 @@
+//! Reads the harm signals that components declare, and the degraded responses of workloads, as time series.
+
+use language::layout::{Caller, Layout};
+use models::component::{ComponentId, HarmSignal};
+use models::reading::Kind;
+use models::service::ServiceId;
+use sim_core::harm::Harm;
+use sim_core::results::DegradedPeriod;
+
+use super::backlog::Backlog;
+use super::counts::Counts;
+use crate::measure::Measure;
+use crate::measure::reading::ReadingMeter;
+
+/// The readings of one component.
+#[derive(Clone, Copy)]
+pub(in crate::figures) struct Readings<'a> {
+    pub(in crate::figures) measure: &'a Measure,
+    pub(in crate::figures) id: ComponentId,
+}
+
+impl<'a> Readings<'a> {
+    /// The meter of the component's reading of this name, or else those of its shards.
+    pub(in crate::figures) fn meters(self, name: &str) -> Vec<&'a ReadingMeter> {
+        let index = usize::from(self.id.0);
+        let is_named = |meter: &&ReadingMeter| meter.reading.name == name;
+        match self.measure.components[index].iter().find(is_named) {
+            Some(meter) => vec![meter],
+            None => self.measure.shards[index].iter().flatten().filter(is_named).collect(),
+        }
+    }
+
+    /// The sum of the readings in each step: a counter's increase, a gauge's mean, or the number of samples.
+    pub(in crate::figures) fn series(self, names: &[&str]) -> Vec<f64> {
+        let mut values = vec![0.0; self.measure.run.steps.len()];
+        for meter in names.iter().flat_map(|name| self.meters(name)) {
+            for (value, (_, step)) in values.iter_mut().zip(&meter.steps) {
+                *value += match meter.reading.kind {
+                    Kind::Count(_) | Kind::Loss(_) => step.sum as f64,
+                    Kind::Level(_) => step.mean().max(0.0),
+                    Kind::Share | Kind::Span => step.weight as f64,
+                };
+            }
+        }
+        values
+    }
+
+    /// The number of samples of a duration in each step, and their sum in seconds.
+    pub(in crate::figures) fn durations(self, name: &str) -> Vec<(f64, f64)> {
+        let mut values = vec![(0.0, 0.0); self.measure.run.steps.len()];
+        for meter in self.meters(name) {
+            for (value, (_, step)) in values.iter_mut().zip(&meter.steps) {
+                *value = (value.0 + step.weight as f64, value.1 + step.sum as f64 / 1e9);
+            }
+        }
+        values
+    }
+}
+
+/// The service to which a component delivers its work, if there is one.
+pub(in crate::figures) fn consumer(layout: &Layout<'_>, id: ComponentId) -> Option<ServiceId> {
+    layout.sites.iter().find(|site| site.caller == Caller::Component(id)).map(|site| site.callee)
+}
+
+/// The incidents of all components, and those of degraded responses.
+pub(super) fn incidents(layout: &Layout<'_>, measure: &Measure) -> Vec<DegradedPeriod> {
+    let steps = &measure.run.steps;
+    let times: Vec<(f64, f64)> =
+        steps.iter().map(|step| (step.end.as_secs_f64() - step.length.as_secs_f64(), step.end.as_secs_f64())).collect();
+    let mut found = Vec::new();
+    if times.is_empty() {
+        return found;
+    }
+    let mut by_design = Vec::new();
+    for (id, (name, component)) in (0..).map(ComponentId).zip(&layout.scenario.components) {
+        let readings = Readings { measure, id };
+        for signal in component.harms() {
+            match signal {
+                HarmSignal::Every { harm, events, .. } => {
+                    let events = readings.series(events);
+                    found.extend(Counts { times: &times, total: &events, events: &events }.every(harm, name));
+                }
+                HarmSignal::Rate { harm, events, total, failures, .. } => {
+                    let [events, total, failures] = [events, total, failures].map(|names| readings.series(names));
+                    found.extend(Counts { times: &times, events: &events, total: &total }.rate(harm, name, &failures));
+                }
+                HarmSignal::Backlog { level, arrivals, delay, .. } => {
+                    let mut waiting = readings.series(level);
+                    // A message that a worker is processing is not waiting, however long its job takes.
+                    if let Some(consumer) = consumer(layout, id) {
+                        let [busy, ..] = &measure.services[usize::from(consumer.0)].gauges;
+                        for (level, (_, busy)) in waiting.iter_mut().zip(&busy.steps) {
+                            *level = (*level - busy).max(0.0);
+                        }
+                    }
+                    let (arrivals, delays) = (readings.series(arrivals), readings.durations(delay));
+                    let backlog = Backlog { times: &times, waiting: &waiting, arrivals: &arrivals, delays: &delays };
+                    found.extend(backlog.incidents(name));
+                }
+                HarmSignal::DegradedByDesign { events, .. } => by_design.push(readings.series(events)),
+                _ => {}
+            }
+        }
+    }
+    for (name, meter) in layout.scenario.workloads.keys().zip(&measure.workloads) {
+        if meter.steps.iter().all(|step| step.degraded == 0) {
+            continue;
+        }
+        let degraded = |(at, step): (usize, &crate::measure::StepFigures)| {
+            let intended: f64 = by_design.iter().map(|events| events[at]).sum();
+            // Stale responses stop being intended when the calls that should refresh them fail.
+            let failed: u64 = measure.services.iter().map(|service| service.calls.steps[at].failed).sum();
+            (step.degraded as f64 - intended).max(step.degraded.min(failed) as f64)
+        };
+        let events: Vec<f64> = meter.steps.iter().enumerate().map(degraded).collect();
+        let total: Vec<f64> = meter.steps.iter().map(|step| (step.ok + step.failed) as f64).collect();
+        found.extend(Counts { times: &times, events: &events, total: &total }.rate(Harm::DegradedResponses, name, &[]));
+    }
+    found
+}
