@@ -13,11 +13,14 @@ use std::collections::{BTreeMap, VecDeque};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
+use sim_core::harm::Harm;
 use sim_core::strategy::CandidateChange;
 use sim_core::{SettingsError, forward_check, metric};
 use sim_core::{SimDuration, Time};
 
-use super::{AccessContext, Admission, BuildContext, ComponentModel, Env, Kind, Reading, Settings, SideEffect, Use};
+use super::{
+    AccessContext, Admission, BuildContext, ComponentModel, Env, HarmSignal, Kind, Reading, Settings, SideEffect, Use,
+};
 use crate::ids::TaskId;
 use crate::outcome::Outcome;
 use crate::support::refuse::refuse;
@@ -66,6 +69,10 @@ impl Settings for Ledger {
             Reading { name: metric::DONE_AGAIN, kind: Kind::Count("operations"), better: Better::Lower },
             Reading { name: "avoided", kind: Kind::Count("operations"), better: Better::Neither },
         ]
+    }
+
+    fn harms(&self) -> Vec<HarmSignal> {
+        vec![HarmSignal::every(Harm::RepeatedOperations, &[metric::DONE_AGAIN])]
     }
 
     fn has_contents(&self) -> bool {

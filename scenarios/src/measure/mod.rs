@@ -131,6 +131,8 @@ pub(crate) struct StepFigures {
     /// Of those that began in it, those that were not answered until the end, though they waited for longer than the limit
     /// and than any answer took.
     pub(crate) never: u64,
+    /// The successful requests that got a degraded response.
+    pub(crate) degraded: u64,
     /// p50, p95 and p99 in nanoseconds, if any request was answered.
     pub(crate) quantiles: Option<[u64; 3]>,
 }
@@ -269,6 +271,7 @@ impl Meter {
             failed: tally.failed(),
             late: tally.late,
             never: 0,
+            degraded: tally.of(Outcome::Degraded),
             quantiles: (tally.ok() > 0).then(|| tally.latency.quantiles([0.5, 0.95, 0.99])),
         });
         if self.sections.len() <= section {
@@ -397,6 +400,7 @@ impl Measure {
             let recovery = Recovery { incident, success: false, took: now.since(incident.since) };
             self.cluster.heal(now, recovery, RecoveryEnd::Unfinished);
         }
+        self.cluster.finish(world);
         world.undecided().for_each(|decided| self.cluster.wait_for_effect(now.since(decided)));
         if now > self.stepped {
             for fact in world.reports() {
