@@ -21,6 +21,8 @@ pub struct Pool {
     outliers: Option<OutlierRecords>,
     /// Something changed that the balancer has not been told.
     changed: bool,
+    /// Whether there are backends that the balancer has not been told of, and so has no state for.
+    has_new_backends: bool,
     /// If there was another balancer before: this one is told of calls that were sent from then on.
     told_from: Option<Time>,
     /// If backends take only so many calls at once: how many, and what is needed to choose among them.
@@ -47,6 +49,7 @@ impl Pool {
             health: health.map(HealthRecords::new),
             outliers: None,
             changed: true,
+            has_new_backends: false,
             told_from: None,
             rooms: None,
         }
@@ -69,7 +72,7 @@ impl Pool {
     /// `weight` is its share of traffic relative to the others, 0 for none; `identity` is what
     /// hashing balancers know it by, and should differ from all others.
     pub fn add(&mut self, weight: u32, place: Place, identity: u64) -> BackendId {
-        self.changed = true;
+        (self.changed, self.has_new_backends) = (true, true);
         if let Some(health) = &mut self.health {
             health.push();
         }
@@ -87,7 +90,7 @@ impl Pool {
         }
         self.is_told = balancer.follows() == Follows::Calls;
         self.balancer = super::cloneable(balancer);
-        self.changed = true;
+        (self.changed, self.has_new_backends) = (true, true);
     }
 
     /// What is known of the backends.
@@ -203,8 +206,12 @@ impl Pool {
         self.has_room(backend).then(|| self.count(now, backend))
     }
 
-    /// Counts a call that goes to a backend whatever the balancer says, over a connection that is there.
+    /// Counts a call that bypasses the balancer, such as one on a pooled connection.
     pub(crate) fn count(&mut self, now: Time, backend: BackendId) -> Picked {
+        // If a database chose the connection's backend, the balancer may never have been asked for one.
+        if self.is_told && self.has_new_backends {
+            self.notify_balancer(now);
+        }
         self.send(now, Picked { backend, via: 0 })
     }
 
@@ -215,7 +222,7 @@ impl Pool {
             .then(|| self.send(now, Picked { backend, via: 0 }))
     }
 
-    /// The balancer learns of what has changed.
+    /// Returns backends whose ejection has ended, and notifies the balancer of any change.
     #[inline(always)]
     fn catch_up(&mut self, now: Time) {
         if let Some(health) = &mut self.health {
@@ -226,10 +233,14 @@ impl Pool {
             (0..self.backends.len() as u32).for_each(|id| self.reopen(BackendId(id)));
         }
         if self.changed {
-            self.changed = false;
-            self.backends.refresh();
-            self.balancer.changed(now, &self.backends);
+            self.notify_balancer(now);
         }
+    }
+
+    fn notify_balancer(&mut self, now: Time) {
+        (self.changed, self.has_new_backends) = (false, false);
+        self.backends.refresh();
+        self.balancer.changed(now, &self.backends);
     }
 
     #[inline(always)]
