@@ -94,6 +94,8 @@ pub struct World {
     pub(crate) chaos: Chaos,
     pub(crate) pipelines: Pipelines,
     pub(crate) agenda: VecDeque<Due>,
+    /// The number of queued tasks whose start is in progress on the call stack.
+    pub(crate) nested_starts: u16,
     /// By route.
     pub(crate) transits: Vec<Transit>,
     pub(crate) sample_every: SimDuration,
@@ -117,6 +119,7 @@ impl World {
             chaos: Chaos::default(),
             pipelines: Pipelines::default(),
             agenda: VecDeque::new(),
+            nested_starts: 0,
             transits: Vec::new(),
             sample_every,
             effects: None,

@@ -30,6 +30,8 @@ const ENDPOINT: Position = Position::MAX;
 const DIFFICULTY: u64 = 1 << 37;
 /// Keeps what is right, doubted or mistaken apart from the work that comes after: that stays the same however good a model is.
 const JUDGEMENT: u64 = 1 << 38;
+/// The number of queued tasks that may start inside each other before the next one goes through the agenda.
+const NESTED_STARTS_MAX: u16 = 128;
 
 /// An attempt on a replica, waiting or in service.
 #[derive(Clone, Copy, Debug)]
@@ -209,7 +211,8 @@ impl World {
             };
         }
         if replica.has_free_worker() && !replica.is_paused() {
-            return self.start_task(cx, id);
+            self.assign_worker(cx, id);
+            return self.run(cx, id);
         }
         task.in_line = true;
         if replica.line.len() >= replica.room() {
@@ -228,9 +231,9 @@ impl World {
         self.note(id, WaitOrFailure::Wait(Kind::Queue, cx.now), None);
     }
 
-    /// A worker takes a task up.
+    /// Gives a task a worker. The caller must then run the task.
     #[inline]
-    fn start_task(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
+    fn assign_worker(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
         let task = &mut self.requests.tasks[id];
         task.in_line = false;
         let (replica, service) = self.servers.with_service(task.replica);
@@ -239,7 +242,21 @@ impl World {
         service.levels.busy.rise(cx.now);
         let (service, replica, waited) = (replica.service, task.replica, cx.now.since(task.reached));
         cx.emit(Fact::Started { service, replica, call: task.call, waited });
+    }
+
+    /// Starts a task that has left the queue.
+    ///
+    /// A task that takes no time, such as a duplicate that a ledger suppresses, starts the next one as it ends. A long
+    /// queue of such tasks would overflow the stack, so the chain continues from the agenda when it gets deep.
+    #[inline]
+    fn start_queued_task(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
+        self.assign_worker(cx, id);
+        if self.nested_starts == NESTED_STARTS_MAX {
+            return self.agenda.push_back(Due::Run(id));
+        }
+        self.nested_starts += 1;
         self.run(cx, id);
+        self.nested_starts -= 1;
     }
 
     /// A task whose work on a shared processor has ended goes on, unless its server died just now.
@@ -565,7 +582,7 @@ impl World {
             {
                 self.answer(cx, next, Outcome::Shed);
             } else {
-                self.start_task(cx, next);
+                self.start_queued_task(cx, next);
                 return true;
             }
         }
