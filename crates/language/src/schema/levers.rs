@@ -3,6 +3,8 @@
 //! Each part of a scenario proposes its own changes. This module adds the full path, and names the service, call or
 //! component that each one applies to.
 
+mod limits;
+
 use models::rollout::Rollout;
 use models::traffic::Clients;
 use sim_core::strategy::CandidateChange;
@@ -36,11 +38,19 @@ impl Scenario {
             levers.extend(workload.clients.iter().flat_map(Clients::levers).map(|lever| lever.below("clients")));
             offer(&format!("workloads.{}", key(name)), &format!("for {name}"), levers);
         }
+        for (name, policies) in &self.bundles {
+            for (at, policy) in policies.iter().enumerate() {
+                offer(&format!("bundles.{}[{at}]", key(name)), &format!("in bundle {name}"), policy.levers());
+            }
+        }
         self.levers_of_cluster(&mut offer);
         for (index, release) in self.releases.iter().enumerate() {
             let levers = release.version.migration.iter().flat_map(|migration| migration.levers()).collect();
             let whose = format!("in {} {}", release.service, release.version.name);
             offer(&format!("releases[{index}].version.migration"), &whose, levers);
+            let rollouts = release.rollout.iter().flat_map(other_rollouts).collect();
+            let scope = format!("for {} {}", release.service, release.version.name);
+            offer(&format!("releases[{index}].rollout"), &scope, rollouts);
         }
         for (index, action) in self.actions.iter().enumerate() {
             offer(&format!("actions[{index}]"), &format!("for {}", action.title()), action.levers());
@@ -67,7 +77,7 @@ impl Scenario {
             }
             if self.releases.iter().any(|release| release.service == *name) {
                 let default = Rollout::default();
-                offer(&below("rollout"), &at, service.rollout.as_ref().unwrap_or(&default).levers());
+                offer(&below("rollout"), &at, other_rollouts(service.rollout.as_ref().unwrap_or(&default)));
             }
             for (endpoint, steps) in &service.endpoints {
                 walk(&below(&format!("endpoints.{}", key(endpoint))), steps, &mut |path, step| {
@@ -125,6 +135,15 @@ impl Scenario {
         let (first, last) = (rates.iter().position(busy)?, rates.iter().rposition(busy)?);
         let from = (step * first as u64).saturating_sub(SimDuration::from_secs(60));
         (from > SimDuration::ZERO).then(|| (from, step * (last as u64 + 1)))
+    }
+}
+
+/// The candidate changes of `rollout`. A strategy with checks of its own may miss a defect or stall, so it gets the
+/// alternatives to a rolling update. An A/B test is an experiment, which no other strategy replaces.
+fn other_rollouts(rollout: &Rollout) -> Vec<CandidateChange> {
+    match rollout.levers() {
+        own if own.is_empty() && !matches!(rollout, Rollout::AbTest(_)) => Rollout::default().levers(),
+        own => own,
     }
 }
 

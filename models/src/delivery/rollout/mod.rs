@@ -132,10 +132,17 @@ impl Default for Rollout {
     }
 }
 
-/// What is worth trying instead of a rollout that gives a new version to everybody.
+/// Candidate changes that replace a rollout with a safer one.
 fn careful_ways() -> Vec<CandidateChange> {
     let canary =
         r#"Canary(steps: [SetWeight(1), Analysis(checks: [ErrorRate(max: "2%")], interval: "30s", count: 2)])"#;
+    // A small canary gets too few requests for an analysis unless traffic is high, so larger ones are offered too.
+    let compared = |weight: u32, interval: &str| {
+        let checks = r#"[ErrorRate(above_stable: "2%"), Latency(percentile: "50%", times_stable: 1.5)]"#;
+        let analysis = format!("Analysis(checks: {checks}, interval: \"{interval}\", count: 2)");
+        let about = format!("use a {weight}% canary that checks errors and latency");
+        CandidateChange::new("", format!("Canary(steps: [SetWeight({weight}), {analysis}])"), about)
+    };
     vec![
         CandidateChange::new(
             "",
@@ -143,6 +150,9 @@ fn careful_ways() -> Vec<CandidateChange> {
             "use a rolling update with max_surge 1 and max_unavailable 0",
         ),
         CandidateChange::new("", canary, "use a 1% canary with automatic rollback"),
+        compared(5, "30s"),
+        compared(20, "20s"),
+        compared(30, "45s"),
     ]
 }
 

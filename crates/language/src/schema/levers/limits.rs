@@ -1,0 +1,277 @@
+//! Candidate changes that raise or remove a configured limit.
+//!
+//! A limit that binds is often several times too low, and a small step would show no effect. The steps here are
+//! therefore large. Some limits bind together, such as partitions and consumers, so a candidate can change several
+//! settings. Whether a limit was reached is not known here: `gameday advise` orders the candidates by the evidence.
+
+use models::component::Component;
+use models::policy::CallPolicy;
+use models::scale::Autoscaler;
+use sim_core::strategy::CandidateChange;
+use sim_core::{Bytes, Cores, SimDuration};
+
+use crate::schema::{Scenario, Service, Step, split_reference, walk};
+use crate::text::{inline, key};
+
+/// The factor by which most limits are raised.
+const FACTOR: u32 = 4;
+/// A preStop hook that outlasts the deregistration of a pod from a cloud load balancer.
+const PRE_STOP: SimDuration = SimDuration::from_secs(25);
+
+/// Settings that are changed together.
+type Changes = Vec<CandidateChange>;
+
+impl Scenario {
+    /// Returns the candidates that raise or remove a limit, in addition to [`levers`](Self::levers). Each is a list of
+    /// changes that apply together, with full paths. The changed scenario is not validated.
+    pub fn raised_limits(&self) -> Vec<Vec<CandidateChange>> {
+        let mut all = Vec::new();
+        for (name, service) in &self.services {
+            all.extend(self.capacity_limits(name, service));
+            all.extend(self.lifecycle_limits(name, service));
+            for (endpoint, steps) in &service.endpoints {
+                walk(&format!("services.{}.endpoints.{}", key(name), key(endpoint)), steps, &mut |path, step| {
+                    for (index, call) in step.calls().iter().enumerate() {
+                        let scope = format!("on calls from {name} to {}", split_reference(&call.to).0);
+                        let path = format!("{}.policies", step.path_of_call(path, index));
+                        all.extend(policy_limits(&call.policies, &path, &scope));
+                    }
+                });
+            }
+        }
+        for (name, component) in &self.components {
+            all.extend(self.component_limits(name, component));
+        }
+        for (name, workload) in &self.workloads {
+            let path = format!("workloads.{}.policies", key(name));
+            all.extend(policy_limits(&workload.policies, &path, &format!("for {name}")));
+        }
+        for (name, policies) in &self.bundles {
+            all.extend(policy_limits(policies, &format!("bundles.{}", key(name)), &format!("in bundle {name}")));
+        }
+        all.extend(self.more_nodes().into_iter().map(|change| vec![change]));
+        all
+    }
+
+    /// Raises the replicas, workers, connections, CPU and memory of a service.
+    fn capacity_limits(&self, name: &str, service: &Service) -> Vec<Changes> {
+        let mut all = vec![more_replicas(name, service, 2), more_replicas(name, service, FACTOR)];
+        if !self.nodes.is_empty() && service.pod.requests().is_some() && self.is_short_of_cpu(service, FACTOR) {
+            all.push([more_replicas(name, service, FACTOR), self.more_nodes()].concat());
+        }
+        let mut raise = |field: &str, value: String, about: String| {
+            all.push(vec![CandidateChange::new(field, value, about).below(&format!("services.{}", key(name)))]);
+        };
+        if let Some(workers) = service.workers.map(|workers| workers.saturating_mul(FACTOR)) {
+            raise("workers", workers.to_string(), format!("raise the workers of {name} to {workers} per replica"));
+            if service.queue < Service::default().queue {
+                let queue = service.queue.max(1) * 10;
+                raise("queue", queue.to_string(), format!("raise the queue limit of {name} to {queue}"));
+            }
+        }
+        if let Some(most) = service.connections.map(|most| most.saturating_mul(FACTOR)) {
+            raise("connections", most.to_string(), format!("raise the connection limit of {name} to {most}"));
+        }
+        if let Some(limit) = service.pod.cpu_limit {
+            let limit = Cores::milli(limit.as_milli().saturating_mul(FACTOR.into()));
+            raise("pod.cpu_limit", format!("\"{limit}\""), format!("raise the CPU limit of {name} to {limit}"));
+            raise("pod.cpu_limit", "None".to_owned(), format!("remove the CPU limit of {name}"));
+        }
+        if let Some(memory) = &service.memory {
+            let limit = Bytes::new(memory.limit.count().saturating_mul(FACTOR.into()));
+            raise("memory.limit", format!("\"{limit}\""), format!("raise the memory limit of {name} to {limit}"));
+        }
+        all
+    }
+
+    /// Whether the pods would request over half of all CPU if `service` grew by `factor`. Beyond that, a lost zone or
+    /// fragmentation can leave pods without a node.
+    fn is_short_of_cpu(&self, service: &Service, factor: u32) -> bool {
+        let requested = |service: &Service| {
+            let most = service.autoscaler.limits().map_or(service.replica_count(), |limits| limits.max);
+            f64::from(most) * service.pod.cpu.unwrap_or_default().as_milli() as f64
+        };
+        let total = self.services.values().map(requested).sum::<f64>() + f64::from(factor - 1) * requested(service);
+        2.0 * total > self.nodes.values().map(|pool| f64::from(pool.count) * pool.cpu.as_milli() as f64).sum()
+    }
+
+    /// Relaxes what takes the replicas of a service out of use: ejection, probes, termination and eviction.
+    fn lifecycle_limits(&self, name: &str, service: &Service) -> Vec<Changes> {
+        let change = |field: &str, value: &str, about: String| {
+            CandidateChange::new(field, value, about).below(&format!("services.{}", key(name)))
+        };
+        let mut all = Vec::new();
+        if service.outliers.is_some() {
+            all.push(vec![change("outliers", "None", format!("disable outlier detection for {name}"))]);
+        }
+        if service.budget.is_some() {
+            for (value, amount) in [("1", "1 replica"), ("\"50%\"", "50% of the replicas")] {
+                let about = format!("let drains evict {amount} of {name}");
+                all.push(vec![change("budget", &format!("MaxUnavailable({value})"), about)]);
+            }
+        }
+        if service.probes.readiness.as_ref().is_some_and(|probe| probe.endpoint.is_some()) {
+            let about = format!("make the readiness probe of {name} check only the container");
+            all.push(vec![change("probes.readiness.endpoint", "None", about)]);
+        }
+        if service.probes.deep.is_some() {
+            all.push(vec![change("probes.deep", "None", format!("remove the deep health check of {name}"))]);
+        }
+        if self.has_cluster() {
+            let termination = &service.pod.termination;
+            let grace = |period: SimDuration| {
+                let about = format!("raise the grace period of {name} to {period}");
+                change("pod.termination.grace_period", &period.to_string(), about)
+            };
+            let hook = PRE_STOP.max(termination.pre_stop * 2);
+            let about = format!("lengthen the preStop hook of {name} to {hook}");
+            let mut longer = vec![change("pod.termination.pre_stop", &hook.to_string(), about)];
+            // The hook counts towards the grace period.
+            longer.extend((termination.grace_period <= hook).then(|| grace(termination.grace_period + hook)));
+            all.extend([longer, vec![grace(termination.grace_period * 10)]]);
+        }
+        all
+    }
+
+    fn component_limits(&self, name: &str, component: &Component) -> Vec<Changes> {
+        let change = |field: &str, value: String, verb: &str, what: &str| {
+            let about = format!("{verb} the {what} of {name} to {value}");
+            CandidateChange::new(field, value, about).below(&format!("components.{}", key(name)))
+        };
+        let raise = |field, what, limit: u32| change(field, limit.saturating_mul(FACTOR).to_string(), "raise", what);
+        let lengthen = |field, what, limit: SimDuration| change(field, (limit * 10).to_string(), "raise", what);
+        let safe_size = || {
+            let size = self.deadlock_free_size(name)?;
+            Some(change("max", size.to_string(), "raise", "pool size"))
+        };
+        let consumer = |to: &str| self.services.get_key_value(split_reference(to).0);
+        let mut together = Vec::new();
+        let alone = match component {
+            Component::Pool(pool) => vec![safe_size(), Some(raise("max", "pool size", pool.max))],
+            Component::PgBouncer(pool) => vec![
+                safe_size(),
+                Some(raise("max", "pool size", pool.max)),
+                Some(raise("clients", "client limit", pool.clients)),
+            ],
+            Component::Cache(cache) => vec![cache.ttl.map(|ttl| lengthen("ttl", "TTL", ttl))],
+            Component::Lock(lock) => vec![lock.timeout.map(|timeout| lengthen("timeout", "timeout", timeout))],
+            Component::Queue(queue) => vec![
+                queue.visibility_timeout.map(|timeout| lengthen("visibility_timeout", "visibility timeout", timeout)),
+                (queue.prefetch > 1).then(|| change("prefetch", "1".to_owned(), "lower", "prefetch count")),
+                queue.max_deliveries.map(|most| raise("max_deliveries", "delivery limit", most)),
+                queue.max_deliveries.map(|_| lengthen("redelivery_delay", "redelivery delay", queue.redelivery_delay)),
+                queue.max_length.map(|most| raise("max_length", "maximum length", most)),
+                queue.message_ttl.map(|ttl| lengthen("message_ttl", "message TTL", ttl)),
+            ],
+            Component::Stream(stream) => {
+                // A partition has only one consumer, so neither limit helps without the other.
+                together.extend(consumer(&stream.to).map(|(name, service)| {
+                    [vec![raise("partitions", "partitions", stream.partitions)], more_replicas(name, service, FACTOR)]
+                        .concat()
+                }));
+                let batch = (stream.max_poll_records / 10).max(1).to_string();
+                vec![
+                    Some(change("max_poll_records", batch, "lower", "records per poll")),
+                    Some(lengthen("max_poll_interval", "maximum poll interval", stream.max_poll_interval)),
+                ]
+            }
+            _ => Vec::new(),
+        };
+        alone.into_iter().flatten().map(|change| vec![change]).chain(together).collect()
+    }
+
+    /// The smallest size at which the pool `name` cannot deadlock, if a request holds several of its connections.
+    ///
+    /// The formula is from HikariCP's "About Pool Sizing": threads × (connections per thread − 1) + 1.
+    fn deadlock_free_size(&self, name: &str) -> Option<u32> {
+        let is_shared = match self.components.get(name)? {
+            Component::Pool(pool) => pool.shared,
+            Component::PgBouncer(pool) => pool.shared,
+            _ => return None,
+        };
+        let held = self.services.values().filter_map(|service| {
+            let depth =
+                service.endpoints.values().map(|steps| nesting(steps, name)).max().filter(|depth| *depth > 1)?;
+            let replicas = if is_shared { service.replica_count() } else { 1 };
+            Some(service.workers?.saturating_mul(replicas).saturating_mul(depth - 1))
+        });
+        held.reduce(if is_shared { u32::saturating_add } else { u32::max }).map(|held| held.saturating_add(1))
+    }
+
+    /// Doubles each node pool that has no autoscaler.
+    fn more_nodes(&self) -> Changes {
+        let fixed = self.nodes.iter().filter(|(_, pool)| pool.scale.is_none());
+        fixed
+            .map(|(name, pool)| {
+                let count = pool.count.saturating_mul(2);
+                let about = format!("run {count} nodes in pool {name}");
+                CandidateChange::new("count", count, about).below(&format!("nodes.{}", key(name)))
+            })
+            .collect()
+    }
+}
+
+/// Multiplies the replica count of a service, or the maximum of its autoscaler, by `factor`.
+fn more_replicas(name: &str, service: &Service, factor: u32) -> Changes {
+    let change = |prefix: &str, subject: &str, autoscaler: &Autoscaler, replicas: u32| {
+        let change = match autoscaler.limits() {
+            Some(limits) => {
+                let most = limits.max.saturating_mul(factor);
+                let about = format!("raise the autoscaler's maximum to {most} replicas for {subject}");
+                CandidateChange::new(&format!("{prefix}autoscaler.max"), most, about)
+            }
+            None => {
+                let more = replicas.saturating_mul(factor);
+                CandidateChange::new(&format!("{prefix}replicas"), more, format!("scale {subject} to {more} replicas"))
+            }
+        };
+        change.below(&format!("services.{}", key(name)))
+    };
+    let is_scaled = service.autoscaler.limits().is_some();
+    let whole = (service.groups.is_empty() || is_scaled)
+        .then(|| change("", name, &service.autoscaler, service.replica_count()));
+    let groups = service.groups.iter().enumerate().filter(|(_, group)| !is_scaled || group.autoscaler.is_some());
+    let groups = groups.map(|(at, group)| {
+        let autoscaler = group.autoscaler.as_ref().unwrap_or(&service.autoscaler);
+        change(&format!("groups[{at}]."), &format!("group {at} of {name}"), autoscaler, group.replicas)
+    });
+    whole.into_iter().chain(groups).collect()
+}
+
+/// Raises the timeouts and bulkheads in the list of `policies` at `path`, and removes its other limits and hedges.
+fn policy_limits(policies: &[CallPolicy], path: &str, scope: &str) -> Vec<Changes> {
+    let longer = |name: &str, limit: SimDuration| {
+        let about = format!("set the {} to {} {scope}", name.to_lowercase(), limit * 10);
+        CandidateChange::new("", format!("{name}(\"{}\")", limit * 10), about)
+    };
+    let without = |at: usize, what: &str| {
+        let others = policies.iter().enumerate().filter(|(index, _)| *index != at);
+        let others: Vec<String> = others.map(|(_, policy)| inline(policy)).collect();
+        vec![CandidateChange::new(path, format!("[{}]", others.join(", ")), format!("remove the {what} {scope}"))]
+    };
+    let raised = |(at, policy): (usize, &CallPolicy)| {
+        let change = match policy {
+            CallPolicy::Timeout(timeout) => longer("Timeout", timeout.0),
+            CallPolicy::Deadline(deadline) => longer("Deadline", deadline.0),
+            CallPolicy::Bulkhead(bulkhead) => {
+                let most = bulkhead.at_once.saturating_mul(FACTOR);
+                CandidateChange::new("at_once", most, format!("raise the concurrency limit to {most} {scope}"))
+            }
+            CallPolicy::RateLimit(_) => return Some(without(at, "rate limit")),
+            CallPolicy::AdaptiveConcurrency(_) => return Some(without(at, "adaptive concurrency limit")),
+            CallPolicy::Hedge(_) => return Some(without(at, "hedge")),
+            _ => return None,
+        };
+        Some(vec![change.below(&format!("{path}[{at}]"))])
+    };
+    policies.iter().enumerate().filter_map(raised).collect()
+}
+
+/// The largest number of nested uses of `component` in `steps`.
+fn nesting(steps: &[Step], component: &str) -> u32 {
+    let depth = |step: &Step| {
+        let inside = step.inside("").into_iter().map(|(_, steps)| nesting(steps, component)).max().unwrap_or(0);
+        inside + u32::from(matches!(step, Step::Use(usage) if usage.of == component))
+    };
+    steps.iter().map(depth).max().unwrap_or(0)
+}
