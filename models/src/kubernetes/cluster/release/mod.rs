@@ -96,6 +96,8 @@ pub(crate) struct Deployment {
     calm_from: Time,
     /// Whether it is to be looked at already.
     queued: bool,
+    /// Whether one of its releases migrates data.
+    migrates: bool,
 }
 
 /// A release under way.
@@ -121,6 +123,7 @@ impl World {
     /// Says by which id the pods of its version go; if it may come again, others follow. To be called before the world starts.
     pub fn add_release(&mut self, head: ReplicaSetId, release: Release) -> (ReleaseId, ReplicaSetId) {
         let deployment = self.deployment_of(head);
+        self.cluster.deployments[deployment].migrates |= release.migration.is_some();
         let (replica_set, other) = match release.version {
             Version::New(template) => {
                 let other = release.again.then(|| template.clone());
@@ -177,6 +180,7 @@ impl World {
             last: None,
             calm_from: Time::ZERO,
             queued: false,
+            migrates: false,
         });
         let service = &mut self.servers[replica_set.service];
         service.divide(2);

@@ -1,12 +1,12 @@
 //! The traffic of a service with releases: routes each request to a version, records metrics per version, and counts
 //! the calls that a release harmed.
 //!
-//! A call is harmed if it finally failed or was too slow, and the release affected at least one attempt. That is the
-//! case if the new version served the attempt, if its pod was terminated for the rollout before the load balancer knew,
-//! or if there was no pod. External faults (killed pods, lost nodes) and autoscaling after the release are not
-//! attributed to it.
+//! A call is harmed if it finally failed or was too slow, and the release spoilt at least one attempt. That is the case
+//! if the new version served the attempt and differs in a way that explains what went wrong, if its pod was terminated
+//! for the rollout before the load balancer knew, or if there was no pod. Faults of the network, of nodes and of
+//! dependencies that the version calls as before are not attributed to it.
 //!
-//! Limitation: injected faults that make a version slow or incorrect cannot be distinguished from its own defects.
+//! Limitation: if a version has a defect, an injected fault with the same symptom cannot be distinguished from it.
 
 use sim_core::sim::Cx;
 use sim_core::{SimDuration, Time};
@@ -17,10 +17,11 @@ use crate::ids::{CallId, PodId, ReplicaSetId, ServiceId};
 use crate::kubernetes::cluster::Cluster;
 use crate::outcome::Outcome;
 use crate::requests::call::Blame;
+use crate::requests::setback::{Kind, Part};
 use crate::world::{Fact, World};
 
 impl World {
-    /// An attempt has ended that a version of a service with releases was sent.
+    /// Records an attempt on a service with releases, and whether the last release spoilt it.
     pub(crate) fn observe(&mut self, now: Time, id: CallId, picked: Picked, outcome: Outcome, latency: SimDuration) {
         let call = &self.requests[id];
         let service = self.requests.target(call.site).1;
@@ -32,7 +33,51 @@ impl World {
         let late = versions.slow.is_some_and(|slow| latency > slow);
         if versions.watched && (!outcome.is_ok() || late) {
             let blame = self.cluster.blame(now, service, version, pod, outcome);
-            self.requests[id].blame = self.requests[id].blame.max(blame);
+            if blame != Blame::Canary || self.is_due_to_release(now, id, service, outcome) {
+                self.requests[id].blame = self.requests[id].blame.max(blame);
+            }
+        }
+    }
+
+    /// Whether the new version or its rollout explains why an attempt that it served failed or was slow.
+    #[cold]
+    fn is_due_to_release(&self, now: Time, id: CallId, service: ServiceId, outcome: Outcome) -> bool {
+        let here = Part::Service(service);
+        let cause = match outcome {
+            Outcome::Refused | Outcome::Reset => {
+                let kind = self.requests.failing(id).map(|cause| cause.kind);
+                return !matches!(kind, Some(Kind::Certificate | Kind::Unresolved));
+            }
+            Outcome::QueueFull | Outcome::Shed => (Kind::Queue, here),
+            Outcome::Error | Outcome::Dependency => {
+                self.requests.failing(id).map_or((Kind::Error, here), |cause| (cause.kind, cause.at))
+            }
+            _ => match self.requests.slow_of(now, id) {
+                // A message that was lost without any delay was sent to a pod that is gone.
+                cause if outcome == Outcome::Lost && cause.kind == Kind::LongWork => return true,
+                cause => (cause.kind, cause.at),
+            },
+        };
+        let (deployment, new) = self.cluster.last_release(service);
+        let [first, new] = [deployment.sets[0], new].map(|set| &self.cluster.replica_sets[set].template);
+        let defects = new.defects.map(|defects| &self.cluster[defects]);
+        let has_other_steps = deployment.migrates || defects.is_some_and(|defects| !defects.endpoints.is_empty());
+        let is_slower = new.speed < first.speed || defects.is_some_and(|defects| defects.under_load.is_some());
+        let fails = defects
+            .is_some_and(|defects| defects.error_rate > 0.0 || defects.bad_keys > 0.0 || defects.under_load.is_some());
+        let dies = defects.is_some_and(|defects| defects.leak.is_some() || defects.crash_after.is_some());
+        match cause {
+            (
+                Kind::Certificate | Kind::Unresolved | Kind::Network | Kind::Distance | Kind::Paused | Kind::LostNode,
+                _,
+            ) => false,
+            _ if has_other_steps => true,
+            // A slower version holds locks and connections for longer.
+            (Kind::Wait | Kind::Rejected, Part::Component(_)) => is_slower,
+            (_, at) if at != here => false,
+            (Kind::Error, _) => fails,
+            (Kind::SlowServer | Kind::LongWork | Kind::Expired, _) => is_slower,
+            _ => is_slower || dies || (deployment.is_changing(now) && self.cluster.ready(service) < deployment.wanted),
         }
     }
 
