@@ -162,6 +162,9 @@ pub(crate) struct RunArgs {
     /// Prometheus rule file to evaluate (overrides the scenario); reports which alerts fire and when; repeatable
     #[arg(help_heading = RUNS, long, value_name = "FILE")]
     pub(crate) rules: Vec<PathBuf>,
+    /// Confirm the trigger of each incident by running again without it, on identical traffic (at most 40 extra runs)
+    #[arg(help_heading = RUNS, long, conflicts_with = "task")]
+    pub(crate) confirm_cause: bool,
     /// Results folder [default: results/NAME, where NAME is the scenario's file name]
     #[arg(help_heading = RESULTS, long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,

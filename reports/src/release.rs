@@ -2,7 +2,8 @@
 
 use sim_core::figure::MetricValue;
 use sim_core::metric;
-use sim_core::results::Results;
+use sim_core::results::{DegradedPeriod, Results};
+use sim_core::trigger::Role;
 
 use crate::{cluster, words};
 
@@ -18,6 +19,10 @@ pub(crate) struct Release<'a> {
     replications: u32,
     /// Why it was rolled back or stalled in the first replication, if known.
     pub(crate) reason: Option<String>,
+    /// The described incidents that it triggered, each with whether that is confirmed.
+    pub(crate) incidents: Vec<(&'a DegradedPeriod, bool)>,
+    /// Whether it is the inferred trigger of an incident in any of several replications.
+    pub(crate) is_suspected: bool,
 }
 
 /// The release metrics that tables show, with their headings.
@@ -33,6 +38,14 @@ pub(crate) const FIGURES: [(&str, &str); 6] = [
 /// The releases of the results, in their order.
 pub(crate) fn releases(results: &Results) -> Vec<Release<'_>> {
     let known = results.of_kind("release").filter(|figure| figure.metric.name == metric::PROMOTED);
+    let triggers = results.triggers();
+    let incidents = |name: &str| {
+        let blamed = triggers.iter().filter_map(|found| {
+            let event = found.blamed().find(|event| event.release.as_deref() == Some(name))?;
+            Some((&results.troubles[found.incident], event.role == Role::Cause))
+        });
+        blamed.collect()
+    };
     known
         .map(|figure| {
             let name = figure.metric.subject.as_str();
@@ -43,6 +56,8 @@ pub(crate) fn releases(results: &Results) -> Vec<Release<'_>> {
                 rolled_back: results.figure("release", name, metric::ROLLED_BACK),
                 replications: results.replications,
                 reason: reason(results, name),
+                incidents: incidents(name),
+                is_suspected: results.replications > 1 && results.figure("release", name, metric::INCIDENTS).is_some(),
             }
         })
         .collect()
@@ -56,9 +71,18 @@ fn reason(results: &Results, name: &str) -> Option<String> {
 }
 
 impl Release<'_> {
+    /// How the rollout ended and whether it triggered incidents, for tables: "promoted, 2 incidents".
+    pub(crate) fn outcome(&self) -> String {
+        match self.incidents.len() {
+            0 if self.is_suspected => format!("{}, incidents", self.ending()),
+            0 => self.ending(),
+            count => format!("{}, {}", self.ending(), words::plural(count as f64, "incident")),
+        }
+    }
+
     /// "promoted", "rolled back" or "not completed", with a count if there are several replications: "rolled back in 28
     /// of 30 replications".
-    pub(crate) fn outcome(&self) -> String {
+    pub(crate) fn ending(&self) -> String {
         let happened = |figure: &&MetricValue| figure.value > 0.0;
         // A rollback takes precedence if replications differ.
         let (what, share) = match (self.rolled_back.filter(happened), self.promoted.filter(happened)) {

@@ -8,6 +8,7 @@
 //!
 //! - [`load`] and [`parse`] read and validate a scenario.
 //! - [`run::run`] simulates it. [`run::run_with`] can first install a custom strategy.
+//! - [`confirm::confirm`] tests the trigger of each incident by running again without it.
 //! - [`study`] runs sweeps, paired comparisons, tuning and the search for mitigations.
 //! - [`scorecard::score`] tests it against resilience principles.
 //! - [`play`] runs it interactively.
@@ -40,6 +41,7 @@ use std::path::Path;
 pub mod asked;
 pub mod assemble;
 pub mod built_in;
+pub mod confirm;
 pub mod count;
 pub mod derived;
 mod figures;

@@ -70,26 +70,21 @@ pub fn run_with(
 ) -> Run {
     let seed = Seed::new(scenario.seed);
     let replicate = |index| {
-        // After a stop only the first is begun: something has to be shown.
+        // The first replication starts even after a stop request, so that there is something to report.
         (index == 0 || !stop.load(Ordering::Relaxed)).then(|| {
-            replicate(scenario, inputs, seed.replication(index), prepare, (), stop, &|share, events| {
-                progress.advanced(index, share, events);
-            })
+            let advanced = |share, events| progress.advanced(index, share, events);
+            (index, replicate(scenario, inputs, seed.replication(index), prepare, (), stop, &advanced))
         })
     };
-    let all: Vec<Finished> = (0..scenario.replications).into_par_iter().filter_map(replicate).collect();
-    let whole = all.iter().filter(|finished| finished.whole).count();
+    let mut kept: Vec<(u32, Finished)> = (0..scenario.replications).into_par_iter().filter_map(replicate).collect();
+    let whole = kept.iter().filter(|(_, finished)| finished.whole).count();
     let interrupted = whole < scenario.replications as usize;
-    let overload = all.iter().find_map(|finished| finished.overload.clone());
-    // Of interrupted replications only the first is worth keeping, and only if there is no whole one.
-    let kept: Vec<Finished> = if whole > 0 {
-        all.into_iter().filter(|finished| finished.whole).collect()
-    } else {
-        all.into_iter().take(1).collect()
-    };
+    let overload = kept.iter().find_map(|(_, finished)| finished.overload.clone());
+    // A partial replication is kept only if none is complete.
+    kept.retain(|(index, finished)| if whole > 0 { finished.whole } else { *index == 0 });
     let layout = Layout::of(scenario);
-    let cell = |(one, index): (&Finished, u32)| Cell::of(figures::figures(&layout, &one.replication), one, index);
-    let cells = if interrupted { Vec::new() } else { kept.iter().zip(0..).map(cell).collect() };
+    let cell = |(index, one): &(u32, Finished)| Cell::of(figures::figures(&layout, &one.replication), one, *index);
+    let cells = if interrupted { Vec::new() } else { kept.iter().map(cell).collect() };
     Run { results: results(scenario, kept), cells, interrupted, overload }
 }
 
@@ -110,6 +105,23 @@ pub(crate) fn single(
     };
     let is_over = one.whole || one.overload.is_some();
     is_over.then_some((figures, one))
+}
+
+/// Runs the replication `index` as one of the runs that `progress` has planned. `None` if it did not complete.
+pub(crate) fn replay(
+    scenario: &Scenario,
+    inputs: &Inputs,
+    index: u32,
+    progress: &dyn crate::study::Progress,
+    stop: &AtomicBool,
+) -> Option<Replication> {
+    let reported = std::cell::Cell::new((0.0, 0));
+    let advanced = |share: f64, events: u64| {
+        let before = reported.replace((share, events));
+        progress.advanced(share - before.0, events - before.1);
+    };
+    let one = replicate(scenario, inputs, Seed::new(scenario.seed).replication(index), &|_| {}, (), stop, &advanced);
+    one.whole.then_some(one.replication)
 }
 
 /// What becomes of the checks in the replication `index` alone, which `observer` watches too, and how many events that took;
@@ -330,15 +342,23 @@ fn work_since(before: &[Vec<(u64, u64)>], now: Vec<Vec<(u64, u64)>>, elapsed: Si
     before.iter().zip(now).map(|(before, now)| before.iter().zip(now).map(since).collect()).collect()
 }
 
-fn results(scenario: &Scenario, finished: Vec<Finished>) -> Results {
+/// Combines finished replications, each with its index, into results.
+fn results(scenario: &Scenario, finished: Vec<(u32, Finished)>) -> Results {
+    let (indices, finished): (Vec<u32>, Vec<Finished>) = finished.into_iter().unzip();
     let layout = Layout::of(scenario);
     let digest = Digest::combine(finished.iter().map(|one| one.digest));
     let (events, requests) = finished.iter().fold((0, 0), |(e, r), one| (e + one.events, r + one.requests));
     let replications: Vec<Replication> = finished.into_iter().map(|one| one.replication).collect();
     let first = replications.first();
-    let troubled = replications.iter().map(|one| (one, figures::troubles(&layout, one)));
-    let troubled: Vec<(_, Vec<DegradedPeriod>)> = troubled.filter(|(_, found)| !found.is_empty()).collect();
-    Results {
+    let detected = indices.into_iter().zip(&replications).map(|one| (one, figures::troubles(&layout, one.1)));
+    let mut affected = detected.filter(|(_, found)| !found.is_empty());
+    let described = affected.next().map(|(one, found)| {
+        let incidents = figures::explain(&layout, one.1, found);
+        (figures::triggers::attributions(&layout, one, &incidents), incidents)
+    });
+    let troubled = u32::from(described.is_some()) + affected.count() as u32;
+    let (attributions, troubles) = described.unwrap_or_default();
+    let mut results = Results {
         scenario: scenario.name.clone(),
         description: scenario.description.clone(),
         seed: scenario.seed,
@@ -359,11 +379,10 @@ fn results(scenario: &Scenario, finished: Vec<Finished>) -> Results {
         tables: first.map_or_else(Vec::new, |first| figures::tables(&layout, first)),
         checks: figures::checks(&layout, &replications),
         limit_s: scenario.limit_of_all().map_or(f64::NAN, SimDuration::as_secs_f64),
-        troubled: troubled.len() as u32,
-        troubles: troubled
-            .into_iter()
-            .next()
-            .map_or_else(Vec::new, |(one, found)| figures::explain(&layout, one, found)),
+        troubled,
+        troubles,
         scorecard: Vec::new(),
-    }
+    };
+    results.set_triggers(&attributions);
+    results
 }

@@ -60,6 +60,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     let mut run = simulate(&loaded, args.threads, args.progress, console, stop)?;
     let seconds = begun.elapsed().as_secs_f64();
     console.detail(&format!("{seconds:.2} s, {:.1} million events/s", run.results.events as f64 / seconds / 1e6));
+    let is_unconfirmed = args.confirm_cause && (run.interrupted || !confirm(&loaded, &mut run, args, console, stop)?);
     if loaded.scenario.scorecard && !run.interrupted {
         run.results.scorecard = score(&loaded, &run, args, console, stop)?;
     }
@@ -76,8 +77,9 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     let (written, files) = written?;
     let page = written.join("report.html");
     console.report(&page);
-    if !run.results.troubles.is_empty() && args.file != STANDARD_INPUT {
-        console.next(&command::suggested("advise", &args.file, &args.all_overrides()));
+    suggest_next(args, &run, console);
+    if is_unconfirmed && !run.results.troubles.is_empty() {
+        console.note("the triggers are inferred, because the runs that would confirm them did not complete");
     }
     console.detail(&format!("wrote {files} files to {}", written.display()));
     if written != place {
@@ -99,9 +101,39 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
         console.note("interrupted: the metrics cover only the completed part of the run");
         return Ok(Exit::Interrupted);
     }
+    if is_unconfirmed {
+        return Ok(Exit::Interrupted);
+    }
     let inconclusive = if args.fail_on_inconclusive { run.results.checked(Verdict::Inconclusive) } else { 0 };
     let failed = run.results.checked(Verdict::Fail) + inconclusive;
     Ok(if failed > 0 && !args.no_fail { Exit::CheckFailed } else { Exit::Pass })
+}
+
+/// Suggests how to fix the incidents of a run, if it had any, and how to confirm their triggers.
+fn suggest_next(args: &RunArgs, run: &Run, console: &Console) {
+    if run.results.troubles.is_empty() || args.file == STANDARD_INPUT {
+        return;
+    }
+    let suggested = |subcommand| command::suggested(subcommand, &args.file, &args.all_overrides());
+    console.next(&suggested("advise"));
+    if !args.confirm_cause && run.results.troubles.iter().any(|incident| incident.trigger.is_some()) {
+        console.note(&format!("Confirm {} --confirm-cause", suggested("run")));
+    }
+}
+
+/// Tests the trigger of each incident by counterfactual runs. Returns false if they were interrupted.
+fn confirm(
+    loaded: &Loaded,
+    run: &mut Run,
+    args: &RunArgs,
+    console: &Console,
+    stop: &AtomicBool,
+) -> anyhow::Result<bool> {
+    let reporter = StudyReporter::new(args.progress, console.is_quiet());
+    let confirm = || scenarios::confirm::confirm(&loaded.scenario, &loaded.inputs, &mut run.results, &reporter, stop);
+    let is_complete = study::threads(args.threads)?.install(confirm);
+    reporter.finish();
+    Ok(is_complete)
 }
 
 /// Reports local files that take the place of built-in ones.

@@ -4,7 +4,7 @@
 //! order (20% for high performers, 10% for medium ones), so a rate gets the level whose own rate is nearest.
 
 use sim_core::metric;
-use sim_core::results::Results;
+use sim_core::results::{DegradedPeriod, Results};
 
 use super::rest;
 use crate::release::{self, Release};
@@ -14,6 +14,8 @@ use crate::{cluster, words};
 const DAY: f64 = 86_400.0;
 /// The most releases that are described individually.
 const RELEASES_MAX: usize = 8;
+/// The most incidents that are named for one release.
+const INCIDENTS_MAX: usize = 4;
 
 /// The change failure rate of each level, in percent.
 const FAILURES: [(&str, f64); 4] = [("elite", 5.0), ("high", 20.0), ("medium", 10.0), ("low", 40.0)];
@@ -31,12 +33,30 @@ pub(crate) fn sentences(results: &Results) -> Vec<String> {
 fn outcome(release: &Release<'_>) -> String {
     let reason = release.reason.as_ref().map_or(String::new(), |reason| format!(" ({reason})"));
     let affected = match release.figures[0] {
-        Some(affected) if affected.value == 1.0 => "1 request".to_owned(),
-        Some(affected) if affected.value > 0.0 => format!("{} requests", cluster::count(affected)),
-        _ => "no requests".to_owned(),
+        Some(affected) if affected.value == 1.0 => ", 1 request affected".to_owned(),
+        Some(affected) if affected.value > 0.0 => format!(", {} requests affected", cluster::count(affected)),
+        _ if release.incidents.is_empty() && !release.is_suspected => ", no requests affected".to_owned(),
+        _ => String::new(),
     };
     let detected = release.figures[2].map_or(String::new(), |_| format!("; detected after {}", release.figure(2)));
-    format!("{}: {}{reason}, {affected} affected{detected}.", release.name, release.outcome())
+    format!("{}: {}{reason}{affected}{}{detected}.", release.name, release.ending(), incidents(release))
+}
+
+/// "; triggered 1 incident (inferred): backlog in events (1,229 messages)". Empty if the release triggered none.
+fn incidents(release: &Release<'_>) -> String {
+    if release.incidents.is_empty() {
+        return if release.is_suspected { "; triggered incidents in some replications (inferred)" } else { "" }
+            .to_owned();
+    }
+    let describe = |(incident, _): &(&DegradedPeriod, bool)| {
+        let (harm, size) = (incident.harm(), incident.size() as f64);
+        let size = words::plural(size, harm.unit().trim_end_matches('s'));
+        format!("{} in {} ({size})", harm.label(), incident.subject)
+    };
+    let each: Vec<String> = release.incidents.iter().map(describe).collect();
+    let status = if release.incidents.iter().all(|(_, is_confirmed)| *is_confirmed) { "confirmed" } else { "inferred" };
+    let count = words::plural(each.len() as f64, "incident");
+    format!("; triggered {count} ({status}): {}", words::list(&each, INCIDENTS_MAX))
 }
 
 /// "shop: 7 deployments from 9 pushes, lead time 1 h 2 min (elite), change failure rate 14.3% (medium), …"

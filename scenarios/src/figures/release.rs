@@ -8,22 +8,29 @@ use sim_core::figure::MetricValue;
 use sim_core::metric;
 use sim_core::results::{Group, Series, Table};
 
-use super::{CHANCE, Replication};
+use super::{CHANCE, Replication, explain, triggers, troubles};
 use crate::measure::release::{ReleaseMeter, VersionCount};
 
-/// The figures of each release.
+/// The metrics of each release that no pipeline deploys.
 pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<MetricValue> {
     let meters = &replication.measure.releases.releases;
+    let blamed = if meters.is_empty() { Vec::new() } else { blamed(layout, replication) };
     let of = |(index, name): (usize, &String)| {
         let meter = meters.get(&ReleaseId(index as u16)).cloned().unwrap_or_default();
-        one(name, &meter)
+        one(name, &meter, blamed.iter().filter(|release| *release == name).count())
     };
-    // What a pipeline brings may come again and again: how that ended is a figure of the pipeline.
+    // A pipeline can deploy a release repeatedly, so those outcomes are metrics of the pipeline.
     let alone = layout.releases.iter().enumerate().filter(|(_, name)| !layout.scenario.is_pushed(name));
     alone.flat_map(of).collect()
 }
 
-fn one(name: &str, meter: &ReleaseMeter) -> Vec<MetricValue> {
+/// For each incident whose inferred trigger is a release, the name of that release.
+fn blamed(layout: &Layout<'_>, replication: &Replication) -> Vec<String> {
+    let incidents = explain(layout, replication, troubles(layout, replication));
+    triggers::suspects(layout, replication, &incidents).into_iter().filter_map(|event| event?.release).collect()
+}
+
+fn one(name: &str, meter: &ReleaseMeter, incidents: usize) -> Vec<MetricValue> {
     let figure = |metric: &str, unit, value| MetricValue::new("release", name, metric, unit, value);
     let ended = |phase| f64::from(meter.ended.is_some_and(|(_, end)| end == phase));
     let harmed_since = meter.harmed_first.or(meter.began);
@@ -31,9 +38,9 @@ fn one(name: &str, meter: &ReleaseMeter) -> Vec<MetricValue> {
         (Some(from), Some(to)) if to >= from => to.since(from).as_secs_f64(),
         _ => f64::NAN,
     };
-    // Without a rollback nobody has noticed anything, and nothing is over.
+    // Without a rollback, there is no detection and no recovery.
     let back = meter.detected.is_some();
-    // The last that was harmed may have been so before it was found out.
+    // The last harmed request can precede the detection.
     let recovered = meter.harmed_last.max(meter.detected).filter(|_| back);
     vec![
         figure("promoted", CHANCE, ended(Phase::Promoted)),
@@ -41,6 +48,7 @@ fn one(name: &str, meter: &ReleaseMeter) -> Vec<MetricValue> {
         figure("took", "s", seconds(meter.began, meter.ended.map(|(at, _)| at))),
         figure("harmed", "requests", meter.harmed as f64).lower(),
         figure(metric::USERS_HARMED, "users", meter.users.len() as f64).lower(),
+        figure(metric::INCIDENTS, "incidents", incidents as f64).counted().lower().rare(),
         figure("detect", "s", seconds(harmed_since, meter.detected)).lower(),
         figure("recover", "s", seconds(meter.harmed_first, recovered)).lower(),
         figure("judged", "requests", if meter.judged > 0 { meter.judged as f64 } else { f64::NAN }),

@@ -1,0 +1,186 @@
+//! Decides which counterfactual runs an incident needs, and draws the conclusion from them.
+//!
+//! The most likely events are removed one at a time, and all events together. If no single removal prevents the
+//! incident but removing all does, bisection finds a minimal set of events to remove, as in delta debugging.
+
+use sim_core::order::Order;
+use sim_core::results::DegradedPeriod;
+use sim_core::trigger::{Attribution, Role, Status};
+
+use super::events;
+use super::trials::{Trial, Trials};
+
+/// An incident has disappeared if at most this fraction of it remains.
+const GONE: f64 = 0.1;
+/// An event contributes if at most this fraction remains without it. Smaller effects are often noise.
+const SHRUNK: f64 = 0.75;
+/// The number of events that are removed one at a time before bisection takes over.
+const SINGLES_MAX: usize = 12;
+/// The number of further replications in which a cause is checked for a chance effect.
+const REPEATS: u32 = 2;
+/// An incident recurs in another replication if at least this fraction of it appears there.
+const RECURS: f64 = 0.5;
+
+/// Tests the events that may have caused `incident`, and returns its attribution.
+pub(super) fn conclude(trials: &mut Trials<'_>, inferred: &Attribution, incident: &DegradedPeriod) -> Attribution {
+    let end = incident.to_s.unwrap_or(f64::INFINITY);
+    let candidates = (0..trials.events.len()).filter(|index| trials.events[*index].event.at_s < end).collect();
+    let mut search = Search { trials, incident: inferred.incident, candidates, by_chance: Vec::new() };
+    let (status, causes) = search.find();
+    search.attribution(inferred, status, &causes)
+}
+
+struct Search<'a, 'b> {
+    trials: &'a mut Trials<'b>,
+    incident: usize,
+    /// The events that began before the incident ended, the most likely first.
+    candidates: Vec<usize>,
+    /// The events without which the incident disappears in this replication, but occurs in another.
+    by_chance: Vec<usize>,
+}
+
+impl Search<'_, '_> {
+    /// The conclusion, and the events that it refers to.
+    fn find(&mut self) -> (Status, Vec<usize>) {
+        if self.candidates.is_empty() {
+            return (Status::NoEvent, Vec::new());
+        }
+        let all = self.candidates.clone();
+        let mut first = vec![Trial::without(&all)];
+        first.extend(singles(&all[..all.len().min(SINGLES_MAX)]));
+        self.trials.run(&first);
+        let floor = self.remaining(&all);
+        let mut minimal = None;
+        if self.leaving_at_most(GONE).is_empty()
+            && let Some(floor) = floor.filter(|floor| *floor <= SHRUNK)
+        {
+            minimal = self.minimal_set(if floor <= GONE { GONE } else { (floor + GONE).min(SHRUNK) });
+            self.trials.run(&singles(minimal.as_deref().unwrap_or_default()));
+        }
+        match self.necessary() {
+            necessary if necessary.len() == 1 => return (Status::Confirmed, necessary),
+            necessary if necessary.len() > 1 => return (Status::Together, necessary),
+            _ if !self.by_chance.is_empty() => return (Status::Inconclusive, Vec::new()),
+            _ => {}
+        }
+        let contributors = self.most_precise(self.leaving_at_most(SHRUNK));
+        match minimal {
+            Some(set) if contributors.is_empty() && self.are_redundant(&set) => (Status::Either, set),
+            Some(set) => (Status::Contributes, set),
+            None if !contributors.is_empty() => (Status::Contributes, contributors),
+            None if floor.is_some_and(|floor| floor > SHRUNK) => (Status::NoEvent, Vec::new()),
+            None => (Status::Inconclusive, Vec::new()),
+        }
+    }
+
+    /// The fraction of the incident that remains without `removed`, if that run has been done.
+    fn remaining(&self, removed: &[usize]) -> Option<f64> {
+        self.trials.remaining(&Trial::without(removed), self.incident)
+    }
+
+    /// The events whose removal alone is known to leave at most this fraction of the incident.
+    fn leaving_at_most(&self, fraction: f64) -> Vec<usize> {
+        let leaves = |event: &usize| self.remaining(&[*event]).is_some_and(|remaining| remaining <= fraction);
+        self.candidates.iter().copied().filter(leaves).collect()
+    }
+
+    /// Drops the events whose effect may only be that removing them also removes another one of `events`, or all the
+    /// affected traffic.
+    fn most_precise(&self, events: Vec<usize>) -> Vec<usize> {
+        let is_idle = |event: usize| self.trials.is_idle(&Trial::without(&[event]), self.incident);
+        let includes = |a: usize, b: usize| self.trials.events[a].includes(&self.trials.events[b]);
+        let is_broader = |a: usize| events.iter().any(|b| includes(a, *b) || (is_idle(a) && !is_idle(*b)));
+        events.iter().copied().filter(|event| !is_broader(*event)).collect()
+    }
+
+    /// The events without which the incident does not occur.
+    ///
+    /// A harmless event also shifts the timing of later requests, which can decide whether a marginal incident occurs.
+    /// Such an event is recognised by the incident occurring without it in another replication.
+    fn necessary(&mut self) -> Vec<usize> {
+        let events = self.most_precise(self.leaving_at_most(GONE));
+        let repeats = |event: usize| {
+            (1..=REPEATS).map(move |offset| {
+                let mut trial = Trial::without(&[event]);
+                trial.offset = offset;
+                trial
+            })
+        };
+        self.trials.run(&events.iter().flat_map(|event| repeats(*event)).collect::<Vec<_>>());
+        let recurs = |trial: Trial| self.trials.remaining(&trial, self.incident).is_some_and(|share| share >= RECURS);
+        let (by_chance, necessary) = events.into_iter().partition(|event| repeats(*event).any(recurs));
+        self.by_chance = by_chance;
+        necessary
+    }
+
+    /// A minimal set of events without which at most `target` of the incident remains. `None` if the budget runs out.
+    ///
+    /// Each round finds the shortest prefix of the candidates that completes the set. Its last event is a member.
+    fn minimal_set(&mut self, target: f64) -> Option<Vec<usize>> {
+        let (mut set, mut rest) = (Vec::new(), self.candidates.clone());
+        while set.is_empty() || !self.suffices(&set, target)? {
+            let (mut too_few, mut enough) = (0, rest.len());
+            while enough - too_few > 1 {
+                let middle = too_few + (enough - too_few) / 2;
+                match self.suffices(&[&set, &rest[..middle]].concat(), target)? {
+                    true => enough = middle,
+                    false => too_few = middle,
+                }
+            }
+            rest.truncate(enough);
+            set.insert(0, rest.pop()?);
+        }
+        Some(set)
+    }
+
+    fn suffices(&mut self, removed: &[usize], target: f64) -> Option<bool> {
+        self.trials.run(&[Trial::without(removed)]);
+        Some(self.remaining(removed)? <= target)
+    }
+
+    /// Whether the incident disappears without `set`, although the separate effects of its events add up to little.
+    fn are_redundant(&self, set: &[usize]) -> bool {
+        let separately: Option<f64> = set.iter().map(|event| Some(1.0 - self.remaining(&[*event])?)).sum();
+        self.remaining(set).is_some_and(|remaining| remaining <= GONE) && separately.is_some_and(|sum| sum <= 0.5)
+    }
+
+    fn attribution(&self, inferred: &Attribution, status: Status, causes: &[usize]) -> Attribution {
+        let all = self.trials.events;
+        let suspect = inferred.events.first();
+        let suspected = suspect.and_then(|suspect| events::position(all, suspect));
+        let describe = |index: &usize| {
+            let is_suspect = suspected == Some(*index);
+            // The suspect keeps its description, which has the measured rates of a traffic increase.
+            let mut event = all[*index].event.clone();
+            event.description = suspect.filter(|_| is_suspect).unwrap_or(&event).description.clone();
+            let remaining = self.remaining(&[*index]);
+            let is_broader = causes.iter().any(|cause| all[*index].includes(&all[*cause]))
+                || self.trials.is_idle(&Trial::without(&[*index]), self.incident);
+            let has_effect = remaining.is_some_and(|remaining| remaining <= SHRUNK);
+            event.reduction = remaining.map(|remaining| 1.0 - remaining);
+            event.role = match remaining {
+                _ if causes.contains(index) => Role::Cause,
+                _ if has_effect && is_broader => return None,
+                _ if has_effect && !self.by_chance.contains(index) => Role::Aggravates,
+                None if status != Status::NoEvent && is_suspect => Role::Suspect,
+                None if status != Status::NoEvent => Role::Untested,
+                _ if is_suspect => Role::Refuted,
+                _ => Role::Unrelated,
+            };
+            Some(event)
+        };
+        let mut events: Vec<_> = self.candidates.iter().filter_map(describe).collect();
+        events.extend(suspect.filter(|_| suspected.is_none()).cloned());
+        let reduction = |reduction: Option<f64>| reduction.unwrap_or(0.0);
+        events.order_by(|a, b| a.role.cmp(&b.role).then(reduction(b.reduction).total_cmp(&reduction(a.reduction))));
+        let mut attribution = inferred.clone();
+        let removed = if status == Status::NoEvent { &self.candidates } else { causes };
+        attribution.joint_reduction = self.remaining(removed).map(|remaining| 1.0 - remaining);
+        (attribution.status, attribution.events) = (status, events);
+        attribution
+    }
+}
+
+fn singles(events: &[usize]) -> Vec<Trial> {
+    events.iter().map(|event| Trial::without(&[*event])).collect()
+}
