@@ -38,6 +38,7 @@ pub(crate) fn object(run: &Run) -> Value {
     }
     if !results.troubles.is_empty() {
         object["troubles"] = results.troubles.iter().map(trouble_object).collect();
+        results.triggers().iter().for_each(|found| object["troubles"][found.incident]["trigger"] = json!(found));
     }
     if !results.checks.is_empty() {
         object["checks"] = json!(results.checks);

@@ -82,6 +82,7 @@ pub mod stats;
 pub mod strategy;
 pub mod study;
 pub mod time;
+pub mod trigger;
 pub mod units;
 pub mod why;
 pub mod ziggurat;

@@ -265,6 +265,11 @@ impl Requests {
         self.delay(now, id).filter(|(lost, _)| *lost >= taken / EXPLAINS).map(|(_, setback)| setback)
     }
 
+    /// What is failing the present attempt of a call, if its outcome alone does not tell.
+    pub(crate) fn failing(&self, id: CallId) -> Option<DegradationCause> {
+        self.trail(id)?.failing
+    }
+
     /// Why a call has taken as long as it has.
     pub(crate) fn slow_of(&self, now: Time, id: CallId) -> DegradationCause {
         self.held_up_by(now, id).unwrap_or_else(|| {

@@ -26,15 +26,13 @@ pub(crate) struct Incident {
 /// The worst incidents of the first replication that had any.
 pub(crate) fn incidents(results: &Results) -> Vec<Incident> {
     let describe = |(at, incident): (usize, &DegradedPeriod)| {
-        let context = [
-            replications(results).filter(|_| at == 0).map(|text| ("Replications", text)),
-            incident.trigger.clone().map(|trigger| ("Preceded by", trigger)),
-            (!incident.in_force.is_empty()).then(|| ("Still active", incident.in_force.join(", "))),
-        ];
+        let mut context = Vec::from_iter(replications(results).filter(|_| at == 0).map(|text| ("Replications", text)));
+        context.extend(super::trigger::facts(results, at));
+        context.extend((!incident.in_force.is_empty()).then(|| ("Still active", incident.in_force.join(", "))));
         Incident {
             period: period(results, incident),
             impact: impact(results, incident),
-            context: context.into_iter().flatten().collect(),
+            context,
             causes: why::causes(&incident.why, at.checked_sub(1).map(|before| &results.troubles[before].why)),
             alerts: alerts(incident).map(|text| ("Alerts", text)),
         }

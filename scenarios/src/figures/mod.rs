@@ -20,7 +20,7 @@ mod release;
 mod spread;
 mod telemetry;
 pub(crate) mod timeline;
-mod triggers;
+pub(crate) mod triggers;
 mod troubles;
 mod why;
 

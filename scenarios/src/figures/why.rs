@@ -46,17 +46,15 @@ pub(crate) fn explain(
     replication: &Replication,
     mut troubles: Vec<DegradedPeriod>,
 ) -> Vec<DegradedPeriod> {
-    let mut roots = Vec::new();
     for trouble in troubles.iter_mut().take(EXPLAINED) {
         let inquiry = Inquiry::of(layout, &replication.measure, trouble);
-        let (why, root) = match trouble.harm() {
+        let (why, _) = match trouble.harm() {
             Harm::Requests => inquiry.why(trouble),
             _ => background::why(inquiry, replication, trouble),
         };
         trouble.why = why;
-        roots.push(root);
     }
-    triggers::find(layout, replication, &mut troubles, &roots);
+    triggers::find(layout, replication, &mut troubles);
     troubles
 }
 
