@@ -2,6 +2,8 @@
 //!
 //! Tables, sentences and the choice of the busiest subjects need the same few metrics, which are looked up here.
 
+pub(crate) mod ranking;
+
 use sim_core::figure::{Metric, MetricValue};
 use sim_core::metric;
 use sim_core::order::Order;

@@ -23,6 +23,7 @@ use sim_core::figure::MetricValue;
 use sim_core::order::Order;
 use sim_core::results::Results;
 
+use crate::figures::ranking::{Ranking, Role};
 use crate::figures::{self, LOADS, PERCENTILES, Row};
 use crate::plot::plots_for_page;
 use crate::story::{margins, story};
@@ -55,7 +56,7 @@ pub fn report(results: &Results, written: &str, resolved: &str, command: &str) -
     let mut page = String::new();
     frame::begin(&mut page, &results.scenario);
     let story = story(results);
-    let plots = plots_for_page(results);
+    let (plots, cut) = plots_for_page(results);
     let (first, others) = plots.split_at(plots.len().min(1));
     let (above, below) = story.details.split_at(story.details.len().min(SENTENCES_ABOVE));
     frame::opening(&mut page, &results.scenario, "", (&story.headline, story.verdict), above);
@@ -80,7 +81,7 @@ pub fn report(results: &Results, written: &str, resolved: &str, command: &str) -
     }
     all_figures(&mut page, results);
     frame::end(&mut page);
-    frame::charts(&mut page, charts, others);
+    frame::charts(&mut page, charts, others, cut);
     frame::contents(&mut page, contents);
     page
 }
@@ -99,9 +100,10 @@ fn unbroken(text: &str) -> String {
 /// Writes one table per kind of subject, starting with the whole run.
 fn key_figures(page: &mut String, results: &Results) {
     page.push_str("<section aria-labelledby=\"figures\">\n<h2 id=\"figures\">Key metrics</h2>\n");
+    let ranking = Ranking::of(results);
     let run = figures::rows(results, "run");
     if !run.is_empty() {
-        subjects(page, "All requests", "", &run);
+        subjects(page, "All requests", "", &run, &ranking);
     }
     for kind in figures::kinds(results) {
         let mut rows = figures::rows(results, kind);
@@ -111,27 +113,30 @@ fn key_figures(page: &mut String, results: &Results) {
         }
         let all = rows.len();
         if all > SUBJECTS_MAX {
-            let traffic = |row: &Row<'_>| figures::traffic(results, kind, row.subject);
-            rows.order_by(|a, b| traffic(b).total_cmp(&traffic(a)));
+            ranking.sort(&mut rows, |row| ((kind, row.subject), row.requests.map_or(0.0, |count| count.value)));
         }
         // The sort is stable, so rows without errors keep their order.
-        rows.order_by(|a, b| error_rate(b).total_cmp(&error_rate(a)));
+        ranking.sort(&mut rows, |row| ((kind, row.subject), error_rate(row)));
         rows.truncate(SUBJECTS_MAX);
-        let has_errors = rows.first().is_some_and(|row| error_rate(row) > 0.0);
-        let caption = match (all > SUBJECTS_MAX, has_errors && all > 1) {
-            (true, true) => format!("By {kind}: {SUBJECTS_MAX} of {all}, highest error rate first, then busiest"),
-            (true, false) => format!("By {kind}: the {SUBJECTS_MAX} busiest of {all}"),
-            (false, true) => format!("By {kind}, highest error rate first"),
-            (false, false) => format!("By {kind}"),
-        };
-        subjects(page, &caption, kind, &rows);
+        let order = [
+            (rows.iter().any(|row| ranking.role((kind, row.subject)).is_some()), "those in incidents"),
+            (rows.iter().any(|row| error_rate(row) > 0.0), "highest error rate"),
+            (all > SUBJECTS_MAX, "busiest"),
+        ];
+        let mut order = order.into_iter().filter(|(applies, _)| *applies && all > 1).map(|(_, text)| text);
+        let first = order.next().map_or_else(String::new, |text| format!(", {text} first"));
+        let others: Vec<String> = order.map(|text| format!(", then {text}")).collect();
+        subjects(page, &format!("By {kind}{}{first}{}", shown_of(all), others.concat()), kind, &rows, &ranking);
     }
     for kind in figures::TELLING {
-        let (names, told): (Vec<_>, Vec<_>) = figures::told(results, kind).into_iter().take(SUBJECTS_MAX).unzip();
+        let mut all = figures::told(results, kind);
+        let caption = format!("By {kind}{}", shown_of(all.len()));
+        ranking.sort(&mut all, |&(name, _)| ((kind, name), 0.0));
+        let (names, metrics): (Vec<_>, Vec<_>) = all.into_iter().take(SUBJECTS_MAX).unzip();
         if !names.is_empty() {
-            let names = Column::names(kind, names.into_iter().map(str::to_owned).collect());
-            let told = Column::words("metrics", told.iter().map(|figures| figures.join(", ")).collect());
-            table(page, &format!("By {kind}"), &[names, told]);
+            let mut columns = name_columns(kind, &names, &ranking);
+            columns.push(Column::words("metrics", metrics.iter().map(|metrics| metrics.join(", ")).collect()));
+            table(page, &caption, &columns);
         }
     }
     if let Some(margins) = margins(results) {
@@ -140,13 +145,31 @@ fn key_figures(page: &mut String, results: &Results) {
     page.push_str("</section>\n");
 }
 
+/// ": 40 of 200" if a table has no room for `all` its rows; otherwise empty.
+fn shown_of(all: usize) -> String {
+    if all > SUBJECTS_MAX { format!(": {SUBJECTS_MAX} of {}", words::count(all as f64)) } else { String::new() }
+}
+
+/// The column of names and, if any of them is in an incident, the column of their roles.
+fn name_columns(kind: &str, names: &[&str], ranking: &Ranking<'_>) -> Vec<Column> {
+    let roles = role_column(names.iter().map(|name| ranking.role((kind, name))).collect());
+    std::iter::once(Column::names(kind, names.iter().map(|name| (*name).to_owned()).collect())).chain(roles).collect()
+}
+
+/// The column that marks root causes and the other subjects of incidents, if there are any.
+fn role_column(roles: Vec<Option<Role>>) -> Option<Column> {
+    let is_needed = roles.iter().any(Option::is_some);
+    let cells = roles.into_iter().map(|role| role.map_or("", Role::label).to_owned());
+    is_needed.then(|| Column::verdicts("role", cells.collect()))
+}
+
 /// The percentage of a subject's completed requests that failed; 0 if none completed.
 fn error_rate(row: &Row<'_>) -> f64 {
     row.ok.filter(|ok| ok.is_finite()).map_or(0.0, |ok| 100.0 - ok)
 }
 
 /// Writes a table with one row per subject. Columns that are empty in every row are omitted.
-fn subjects(page: &mut String, caption: &str, kind: &str, rows: &[Row<'_>]) {
+fn subjects(page: &mut String, caption: &str, kind: &str, rows: &[Row<'_>], ranking: &Ranking<'_>) {
     let figure = |figure: Option<&MetricValue>| figure.map_or(words::NOTHING.to_owned(), shown);
     let column =
         |heading: &str, cell: &dyn Fn(&Row<'_>) -> String| Column::numbers(heading, rows.iter().map(cell).collect());
@@ -168,7 +191,8 @@ fn subjects(page: &mut String, caption: &str, kind: &str, rows: &[Row<'_>]) {
         return;
     }
     if !kind.is_empty() {
-        columns.insert(0, Column::names(kind, rows.iter().map(|row| row.subject.to_owned()).collect()));
+        let names: Vec<&str> = rows.iter().map(|row| row.subject).collect();
+        columns = name_columns(kind, &names, ranking).into_iter().chain(columns).collect();
     }
     table(page, caption, &columns);
 }
@@ -212,7 +236,12 @@ fn all_figures(page: &mut String, results: &Results) {
          <th scope=\"col\">value</th><th scope=\"col\">lower bound</th>\
          <th scope=\"col\">upper bound</th></tr></thead>\n<tbody>\n",
     );
-    for figure in results.figures.iter().take(FIGURES_MAX) {
+    let mut shown: Vec<&MetricValue> = results.figures.iter().collect();
+    if shown.len() > FIGURES_MAX {
+        Ranking::of(results).sort(&mut shown, |&figure| ((&figure.metric.kind, &figure.metric.subject), 0.0));
+        shown.order_by_key(|figure| figure.metric.kind != "run");
+    }
+    for figure in shown.into_iter().take(FIGURES_MAX) {
         let [value, low, high] = value_and_bounds(figure, results.replications);
         let subject = if figure.metric.subject.is_empty() { &figure.metric.kind } else { &figure.metric.subject };
         let _ = writeln!(
@@ -227,7 +256,8 @@ fn all_figures(page: &mut String, results: &Results) {
     }
     page.push_str("</tbody>\n</table>\n</div>\n");
     if results.figures.len() > FIGURES_MAX {
-        page.push_str("<p>This table is truncated. See summary.csv for all metrics.</p>\n");
+        let more = words::plural((results.figures.len() - FIGURES_MAX) as f64, "more metric");
+        let _ = writeln!(page, "<p>This table is truncated. See summary.csv for {more}.</p>");
     }
     page.push_str("</details>\n</section>\n");
 }

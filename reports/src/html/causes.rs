@@ -3,17 +3,22 @@
 use sim_core::results::Results;
 
 use super::table::{Column, table};
+use crate::figures::ranking::Ranking;
 use crate::words;
 
-/// Causes that the page has; causes.csv has all of them.
+/// The most causes on the page; causes.csv has all of them.
 const CAUSES_MAX: usize = 12;
 
-/// Writes the table, if any request went badly.
+/// Writes the table, if any request failed or was slow.
 pub(super) fn section(page: &mut String, results: &Results) {
-    let all = results.entries("causes", ["cause", "at", "caller", "workload", "failed", "late", "from_s", "to_s"]);
+    let mut all = results.entries("causes", ["cause", "at", "caller", "workload", "failed", "late", "from_s", "to_s"]);
     if all.is_empty() {
         return;
     }
+    let ranking = Ranking::of(results);
+    let involved = |name| ranking.involved().iter().map(|(subject, _)| *subject).find(|subject| subject.1 == name);
+    // The table is already ordered by frequency, which ties keep.
+    ranking.sort(&mut all, |row| (involved(row[1]).unwrap_or_default(), 0.0));
     let text = |at: usize| all.iter().take(CAUSES_MAX).map(|row| row[at].to_owned()).collect::<Vec<_>>();
     let number = |at: usize, shown: fn(f64) -> String| {
         text(at).into_iter().map(|cell| cell.parse().map_or(cell, shown)).collect()
@@ -29,7 +34,10 @@ pub(super) fn section(page: &mut String, results: &Results) {
         Column::numbers("end", number(7, words::clock)),
     ];
     let whose = if results.replications > 1 { " in the first replication" } else { "" };
-    let more = if all.len() > CAUSES_MAX { "; see causes.csv for less frequent causes" } else { "" };
+    let more = match all.len() {
+        ..=CAUSES_MAX => String::new(),
+        all => format!(": {CAUSES_MAX} of {all}; causes.csv has all"),
+    };
     page.push_str("<section aria-labelledby=\"causes\">\n<h2 id=\"causes\">Causes</h2>\n");
     table(page, &format!("Failed or slow requests{whose}, by first cause{more}"), &columns);
     page.push_str("</section>\n");

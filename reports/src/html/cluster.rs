@@ -8,6 +8,7 @@ use sim_core::results::Results;
 use super::table::{Column, table, titled};
 use super::{escape, unbroken};
 use crate::cluster::{self, FLEET, Fleet, Healed};
+use crate::figures::ranking::Ranking;
 use crate::plot::display;
 use crate::release::{self, Release};
 use crate::words;
@@ -19,7 +20,8 @@ const LOG_OPEN: usize = 12;
 
 /// Writes the section, if the results know of a cluster.
 pub(super) fn section(page: &mut String, results: &Results) {
-    let (facts, fleets, healed) = (cluster::facts(results), cluster::fleets(results), cluster::healed(results));
+    let (facts, mut fleets, healed) = (cluster::facts(results), cluster::fleets(results), cluster::healed(results));
+    Ranking::of(results).sort(&mut fleets, |fleet| (("service", fleet.service), 0.0));
     let logs: Vec<&Log> = LOGS.iter().filter(|log| cluster::log(results, log.name).is_some()).collect();
     if facts.is_empty() && fleets.is_empty() && logs.is_empty() {
         return;

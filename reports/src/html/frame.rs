@@ -96,7 +96,7 @@ fn list(page: &mut String, sentences: &[String]) {
 
 /// Puts a section of charts at `at` into a page that has all else: as many as it has room for, all but the first few
 /// folded away.
-pub(super) fn charts(page: &mut String, at: usize, plots: &[PagePlot]) {
+pub(super) fn charts(page: &mut String, at: usize, plots: &[PagePlot], cut: usize) {
     if plots.is_empty() {
         return;
     }
@@ -116,6 +116,9 @@ pub(super) fn charts(page: &mut String, at: usize, plots: &[PagePlot]) {
     }
     if charts.len() < plots.len() {
         let _ = writeln!(section, "<p>See the plots folder for {}.</p>", more(plots.len() - charts.len()));
+    }
+    if cut > 0 {
+        let _ = writeln!(section, "<p>The report has no room for {}. See the plots and series folders.</p>", more(cut));
     }
     section.push_str("</section>\n");
     page.insert_str(at, &section);

@@ -3,32 +3,36 @@
 use sim_core::results::Results;
 
 use super::table::{Column, table};
+use crate::figures::ranking::{HealthPeriod, Ranking};
 use crate::plot::display;
 use crate::words;
 
-/// Stretches that the page has; health.csv has all of them.
-const STRETCHES_MAX: usize = 50;
+/// The most periods on the page; health.csv has all of them.
+const PERIODS_MAX: usize = 50;
 
 /// Writes the table, if something was degraded or down.
 pub(super) fn section(page: &mut String, results: &Results) {
-    let stretches = results.entries("health", ["subject", "state", "from_s", "to_s", "evidence"]);
-    let ill: Vec<_> = stretches.into_iter().filter(|[_, state, ..]| *state != "up").take(STRETCHES_MAX).collect();
-    if ill.is_empty() {
+    let ranking = Ranking::of(results);
+    let mut periods = ranking.health().concat();
+    periods.retain(|[_, _, state, ..]| *state != "up");
+    let all = periods.len();
+    periods.truncate(PERIODS_MAX);
+    if periods.is_empty() {
         return;
     }
-    let column = |of: &dyn Fn(&[&str; 5]) -> String| ill.iter().map(of).collect::<Vec<String>>();
+    let column = |of: &dyn Fn(&HealthPeriod<'_>) -> String| periods.iter().map(of).collect::<Vec<String>>();
     let clock = |text: &str| text.parse().map_or_else(|_| text.to_owned(), words::clock);
-    let columns = [
-        Column::names(
-            "subject",
-            column(&|one| if one[0].is_empty() { display::ALL_REQUESTS } else { one[0] }.to_owned()),
-        ),
-        Column::text("state", column(&|one| one[1].to_owned())),
-        Column::numbers("start", column(&|one| clock(one[2]))),
-        Column::numbers("end", column(&|one| clock(one[3]))),
-        Column::words("worst observation", column(&|one| one[4].to_owned())),
-    ];
+    let name = |name: &str| if name.is_empty() { display::ALL_REQUESTS } else { name }.to_owned();
+    let mut columns = vec![Column::names("subject", column(&|one| name(one[1])))];
+    columns.extend(super::role_column(periods.iter().map(|one| ranking.role((one[0], one[1]))).collect()));
+    columns.extend([
+        Column::text("state", column(&|one| one[2].to_owned())),
+        Column::numbers("start", column(&|one| clock(one[3]))),
+        Column::numbers("end", column(&|one| clock(one[4]))),
+        Column::words("worst observation", column(&|one| one[5].to_owned())),
+    ]);
+    let cut = if all > PERIODS_MAX { format!(": {PERIODS_MAX} of {all}; health.csv has all") } else { String::new() };
     page.push_str("<section aria-labelledby=\"health\">\n<h2 id=\"health\">Service health</h2>\n");
-    table(page, "Degraded and down periods: all requests first, then services, nodes and components", &columns);
+    table(page, &format!("Degraded and down periods, root causes and the worst affected first{cut}"), &columns);
     page.push_str("</section>\n");
 }

@@ -47,7 +47,7 @@ pub fn study(results: &StudyResults, variants: Option<&Series>, file: &str, comm
     frame::again(&mut page, "Reproduce this study", command, &facts(results));
     frame::file(&mut page, "Study file", file, FILE_MAX, "\n… truncated");
     frame::end(&mut page);
-    frame::charts(&mut page, charts, &study_plots_for_page(results, variants));
+    frame::charts(&mut page, charts, &study_plots_for_page(results, variants), 0);
     page
 }
 

@@ -1,4 +1,4 @@
-//! Draws horizontal bar charts: one bar per subject, longest first, with confidence intervals.
+//! Draws horizontal bar charts: one bar per subject, with confidence intervals.
 
 use super::axis::Axis;
 use super::chart::{Bar, BarChart};

@@ -193,9 +193,8 @@ pub(crate) type Cell = (usize, usize);
 pub(crate) enum HeatColumns {
     /// Settings, and what they are settings of; cells show their values.
     Settings(Vec<String>, String),
-    /// Ends of equally long stretches of time in seconds, and what kind the rows are of; there are too many
-    /// cells for numbers.
-    Time(Vec<f64>, &'static str),
+    /// The ends of equal intervals in seconds, and the kind and name of each row's subject. Cells show no values.
+    Time(Vec<f64>, Vec<(String, String)>),
 }
 
 /// When each part of a system was how well, a row each.
@@ -298,7 +297,7 @@ pub(crate) struct Mark {
 pub(crate) struct GraphChart {
     pub(crate) caption: Caption,
     pub(crate) nodes: Vec<GraphNode>,
-    /// Who calls whom; without circles.
+    /// The calls. They can form cycles through queues and streams.
     pub(crate) edges: Vec<GraphEdge>,
 }
 
@@ -306,18 +305,27 @@ pub(crate) struct GraphChart {
 #[derive(Clone, Debug)]
 pub(crate) struct GraphNode {
     pub(crate) name: String,
-    /// Whether it is outside of the system: customers.
-    pub(crate) outer: bool,
-    /// Its figures, a line each.
+    pub(crate) look: NodeLook,
+    /// The lines of text below its name.
     pub(crate) lines: Vec<String>,
-    /// The share that failed, in percent.
-    pub(crate) failed: f64,
-    /// The busiest come first.
+    pub(crate) is_degraded: bool,
+    /// Its traffic. The busiest box of a layer starts on the left.
     pub(crate) weight: f64,
 }
 
+/// How a box of the call graph is drawn.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum NodeLook {
+    Service,
+    /// A workload or component.
+    Other,
+    RootCause,
+    /// Several nodes, drawn as a stack.
+    Group,
+}
+
 /// A line from a caller to a callee, as numbers of [`GraphChart::nodes`].
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct GraphEdge {
     pub(crate) from: usize,
     pub(crate) to: usize,
@@ -325,6 +333,8 @@ pub(crate) struct GraphEdge {
     pub(crate) rate: Option<f64>,
     /// The share of them that failed, in percent, where that is known.
     pub(crate) failed: Option<f64>,
+    /// Whether it is on the path from an entry point to a root cause.
+    pub(crate) is_marked: bool,
 }
 
 impl Chart {

@@ -1,7 +1,8 @@
 //! Selects the charts for a run and builds their data.
 //!
 //! Each known series has a recipe with a title. Any other series gets one chart per column. If there are too many
-//! subjects for one chart, the busiest are shown and the subtitle says so. Charts with no non-zero data are omitted.
+//! subjects for one chart, [`subjects`] selects them and the subtitle counts the others. Charts with no non-zero data
+//! are omitted.
 
 mod board;
 mod cluster;
@@ -12,11 +13,11 @@ pub(super) mod overlay;
 mod release;
 pub(super) mod remedy;
 mod spread;
+mod subjects;
 mod tail;
 
 use plotters::style::RGBColor;
 use sim_core::metric;
-use sim_core::order::Order;
 use sim_core::results::{Distribution, Group, Results, Series};
 
 use super::axis::Axis;
@@ -26,6 +27,7 @@ use super::lanes::split;
 use super::style::{AXIS, BLUE, GREEN, LINES, SKY, VERMILION};
 use super::windows::{Window, kinds, windows};
 use crate::figures;
+use crate::figures::ranking::Ranking;
 use crate::story::total_traffic;
 use crate::words;
 
@@ -83,25 +85,26 @@ const RECIPES: [Recipe; 13] = [
     recipe("regions", "region", "p99", "p99 latency by client region", 1),
 ];
 
-/// The charts for the HTML report, the most important first.
-pub(crate) fn charts(results: &Results) -> Vec<Chart> {
-    let (shown, _) = select(candidates(&Chooser { results, windows: windows(results) }));
-    shown
+/// The charts for the HTML report, the most important first, and the number of others for which it has no room.
+pub(crate) fn charts(results: &Results) -> (Vec<Chart>, usize) {
+    let Selection { shown, cut, .. } = Chooser::new(results).select();
+    (shown, cut.len())
 }
 
-/// Splits `candidates` into the charts that the report shows and those that are redundant or do not fit.
-fn select(candidates: Vec<Chart>) -> (Vec<Chart>, Vec<Chart>) {
-    let mut seen = Vec::new();
-    let (mut shown, mut rest): (Vec<_>, Vec<_>) =
-        candidates.into_iter().partition(|chart| tells_more(chart, &mut seen));
-    rest.extend(shown.drain(CHARTS.min(shown.len())..));
-    (shown, rest)
+/// The charts of a run, by whether the report shows them.
+struct Selection {
+    shown: Vec<Chart>,
+    /// Those that repeat the curves of others.
+    redundant: Vec<Chart>,
+    /// Those for which there is no room.
+    cut: Vec<Chart>,
 }
 
 fn candidates(chooser: &Chooser<'_>) -> Vec<Chart> {
     let mut charts: Vec<Chart> = chooser.overview().into_iter().collect();
     charts.extend(chooser.by_recipe(&CAUSES));
     charts.extend(chooser.board());
+    charts.extend(chooser.graph());
     charts.extend(chooser.replicas());
     charts.extend(chooser.versions());
     charts.extend(chooser.cluster());
@@ -109,7 +112,6 @@ fn candidates(chooser: &Chooser<'_>) -> Vec<Chart> {
     charts.extend(chooser.latency());
     charts.extend(chooser.spread());
     charts.extend(chooser.replications());
-    charts.extend(chooser.graph());
     charts.extend(chooser.tails());
     charts.extend(chooser.fields());
     charts.extend(RECIPES.iter().filter_map(|recipe| chooser.by_recipe(recipe)));
@@ -136,27 +138,63 @@ fn tells_more(chart: &Chart, seen: &mut Vec<Vec<(f64, f64)>>) -> bool {
 struct Chooser<'a> {
     results: &'a Results,
     windows: Vec<Window>,
+    ranking: Ranking<'a>,
 }
 
 impl<'a> Chooser<'a> {
-    /// Run overview, on one time axis: what was asked for and what failed, how long it took, how many served.
+    fn new(results: &'a Results) -> Chooser<'a> {
+        Chooser { results, windows: windows(results), ranking: Ranking::of(results) }
+    }
+
+    fn select(&self) -> Selection {
+        let mut seen = Vec::new();
+        let (charts, redundant): (Vec<_>, Vec<_>) =
+            candidates(self).into_iter().partition(|chart| tells_more(chart, &mut seen));
+        let (mut shown, mut cut, mut promoted) = (Vec::new(), Vec::new(), Vec::new());
+        for (at, chart) in charts.into_iter().enumerate() {
+            match at {
+                _ if promoted.len() < OWN_CHARTS && self.is_of_involved_component(&chart) => promoted.push(chart),
+                ..CHARTS => shown.push(chart),
+                _ => cut.push(chart),
+            }
+        }
+        // A backlog or lost data is visible only in the charts of its component, so those follow the call graph.
+        let after = shown.iter().rposition(|chart| matches!(chart, Chart::Board(_) | Chart::Graph(_)));
+        let rest = shown.split_off(after.map_or(shown.len().min(1), |at| at + 1));
+        shown.extend(promoted.into_iter().chain(rest));
+        Selection { shown, redundant, cut }
+    }
+
+    fn is_of_involved_component(&self, chart: &Chart) -> bool {
+        let Chart::Lines(chart) = chart else { return false };
+        let mut subjects = chart.panels.iter().flat_map(|panel| &panel.lines).filter_map(|line| line.subject.as_ref());
+        subjects.any(|(kind, name)| kind == "component" && self.ranking.role((kind, name)).is_some())
+    }
+
+    /// The run overview: traffic, p99 latency and ready replicas on one time axis.
     fn overview(&self) -> Option<Chart> {
         let mut panels = vec![self.traffic_panel()?];
+        let mut notes = Vec::new();
         let slowest = self.series("latency", "workload").and_then(|series| {
-            let groups = self.busiest(series);
-            let name =
-                |group: &Group| if groups.len() > 1 { format!("p99 {}", group.subject) } else { "p99".to_owned() };
+            let (groups, note) = self.lines_of(series, "p99");
+            let name = |group: &Group| match series.groups.len() {
+                1 => "p99".to_owned(),
+                _ => format!("p99 {}", self.label((&series.kind, &group.subject))),
+            };
+            notes.extend((series.groups.len() > 1).then_some(note));
             let lines = groups
-                .iter()
-                .zip(LINES)
+                .into_iter()
                 .filter_map(|(group, color)| line(series, group, "p99", &name(group), color, Look::Plain));
             let mut panel = self.panel(series, "p99", lines.collect(), Scale::Fitting)?;
             panel.label = format!("latency of successful requests, {}", panel.label);
             Some(panel)
         });
         panels.extend(slowest);
-        panels.extend(self.sizes());
-        self.over_time("overview", "Run overview", panels, "")
+        if let Some((panel, note)) = self.sizes() {
+            panels.push(panel);
+            notes.push(note);
+        }
+        self.over_time("overview", "Run overview", panels, &subjects::joined(&notes))
     }
 
     /// Offered, successful and failed requests of the whole run.
@@ -179,7 +217,7 @@ impl<'a> Chooser<'a> {
     /// Median and tail of each workload, one below the other.
     fn latency(&self) -> Option<Chart> {
         let series = self.series("latency", "workload")?;
-        let groups = self.busiest(series);
+        let groups = self.ranked(series);
         let panel = |group: &&Group| {
             let mut panel = self.latency_panel(series, group)?;
             if groups.len() > 1 {
@@ -190,7 +228,7 @@ impl<'a> Chooser<'a> {
         let panels = groups.iter().take(PANELS).filter_map(panel).collect();
         let whose = if groups.len() == 1 { format!(" of {}", groups[0].subject) } else { String::new() };
         let title = format!("Latency{whose}: p50, p95 and p99");
-        self.over_time("latency", &title, panels, &busiest_of(groups.len(), PANELS, "workload"))
+        self.over_time("latency", &title, panels, &self.ranking.cut_note("workload", (PANELS, groups.len()), "busiest"))
     }
 
     fn by_recipe(&self, recipe: &Recipe) -> Option<Chart> {
@@ -201,16 +239,17 @@ impl<'a> Chooser<'a> {
         self.by_subject(series, recipe.column, recipe.title)
     }
 
-    /// A line a subject of one column.
+    /// A chart of one column, with one line per subject.
     fn by_subject(&self, series: &Series, column: &str, title: &str) -> Option<Chart> {
-        let groups = self.busiest(series);
-        let shown = groups.iter().take(LINES.len()).zip(LINES);
+        let (shown, notes) = self.lines_of(series, column);
         let look = |group: &Group| match group.subject.as_str() {
             "" => column.to_owned(),
             subject if series.name == CAUSES.series => display::located_cause(subject),
-            subject => subject.to_owned(),
+            subject => self.label((&series.kind, subject)),
         };
-        let lines = shown.filter_map(|(group, color)| line(series, group, column, &look(group), color, Look::Plain));
+        let lines = shown
+            .into_iter()
+            .filter_map(|(group, color)| line(series, group, column, &look(group), color, Look::Plain));
         let durations = series.columns.iter().any(|known| known.name == column && known.unit == "ms");
         let scale = if durations { Scale::Fitting } else { Scale::Linear };
         let panel = self.panel(series, column, lines.collect(), scale)?;
@@ -219,7 +258,7 @@ impl<'a> Chooser<'a> {
             false => format!("{}-{}", words::slug(&series.name), words::slug(column)),
         };
         let name = if series.kind == "run" { name } else { format!("{name}-by-{}", words::slug(&series.kind)) };
-        self.over_time(&name, title, vec![panel], &busiest_of(groups.len(), LINES.len(), &series.kind))
+        self.over_time(&name, title, vec![panel], &notes)
     }
 
     /// Series that no recipe knows, a chart a column.
@@ -245,20 +284,17 @@ impl<'a> Chooser<'a> {
         charts
     }
 
-    /// How latency grows from the typical request to the unluckiest.
-    fn distributions(&self, kind: &str) -> Option<Chart> {
-        let of_kind = |one: &&Distribution| one.kind == kind && one.name == "latency" && one.histogram.count() > 0;
-        let mut all: Vec<&Distribution> = self.results.distributions.iter().filter(of_kind).collect();
-        all.order_by_key(|one| std::cmp::Reverse(one.histogram.count()));
-        let shown = &all[..all.len().min(LINES.len())];
-        let n = shown.first()?.histogram.count();
-        let lines: Vec<Line> = shown.iter().zip(LINES).map(|(one, color)| percentiles(one, color)).collect();
-        // The luckiest hundredth may be lucky beyond measure; it is no reason for another decade.
+    /// Latency by percentile, with one line per subject of `kind`.
+    fn distributions(&self, kind: &'a str) -> Option<Chart> {
+        let (shown, notes) = self.latencies(kind, 1);
+        let n = shown.iter().map(|one| one.histogram.count()).max()?;
+        let line = |(one, color): (&&Distribution, _)| percentiles(one, self.label((kind, &one.subject)), color);
+        let lines: Vec<Line> = shown.iter().zip(LINES).map(line).collect();
+        // The fastest 1% can be arbitrarily fast, which must not add a decade to the axis.
         let measured =
             |line: &Line| line.points.iter().filter(|(x, _)| *x > 1.01).map(|point| point.1).collect::<Vec<_>>();
         let axis = Axis::fitting(lines.iter().flat_map(measured), TICKS, words::plain);
         let panel = Panel { label: axis_label("ms", "", &axis), unit: "ms".to_owned(), axis, lines };
-        let notes = busiest_of(all.len(), LINES.len(), kind);
         Some(Chart::Lines(LineChart {
             caption: Caption::new(
                 format!("percentiles-by-{kind}"),
@@ -291,13 +327,20 @@ impl<'a> Chooser<'a> {
         if found.len() < 2 || found.iter().all(|figure| figure.value <= 0.0) {
             return None;
         }
-        let traffic = |subject: &str| figures::traffic(self.results, kind, subject);
-        found.order_by(|a, b| traffic(&b.metric.subject).total_cmp(&traffic(&a.metric.subject)));
-        let notes = busiest_of(found.len(), BARS, kind);
+        let all = found.len();
+        if all > BARS {
+            found.retain(|figure| figure.value > 0.0);
+        }
+        let drawable = found.len();
+        self.ranking.sort(&mut found, |&figure| ((kind, &figure.metric.subject), figure.value));
         found.truncate(BARS);
-        found.order_by(|a, b| b.value.total_cmp(&a.value));
+        let notes = subjects::joined(&[
+            self.root_note(&found.iter().map(|figure| (kind, figure.metric.subject.as_str())).collect::<Vec<_>>()),
+            self.ranking.cut_note(kind, (BARS, drawable), "highest"),
+            subjects::empty_note(all - drawable, kind),
+        ]);
         let bar = |figure: &&sim_core::figure::MetricValue| Bar {
-            label: figure.metric.subject.clone(),
+            label: self.label((kind, &figure.metric.subject)),
             value: figure.value,
             interval: figures::interval(figure),
         };
@@ -318,14 +361,6 @@ impl<'a> Chooser<'a> {
 
     fn series(&self, name: &str, kind: &str) -> Option<&'a Series> {
         self.results.series.iter().find(|series| series.name == name && series.kind == kind)
-    }
-
-    /// The groups of a series, the busiest first, so that a subject keeps its colour in all charts.
-    fn busiest(&self, series: &'a Series) -> Vec<&'a Group> {
-        let mut groups: Vec<&Group> = series.groups.iter().collect();
-        let traffic = |group: &Group| figures::traffic(self.results, &series.kind, &group.subject);
-        groups.order_by(|a, b| traffic(b).total_cmp(&traffic(a)));
-        groups
     }
 
     /// A panel for `lines`, unless nothing ever happens on them.
@@ -457,7 +492,7 @@ fn line(series: &Series, group: &Group, column: &str, label: &str, color: RGBCol
 }
 
 /// The percentiles of a distribution in milliseconds, evenly spaced by the magnitude of the tail.
-fn percentiles(one: &Distribution, color: RGBColor) -> Line {
+fn percentiles(one: &Distribution, label: String, color: RGBColor) -> Line {
     let n = one.histogram.count();
     let furthest = libm::log10((n as f64).clamp(1.0, 1e6));
     let point = |at: u32| {
@@ -465,7 +500,7 @@ fn percentiles(one: &Distribution, color: RGBColor) -> Line {
         (x, one.histogram.quantile((1.0 - 1.0 / x).clamp(0.01, 1.0)) as f64 / 1e6)
     };
     let points = (0..=PERCENTILE_POINTS).map(point).collect();
-    Line { subject: None, label: one.subject.clone(), color, look: Look::Plain, points, bands: Vec::new() }
+    Line { subject: None, label, color, look: Look::Plain, points, bands: Vec::new() }
 }
 
 /// What stands above a vertical axis.
@@ -476,8 +511,4 @@ fn axis_label(unit: &str, noun: &str, axis: &Axis) -> String {
         unit => display::unit(unit).to_owned(),
     };
     if axis.logarithmic { format!("{label} (log scale)") } else { label }
-}
-
-fn busiest_of(all: usize, shown: usize, kind: &str) -> String {
-    if all > shown { format!("{shown} busiest of {all} {kind}s") } else { String::new() }
 }

@@ -60,15 +60,15 @@ fn marks(chart: &LineChart, length_s: f64) -> Vec<Value> {
 }
 
 fn heat(chart: &HeatChart) -> Option<Value> {
-    let HeatColumns::Time(ends, kind) = &chart.columns else { return None };
+    let HeatColumns::Time(ends, subjects) = &chart.columns else { return None };
     let mut samples = Samples::of(chart.rows.len());
-    let row = |(name, values): (&String, &Vec<f64>)| {
+    let row = |((name, values), subject): ((&String, &Vec<f64>), &(String, String))| {
         let points: Vec<(f64, f64)> = ends.iter().copied().zip(values.iter().copied()).collect();
         let (mut row, _) = samples.series(name, &points);
-        row["subject"] = json!([kind, name]);
+        row["subject"] = json!(subject);
         row
     };
-    let rows: Vec<Value> = chart.rows.iter().zip(&chart.values).map(row).collect();
+    let rows: Vec<Value> = chart.rows.iter().zip(&chart.values).zip(subjects).map(row).collect();
     let scale = super::heat::scale(chart);
     let panel = json!({
         "shape": "heat", "unit": chart.unit, "logarithmic": scale.logarithmic, "least": scale.from, "most": scale.to,

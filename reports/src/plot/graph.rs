@@ -2,23 +2,28 @@
 //!
 //! Workloads are in the top layer, and each service is one layer below its lowest caller. Within a layer, boxes are
 //! ordered by the positions of their neighbours to reduce crossings (the barycentre heuristic of Sugiyama, Tagawa and
-//! Toda, 1981). Edges that span several layers pass between the boxes. The layout is deterministic.
+//! Toda, 1981). Edges that span several layers pass between the boxes, and an edge that closes a cycle points upwards.
+//! The layout is deterministic.
+
+use std::collections::VecDeque;
 
 use sim_core::order::Order;
 
-use super::chart::{GraphChart, GraphEdge, GraphNode};
+use super::chart::{GraphChart, GraphEdge, GraphNode, NodeLook};
 use super::frame::{Header, small};
 use super::paint::{Area, Sheet, svg as sheet};
 use super::style::{AXIS, Anchor, BLUE, Canvas, INK, PAPER, QUIET_LANE, Type, VERMILION};
 use crate::words;
 
-/// From this share of failures on, in percent, a line or a box is red.
-const FAILING: f64 = 1.0;
+/// The error rate, in percent, from which an edge or a box is red.
+pub(super) const FAILING: f64 = 1.0;
 /// The widest box in pixels, and the space between two.
 const BOX_MAX: f64 = 210.0;
 const GAP: f64 = 14.0;
 /// The room of a line that passes a layer, as a share of a box's.
 const PASSING: f64 = 0.3;
+/// Half the width of the band behind the path to a root cause, in pixels.
+const HIGHLIGHT: f64 = 7.0;
 /// How often the order within layers is improved.
 const SWEEPS: usize = 4;
 /// Boxes in a row, on wide and on narrow sheets; a fuller layer goes on in the next row.
@@ -30,34 +35,49 @@ pub(crate) fn svg(chart: &GraphChart, canvas: &Canvas) -> String {
     let face = small(canvas);
     let plan = Plan::of(chart);
     let rows = plan.rows(chart, if canvas.width > 600.0 { ABREAST.0 } else { ABREAST.1 });
-    let lines = chart.nodes.iter().map(|node| node.lines.len()).max().unwrap_or(0);
-    let height = face.size * (1.4 * (1 + lines) as f64 + 0.9);
-    let between = 5.2 * face.size;
-    let first = header.height() + face.size;
+    let between = 4.6 * face.size;
+    let mut top = header.height() + face.size;
     let mut places = vec![Area { left: 0.0, right: 0.0, top: 0.0, bottom: 0.0 }; plan.depth.len()];
-    for (row, nodes) in rows.iter().enumerate() {
+    let mut texts = vec![Vec::new(); chart.nodes.len()];
+    for nodes in &rows {
         let share = |node: usize| if node < chart.nodes.len() { 1.0 } else { PASSING };
         let slot = (canvas.width - 2.0 * canvas.margin) / nodes.iter().map(|node| share(*node)).sum::<f64>();
-        let top = first + row as f64 * (height + between);
+        let box_width = (slot - GAP).min(BOX_MAX);
+        let mut lines = 0;
+        for &node in nodes.iter().filter(|node| **node < chart.nodes.len()) {
+            texts[node] = box_text(&chart.nodes[node], face, box_width - 6.0);
+            lines = lines.max(texts[node].len());
+        }
+        let bottom = top + face.size * (1.4 * lines as f64 + 0.9);
         let mut left = canvas.margin;
         for &node in nodes {
             let room = slot * share(node);
-            let width = if node < chart.nodes.len() { (room - GAP).min(BOX_MAX) } else { 0.0 };
+            let width = if node < chart.nodes.len() { box_width } else { 0.0 };
             let middle = left + room / 2.0;
-            places[node] = Area { left: middle - width / 2.0, right: middle + width / 2.0, top, bottom: top + height };
+            places[node] = Area { left: middle - width / 2.0, right: middle + width / 2.0, top, bottom };
             left += room;
         }
+        top = bottom + between;
     }
-    let bottom = first + rows.len() as f64 * (height + between) - between;
+    let bottom = top - between;
     sheet(canvas.width, (bottom + canvas.margin).ceil(), |sheet| {
         header.paint(sheet);
         let most = chart.edges.iter().filter_map(|edge| edge.rate).fold(0.0, f64::max);
-        let ways: Vec<Vec<(f64, f64)>> = plan.paths.iter().map(|path| way(path, &places)).collect();
+        let mut ways: Vec<Vec<(f64, f64)>> = plan.paths.iter().map(|path| way(path, &places)).collect();
+        for ((edge, way), path) in chart.edges.iter().zip(&mut ways).zip(&plan.paths) {
+            if path[0] != edge.from {
+                // An upward edge is offset, because it may run beside the edge that it answers.
+                *way = way.iter().rev().map(|(x, y)| (x + GAP, *y)).collect();
+            }
+            if edge.is_marked {
+                way.windows(2).for_each(|step| paint_highlight(sheet, step[0], step[1]));
+            }
+        }
         for (edge, way) in chart.edges.iter().zip(&ways) {
             paint_edge(sheet, edge, way, most);
         }
-        for (node, area) in chart.nodes.iter().zip(&places) {
-            paint_box(sheet, node, *area, face);
+        for ((node, area), text) in chart.nodes.iter().zip(&places).zip(&texts) {
+            paint_box(sheet, node, *area, text);
         }
         paint_labels(sheet, &chart.edges, &ways, &places[..chart.nodes.len()], canvas);
     })
@@ -67,7 +87,7 @@ pub(crate) fn svg(chart: &GraphChart, canvas: &Canvas) -> String {
 struct Plan {
     /// The layer of each box, and behind them of each place where a line passes a layer.
     depth: Vec<usize>,
-    /// By edge: caller, places where it passes, callee.
+    /// For each edge: its upper box, the places where it passes a layer, and its lower box.
     paths: Vec<Vec<usize>>,
 }
 
@@ -75,20 +95,21 @@ impl Plan {
     /// Each box one layer below the lowest of its callers.
     fn of(chart: &GraphChart) -> Plan {
         let mut depth = vec![0_usize; chart.nodes.len()];
-        // Calls make no circles, so this ends after as many rounds as there are layers.
+        let ends = downward(chart);
+        // Without cycles, this settles after as many rounds as there are layers.
         for _ in 0..chart.nodes.len() {
-            for edge in &chart.edges {
-                depth[edge.to] = depth[edge.to].max(depth[edge.from] + 1).min(chart.nodes.len());
+            for &(upper, lower) in &ends {
+                depth[lower] = depth[lower].max(depth[upper] + 1).min(chart.nodes.len());
             }
         }
         let mut paths = Vec::new();
-        for edge in &chart.edges {
-            let mut path = vec![edge.from];
-            for layer in depth[edge.from] + 1..depth[edge.to] {
+        for &(upper, lower) in &ends {
+            let mut path = vec![upper];
+            for layer in depth[upper] + 1..depth[lower] {
                 path.push(depth.len());
                 depth.push(layer);
             }
-            path.push(edge.to);
+            path.push(lower);
             paths.push(path);
         }
         Plan { depth, paths }
@@ -117,7 +138,25 @@ impl Plan {
             }
         }
         layers.retain(|layer| !layer.is_empty());
-        layers.iter().flat_map(|layer| layer.chunks(abreast)).map(<[usize]>::to_vec).collect()
+        let mut rows = Vec::new();
+        for layer in layers {
+            // Passing edges take little room, so only boxes count. The rows of a layer are filled evenly.
+            let boxes = layer.iter().filter(|node| **node < chart.nodes.len()).count().max(1);
+            let each = boxes.div_ceil(boxes.div_ceil(abreast));
+            let (mut row, mut count) = (Vec::new(), 0);
+            for node in layer {
+                if node < chart.nodes.len() {
+                    if count == each {
+                        rows.push(std::mem::take(&mut row));
+                        count = 0;
+                    }
+                    count += 1;
+                }
+                row.push(node);
+            }
+            rows.push(row);
+        }
+        rows
     }
 
     /// What is joined to `node` from above, or else from below.
@@ -129,6 +168,37 @@ impl Plan {
         });
         joined.collect()
     }
+}
+
+/// The upper and lower box of each edge. Edges are taken in breadth-first order from the entry points, and one that
+/// would close a cycle is reversed.
+fn downward(chart: &GraphChart) -> Vec<(usize, usize)> {
+    let mut ends: Vec<Option<(usize, usize)>> = vec![None; chart.edges.len()];
+    let is_entry = |node: &usize| !chart.edges.iter().any(|edge| edge.to == *node);
+    let mut queue: VecDeque<usize> = (0..chart.nodes.len()).filter(is_entry).collect();
+    let unvisited = |ends: &[Option<_>]| ends.iter().position(Option::is_none).map(|at| chart.edges[at].from);
+    while let Some(node) = queue.pop_front().or_else(|| unvisited(&ends)) {
+        for (at, edge) in chart.edges.iter().enumerate() {
+            if edge.from == node && ends[at].is_none() {
+                ends[at] = Some(if reaches(&ends, edge.to, node) { (edge.to, node) } else { (node, edge.to) });
+                queue.push_back(edge.to);
+            }
+        }
+    }
+    ends.into_iter().flatten().collect()
+}
+
+fn reaches(edges: &[Option<(usize, usize)>], from: usize, to: usize) -> bool {
+    let (mut reached, mut next) = (vec![from], 0);
+    while let Some(&node) = reached.get(next) {
+        for &(upper, lower) in edges.iter().flatten() {
+            if upper == node && !reached.contains(&lower) {
+                reached.push(lower);
+            }
+        }
+        next += 1;
+    }
+    reached.contains(&to)
 }
 
 /// The points of a line: from the bottom of its caller past the boxes between to the top of its callee.
@@ -168,32 +238,73 @@ fn paint_edge(sheet: &Sheet<'_>, edge: &GraphEdge, way: &[(f64, f64)], most: f64
     sheet.shape(&[*to, wings[0], wings[1]], color, 1.0);
 }
 
-fn paint_box(sheet: &Sheet<'_>, node: &GraphNode, area: Area, face: Type) {
-    sheet.rectangle(area, if node.outer { PAPER } else { QUIET_LANE });
-    let color = match node.failed >= FAILING {
-        true => VERMILION,
-        false if node.outer => AXIS,
-        false => BLUE,
-    };
-    sheet.frame(area, color, 1.5);
-    let room = area.right - area.left - 8.0;
-    let middle = (area.left + area.right) / 2.0;
-    let mut baseline = area.top + 1.45 * face.size;
-    let name = Type { bold: true, color: INK, ..face };
-    sheet.text(&name.fitted(&node.name, room), name, Anchor::Middle, middle, baseline);
+/// A translucent band behind one segment of the path to a root cause.
+fn paint_highlight(sheet: &Sheet<'_>, from: (f64, f64), to: (f64, f64)) {
+    let (dx, dy) = (to.0 - from.0, to.1 - from.1);
+    let scale = HIGHLIGHT / (dx * dx + dy * dy).sqrt().max(1.0);
+    let (x, y) = (-dy * scale, dx * scale);
+    let outline = [(from.0 + x, from.1 + y), (to.0 + x, to.1 + y), (to.0 - x, to.1 - y), (from.0 - x, from.1 - y)];
+    sheet.shape(&outline, VERMILION, 0.25);
+}
+
+/// The name and the other lines of a box, wrapped to `room` pixels.
+fn box_text(node: &GraphNode, face: Type, room: f64) -> Vec<(String, Type)> {
+    let plain = Type { color: INK, ..face };
+    let bold = Type { bold: true, ..plain };
+    let mut lines = broken(node.name.split_inclusive([' ', '-', '_', '.']), bold, room);
     for line in &node.lines {
-        baseline += 1.4 * face.size;
-        let face = Type { color: INK, ..face };
-        // What does not fit is said in the tables, whole.
-        sheet.text(&face.fitted(line, room), face, Anchor::Middle, middle, baseline);
+        if plain.width(line) <= room {
+            lines.push((line.clone(), plain));
+            continue;
+        }
+        for part in line.split(" · ").flat_map(|part| part.split(", ")) {
+            lines.extend(broken(part.split_inclusive([' ', '-']), plain, room));
+        }
+    }
+    lines
+}
+
+/// Joins `pieces` into lines of at most `room` pixels. A longer piece is truncated.
+fn broken<'t>(pieces: impl Iterator<Item = &'t str>, face: Type, room: f64) -> Vec<(String, Type)> {
+    let mut lines: Vec<String> = Vec::new();
+    for piece in pieces {
+        match lines.last_mut().filter(|line| face.width(format!("{line}{piece}").trim_end()) <= room) {
+            Some(line) => line.push_str(piece),
+            None => lines.push(piece.to_owned()),
+        }
+    }
+    lines.iter().map(|line| (face.fitted(line.trim_end(), room), face)).collect()
+}
+
+fn paint_box(sheet: &Sheet<'_>, node: &GraphNode, area: Area, text: &[(String, Type)]) {
+    let color = match node.look {
+        _ if node.is_degraded => VERMILION,
+        NodeLook::Other => AXIS,
+        _ => BLUE,
+    };
+    if node.look == NodeLook::Group {
+        let Area { left, right, top, bottom } = area;
+        sheet.frame(Area { left: left + 4.0, right: right + 4.0, top: top + 4.0, bottom: bottom + 4.0 }, color, 1.0);
+    }
+    sheet.rectangle(area, if matches!(node.look, NodeLook::Service | NodeLook::Group) { QUIET_LANE } else { PAPER });
+    if node.look == NodeLook::RootCause {
+        sheet.tint(area, VERMILION, 0.18);
+    }
+    sheet.frame(area, color, if node.look == NodeLook::RootCause { 3.5 } else { 1.5 });
+    let height: f64 = text.iter().map(|(_, face)| 1.4 * face.size).sum();
+    let mut bottom = (area.top + area.bottom - height) / 2.0;
+    for (line, face) in text {
+        bottom += 1.4 * face.size;
+        sheet.text(line, *face, Anchor::Middle, (area.left + area.right) / 2.0, bottom - 0.35 * face.size);
     }
 }
 
-/// What is known of an edge, on it where there is room; where there is none the log has it.
+/// Labels the edges for which there is room, starting with the path to the root cause.
 fn paint_labels(sheet: &Sheet<'_>, edges: &[GraphEdge], ways: &[Vec<(f64, f64)>], boxes: &[Area], canvas: &Canvas) {
     let face = Type { color: INK, ..small(canvas) };
     let mut taken: Vec<Area> = boxes.to_vec();
-    for (edge, way) in edges.iter().zip(ways) {
+    let (marked, others): (Vec<_>, Vec<_>) = edges.iter().zip(ways).partition(|(edge, _)| edge.is_marked);
+    for (edge, way) in marked.into_iter().chain(others) {
         let Some(text) = edge.words() else { continue };
         let half = face.width(&text) / 2.0 + 2.0;
         let spots = way.windows(2).flat_map(|step| {

@@ -77,9 +77,10 @@ pub fn remedy(bad: &Results, mitigated: &Results, change: &str) -> Option<Plot> 
         .pop()
 }
 
-/// The charts of a run, for its page.
-pub(crate) fn plots_for_page(results: &Results) -> Vec<PagePlot> {
-    for_page(&choose::charts(results))
+/// The charts for the page of a run, and the number of others for which it has no room.
+pub(crate) fn plots_for_page(results: &Results) -> (Vec<PagePlot>, usize) {
+    let (charts, cut) = choose::charts(results);
+    (for_page(&charts), cut)
 }
 
 /// Draws the charts of a study, most important first. `variants` holds the time series of its points.

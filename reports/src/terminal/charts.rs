@@ -6,6 +6,7 @@ use sim_core::results::{Group, Results, Series};
 
 use super::{DIM, GAP, Pen, RED, cut, wide};
 use crate::figures;
+use crate::figures::ranking::{Ranking, counted};
 use crate::plot::windows::{KINDS, Window, windows};
 use crate::story::total_traffic;
 use crate::words;
@@ -49,7 +50,9 @@ pub(super) fn section(results: &Results, width: usize, pen: Pen) -> Vec<String> 
             .extend(["offered", "failed"].iter().filter_map(|name| Curve::of(series, group, name, (*name).to_owned())));
     }
     curves.extend(slowest(results));
-    curves.extend(fleets(results));
+    let fleets = fleets(results);
+    let omitted = fleets.len().saturating_sub(FLEETS_MAX);
+    curves.extend(fleets.into_iter().take(FLEETS_MAX));
     curves.retain(|curve| curve.peak() > 0.0);
     let Some(first) = curves.first() else { return Vec::new() };
     let (first, end) = (first.values.len(), first.t_s.last().copied());
@@ -72,18 +75,26 @@ pub(super) fn section(results: &Results, width: usize, pen: Pen) -> Vec<String> 
         let between = blocks.saturating_sub(wide(from) + wide(&to)).max(1);
         lines.push(pen.paint(DIM, &format!("{:names$}  {from}{:between$}{to}", "", "")));
     }
+    if omitted > 0 {
+        let note = format!("replicas of {} also changed", counted(omitted, "other service"));
+        lines.push(pen.paint(DIM, &cut(&note, width)));
+    }
     lines
+}
+
+/// The groups of a series: those in incidents first, then the busiest.
+fn ranked<'a>(results: &Results, series: &'a Series) -> Vec<&'a Group> {
+    let mut groups: Vec<&Group> = series.groups.iter().collect();
+    Ranking::of(results).sort(&mut groups, |&group| {
+        ((&series.kind, &group.subject), figures::traffic(results, &series.kind, &group.subject))
+    });
+    groups
 }
 
 /// The p99 latency of the workload with the worst incident, or else of the busiest workload.
 fn slowest(results: &Results) -> Option<Curve<'_>> {
     let series = results.series.iter().find(|series| series.name == "latency" && series.kind == "workload")?;
-    let traffic = |group: &Group| figures::traffic(results, &series.kind, &group.subject);
-    let troubled = results.troubles.first().filter(|trouble| trouble.kind == "workload");
-    let troubled = troubled.and_then(|trouble| series.groups.iter().find(|group| group.subject == trouble.subject));
-    // The first workload wins a tie.
-    let busiest = series.groups.iter().reduce(|best, next| if traffic(next) > traffic(best) { next } else { best });
-    let shown = troubled.or(busiest)?;
+    let shown = *ranked(results, series).first()?;
     let name = if series.groups.len() > 1 { format!("p99 {}", shown.subject) } else { "p99".to_owned() };
     Curve::of(series, shown, "p99", name)
 }
@@ -91,12 +102,11 @@ fn slowest(results: &Results) -> Option<Curve<'_>> {
 /// The ready replicas of services whose replica count changed.
 fn fleets(results: &Results) -> Vec<Curve<'_>> {
     let Some(series) = results.series("replicas") else { return Vec::new() };
-    let curves = series
-        .groups
-        .iter()
+    let curves = ranked(results, series)
+        .into_iter()
         .filter_map(|group| Curve::of(series, group, "ready", format!("replicas {}", group.subject)));
     let changes = |curve: &Curve<'_>| curve.values.windows(2).any(|pair| pair[0] != pair[1]);
-    curves.filter(changes).take(FLEETS_MAX).collect()
+    curves.filter(changes).collect()
 }
 
 fn line(curve: &Curve<'_>, names: usize, room: usize, pen: Pen) -> String {

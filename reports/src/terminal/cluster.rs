@@ -5,6 +5,7 @@ use sim_core::results::Results;
 use super::table::{self, Column};
 use super::{BOLD, GAP, Pen, indented};
 use crate::cluster::{self, FLEET, Fleet, Healed};
+use crate::figures::ranking::Ranking;
 use crate::words;
 
 /// The importance of each column of replica counts, in the order of [`FLEET`].
@@ -16,7 +17,8 @@ pub(super) fn sections(results: &Results, width: usize, pen: Pen) -> [Vec<String
 }
 
 fn replicas(results: &Results, width: usize, pen: Pen) -> Vec<String> {
-    let fleets = cluster::fleets(results);
+    let mut fleets = cluster::fleets(results);
+    Ranking::of(results).sort(&mut fleets, |fleet| (("service", fleet.service), 0.0));
     let names: Vec<&str> = fleets.iter().map(|fleet| fleet.service).collect();
     let figure = |fleet: &Fleet<'_>, at: usize| fleet.figures[at].map_or(words::NOTHING.to_owned(), cluster::count);
     let column = |(at, (_, heading)): (usize, &(&str, &str))| {

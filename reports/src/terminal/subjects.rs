@@ -1,30 +1,38 @@
-//! The tables of workloads, regions and services, failing ones first, and the metrics of components and policies.
+//! The tables of workloads, regions and services, and the metrics of components and policies, root causes first.
 
 use sim_core::figure::MetricValue;
-use sim_core::order::Order;
 use sim_core::results::Results;
 
 use super::table::{Column, Table};
-use super::{BOLD, DIM, GAP, Pen, RED, ROWS_MAX, WIDTH_MIN, cut, indented, wide, wrapped};
+use super::{BOLD, DIM, GAP, NAME_MAX, Pen, RED, ROWS_MAX, WIDTH_MIN, cut, indented, wide, wrapped};
+use crate::figures::ranking::{Ranking, Subject};
 use crate::figures::{self, LOADS, PERCENTILES, Row};
 use crate::words;
 
 /// The most columns that the name of a component or policy takes.
 const OWN_NAME_MAX: usize = 44;
+/// The columns of a name that the mark of a root cause never displaces.
+const NAME_MIN: usize = 8;
+/// The columns that a name leaves for values, at least.
+const VALUES_MIN: usize = 12;
 /// The heading of the column with each subject's most frequent error.
 const MAIN_ERROR: &str = "main error";
 
 /// The request metrics of the subjects of `kind`. Errors that the table cannot show are listed below their row.
 pub(super) fn table(results: &Results, kind: &str, width: usize, pen: Pen) -> Vec<String> {
-    let (rows, omitted) = select(results, kind);
-    let names: Vec<&str> = rows.iter().map(|row| row.subject).collect();
+    let ranking = Ranking::of(results);
+    let (rows, omitted) = select(results, &ranking, kind);
+    let name_max = width - VALUES_MIN;
+    let names: Vec<String> = rows.iter().map(|row| label(&ranking, (kind, row.subject), NAME_MAX, name_max)).collect();
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
     // Margins are more useful than a second measure of load.
     let choices = [columns(&rows, true, 2), columns(&rows, true, 1), columns(&rows, false, 2)];
     let heading = kind.to_uppercase();
-    let Some(table) = Table::fit(&heading, &names, choices, width) else { return Vec::new() };
+    let Some(table) = Table::fit_names(&heading, &names, name_max, choices, width) else { return Vec::new() };
     let mut lines = vec![pen.paint(BOLD, &table.head())];
     for (at, row) in rows.iter().enumerate() {
-        lines.push(if row.is_failing() { pen.paint(RED, &table.row(at)) } else { table.row(at) });
+        let is_red = row.is_failing() || ranking.root((kind, row.subject)).is_some();
+        lines.push(if is_red { pen.paint(RED, &table.row(at)) } else { table.row(at) });
         let (label, shown) = if table.has(MAIN_ERROR) { ("other errors", 1) } else { ("errors", 0) };
         if row.failed.len() > shown {
             let errors = format!("{label}: {}", row.failed[shown..].iter().map(error).collect::<Vec<_>>().join(", "));
@@ -41,26 +49,26 @@ pub(super) fn table(results: &Results, kind: &str, width: usize, pen: Pen) -> Ve
     lines
 }
 
+/// The name of a subject in at most `name_max` columns, and in at most `width` with the mark of a root cause.
+fn label(ranking: &Ranking<'_>, subject: Subject<'_>, name_max: usize, width: usize) -> String {
+    let mark = ranking.root(subject).map_or_else(String::new, |role| format!(" ({})", role.label()));
+    cut(subject.1, name_max.min(width.saturating_sub(wide(&mark)).max(NAME_MIN))) + &mark
+}
+
 /// The rows to show, in order, and those that are only counted.
 ///
-/// Failing subjects come first: those in a chain of causes, root first, then the others by error rate. If there are
-/// too many rows, healthy subjects outside those chains are left out; if all are healthy, the busiest are kept.
-fn select<'a>(results: &'a Results, kind: &str) -> (Vec<Row<'a>>, Vec<Row<'a>>) {
-    let chains = results.troubles.iter().flat_map(|incident| incident.why.chain.iter().rev());
-    let causes: Vec<&str> = chains.filter(|_| kind == "service").map(|cause| cause.at.as_str()).collect();
-    let rank = |row: &Row<'_>| causes.iter().position(|at| *at == row.subject).unwrap_or(causes.len());
-    let is_notable = |row: &Row<'_>| row.is_failing() || rank(row) < causes.len();
+/// Subjects that are in no incident are ranked by error rate. If there are too many rows, those without errors are left
+/// out; if all are healthy, the busiest are kept.
+fn select<'a>(results: &'a Results, ranking: &Ranking<'_>, kind: &str) -> (Vec<Row<'a>>, Vec<Row<'a>>) {
     let mut rows = figures::rows(results, kind);
     let is_long = rows.len() > ROWS_MAX;
     // Both sorts are stable, so equal rows keep the scenario's order.
     if is_long {
-        let requests = |row: &Row<'_>| row.requests.map_or(0.0, |figure| figure.value);
-        rows.order_by(|a, b| requests(b).total_cmp(&requests(a)));
+        ranking.sort(&mut rows, |row| ((kind, row.subject), row.requests.map_or(0.0, |figure| figure.value)));
     }
-    let errors = |row: &Row<'_>| row.error_rate().filter(|rate| *rate > 0.0).unwrap_or(0.0);
-    let key = |row: &Row<'_>| (!row.is_failing(), rank(row));
-    rows.order_by(|a, b| key(a).cmp(&key(b)).then(errors(b).total_cmp(&errors(a))));
-    let notable = rows.iter().filter(|row| is_notable(row)).count();
+    let errors = |row: &Row<'_>| if row.is_failing() { row.error_rate().unwrap_or(0.0).max(0.0) } else { f64::NAN };
+    ranking.sort(&mut rows, |row| ((kind, row.subject), errors(row)));
+    let notable = rows.iter().filter(|row| row.is_failing() || ranking.role((kind, row.subject)).is_some()).count();
     let shown = if is_long && notable > 0 { notable } else { rows.len() };
     let omitted = rows.split_off(shown.min(ROWS_MAX));
     (rows, omitted)
@@ -102,9 +110,13 @@ fn columns(rows: &[Row<'_>], margins: bool, loads: usize) -> Vec<Column> {
 
 /// The metrics of up to [`ROWS_MAX`] subjects of a kind whose metrics differ too much to share columns.
 pub(super) fn own_metrics(results: &Results, kind: &str, width: usize, pen: Pen) -> Vec<String> {
+    let ranking = Ranking::of(results);
     let mut subjects = figures::told(results, kind);
     let all = subjects.len();
-    subjects.truncate(ROWS_MAX);
+    ranking.sort(&mut subjects, |&(name, _)| ((kind, name), 0.0));
+    let name_max = OWN_NAME_MAX.min(width - WIDTH_MIN / 2 - GAP);
+    let labelled = |(name, metrics)| (label(&ranking, (kind, name), name_max, name_max), metrics);
+    let subjects: Vec<(String, Vec<String>)> = subjects.into_iter().take(ROWS_MAX).map(labelled).collect();
     let widest = subjects.iter().map(|(name, _)| wide(name)).chain([wide(kind)]).max().unwrap_or(0);
     let names = (widest.min(OWN_NAME_MAX) + GAP).min(width - WIDTH_MIN / 2);
     let mut lines = Vec::from_iter((all > 0).then(|| pen.paint(BOLD, &kind.to_uppercase())));

@@ -1,50 +1,55 @@
 //! Builds the health timeline, which shows when each subject was up, degraded or down.
 
 use super::{Chooser, FIRST_REPLICATION};
+use crate::figures::ranking::{HealthPeriod, Subject, counted};
 use crate::plot::chart::{BoardChart, BoardRow, Caption, Chart, Health, Stretch};
 use crate::plot::display;
 
-/// Rows that a reader can be asked to look at.
+/// The most rows of the timeline.
 const ROWS_MAX: usize = 24;
 
 impl Chooser<'_> {
-    /// All parts if any was ever not well; where there are too many, those that were not.
+    /// The timeline, if any subject was ever degraded or down. If there are too many, healthy ones are only counted.
     pub(super) fn board(&self) -> Option<Chart> {
-        let columns = ["kind", "subject", "state", "from_s", "to_s", "evidence"];
-        let mut rows: Vec<BoardRow> = Vec::new();
-        for [kind, subject, state, from, to, evidence] in self.results.entries("health", columns) {
-            let health = Health::ALL.into_iter().find(|health| health.label() == state)?;
-            let (from_s, to_s) = (from.parse().ok()?, to.parse().ok()?);
-            let stretch = Stretch { health, from_s, to_s, evidence: evidence.to_owned() };
-            let key = (kind.to_owned(), subject.to_owned());
-            match rows.last_mut().filter(|row| row.key == key) {
-                Some(row) => row.stretches.push(stretch),
-                None => {
-                    let name = if subject.is_empty() { display::ALL_REQUESTS } else { subject }.to_owned();
-                    rows.push(BoardRow { key, name, stretches: vec![stretch] });
-                }
-            }
-        }
+        let subjects = self.ranking.health();
+        let mut rows = subjects.iter().map(|periods| self.board_row(periods)).collect::<Option<Vec<BoardRow>>>()?;
         let all = rows.len();
-        let is_ill = |row: &BoardRow| row.stretches.iter().any(|stretch| stretch.health != Health::Up);
-        if !rows.iter().any(is_ill) {
+        let is_unhealthy = |row: &BoardRow| row.stretches.iter().any(|stretch| stretch.health != Health::Up);
+        if !rows.iter().any(is_unhealthy) {
             return None;
         }
+        let unhealthy = rows.iter().filter(|row| is_unhealthy(row)).count();
         if all > ROWS_MAX {
-            rows.retain(is_ill);
+            rows.retain(|row| is_unhealthy(row) || self.ranking.role((&row.key.0, &row.key.1)).is_some());
             rows.truncate(ROWS_MAX);
         }
+        let unhealthy = unhealthy - rows.iter().filter(|row| is_unhealthy(row)).count();
+        let omitted = [(unhealthy, "other degraded subject"), (all - rows.len() - unhealthy, "healthy subject")];
+        let omitted: Vec<String> =
+            omitted.into_iter().filter(|(count, _)| *count > 0).map(|(count, noun)| counted(count, noun)).collect();
+        let shown: Vec<Subject<'_>> = rows.iter().map(|row| (row.key.0.as_str(), row.key.1.as_str())).collect();
+        let notes = [
+            if self.results.replications > 1 { FIRST_REPLICATION.to_owned() } else { String::new() },
+            self.root_note(&shown),
+            if omitted.is_empty() { String::new() } else { format!("not shown: {}", omitted.join(" and ")) },
+        ];
         let stretches = || rows.iter().flat_map(|row| &row.stretches);
         let from_s = stretches().map(|stretch| stretch.from_s).fold(f64::INFINITY, f64::min);
         let to_s = stretches().map(|stretch| stretch.to_s).fold(0.0, f64::max);
-        let shown = if rows.len() < all {
-            format!("{} of {all} subjects; only those that were degraded or down", rows.len())
-        } else {
-            String::new()
-        };
-        let first = if self.results.replications > 1 { FIRST_REPLICATION } else { "" };
-        let caption =
-            Caption::new("health".to_owned(), "Service health".to_owned(), self.subtitle(&[first.to_owned(), shown]));
+        let caption = Caption::new("health".to_owned(), "Service health".to_owned(), self.subtitle(&notes));
         Some(Chart::Board(BoardChart { caption, rows, from_s, to_s }))
+    }
+
+    fn board_row(&self, periods: &[HealthPeriod<'_>]) -> Option<BoardRow> {
+        let stretch = |&[_, _, state, from, to, evidence]: &HealthPeriod<'_>| {
+            let health = Health::ALL.into_iter().find(|health| health.label() == state)?;
+            Some(Stretch { health, from_s: from.parse().ok()?, to_s: to.parse().ok()?, evidence: evidence.to_owned() })
+        };
+        let &[kind, subject, ..] = periods.first()?;
+        Some(BoardRow {
+            key: (kind.to_owned(), subject.to_owned()),
+            name: if subject.is_empty() { display::ALL_REQUESTS.to_owned() } else { self.label((kind, subject)) },
+            stretches: periods.iter().map(stretch).collect::<Option<_>>()?,
+        })
     }
 }

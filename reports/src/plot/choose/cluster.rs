@@ -4,7 +4,6 @@
 //! A service's chart puts load, replicas, CPU, latency and failures on one time axis. Together they show whether
 //! scaling kept up with the load, and how requests were affected until it did.
 
-use sim_core::order::Order;
 use sim_core::results::{Group, Series};
 
 use super::{AXIS, BLUE, Chooser, GREEN, Line, Look, OWN_CHARTS, Panel, SKY, Scale, VERMILION, line};
@@ -24,36 +23,41 @@ const TICKS: usize = 3;
 type Shown<'a> = (&'a str, &'a str, plotters::style::RGBColor, Look);
 
 impl Chooser<'_> {
-    /// One chart a service whose replicas changed, the busiest first.
+    /// One chart per service whose replica count changed.
     pub(super) fn replicas(&self) -> Vec<Chart> {
         let Some(series) = self.series("replicas", "service") else { return Vec::new() };
-        let mut changed = self.busiest(series);
+        let mut changed = self.ranked(series);
         changed.retain(|group| self.is_released(group) || group.values.iter().any(|column| changes(column)));
-        // Those that somebody scaled before those that only lost some.
+        // Services that were scaled come before those that only lost replicas.
         let desired = series.columns.iter().position(|column| column.name == "desired");
-        changed.order_by_key(|group| !desired.is_some_and(|at| changes(&group.values[at])));
-        let notes = super::busiest_of(changed.len(), OWN_CHARTS, "service");
+        self.ranking.sort(&mut changed, |&group| {
+            (("service", &group.subject), f64::from(desired.is_some_and(|at| changes(&group.values[at]))))
+        });
+        let notes = self.ranking.cut_note("service", (OWN_CHARTS, changed.len()), "busiest");
         let followed = |group: &&Group| {
             let service = group.subject.as_str();
-            // Releases of others are nothing to this one.
+            // Releases of other services are not marked.
             let concerns = |window: &&Window| window.service.as_ref().is_none_or(|released| released == service);
             let windows = self.windows.iter().filter(concerns).cloned().collect();
-            Chooser { results: self.results, windows }.followed(service, &notes)
+            Chooser { results: self.results, windows, ranking: self.ranking.clone() }.followed(service, &notes)
         };
         changed.iter().take(OWN_CHARTS).filter_map(followed).collect()
     }
 
-    /// Ready replicas of the busiest services whose number changed.
-    pub(super) fn sizes(&self) -> Option<Panel> {
+    /// The ready replicas of services whose replica count changed, and a note on the marked and the omitted ones.
+    pub(super) fn sizes(&self) -> Option<(Panel, String)> {
         let series = self.series("replicas", "service")?;
         let ready = series.columns.iter().position(|column| column.name == "ready")?;
-        let mut changed = self.busiest(series);
+        let mut changed = self.ranked(series);
         changed.retain(|group| self.is_released(group) || changes(&group.values[ready]));
-        let lines = changed
-            .iter()
-            .zip(LINES)
-            .filter_map(|(group, color)| line(series, group, "ready", &group.subject, color, Look::Steps));
-        panel("ready replicas", "replicas", lines.collect(), Scale::Linear)
+        let all = changed.len();
+        changed.truncate(LINES.len());
+        let shown: Vec<_> = changed.iter().map(|group| ("service", group.subject.as_str())).collect();
+        let lines = changed.iter().zip(&shown).zip(LINES).filter_map(|((group, subject), color)| {
+            line(series, group, "ready", &self.label(*subject), color, Look::Steps)
+        });
+        let notes = [self.root_note(&shown), self.ranking.cut_note("service", (shown.len(), all), "busiest")];
+        Some((panel("ready replicas", "replicas", lines.collect(), Scale::Linear)?, super::subjects::joined(&notes)))
     }
 
     /// Whether a service was released: one that kept its size is compared with those that did not.

@@ -5,20 +5,19 @@
 
 use sim_core::results::{Group, Results};
 
-use super::{Chooser, OWN_CHARTS, busiest_of, candidates, select};
+use super::{Chooser, OWN_CHARTS, Selection};
 use crate::plot::chart::Chart;
-use crate::plot::windows::windows;
 use crate::words;
 
 /// The charts of the report, in its order, followed by all others.
 pub(in crate::plot) fn charts(results: &Results) -> Vec<Chart> {
-    let chooser = Chooser { results, windows: windows(results) };
-    let (mut charts, rest) = select(candidates(&chooser));
+    let chooser = Chooser::new(results);
+    let Selection { shown: mut charts, redundant, cut } = chooser.select();
     // Components, shards and policies have dozens of series. Their charts are written only if the report shows them.
     let is_detail = |chart: &Chart| {
         ["-by-component", "-by-shard", "-by-policy"].iter().any(|end| chart.caption().name.ends_with(end))
     };
-    charts.extend(rest.into_iter().filter(|chart| !is_detail(chart)));
+    charts.extend(redundant.into_iter().chain(cut).filter(|chart| !is_detail(chart)));
     charts.extend(chooser.traffic());
     charts.extend(chooser.latency_per_workload());
     charts
@@ -29,12 +28,12 @@ impl Chooser<'_> {
         self.over_time("traffic", "Offered, successful and failed requests", vec![self.traffic_panel()?], "")
     }
 
-    /// One chart for each of the busiest workloads. A single workload already has the chart `latency`.
+    /// One chart for each of the first few workloads. A single workload already has the chart `latency`.
     fn latency_per_workload(&self) -> Vec<Chart> {
         let Some(series) = self.series("latency", "workload").filter(|series| series.groups.len() > 1) else {
             return Vec::new();
         };
-        let notes = busiest_of(series.groups.len(), OWN_CHARTS, "workload");
+        let notes = self.ranking.cut_note("workload", (OWN_CHARTS, series.groups.len()), "busiest");
         let chart = |group: &Group| {
             let name = format!("latency-{}", words::slug(&group.subject));
             let key = format!("Latency of {}: median, 95th and 99th percentile", group.subject);
@@ -43,6 +42,6 @@ impl Chooser<'_> {
             let panels = vec![self.latency_panel(series, group)?];
             Some(self.over_time_of(requests, &name, &title, panels, &notes)?.keyed(key))
         };
-        self.busiest(series).into_iter().take(OWN_CHARTS).filter_map(chart).collect()
+        self.ranked(series).into_iter().take(OWN_CHARTS).filter_map(chart).collect()
     }
 }

@@ -1,93 +1,153 @@
-//! Builds the call graph chart from the `call_graph` table and the services' metrics.
+//! Builds the call graph chart from the tables `call_graph` and `component_uses`, and from the subjects' metrics.
+//!
+//! A component is drawn if it calls a service or is in an incident. [`collapse`] reduces a large graph.
+
+mod collapse;
 
 use sim_core::metric;
-use sim_core::results::Table;
 
 use super::Chooser;
 use crate::figures;
-use crate::plot::chart::{Caption, Chart, GraphChart, GraphEdge, GraphNode};
+use crate::figures::ranking::{Subject, counted};
+use crate::plot::chart::{Caption, Chart, GraphChart, GraphEdge, GraphNode, NodeLook};
+use crate::plot::graph::FAILING;
 use crate::words;
+use collapse::{Collapsed, Content, Group, Node};
 
-/// The log of who calls whom.
-pub(crate) const TABLE: &str = "call_graph";
-/// More boxes than this nobody can follow.
-const NODES_MAX: usize = 40;
-
-impl Chooser<'_> {
-    /// Who calls whom, with calls a second and failures; where no service calls another there is none.
+impl<'a> Chooser<'a> {
+    /// The call graph with call rates and error rates; `None` if only workloads make calls.
     pub(super) fn graph(&self) -> Option<Chart> {
-        let table = self.results.tables.iter().find(|table| table.name == TABLE)?;
-        let columns = Columns::of(table)?;
-        let mut nodes: Vec<GraphNode> = Vec::new();
-        let mut edges = Vec::new();
-        for row in &table.rows {
-            let caller = self.node(&mut nodes, &row[columns.kind], &row[columns.caller]);
-            let callee = self.node(&mut nodes, "service", &row[columns.callee]);
-            let number = |at: usize| row[at].parse::<f64>().ok();
-            edges.push(GraphEdge {
-                from: caller,
-                to: callee,
-                rate: number(columns.rate),
-                failed: number(columns.failed),
-            });
-        }
-        if nodes.len() > NODES_MAX || edges.is_empty() {
+        let (nodes, edges) = self.calls();
+        if edges.is_empty() {
             return None;
         }
-        let first = if self.results.replications > 1 { "edges show the first replication" } else { "" };
+        let mut order: Vec<usize> = (0..nodes.len()).collect();
+        self.ranking.sort(&mut order, |&at| (nodes[at].subject, nodes[at].traffic));
+        self.ranking.sort(&mut order, |&at| (nodes[at].subject, nodes[at].failed));
+        let collapsed = Collapsed::of(&nodes, &edges, &order);
+        let mut edges = collapsed.edges();
+        for root in (0..nodes.len()).filter(|at| self.ranking.root(nodes[*at].subject).is_some()) {
+            let boxes: Vec<usize> = collapsed.path(root).into_iter().filter_map(|node| collapsed.home(node)).collect();
+            edges
+                .iter_mut()
+                .for_each(|edge| edge.is_marked |= boxes.windows(2).any(|step| step == [edge.from, edge.to]));
+        }
+        let groups = collapsed.groups.iter().filter(|group| group.members.len() > 1);
+        let grouped: usize = groups.map(|group| group.members.len()).sum();
+        let notes = [
+            (self.results.replications > 1).then(|| "edges show the first replication".to_owned()),
+            edges.iter().any(|edge| edge.is_marked).then(|| "highlighted: path to the root cause".to_owned()),
+            (grouped > 0)
+                .then(|| format!("{grouped} of {} nodes are grouped; call_graph.csv has all calls", nodes.len())),
+        ];
         Some(Chart::Graph(GraphChart {
             caption: Caption::new(
                 "call-graph".to_owned(),
                 "Call graph with call rates and error rates".to_owned(),
-                self.subtitle(&[first.to_owned()]),
+                self.subtitle(&notes.map(Option::unwrap_or_default)),
             ),
-            nodes,
+            nodes: collapsed.groups.iter().map(|group| self.graph_box(group, &nodes)).collect(),
             edges,
         }))
     }
 
-    /// The number of a box; a new one gets its figures.
-    fn node(&self, nodes: &mut Vec<GraphNode>, kind: &str, name: &str) -> usize {
-        let outer = kind != "service";
-        if let Some(at) = nodes.iter().position(|node| node.name == name && node.outer == outer) {
-            return at;
+    /// The nodes and edges of the whole graph.
+    fn calls(&self) -> (Vec<Node<'a>>, Vec<GraphEdge>) {
+        let health = self.results.entries("health", ["kind", "subject", "state"]);
+        let unhealthy: Vec<Subject<'_>> =
+            health.into_iter().filter(|[.., state]| *state != "up").map(|[kind, name, _]| (kind, name)).collect();
+        let mut nodes: Vec<Node<'a>> = Vec::new();
+        let mut index = |subject: Subject<'a>| {
+            nodes.iter().position(|node| node.subject == subject).unwrap_or_else(|| {
+                let failed = self.metric(subject, metric::OK_SHARE).map_or(0.0, |ok| 100.0 - ok);
+                let position = self.ranking.role(subject).map(|_| self.ranking.position(subject));
+                let is_degraded = position.is_some() || failed >= FAILING || unhealthy.contains(&subject);
+                let traffic = figures::traffic(self.results, subject.0, subject.1);
+                nodes.push(Node { subject, position, failed, is_degraded, traffic });
+                nodes.len() - 1
+            })
+        };
+        let calls =
+            self.results.entries("call_graph", ["caller_kind", "caller", "callee", "calls_per_s", "failed_pct"]);
+        let mut edges = Vec::new();
+        for &[kind, caller, callee, rate, failed] in &calls {
+            let (from, to) = (index((kind, caller)), index(("service", callee)));
+            edges.push(GraphEdge { from, to, rate: rate.parse().ok(), failed: failed.parse().ok(), is_marked: false });
         }
-        let metric = |metric: &str| self.results.figure(kind, name, metric).filter(|metric| metric.value.is_finite());
-        let failed = metric(metric::OK_SHARE).map_or(0.0, |share| 100.0 - share.value);
-        let rate = metric(metric::RATE).map(|rate| {
-            let rate = format!("{}/s", words::figure(rate.value));
-            if failed > 0.0 { format!("{rate}, {}% errors", words::percentage(failed)) } else { rate }
-        });
-        let slow = metric(metric::LATENCY_P99).map(|slow| format!("p99 {}", words::milliseconds(slow.value)));
-        let busy = [(metric::CPU, "CPU"), (metric::UTILISATION, "workers")].into_iter().find_map(|(name, label)| {
-            metric(name).map(|figure| format!("{label} {}%", words::percentage(figure.value)))
-        });
-        let second = [slow, busy].into_iter().flatten().collect::<Vec<_>>().join(" · ");
-        let lines = [rate.unwrap_or_default(), second].into_iter().filter(|line| !line.is_empty()).collect();
-        let weight = figures::traffic(self.results, kind, name);
-        nodes.push(GraphNode { name: name.to_owned(), outer, lines, failed, weight });
-        nodes.len() - 1
+        for [service, component] in self.results.entries("component_uses", ["service", "component"]) {
+            let is_caller = calls.iter().any(|call| call[..2] == ["component", component]);
+            if !calls.is_empty() && (is_caller || self.ranking.role(("component", component)).is_some()) {
+                let (from, to) = (index(("service", service)), index(("component", component)));
+                edges.push(GraphEdge { from, to, ..GraphEdge::default() });
+            }
+        }
+        (nodes, edges)
     }
-}
 
-/// Where in an entry what stands.
-struct Columns {
-    kind: usize,
-    caller: usize,
-    callee: usize,
-    rate: usize,
-    failed: usize,
-}
+    fn metric(&self, (kind, name): Subject<'_>, metric: &str) -> Option<f64> {
+        self.results.figure(kind, name, metric).map(|figure| figure.value).filter(|value| value.is_finite())
+    }
 
-impl Columns {
-    fn of(table: &Table) -> Option<Columns> {
-        let column = |name: &str| table.columns.iter().position(|column| column == name);
-        Some(Columns {
-            kind: column("caller_kind")?,
-            caller: column("caller")?,
-            callee: column("callee")?,
-            rate: column("calls_per_s")?,
-            failed: column("failed_pct")?,
-        })
+    fn graph_box(&self, group: &Group, nodes: &[Node<'_>]) -> GraphNode {
+        let members: Vec<&Node<'_>> = group.members.iter().map(|at| &nodes[*at]).collect();
+        let failed = members.iter().map(|node| node.failed).fold(0.0, f64::max);
+        let is_degraded = members.iter().any(|node| node.is_degraded);
+        let weight = members.iter().map(|node| node.traffic).sum();
+        let (name, lines, look) = match members[..] {
+            [node] => {
+                let look = match self.ranking.root(node.subject) {
+                    Some(_) => NodeLook::RootCause,
+                    None if node.subject.0 == "service" => NodeLook::Service,
+                    None => NodeLook::Other,
+                };
+                (node.subject.1.to_owned(), self.node_lines(node), look)
+            }
+            _ => {
+                let (name, mut lines) = self.group_text(group.content, &members);
+                lines.extend((failed >= FAILING).then(|| format!("up to {}% errors", words::percentage(failed))));
+                (name, lines, NodeLook::Group)
+            }
+        };
+        GraphNode { name, look, lines, is_degraded, weight }
+    }
+
+    /// The role and the metrics of a node, one line each.
+    fn node_lines(&self, node: &Node<'_>) -> Vec<String> {
+        let metric = |name: &str| self.metric(node.subject, name);
+        let rate = metric(metric::RATE).map(|rate| {
+            let rate = format!("{}/s", words::figure(rate));
+            if node.failed > 0.0 { format!("{rate}, {}% errors", words::percentage(node.failed)) } else { rate }
+        });
+        let slow = metric(metric::LATENCY_P99).map(|slow| format!("p99 {}", words::milliseconds(slow)));
+        let busy = [(metric::CPU, "CPU"), (metric::UTILISATION, "workers")]
+            .into_iter()
+            .find_map(|(name, label)| metric(name).map(|value| format!("{label} {}%", words::percentage(value))));
+        let load = [slow, busy].into_iter().flatten().collect::<Vec<_>>().join(" · ");
+        let role = self.ranking.root(node.subject).map(|role| role.label().to_owned());
+        let kind = (node.subject.0 == "component").then(|| "component".to_owned());
+        [role, kind, rate, Some(load)].into_iter().flatten().filter(|line| !line.is_empty()).collect()
+    }
+
+    /// The name of a group, such as "12 healthy services", and lines that count its other members.
+    fn group_text(&self, content: Content, members: &[&Node<'_>]) -> (String, Vec<String>) {
+        let adjective = match content {
+            Content::Healthy => "healthy ",
+            Content::Degraded => "degraded ",
+            Content::Single | Content::Path => "",
+        };
+        let mut counts = ["service", "component", "workload"].into_iter().filter_map(|kind| {
+            let count = members.iter().filter(|node| node.subject.0 == kind).count();
+            (count > 0).then(|| counted(count, &format!("{adjective}{kind}")))
+        });
+        let name = counts.next().unwrap_or_default();
+        let mut lines: Vec<String> = counts.map(|count| format!("and {count}")).collect();
+        let busiest = members.iter().rev().max_by(|a, b| a.traffic.total_cmp(&b.traffic));
+        lines.extend(match (content, members) {
+            (Content::Path, [first, .., last]) => Some(format!("{} to {}", first.subject.1, last.subject.1)),
+            _ => busiest.map(|node| format!("busiest: {}", node.subject.1)),
+        });
+        let roots = members.iter().filter(|node| self.ranking.root(node.subject).is_some()).count();
+        lines.extend((roots > 0).then(|| format!("includes {}", counted(roots, "root cause"))));
+        (name, lines)
     }
 }

@@ -4,11 +4,13 @@
 
 use sim_core::results::{Group, Series};
 
+use super::subjects::empty_note;
 use super::{Chooser, FIRST_REPLICATION};
+use crate::figures::ranking::peak;
 use crate::plot::chart::{Caption, Chart, HeatChart, HeatColumns};
 use crate::words;
 
-/// Rows that a reader can be asked to look at, the busiest.
+/// The most rows of a heat map.
 const ROWS_MAX: usize = 24;
 /// Values that span more than this are coloured by magnitude.
 const WIDE_SPAN: f64 = 10.0;
@@ -83,13 +85,17 @@ impl Chooser<'_> {
     fn field(&self, field: &Field) -> Option<Chart> {
         let series = self.series(field.series, field.kind)?;
         let mut rows: Vec<(&Group, Vec<f64>)> =
-            self.busiest(series).into_iter().filter_map(|group| Some((group, values(series, group, field)?))).collect();
+            self.ranked(series).into_iter().filter_map(|group| Some((group, values(series, group, field)?))).collect();
         rows.retain(|(_, values)| values.iter().any(|value| value.is_finite()));
         let all = rows.len();
+        rows.retain(|(_, values)| peak(values) > 0.0);
+        let drawable = rows.len();
+        self.ranking.sort(&mut rows, |&(group, ref values)| ((field.kind, &group.subject), peak(values)));
         rows.truncate(ROWS_MAX);
         let known = || rows.iter().flat_map(|(_, values)| values).copied().filter(|value| value.is_finite());
         let (least, most) = known().fold((f64::INFINITY, 0.0_f64), |(a, b), value| (a.min(value), b.max(value)));
-        if all < field.least || most <= least {
+        // A constant error rate is still worth showing if only some subjects have it.
+        if all < field.least || drawable == 0 || (most <= least && drawable == all) {
             return None;
         }
         let unit = match field.of {
@@ -98,9 +104,12 @@ impl Chooser<'_> {
         };
         let ends = rows.iter().map(|(group, _)| &group.t_s).max_by_key(|ends| ends.len())?.clone();
         let logarithmic = least > 0.0 && most > WIDE_SPAN * least;
+        let subjects: Vec<_> = rows.iter().map(|(group, _)| (field.kind, group.subject.as_str())).collect();
         let notes = [
             if self.results.replications > 1 { FIRST_REPLICATION.to_owned() } else { String::new() },
-            super::busiest_of(all, ROWS_MAX, field.kind),
+            self.root_note(&subjects),
+            self.ranking.cut_note(field.kind, (ROWS_MAX, drawable), "highest peak"),
+            empty_note(all - drawable, field.kind),
             if logarithmic { "logarithmic colour scale".to_owned() } else { String::new() },
         ];
         let caption = Caption::new(
@@ -108,13 +117,14 @@ impl Chooser<'_> {
             format!("{} over time", field.title),
             self.subtitle(&notes),
         );
-        let (subjects, values) = rows.into_iter().map(|(group, values)| (group.subject.clone(), values)).unzip();
+        let labels = subjects.iter().map(|subject| self.label(*subject)).collect();
+        let subjects = subjects.iter().map(|(kind, name)| ((*kind).to_owned(), (*name).to_owned())).collect();
         Some(Chart::Heat(HeatChart {
             caption,
             unit: words::printable(&unit),
-            rows: subjects,
-            columns: HeatColumns::Time(ends, field.kind),
-            values,
+            rows: labels,
+            columns: HeatColumns::Time(ends, subjects),
+            values: rows.into_iter().map(|(_, values)| values).collect(),
             framed: Vec::new(),
             infeasible: Vec::new(),
             unavailable: Vec::new(),

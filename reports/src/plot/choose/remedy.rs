@@ -9,7 +9,6 @@ use sim_core::results::Results;
 use super::{Chooser, Scale, TICKS, line};
 use crate::plot::chart::{Chart, Line, Look, Panel};
 use crate::plot::style::{BLUE, VERMILION};
-use crate::plot::windows::windows;
 use crate::story::total_traffic;
 
 /// At or above this success rate, in percent, the chart shows latency instead of errors.
@@ -22,7 +21,7 @@ pub(in crate::plot) fn chart(bad: &Results, mitigated: &Results, change: &str) -
     let lines = vec![curve(bad, "outage", VERMILION, Look::Filled)?, curve(mitigated, "mitigated", BLUE, Look::Plain)?];
     let panel =
         Panel { label: label.to_owned(), unit: unit.to_owned(), axis: Scale::Linear.axis(&lines, TICKS)?, lines };
-    let chooser = Chooser { results: bad, windows: windows(bad) };
+    let chooser = Chooser::new(bad);
     let mut chart = chooser.over_time("remedy", &bad.scenario, vec![panel], "")?;
     if let Chart::Lines(chart) = &mut chart {
         chart.caption.subtitle = format!("Simulated by gameday, not measured. Mitigation: {change}.");
@@ -41,7 +40,7 @@ fn failed(results: &Results, label: &str, color: RGBColor, look: Look) -> Option
 }
 
 fn median(results: &Results, label: &str, color: RGBColor, look: Look) -> Option<Line> {
-    let chooser = Chooser { results, windows: Vec::new() };
+    let chooser = Chooser { windows: Vec::new(), ..Chooser::new(results) };
     let series = chooser.series("latency", "workload")?;
-    line(series, chooser.busiest(series).first()?, "p50", label, color, look)
+    line(series, chooser.ranked(series).first()?, "p50", label, color, look)
 }

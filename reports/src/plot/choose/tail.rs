@@ -3,10 +3,9 @@
 //! The upper panel shows typical requests and the lower one the tail. When both axes are logarithmic, a straight line
 //! in the lower panel is a power-law tail, and a downward bend is a lighter one.
 
-use sim_core::order::Order;
 use sim_core::results::Distribution;
 
-use super::{Chooser, busiest_of};
+use super::Chooser;
 use crate::plot::axis::{Axis, Tick};
 use crate::plot::chart::{Across, Caption, Chart, Line, LineChart, Look, Panel};
 use crate::plot::style::LINES;
@@ -20,19 +19,16 @@ const RAREST: f64 = 1e-6;
 const TICKS: usize = 6;
 
 impl Chooser<'_> {
-    /// Both panels, with a line a workload.
+    /// Both panels, with one line per workload.
     pub(super) fn tails(&self) -> Option<Chart> {
-        let of_kind =
-            |one: &&Distribution| one.kind == "workload" && one.name == "latency" && one.histogram.count() > 1;
-        let mut all: Vec<&Distribution> = self.results.distributions.iter().filter(of_kind).collect();
-        all.order_by_key(|one| std::cmp::Reverse(one.histogram.count()));
-        let shown = &all[..all.len().min(LINES.len())];
-        let n = shown.first()?.histogram.count();
+        let (shown, notes) = self.latencies("workload", 2);
+        let n = shown.iter().map(|one| one.histogram.count()).max()?;
         let rarest = (1.0 / n as f64).clamp(RAREST, 0.1);
         let lines = |points: fn(&Distribution, f64) -> Vec<(f64, f64)>| -> Vec<Line> {
             let line = |(one, color): (&&Distribution, _)| {
                 let points = points(one, rarest.max(1.0 / one.histogram.count() as f64));
-                Line { subject: None, label: one.subject.clone(), color, look: Look::Plain, points, bands: Vec::new() }
+                let label = self.label(("workload", &one.subject));
+                Line { subject: None, label, color, look: Look::Plain, points, bands: Vec::new() }
             };
             shown.iter().zip(LINES).map(line).collect()
         };
@@ -47,12 +43,11 @@ impl Chooser<'_> {
         let shares = Axis { from: 100.0 * rarest, to: 100.0, logarithmic: true, ticks: ticks(rarest) };
         let panel =
             |label: &str, axis: Axis, lines| Panel { label: label.to_owned(), unit: "%".to_owned(), axis, lines };
-        let notes = [busiest_of(all.len(), LINES.len(), "workload")];
         Some(Chart::Lines(LineChart {
             caption: Caption::new(
                 "latency-tail-by-workload".to_owned(),
                 "Latency distribution of successful requests".to_owned(),
-                self.subtitle(&notes),
+                self.subtitle(&[notes]),
             ),
             across: Across::Measured(across, label.to_owned()),
             panels: vec![

@@ -1,5 +1,7 @@
 //! Builds Pareto frontier charts, which separate the points that offer a real trade-off from those that are dominated.
 
+use sim_core::results::possible;
+
 use super::{Chooser, TICKS, fitting, titled, with_unit};
 use crate::plot::chart::{Chart, Mark, Measure, ScatterChart};
 use crate::{study, words};
@@ -35,7 +37,11 @@ impl Chooser<'_> {
         let marks: Vec<Mark> = marks.filter(|mark| mark.x.0.is_finite() && mark.y.0.is_finite()).collect();
         let measure = |metric: usize, figure: fn(&Mark) -> (f64, f64)| {
             let of = &results.metrics[metric];
-            let ends = marks.iter().map(figure).flat_map(|(value, half)| [value, value + half]);
+            // The axis must hold both ends of every error bar, and only points on the frontier have one.
+            let ends = marks.iter().flat_map(|mark| {
+                let (value, half_width) = figure(mark);
+                <[f64; 2]>::from(possible(&of.unit, value, if mark.stands_out { half_width } else { 0.0 }))
+            });
             let axis = fitting(ends, TICKS)?;
             let label = with_unit(of);
             let label = if axis.logarithmic { format!("{label}, log scale") } else { label };

@@ -1,0 +1,166 @@
+//! The order in which every table and chart lists its subjects, so that a failure is never among those that are cut.
+//!
+//! Root causes come first, then the other links of their causal chains, then the subjects of incidents. Within each of
+//! these, the worst incident comes first. All other subjects follow by the metric that the view shows.
+
+use sim_core::harm::Harm;
+use sim_core::order::Order;
+use sim_core::results::Results;
+
+use crate::words;
+
+/// The kinds of subjects that a cause can name. If several have the name, the first kind is meant.
+const CAUSE_KINDS: [&str; 5] = ["service", "component", "workload", "pool", "region"];
+/// The same for incidents other than failed or slow requests.
+const INCIDENT_KINDS: [&str; 5] = ["component", "service", "workload", "pool", "region"];
+/// How much more a second of downtime counts than a second of degradation.
+const DOWN_WEIGHT: f64 = 10.0;
+
+/// The part that a subject plays in the incidents of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    RootCause,
+    LikelyRootCause,
+    /// A link between a root cause and its incident.
+    Chain,
+    /// The subject of an incident.
+    Affected,
+}
+
+impl Role {
+    pub(crate) const fn label(self) -> &'static str {
+        match self {
+            Role::RootCause => "root cause",
+            Role::LikelyRootCause => "likely root cause",
+            Role::Chain => "causal chain",
+            Role::Affected => "affected",
+        }
+    }
+
+    pub(crate) const fn is_root(self) -> bool {
+        matches!(self, Role::RootCause | Role::LikelyRootCause)
+    }
+}
+
+/// The kind and name of a subject.
+pub(crate) type Subject<'a> = (&'a str, &'a str);
+
+/// A row of the health table: kind, subject, state, start, end and evidence.
+pub(crate) type HealthPeriod<'a> = [&'a str; 6];
+
+/// The subjects that are involved in the incidents of a run, most important first.
+#[derive(Clone, Debug)]
+pub(crate) struct Ranking<'a> {
+    results: &'a Results,
+    involved: Vec<(Subject<'a>, Role)>,
+}
+
+impl<'a> Ranking<'a> {
+    pub(crate) fn of(results: &'a Results) -> Ranking<'a> {
+        let mut ranking = Ranking { results, involved: Vec::new() };
+        for incident in &results.troubles {
+            let chain = &incident.why.chain;
+            let role = if chain.iter().all(|cause| cause.is_certain) { Role::RootCause } else { Role::LikelyRootCause };
+            chain.last().into_iter().for_each(|root| ranking.add(&CAUSE_KINDS, &root.at, role));
+        }
+        for cause in results.troubles.iter().flat_map(|incident| incident.why.chain.iter().rev()) {
+            ranking.add(&CAUSE_KINDS, &cause.at, Role::Chain);
+        }
+        for incident in &results.troubles {
+            match incident.harm() {
+                Harm::Requests => ranking.add(&[incident.kind.as_str()], &incident.subject, Role::Affected),
+                _ => ranking.add(&INCIDENT_KINDS, &incident.subject, Role::Affected),
+            }
+        }
+        ranking
+    }
+
+    /// Appends the subject called `name`, unless it is already listed. A release stands for its service.
+    fn add(&mut self, kinds: &[&'a str], name: &'a str, role: Role) {
+        let results = self.results;
+        let exists = |kind: &&str| results.of_kind(kind).any(|figure| figure.metric.subject == name);
+        let released = || {
+            let releases = results.entries("releases", ["release", "service"]);
+            releases.into_iter().find(|[release, _]| *release == name).map(|[_, service]| ("service", service))
+        };
+        let subject = kinds.iter().copied().find(exists).map(|kind| (kind, name)).or_else(released);
+        // A component that has measured nothing has no metrics, but can be in the call graph and the health table.
+        let subject = subject.unwrap_or(("component", name));
+        if self.role(subject).is_none() {
+            self.involved.push((subject, role));
+        }
+    }
+
+    pub(crate) fn involved(&self) -> &[(Subject<'a>, Role)] {
+        &self.involved
+    }
+
+    /// The position of `subject` among those involved, or their number if it is not involved.
+    pub(crate) fn position(&self, subject: Subject<'_>) -> usize {
+        self.involved.iter().position(|(known, _)| *known == subject).unwrap_or(self.involved.len())
+    }
+
+    pub(crate) fn role(&self, subject: Subject<'_>) -> Option<Role> {
+        self.involved.get(self.position(subject)).map(|(_, role)| *role)
+    }
+
+    /// The role of `subject`, if it is a root cause.
+    pub(crate) fn root(&self, subject: Subject<'_>) -> Option<Role> {
+        self.role(subject).filter(|role| role.is_root())
+    }
+
+    /// Sorts `items` by their subject's position, then by descending value. Ties keep their order, and NaN is last.
+    pub(crate) fn sort<'s, T>(&self, items: &mut Vec<T>, key: impl Fn(&T) -> (Subject<'s>, f64)) {
+        let order = self.order(&items.iter().map(key).collect::<Vec<_>>());
+        let mut slots: Vec<Option<T>> = items.drain(..).map(Some).collect();
+        items.extend(order.into_iter().filter_map(|at| slots[at].take()));
+    }
+
+    fn order(&self, keys: &[(Subject<'_>, f64)]) -> Vec<usize> {
+        let key = |&(subject, value): &(Subject<'_>, f64)| (self.position(subject), value.max(f64::NEG_INFINITY));
+        let keys: Vec<(usize, f64)> = keys.iter().map(key).collect();
+        let mut order: Vec<usize> = (0..keys.len()).collect();
+        order.order_by(|a, b| keys[*a].0.cmp(&keys[*b].0).then(keys[*b].1.total_cmp(&keys[*a].1)));
+        order
+    }
+
+    /// The periods of each subject of the health table. The metric is the time for which it was degraded or down.
+    pub(crate) fn health(&self) -> Vec<Vec<HealthPeriod<'a>>> {
+        let periods = self.results.entries("health", ["kind", "subject", "state", "from_s", "to_s", "evidence"]);
+        let mut subjects: Vec<_> = periods.chunk_by(|a, b| a[..2] == b[..2]).map(<[_]>::to_vec).collect();
+        let weight = |[kind, _, state, from, to, _]: &HealthPeriod<'_>| {
+            let seconds = to.parse().unwrap_or(0.0) - from.parse().unwrap_or(0.0);
+            match (*kind, *state) {
+                ("run", _) => f64::INFINITY,
+                (_, "up") => 0.0,
+                (_, "down") => DOWN_WEIGHT * seconds,
+                _ => seconds,
+            }
+        };
+        self.sort(&mut subjects, |periods| ((periods[0][0], periods[0][1]), periods.iter().map(weight).sum()));
+        subjects
+    }
+
+    /// Describes a view that has room for `shown` of `all` subjects of `kind`; empty if it shows them all.
+    pub(crate) fn cut_note(&self, kind: &str, (shown, all): (usize, usize), order: &str) -> String {
+        if shown >= all {
+            return String::new();
+        }
+        let is_involved = self.involved.iter().any(|((known, _), _)| *known == kind);
+        let first = if is_involved { "those in incidents, then " } else { "" };
+        format!("{shown} of {} ({first}{order})", counted(all, kind))
+    }
+}
+
+/// "36 services", "2 policies".
+pub(crate) fn counted(count: usize, kind: &str) -> String {
+    match kind.strip_suffix("policy").filter(|_| count != 1) {
+        Some(prefix) => format!("{} {prefix}policies", words::count(count as f64)),
+        None => words::plural(count as f64, kind),
+    }
+}
+
+/// The largest finite value; NaN if there is none.
+pub(crate) fn peak(values: &[f64]) -> f64 {
+    values.iter().copied().filter(|value| value.is_finite()).fold(f64::NAN, f64::max)
+}

@@ -1,0 +1,229 @@
+//! Reduces a call graph of any size to a few boxes.
+//!
+//! The paths from the entry points to the subjects of incidents are kept, root causes first. The middle of a long path
+//! becomes one box. Every other node is counted in a healthy or a degraded group, one layer below the nearest box that
+//! leads to it. Calls between such groups are not drawn.
+
+use std::collections::VecDeque;
+
+use crate::figures::ranking::Subject;
+use crate::plot::chart::GraphEdge;
+
+/// A graph with no more nodes than this is drawn in full.
+const WHOLE_MAX: usize = 16;
+/// The most boxes on paths, and the most of them side by side. A layer also needs room for its groups.
+const PATH_BOXES_MAX: usize = 14;
+const ABREAST_MAX: usize = 2;
+/// The most layers, unless the path to the first root cause needs more.
+const LAYERS_MAX: usize = 8;
+/// The nodes that are kept at each end of a long path.
+const PATH_ENDS: usize = 3;
+/// This many of the subjects of incidents are never merged into the middle of a path, and may widen a layer.
+const PROTECTED: usize = 6;
+
+/// A workload, service or component.
+pub(super) struct Node<'a> {
+    pub(super) subject: Subject<'a>,
+    /// Its position among the subjects of incidents, if it is one.
+    pub(super) position: Option<usize>,
+    /// The percentage of its requests that failed.
+    pub(super) failed: f64,
+    /// Whether it had errors, was ever degraded or down, or is in an incident.
+    pub(super) is_degraded: bool,
+    pub(super) traffic: f64,
+}
+
+/// What a box stands for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Content {
+    Single,
+    /// Consecutive nodes in the middle of a path.
+    Path,
+    Healthy,
+    Degraded,
+}
+
+/// A box of the collapsed graph.
+pub(super) struct Group {
+    pub(super) content: Content,
+    /// Indexes of its nodes.
+    pub(super) members: Vec<usize>,
+    layer: usize,
+}
+
+/// A graph and its boxes.
+pub(super) struct Collapsed<'g> {
+    nodes: &'g [Node<'g>],
+    edges: &'g [GraphEdge],
+    /// For each node, its caller on the most relevant path from an entry point.
+    callers: Vec<Option<usize>>,
+    /// For each node, the index of its box.
+    homes: Vec<Option<usize>>,
+    /// The pairs of boxes that must be connected, because the first leads to members of the second.
+    anchors: Vec<(usize, usize)>,
+    pub(super) groups: Vec<Group>,
+}
+
+impl<'g> Collapsed<'g> {
+    /// Collapses a graph. `order` lists its nodes, most important first.
+    pub(super) fn of(nodes: &'g [Node<'g>], edges: &'g [GraphEdge], order: &[usize]) -> Collapsed<'g> {
+        let (callers, homes) = (callers(nodes, edges), vec![None; nodes.len()]);
+        let mut graph = Collapsed { nodes, edges, callers, homes, anchors: Vec::new(), groups: Vec::new() };
+        if nodes.len() <= WHOLE_MAX {
+            (0..nodes.len()).for_each(|node| graph.open(Content::Single, 0, node));
+            return graph;
+        }
+        let is_healthy = !nodes.iter().any(|node| node.is_degraded);
+        order.iter().filter(|node| is_healthy || nodes[**node].is_degraded).for_each(|node| graph.keep_path(*node));
+        graph.group_callees((0..nodes.len()).filter(|node| graph.homes[*node].is_some()).collect());
+        // What remains cannot be reached from any path: other entry points first, then cycles without one.
+        let (entries, others): (Vec<usize>, Vec<usize>) =
+            order.iter().partition(|node| graph.callers[**node].is_none());
+        for node in entries.into_iter().chain(others) {
+            if graph.homes[node].is_none() {
+                graph.join(0, node);
+                graph.group_callees(vec![node]);
+            }
+        }
+        graph
+    }
+
+    /// The nodes from an entry point to `node`.
+    pub(super) fn path(&self, node: usize) -> Vec<usize> {
+        let mut path: Vec<usize> = std::iter::successors(Some(node), |node| self.callers[*node]).collect();
+        path.reverse();
+        path
+    }
+
+    /// Gives boxes to the path to `target`, if there is room for all of them.
+    fn keep_path(&mut self, target: usize) {
+        let path = self.path(target);
+        let new = path.iter().rposition(|node| self.homes[*node].is_some()).map_or(0, |at| at + 1);
+        let first_layer =
+            path[..new].last().and_then(|node| self.homes[*node]).map_or(0, |at| self.groups[at].layer + 1);
+        let is_protected = |node: usize| self.nodes[node].position.is_some_and(|position| position < PROTECTED);
+        let is_single = |at: usize| at < PATH_ENDS || at + PATH_ENDS >= path.len() || is_protected(path[at]);
+        let places: Vec<usize> = (new..path.len()).collect();
+        let runs: Vec<&[usize]> = places.chunk_by(|a, b| !is_single(*a) && !is_single(*b)).collect();
+        let abreast = ABREAST_MAX + usize::from(is_protected(target));
+        let has_room = |layer: usize| self.groups.iter().filter(|group| group.layer == layer).count() < abreast;
+        let fits = (first_layer..first_layer + runs.len()).all(has_room)
+            && self.groups.len() + runs.len() <= PATH_BOXES_MAX
+            && (first_layer + runs.len() <= LAYERS_MAX || is_protected(target));
+        if !fits && !self.groups.is_empty() {
+            return;
+        }
+        for (layer, run) in (first_layer..).zip(runs) {
+            self.open(if run.len() == 1 { Content::Single } else { Content::Path }, layer, path[run[0]]);
+            run[1..].iter().for_each(|at| self.add(self.groups.len() - 1, path[*at]));
+        }
+    }
+
+    /// Puts all nodes that can be reached from `sources` and have no box into groups, nearest first.
+    fn group_callees(&mut self, sources: Vec<usize>) {
+        let mut queue: VecDeque<(usize, usize)> =
+            sources.into_iter().filter_map(|node| Some((node, self.homes[node]?))).collect();
+        while let Some((node, anchor)) = queue.pop_front() {
+            for edge in self.edges.iter().filter(|edge| edge.from == node) {
+                if self.homes[edge.to].is_none() {
+                    let group = self.join(self.groups[anchor].layer + 1, edge.to);
+                    if !self.anchors.contains(&(anchor, group)) {
+                        self.anchors.push((anchor, group));
+                    }
+                    queue.push_back((edge.to, anchor));
+                }
+            }
+        }
+    }
+
+    /// Adds `node` to the healthy or degraded group of `layer`, and returns that group.
+    fn join(&mut self, layer: usize, node: usize) -> usize {
+        let content = if self.nodes[node].is_degraded { Content::Degraded } else { Content::Healthy };
+        let found = self.groups.iter().position(|group| group.layer == layer && group.content == content);
+        match found {
+            Some(group) => self.add(group, node),
+            None => self.open(content, layer, node),
+        }
+        found.unwrap_or(self.groups.len() - 1)
+    }
+
+    fn open(&mut self, content: Content, layer: usize, node: usize) {
+        self.groups.push(Group { content, members: Vec::new(), layer });
+        self.add(self.groups.len() - 1, node);
+    }
+
+    fn add(&mut self, group: usize, node: usize) {
+        self.groups[group].members.push(node);
+        self.homes[node] = Some(group);
+    }
+
+    /// The edges between boxes. The calls of several edges are added up.
+    pub(super) fn edges(&self) -> Vec<GraphEdge> {
+        let is_on_path = |group: usize| matches!(self.groups[group].content, Content::Single | Content::Path);
+        let mut merged: Vec<GraphEdge> = Vec::new();
+        for edge in self.edges {
+            let Some((from, to)) = self.homes[edge.from].zip(self.homes[edge.to]) else { continue };
+            // Other degraded callers of a root cause show how far the failure spread.
+            let spreads = self.groups[from].content == Content::Degraded
+                && self.nodes[edge.to].position == Some(0)
+                && self.groups[from].layer < self.groups[to].layer;
+            let is_drawn = (is_on_path(from) && is_on_path(to)) || spreads || self.anchors.contains(&(from, to));
+            if from == to || !is_drawn {
+                continue;
+            }
+            match merged.iter_mut().find(|known| (known.from, known.to) == (from, to)) {
+                Some(known) => add_calls(known, edge),
+                None => merged.push(GraphEdge { from, to, ..*edge }),
+            }
+        }
+        for &(from, to) in &self.anchors {
+            if !merged.iter().any(|edge| (edge.from, edge.to) == (from, to)) {
+                merged.push(GraphEdge { from, to, ..GraphEdge::default() });
+            }
+        }
+        merged
+    }
+
+    /// The index of the box of `node`.
+    pub(super) fn home(&self, node: usize) -> Option<usize> {
+        self.homes[node]
+    }
+}
+
+fn add_calls(total: &mut GraphEdge, more: &GraphEdge) {
+    let Some(rate) = more.rate else { return };
+    let before = total.rate.unwrap_or(0.0);
+    let failed = before * total.failed.unwrap_or(0.0) + rate * more.failed.unwrap_or(0.0);
+    total.rate = Some(before + rate);
+    total.failed = (before + rate > 0.0).then(|| failed / (before + rate));
+}
+
+/// For each node, its caller on the cheapest path from an entry point (Dijkstra's algorithm). Paths are cheap if they
+/// start at a workload with an incident, and run through the causal chain and failing calls.
+fn callers(nodes: &[Node<'_>], edges: &[GraphEdge]) -> Vec<Option<usize>> {
+    let node_cost = |node: &Node<'_>| match node {
+        Node { position: Some(_), .. } => 0.0,
+        Node { is_degraded: true, .. } => 2.0,
+        _ => 8.0,
+    };
+    let edge_cost = |edge: &GraphEdge| {
+        let healthy = if edge.failed.is_some_and(|failed| failed > 0.0) { 0.0 } else { 1.0 };
+        // Of otherwise equal paths, the busiest wins.
+        node_cost(&nodes[edge.to]) + healthy + 1.0 / (2.0 + edge.rate.unwrap_or(0.0))
+    };
+    let mut costs: Vec<f64> = nodes.iter().map(node_cost).collect();
+    edges.iter().for_each(|edge| costs[edge.to] = f64::INFINITY);
+    let (mut callers, mut is_done) = (vec![None; nodes.len()], vec![false; nodes.len()]);
+    while let Some(node) =
+        (0..nodes.len()).filter(|node| !is_done[*node]).min_by(|a, b| costs[*a].total_cmp(&costs[*b]))
+    {
+        is_done[node] = true;
+        for edge in edges.iter().filter(|edge| edge.from == node && !is_done[edge.to]) {
+            let cost = costs[node] + edge_cost(edge);
+            if cost < costs[edge.to] {
+                (costs[edge.to], callers[edge.to]) = (cost, Some(node));
+            }
+        }
+    }
+    callers
+}

@@ -1,0 +1,98 @@
+//! Selects, labels and colours the subjects of a chart, in the order of the shared [ranking](crate::figures::ranking).
+
+use plotters::style::RGBColor;
+use sim_core::order::Order;
+use sim_core::results::{Distribution, Group, Series};
+
+use super::Chooser;
+use crate::figures;
+use crate::figures::ranking::{Role, Subject, counted, peak};
+use crate::plot::style::LINES;
+
+/// Marks a root cause. It precedes the name, so that it survives when a long label is truncated.
+const ROOT_MARK: &str = "*";
+
+impl<'a> Chooser<'a> {
+    /// The groups of a series: those in incidents first, then the busiest.
+    pub(super) fn ranked(&self, series: &'a Series) -> Vec<&'a Group> {
+        let mut groups: Vec<&Group> = series.groups.iter().collect();
+        self.ranking.sort(&mut groups, |&group| {
+            ((&series.kind, &group.subject), figures::traffic(self.results, &series.kind, &group.subject))
+        });
+        groups
+    }
+
+    /// The groups that get a line of `column` with their colours, and a note on the marked and the omitted ones.
+    pub(super) fn lines_of(&self, series: &'a Series, column: &str) -> (Vec<(&'a Group, RGBColor)>, String) {
+        let kind = series.kind.as_str();
+        let at = series.columns.iter().position(|known| known.name == column);
+        let values = |group: &'a Group| at.and_then(|at| group.values.get(at)).map_or(&[][..], Vec::as_slice);
+        let mut groups: Vec<(usize, &Group)> = self.ranked(series).into_iter().enumerate().collect();
+        let all = groups.len();
+        // The worst error budget is the lowest, and an exhausted one is no empty line.
+        let is_budget = series.name == "error_budget";
+        if all > LINES.len() && !is_budget {
+            groups.retain(|&(_, group)| values(group).iter().any(|value| value.abs() > 0.0));
+        }
+        let drawable = groups.len();
+        let lowest = |group: &'a Group| values(group).iter().copied().fold(f64::NAN, f64::min);
+        self.ranking.sort(&mut groups, |&(_, group)| {
+            ((kind, &group.subject), if is_budget { -lowest(group) } else { peak(values(group)) })
+        });
+        groups.truncate(LINES.len());
+        // Colours do not depend on the metric, so that a subject keeps its colour in charts of the same subjects.
+        let mut places: Vec<usize> = groups.iter().map(|(place, _)| *place).collect();
+        places.order_by_key(|place| *place);
+        let color = |place: usize| LINES[places.partition_point(|other| *other < place)];
+        let notes = [
+            self.root_note(&groups.iter().map(|(_, group)| (kind, group.subject.as_str())).collect::<Vec<_>>()),
+            self.ranking.cut_note(kind, (groups.len(), drawable), if is_budget { "lowest" } else { "highest peak" }),
+            empty_note(all - drawable, kind),
+        ];
+        (groups.iter().map(|&(place, group)| (group, color(place))).collect(), joined(&notes))
+    }
+
+    /// The latency distributions of `kind` with at least `samples` values that get a line, and a note on them.
+    pub(super) fn latencies(&self, kind: &'a str, samples: u64) -> (Vec<&'a Distribution>, String) {
+        let wanted =
+            |one: &&Distribution| one.kind == kind && one.name == "latency" && one.histogram.count() >= samples;
+        let mut shown: Vec<&Distribution> = self.results.distributions.iter().filter(wanted).collect();
+        let all = shown.len();
+        self.ranking.sort(&mut shown, |&one| {
+            let busy = figures::traffic(self.results, kind, &one.subject);
+            // If all fit, they have the colours that they have in the other charts.
+            ((kind, &one.subject), if all > LINES.len() { one.histogram.quantile(0.99) as f64 } else { busy })
+        });
+        shown.truncate(LINES.len());
+        let notes = [
+            self.root_note(&shown.iter().map(|one| (kind, one.subject.as_str())).collect::<Vec<_>>()),
+            self.ranking.cut_note(kind, (shown.len(), all), "highest p99"),
+        ];
+        (shown, joined(&notes))
+    }
+
+    /// The name of a subject, marked if it is a root cause. [`Chooser::root_note`] explains the mark.
+    pub(super) fn label(&self, subject: Subject<'_>) -> String {
+        match self.ranking.root(subject) {
+            Some(_) => format!("{ROOT_MARK} {}", subject.1),
+            None => subject.1.to_owned(),
+        }
+    }
+
+    /// "* root cause", if there is one among `shown`.
+    pub(super) fn root_note(&self, shown: &[Subject<'_>]) -> String {
+        let roots: Vec<Role> = shown.iter().filter_map(|subject| self.ranking.root(*subject)).collect();
+        let role = roots.iter().find(|role| **role == Role::LikelyRootCause).or(roots.first());
+        role.map_or_else(String::new, |role| format!("{ROOT_MARK} {}", role.label()))
+    }
+}
+
+/// Counts the subjects that are left out because all their values are zero or missing.
+pub(super) fn empty_note(count: usize, kind: &str) -> String {
+    if count == 0 { String::new() } else { format!("not shown: {} with no value above zero", counted(count, kind)) }
+}
+
+/// The notes that are not empty, as part of a subtitle.
+pub(super) fn joined(notes: &[String]) -> String {
+    notes.iter().filter(|note| !note.is_empty()).map(String::as_str).collect::<Vec<_>>().join(" · ")
+}
