@@ -64,6 +64,7 @@ fn answer(session: &mut Session, request: &[u8], file: &Path) -> anyhow::Result<
         Some("choices") => {
             json!({ "choices": scenarios::catalog::choices(), "has_task": load(session, file).is_ok_and(|loaded| loaded.scenario.task.is_some()) })
         }
+        Some("incidents") => json!({ "incidents": session.incidents() }),
         Some("judge") => judge(session, file).map_or_else(refusal, |verdict| json!({ "verdict": verdict })),
         _ => {
             let begun = std::time::Instant::now();

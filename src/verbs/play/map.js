@@ -1,7 +1,7 @@
 //! The system as a map: regions and zones on top, below them customers on the left and whom they call to the right.
 //!
 //! It is laid out once for a plan, and a moment only changes attributes. All pods of a service that are in one state are one
-//! path, so a thousand cost hardly more than ten. Left out: nodes; and calls may pass behind a card.
+//! path, so a thousand cost hardly more than ten. Left out: nodes.
 
 const GAP = { x: 124, y: 16, edge: 16 };
 const CHIP = { width: 124, height: 28 };
@@ -10,8 +10,6 @@ const BAYS_ACROSS = 3;
 const BAYS_MAX = 9;
 /// Squares in a bay; of more pods every so-manyth is drawn.
 const SQUARES_MAX = 1200;
-/// Rather than shrink below this, the map scrolls; a phone is held nearer than a screen stands.
-const SCALE_MIN = innerWidth > 980 ? 0.68 : 0.5;
 
 const CAUSE_LABELS = {
   'full queue': 'queue full', 'wait for a worker': 'queueing for a worker', shed: 'load shedding',
@@ -27,6 +25,7 @@ const rate = (value) => quantity(value < 10 ? Number(value.toFixed(1)) : Math.ro
 const short = (text, most) => (text.length > most ? `${text.slice(0, most - 1)}…` : text);
 const health = (bad) => (Number.isNaN(bad) ? 'idle' : bad >= 0.1 ? 'bad' : bad >= 0.01 ? 'doubt' : 'good');
 const failing = (links) => sum(links, (one) => one.failed) / sum(links, (one) => one.ended);
+const badLabel = (links) => (!links.some((one) => one.late) ? 'errors' : links.every((one) => one.late >= one.failed) ? 'slow' : 'failed or slow');
 const count = (rows, states = /./g) => sum(rows, (row) => row.states.match(states)?.length ?? 0);
 const serving = (rows) => `${PLAIN.format(count(rows, /[rq]/gi))} / ${PLAIN.format(count(rows))}`;
 
@@ -37,38 +36,6 @@ function put(element, what) {
     return;
   }
   for (const [name, value] of Object.entries(what)) if (element.getAttribute(name) !== String(value)) element.setAttribute(name, value);
-}
-
-/// Gives each part a column behind all who call it, and there a place near them. Returns the size of it all.
-function arrange(parts, links) {
-  const callers = (part) => links.filter((link) => link.to === part).map((link) => link.from);
-  const depth = (part) => {
-    if (part.column === undefined) {
-      // Set before the callers are asked: a queue can close a circle.
-      part.column = part.kind === 'workload' ? 0 : 1;
-      part.column = Math.max(part.column, ...callers(part).map((one) => depth(one) + 1));
-    }
-    return part.column;
-  };
-  const columns = [...new Set(parts.map(depth))].sort((a, b) => a - b).map((at) => parts.filter((part) => part.column === at));
-  // A call that skips a column passes below its cards.
-  const passing = ([{ column }]) => links.filter(({ from, to }) => from.column < column && column < to.column);
-  const tall = (column) => sum(column, (part) => part.height + GAP.y) + 2 * GAP.y * passing(column).length;
-  const height = Math.max(...columns.map(tall));
-  let x = 0;
-  for (const column of columns) {
-    const pull = (part) => sum(callers(part), (one) => (one.y ?? 0) + one.height / 2) / (callers(part).length || 1);
-    const width = Math.max(...column.map((part) => part.width));
-    const air = (height - tall(column)) / (column.length + 1);
-    let y = 0;
-    for (const part of column.sort((a, b) => pull(a) - pull(b))) {
-      Object.assign(part, { x, y: y + air });
-      y = part.y + part.height + GAP.y;
-    }
-    passing(column).forEach((link, at) => link.via.push(...[x, x + width].map((end) => [end, y + (2 * at + 1) * GAP.y])));
-    x += width + GAP.x;
-  }
-  return { width: x - GAP.x, height };
 }
 
 /// Adds a square for each pod of a bay to the path of its state.
@@ -85,7 +52,8 @@ function squares(paths, states, { x, y, width }, pitch, every) {
 /// Its `things` are parts, links, regions and zones, each with a `path`, a `kind` and a `name`.
 class SystemMap {
   /// `onSelect` hears of a thing that was pressed, `onWire` of two parts between which a line was dragged.
-  constructor(element, plan, moment, { onSelect, onWire }) {
+  /// `arrange` positions parts and links, as in layout.js.
+  constructor(element, plan, moment, { onSelect, onWire, arrange }) {
     Object.assign(this, { element, onSelect, onWire, things: new Map(), painters: [] });
     this.zones = plan.regions.flatMap(([region, zones]) => Array.from({ length: zones }, (_, zone) => ({ region, zone })));
     for (const one of this.zones) {
@@ -97,15 +65,32 @@ class SystemMap {
     const pairs = [...moment.links, ...parts.flatMap((part) => (part.steps ?? []).map(({ to }) => ({ from: part.path, to })))];
     const links = [...new Map(pairs.map(({ from, to }) => [`${from}>${to}`, { from: find(from), to: find(to) }]))]
       .map(([path, ends]) => ({ path, ...ends, kind: 'link', name: `${ends.from.name} to ${ends.to.name}`, via: [] }));
-    const size = arrange(parts, links);
+    for (const link of links) link.isOnly = !links.some((other) => other !== link && other.to === link.to);
+    const size = arrange(parts, links, GAP);
     const width = Math.max(size.width, 760);
     const places = this.places(plan.regions, width);
     const height = places.height + Math.max(size.height, 240);
-    this.graph = svg('g', { transform: `translate(${(width - size.width) / 2} ${(places.height + height - size.height) / 2})` },
+    this.origin = { x: (width - size.width) / 2, y: (places.height + height - size.height) / 2 };
+    this.graph = svg('g', { transform: `translate(${this.origin.x} ${this.origin.y})` },
       ...links.map((link) => this.link(link)), ...parts.map((part) => this.part(part)));
     element.replaceChildren(...places.chips, this.graph);
-    put(element, { viewBox: `${-GAP.edge} ${-GAP.edge} ${width + 2 * GAP.edge} ${height + GAP.edge}` });
-    Object.assign(element.style, { minWidth: `${SCALE_MIN * width}px`, minHeight: `${SCALE_MIN * height}px` });
+    this.bounds = { x: -GAP.edge, y: -GAP.edge, width: width + 2 * GAP.edge, height: height + GAP.edge };
+  }
+
+  /// The card of a part, region or zone, in the units of the whole map.
+  boxOf(path) {
+    const { x, y, width, height, element } = this.things.get(path);
+    const origin = element.parentNode === this.graph ? this.origin : { x: 0, y: 0 };
+    return { x: x + origin.x, y: y + origin.y, width, height };
+  }
+
+  /// The cards that are amber or red: those in `marks` first, then by the share of bad requests.
+  failing(marks) {
+    const cards = [...this.things.values()].filter(({ kind, element }) => kind !== 'link' && ['bad', 'doubt'].includes(element.dataset.health));
+    const order = [...marks.keys()];
+    const place = ({ path }) => (marks.has(path) ? order.indexOf(path) : order.length);
+    cards.sort((a, b) => place(a) - place(b) || (b.severity ?? 1) - (a.severity ?? 1));
+    return cards.map(({ path, name }) => ({ path, name, role: marks.get(path)?.isRoot ? marks.get(path).text : undefined, ...this.boxOf(path) }));
   }
 
   draw(moment) {
@@ -122,7 +107,7 @@ class SystemMap {
   }
 
   sizeOf({ kind, scaled, path }, { pods }) {
-    if (kind !== 'service') return { width: 148, height: kind === 'workload' ? 68 : 52 };
+    if (kind !== 'service') return { width: 148, height: 68 };
     const isLarge = scaled || count(pods.filter((row) => row.of === path)) > 90;
     return { width: isLarge ? 300 : 216, height: (isLarge ? 166 : 66) + 34 * Math.ceil(this.bayNames.length / BAYS_ACROSS) };
   }
@@ -182,18 +167,26 @@ class SystemMap {
     const { kind, path, width } = part;
     const right = width - 12;
     const [load, pods] = [svg('text', { x: 12, y: 40 }), svg('text', { class: 'end', x: right, y: 22 })];
-    const verdict = svg('text', kind === 'workload' ? { class: 'verdict', x: 12, y: 57 } : { class: 'verdict end', x: right, y: 40 });
+    const verdict = svg('text', kind !== 'service' ? { class: 'verdict', x: 12, y: 57 } : { class: 'verdict end', x: right, y: 40 });
     const name = svg('text', { class: 'name', x: 12, y: 22 }, short(part.name, kind === 'service' ? Math.floor((width - 80) / 9) : 15));
-    const element = this.card(part, name, load, pods, verdict, ...(kind === 'service' ? this.bays(part) : []), ...(kind === 'component' ? [] : [this.port(part)]));
+    const letters = Math.max(Math.floor(width / 14.5), 10);
+    const lines = part.name.length > letters ? [part.name.slice(0, letters), short(part.name.slice(letters), letters)] : [part.name];
+    const [, head, tail] = (part.name.length > letters && part.name.match(new RegExp(`^(.{3,${letters - 1}}[-_. ])(.{1,${letters}})$`))) || [null, ...lines];
+    const far = [head, tail].filter(Boolean).map((line, at) => svg('text', { class: 'far-name middle', x: width / 2, y: part.height / 2 + 9 + (tail ? 26 * at - 13 : 0) }, line));
+    const element = this.card(part, ...far, name, load, pods, verdict, ...(kind === 'service' ? this.bays(part) : []), ...(kind === 'component' ? [] : [this.port(part)]));
     this.painters.push((moment) => {
       const links = moment.links.filter((link) => (kind === 'workload' ? link.from : link.to) === path);
       const met = moment.setbacks.find((one) => one.at === path && one.share >= 0.01);
       const bad = failing(links);
+      const mark = moment.marks.get(path);
       put(load, part.type ?? rate(sum(links, (link) => (kind === 'workload' ? link.rate : link.attempts))));
       put(pods, kind === 'service' ? serving(moment.pods.filter((row) => row.of === path)) : '');
-      put(verdict, causeLabel(met?.kind) ?? (bad >= 0.001 ? `${percent(bad)} errors` : bad >= 0 ? 'OK' : ''));
+      const observed = causeLabel(met?.kind) ?? (bad >= 0.001 ? `${percent(bad)} ${badLabel(links)}` : undefined);
+      put(verdict, (mark?.isRoot ? mark.text : observed) ?? (mark ? short(mark.text, 19) : bad >= 0 ? 'OK' : ''));
+      // A cause is where requests first met a problem, so it outranks the callers that only pass the problem on.
+      part.severity = (bad || 0) + (met ? 1 + met.share : 0);
       const told = [load.textContent, verdict.textContent, pods.textContent && `${pods.textContent.replace('/', 'of')} replicas ready`];
-      put(element, { 'data-health': health(met ? Math.max(bad || 0, met.share) : bad), 'aria-label': [`${kind} ${part.name}`, ...told.filter(Boolean)].join(', ') });
+      put(element, { 'data-health': mark ? 'bad' : health(met ? Math.max(bad || 0, met.share) : bad), 'aria-label': [`${kind} ${part.name}`, ...told.filter(Boolean)].join(', ') });
     });
     return element;
   }
@@ -253,7 +246,8 @@ class SystemMap {
     const bend = ([x, y], at) => `C${points[at][0] + GAP.x / 2} ${points[at][1]} ${x - GAP.x / 2} ${y} ${x} ${y}`;
     const d = `M${points[0]}${points.slice(1).map(bend).join('')}`;
     const [reach, pipe, flow] = ['reach', 'pipe', 'flow'].map((name) => svg('path', { class: name, d }));
-    const [a, b] = link.via.length ? link.via : points;
+    // Links share the gaps between cards, so the only link to a card has its label just before it.
+    const [a, b] = link.via.length && !link.isOnly ? link.via : points.slice(-2);
     const label = svg('text', { class: 'middle', x: (a[0] + b[0]) / 2, y: (a[1] + b[1]) / 2 + 4 });
     const tag = svg('rect', { class: 'tag', x: (a[0] + b[0]) / 2 - 28, y: (a[1] + b[1]) / 2 - 9, width: 56, height: 18, rx: 9 });
     const element = this.button(link, reach, pipe, flow, tag, label);
@@ -265,23 +259,23 @@ class SystemMap {
       put(pipe, { 'stroke-width': width });
       put(flow, { 'stroke-width': load ? 2 + width / 6 : 0 });
       put(label, calls.length ? rate(load) : 'uses');
-      put(element, { 'data-health': isSilent ? 'bad' : health(bad), 'aria-label': `link ${link.name}, ${label.textContent}${bad > 0 ? `, ${percent(bad)} errors` : ''}` });
+      put(element, { 'data-health': isSilent ? 'bad' : health(bad), 'aria-label': `link ${link.name}, ${label.textContent}${bad > 0 ? `, ${percent(bad)} ${badLabel(calls)}` : ''}` });
     });
     return element;
   }
 
   /// The map as it is now, with a line of text below it.
   still(caption) {
-    const { y, height } = this.element.viewBox.baseVal;
+    const { y, height } = this.bounds;
     const still = svg('g', { class: 'still' }, ...this.element.cloneNode(true).children, svg('text', { class: 'name', y: y + height + 14 }, caption));
-    still.querySelectorAll('.port, .halo, .reach').forEach((one) => one.remove());
+    still.querySelectorAll('.port, .halo, .reach, .far-name').forEach((one) => one.remove());
     for (const one of still.querySelectorAll('[role]')) ['role', 'tabindex', 'aria-label', 'aria-current'].forEach((name) => one.removeAttribute(name));
     return still;
   }
 
   /// An SVG file that shows `stills` one after the other, in `seconds`; it needs no script.
   animation(stills, seconds, sheet) {
-    const { x, y, width, height } = this.element.viewBox.baseVal;
+    const { x, y, width, height } = this.bounds;
     const rules = [
       ...[...sheet.cssRules].map((rule) => rule.cssText),
       `.still { visibility: hidden; animation: still ${seconds}s step-end infinite }`,

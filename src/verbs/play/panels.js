@@ -30,7 +30,7 @@ function refill(element, dependsOn, children) {
   if (focused) ($(focused) ?? element.querySelector('h2'))?.focus({ preventScroll: true });
 }
 
-function showTiles({ parts }, { offered, bad, p99, pods, setbacks }) {
+function showTiles({ parts }, { offered, bad, p99, pods, setbacks }, jumpLink) {
   const state = health(Math.max(bad || 0, setbacks[0]?.share ?? bad));
   put($('offered'), rate(offered));
   put($('served'), Number.isNaN(bad) ? NOTHING : percent(1 - bad));
@@ -38,8 +38,11 @@ function showTiles({ parts }, { offered, bad, p99, pods, setbacks }) {
   put($('p99'), quantity(p99, 'ms'));
   put($('pods'), serving(pods));
   const many = (one) => (one.count ? `${PLAIN.format(one.count)} overdue` : `${rate(one.rate)} ${one.failed ? 'failed' : 'slow'}`);
-  const lines = setbacks.slice(0, 2).map((one) => `${many(one)}: ${causeLabel(one.kind)} at ${parts.find((part) => part.path === one.at).name}`);
-  refill($('setbacks'), lines, () => (lines.length ? lines : ['None']).map((line) => html('li', {}, line)));
+  const lines = setbacks.slice(0, 2).map((one) => [parts.find((part) => part.path === one.at), `: ${causeLabel(one.kind)}, ${many(one)}`]);
+  // The buttons stay while only the numbers change, so that a click is not lost between two frames.
+  refill($('setbacks'), lines.map(([part]) => part.path), () => (lines.length
+    ? lines.map(([part], at) => html('li', {}, jumpLink(part, `setback-${at}`), html('span', {}))) : [html('li', {}, 'None')]));
+  lines.forEach(([, text], at) => put($('setbacks').children[at].lastChild, text));
   // Said aloud only when trouble comes or goes.
   if (state === 'bad') put($('spoken'), 'Many requests are failing or slow.');
   else if (state === 'good' && $('spoken').textContent) put($('spoken'), 'Recovered: requests are within the SLO.');

@@ -11,6 +11,8 @@ const CALM = 3;
 const FLOW = 3;
 /// A saved animation shows so many seconds up to now, in so many stills, and lasts so long.
 const FILM = { shows: 30, stills: 48, lasts: 6 };
+/// While time runs, incidents are analysed at most this often, in milliseconds, and for at most this share of the time.
+const ANALYSIS = { every: 1000, share: 0.2 };
 
 /// A moment, with what several parts of the page need to know of it.
 function enriched(moment, plan, peak) {
@@ -36,6 +38,7 @@ class Room {
   constructor() {
     Object.assign(this, { queue: Promise.resolve(), frames: 0, journeys: 0, refusals: 0, history: new FutureCharts(this), editor: new Editor(this) });
     this.enqueue(async () => {
+      await this.loadModules();
       const { choices, has_task } = await this.ask('choices');
       this.choices = choices;
       $('judge').hidden = !has_task;
@@ -47,6 +50,16 @@ class Room {
         ? 'Press Play to watch the outage. To fix it, edit the Scenario tab, apply your changes and press Check solution.'
         : 'Press Play. Then change the load, or select a service, link or zone on the map and inject a fault.');
     });
+  }
+
+  async loadModules() {
+    const modules = await Promise.all(['layout', 'viewport', 'pins', 'incidents'].map((name) => import(`./${name}.js`)));
+    this.modules = Object.assign({}, ...modules);
+    this.incidents = [];
+    this.pins = new this.modules.Pins($('pins'), $('unlabelled'), (path) => this.jump(path));
+    this.viewport = new this.modules.Viewport($('canvas'), $('map'), () => this.showPins());
+    // The layout keeps its first shape, so that cards stay in place when a panel opens.
+    this.shape = this.viewport.size;
   }
 
   listen() {
@@ -68,6 +81,13 @@ class Room {
     on('save', 'click', () => this.enqueue(() => this.save()));
     on('judge', 'click', () => this.enqueue(() => this.judge()));
     on('film', 'click', () => this.enqueue(() => this.film()));
+    on('zoom-in', 'click', () => this.viewport.zoom(1));
+    on('zoom-out', 'click', () => this.viewport.zoom(-1));
+    on('zoom-fit', 'click', () => this.viewport.fit());
+    for (const id of ['setbacks', 'incidents']) on(id, 'click', ({ target }) => target.dataset.jump && this.jump(target.dataset.jump));
+    // The list is not redrawn between a press and its release, which would lose the click.
+    on('incidents', 'pointerdown', () => { this.isPressing = true; });
+    for (const type of ['pointerup', 'pointercancel']) addEventListener(type, () => { this.isPressing = false; });
     on('close', 'click', () => $('refusal').close());
     for (const panel of ['controls', 'build', 'editor']) on(`show-${panel}`, 'click', () => this.open(panel));
     addEventListener('keydown', (event) => {
@@ -106,8 +126,20 @@ class Room {
       $('replaying').hidden = Boolean(view.moment);
       if (view.moment) this.show(view);
       else put($('replaying'), `Simulating up to ${clock(Math.floor(view.of))}: ${Math.floor((100 * view.replayed) / view.of)}%`);
-      if ((view.moment && !view.behind) || journeys !== this.journeys) return;
+      if (journeys !== this.journeys) return;
+      if (view.moment && !view.behind) return this.analyse();
     }
+  }
+
+  /// Fetches the incidents up to the present, unless they are known or playback has no time for it.
+  async analyse() {
+    const [begun, stamp] = [performance.now(), `${this.stamps[0]} ${this.moment.now}`];
+    if (stamp === this.analysed || this.isFilming || (this.isPlaying && begun < this.nextAnalysis)) return;
+    const { incidents, error } = await this.ask('incidents');
+    if (error) throw new Error(error);
+    Object.assign(this, { incidents, analysed: stamp, nextAnalysis: begun + Math.max(ANALYSIS.every, (performance.now() - begun) / ANALYSIS.share) });
+    if (!this.isPressing || !this.isPlaying) refill($('incidents'), incidents, () => this.modules.listItems(incidents, clock));
+    this.showMap();
   }
 
   act(list, name, fields, isStillWanted = () => true) {
@@ -152,7 +184,8 @@ class Room {
     const [{ now }, stills] = [this.moment, []];
     if (now === 0) throw new Error('There is nothing to record yet. An animation shows the last 30 seconds, so press Play first.');
     for (let left = FILM.stills - 1; left >= 0; left -= 1) {
-      await this.command({ go_to: now - (Math.min(now, FILM.shows) * left) / FILM.stills });
+      this.isFilming = true;
+      await this.command({ go_to: now - (Math.min(now, FILM.shows) * left) / FILM.stills }).finally(() => { this.isFilming = false; });
       this.map.flow(FLOW * stills.length);
       stills.push(this.map.still(`${this.plan.name} · ${clock(Math.floor(this.moment.now))} · ${$('served').textContent} within SLO`));
     }
@@ -193,6 +226,7 @@ class Room {
       await new Promise((done) => setTimeout(done, begun + FRAME - performance.now()));
     }
     this.isTicking = false;
+    this.enqueue(() => this.analyse());
   }
 
   // The page.
@@ -220,13 +254,32 @@ class Room {
     if (byKeyboard) panel.querySelector('h2').focus();
   }
 
+  /// Zooms to a part of the map and selects it.
+  jump(path) {
+    if (!this.map.things.has(path)) return;
+    this.viewport.jumpTo(this.map.boxOf(path));
+    this.select({ path }, false);
+    this.map.things.get(path).element.focus({ preventScroll: true });
+    $('canvas').scrollIntoView({ block: 'nearest' });
+  }
+
+  showMap() {
+    this.moment.marks = this.modules.involved(this.incidents, this.moment.now);
+    this.map.draw(this.moment);
+    this.showPins();
+  }
+
+  showPins() {
+    if (this.moment?.marks) this.pins.draw(this.map.failing(this.moment.marks), this.viewport);
+  }
+
   show({ plan, charts, stamps, reached, moment }) {
     Object.assign(this, { stamps, plan: plan ?? this.plan, charts: charts?.filter(Boolean) ?? this.charts });
     this.moment = enriched(moment, this.plan, this.charts[0].reduce((most, one) => Math.max(most, one.offered), 1));
     if (plan) this.showPlan();
     this.history.show(this.charts, stamps);
-    this.map.draw(this.moment);
-    showTiles(this.plan, this.moment);
+    this.showMap();
+    showTiles(this.plan, this.moment, this.modules.jumpLink);
     showJournal(this.moment);
     this.showControls();
     if (!this.isScrubbing) this.showTime(moment.now);
@@ -249,7 +302,9 @@ class Room {
     this.map = new SystemMap($('map'), this.plan, this.moment, {
       onSelect: (thing, byKeyboard) => this.select(thing, byKeyboard),
       onWire: (from, to) => wire(this, from, endpointsOf(to)[0]),
+      arrange: (cards, links, gap) => this.modules.arrange(cards, links, gap, this.shape),
     });
+    this.viewport.setBounds(this.map.bounds);
     if (!this.map.things.has(this.selected)) this.selected = parts.find((part) => part.kind === 'service').path;
     this.editor.show();
   }

@@ -31,10 +31,14 @@ const BODY_MAX: usize = 2 << 20;
 const TEXT: &str = "text/plain; charset=utf-8";
 const SCRIPT: &str = "text/javascript; charset=utf-8";
 const STYLE: &str = "text/css; charset=utf-8";
-const FILES: [(&str, &str, &[u8]); 11] = [
+const FILES: [(&str, &str, &[u8]); 15] = [
     ("", "text/html; charset=utf-8", include_bytes!("room.html")),
     ("chart.js", SCRIPT, CHARTS.0.as_bytes()),
     ("map.js", SCRIPT, include_bytes!("map.js")),
+    ("layout.js", SCRIPT, include_bytes!("layout.js")),
+    ("viewport.js", SCRIPT, include_bytes!("viewport.js")),
+    ("pins.js", SCRIPT, include_bytes!("pins.js")),
+    ("incidents.js", SCRIPT, include_bytes!("incidents.js")),
     ("controls.js", SCRIPT, include_bytes!("controls.js")),
     ("panels.js", SCRIPT, include_bytes!("panels.js")),
     ("room.js", SCRIPT, include_bytes!("room.js")),
