@@ -1,9 +1,9 @@
-//! The call graph: call rate and error rate for each caller and callee.
+//! The call graph: call rate and error rate for each caller and callee, and the components that services use.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use language::layout::{Caller, Layout, Site};
-use language::schema::Scenario;
+use language::schema::{Scenario, Step, walk};
 use sim_core::results::Table;
 
 use super::Replication;
@@ -36,4 +36,21 @@ pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Option<Ta
     };
     let header = "caller_kind,caller,callee,calls_per_s,failed_pct";
     Some(Table::new("call_graph", header, edges.into_iter().filter_map(row).collect()))
+}
+
+/// Each service and the components that it uses; `None` if no service uses any.
+pub(super) fn component_uses(scenario: &Scenario) -> Option<Table> {
+    let mut rows = Vec::new();
+    for (name, service) in &scenario.services {
+        let mut used = BTreeSet::new();
+        for steps in service.endpoints.values() {
+            walk("", steps, &mut |_, step| {
+                if let Step::Use(usage) = step {
+                    used.insert(usage.of.as_str());
+                }
+            });
+        }
+        rows.extend(used.into_iter().map(|component| vec![name.clone(), component.to_owned()]));
+    }
+    (!rows.is_empty()).then(|| Table::new("component_uses", "service,component", rows))
 }
