@@ -135,6 +135,24 @@ impl Browser {
         self.point(pointer, actions);
     }
 
+    /// Turns the mouse wheel at `spot`. Negative `pixels` turn it away from the user.
+    pub(crate) fn wheel(&self, (x, y): Spot, pixels: i64) {
+        let scroll = json!({ "type": "scroll", "x": x, "y": y, "deltaX": 0, "deltaY": pixels });
+        self.act(json!({ "type": "wheel", "id": "wheel", "actions": [scroll] }));
+    }
+
+    /// Puts two fingers on either side of `spot`, and moves each through these distances from it.
+    pub(crate) fn pinch(&self, (x, y): Spot, distances: &[i64]) {
+        for (at, distance) in distances.iter().enumerate() {
+            let fingers = [-1, 1].map(|side| json!({ "id": 1 + side, "x": x + side * distance, "y": y }));
+            let kind = if at == 0 { "touchStart" } else { "touchMove" };
+            self.devtools("Input.dispatchTouchEvent", json!({ "type": kind, "touchPoints": fingers }));
+            self.frame();
+        }
+        self.devtools("Input.dispatchTouchEvent", json!({ "type": "touchEnd", "touchPoints": [] }));
+        self.frame();
+    }
+
     /// Presses keys, one after the other.
     pub(crate) fn press(&self, keys: &[char]) {
         let stroke = |key: &char| ["keyDown", "keyUp"].map(|what| json!({ "type": what, "value": key }));

@@ -1,5 +1,7 @@
 //! Tests `gameday play`: its page in a browser, its access control, and that an action never changes earlier results.
 
+mod map;
+
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;

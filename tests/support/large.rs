@@ -1,0 +1,76 @@
+//! Generates systems of 200 services in which the last service of the file, `culprit`, fails from 0:00:30 to 0:00:50.
+//!
+//! No service gets fewer calls than the culprit, so a view that keeps the first or the busiest subjects loses it.
+
+/// The number of services.
+pub(crate) const SERVICES: usize = 200;
+
+/// How the services call each other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Shape {
+    /// One chain of calls.
+    Deep,
+    /// One gateway in front of all others.
+    Wide,
+    /// A tree in which every leaf calls the culprit, so that all services fail. Here the culprit is busy.
+    Shared,
+    /// A tree with caches. The culprit consumes a queue, and no client request fails.
+    Queues,
+}
+
+impl Shape {
+    pub(crate) const ALL: [Shape; 4] = [Shape::Deep, Shape::Wide, Shape::Shared, Shape::Queues];
+
+    /// The text of the scenario.
+    pub(crate) fn scenario(self) -> String {
+        let last = SERVICES - 1;
+        let call = |to: usize| format!("Call(to: \"{}\")", name(to));
+        let branch = |steps: Vec<(usize, String)>| {
+            let arms: Vec<String> =
+                steps.iter().map(|(weight, step)| format!("(weight: {weight}, steps: [{step}])")).collect();
+            format!("Branch([{}])", arms.join(", "))
+        };
+        let children = |at: usize| (6 * at + 1..(6 * at + 7).min(last)).map(|to| (1, call(to))).collect::<Vec<_>>();
+        let steps = |at: usize| match self {
+            _ if at == last => String::new(),
+            Shape::Deep => call(at + 1),
+            Shape::Wide if at == 0 => {
+                let fan_out = (1..last).step_by(22).map(|first| (first..first + 22).map(call).collect::<Vec<_>>());
+                branch(fan_out.map(|calls| (1, calls.join(", "))).chain([(1, call(last))]).collect())
+            }
+            Shape::Wide => String::new(),
+            Shape::Queues if at == 6 => format!("Use(of: \"jobs\"), {}", branch(children(at))),
+            _ if children(at).len() > 1 => branch(children(at)),
+            Shape::Shared => call(last),
+            Shape::Queues => format!("Use(of: \"cache-{}\", steps: [Work(\"1ms\")])", at % 30),
+        };
+        let service = |at: usize| {
+            let (workers, work) = if self == Shape::Queues && at == last { (1, "40ms") } else { (64, "200us") };
+            let steps = format!("Work(Exponential(mean: \"{work}\")), {}", steps(at));
+            format!("\"{}\": (replicas: 2, workers: {workers}, endpoints: {{ \"get\": [{steps}] }}),", name(at))
+        };
+        let services: Vec<String> = (0..SERVICES).map(service).collect();
+        let (components, fault) = match self {
+            Shape::Queues => {
+                let caches: Vec<String> = (0..30).map(|at| format!("\"cache-{at}\": Cache(entries: 10),")).collect();
+                (caches.concat() + "\"jobs\": Queue(to: \"culprit/get\")", "Slow(100.0)")
+            }
+            _ => (String::new(), "Errors(\"80%\")"),
+        };
+        let rate = if self == Shape::Deep { 10 } else { 60 };
+        format!(
+            "Scenario(name: \"{self:?}\", duration: \"80s\", components: {{ {components} }}, services: {{\n{}\n}},
+            workloads: {{ \"users\": (to: \"gateway\", rate: \"{rate}/s\", keys: Zipf(keys: 100, exponent: 0.6)) }},
+            faults: [(what: {fault}, target: (service: \"culprit\"), when: At(\"30s\"), lasts: \"20s\")])",
+            services.join("\n")
+        )
+    }
+}
+
+fn name(at: usize) -> String {
+    match at {
+        0 => "gateway".to_owned(),
+        _ if at == SERVICES - 1 => "culprit".to_owned(),
+        _ => format!("service-{at}"),
+    }
+}
