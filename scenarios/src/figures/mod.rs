@@ -266,6 +266,7 @@ pub(crate) fn tables(layout: &Layout<'_>, replication: &Replication) -> Vec<Tabl
     tables.extend(release::table(layout, replication));
     tables.extend(pipeline::table(layout, replication));
     tables.extend(graph::table(layout, replication));
+    tables.extend(graph::component_uses(layout.scenario));
     tables.extend(alerts::tables(replication));
     tables.push(health::table(layout, replication));
     tables.push(why::table(layout, &replication.measure));

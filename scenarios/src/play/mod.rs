@@ -11,6 +11,7 @@
 //! The session never reads the wall clock. The caller says how far to advance and when its time budget is spent.
 
 mod edit;
+mod incidents;
 mod pulse;
 mod replay;
 mod view;
