@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use self::call::{CallRecord, Layer};
 use self::connections::Connections;
 use self::plan::Plan;
-use self::setback::{DegradationCause, Trail};
+use self::setback::{DegradationCause, StateLog, Trail};
 use self::task::TaskRecord;
 use self::workload::Workload;
 use crate::balance::{BackendId, Picked};
@@ -57,6 +57,8 @@ pub(crate) struct Requests {
     failures: BTreeMap<(SiteId, DegradationCause), u64>,
     is_troubled: bool,
     begun_at_census: u64,
+    /// Why replicas did not serve, over time.
+    states: StateLog,
     /// Keys that customers have added, whatever their workload.
     new_keys: u64,
     /// Those that pools keep.
@@ -130,6 +132,7 @@ impl Requests {
             failures: BTreeMap::new(),
             is_troubled: false,
             begun_at_census: 0,
+            states: StateLog::default(),
             new_keys: 0,
             connections: Connections::default(),
         }

@@ -10,11 +10,14 @@
 //! Not tracked: the delays and failures of hedged attempts. Only the original attempt counts.
 
 mod census;
+mod replicas;
 
 use sim_core::sim::Cx;
 use sim_core::{SimDuration, Time};
 
 pub use census::{Held, Holder, Lines};
+pub use replicas::ReplicaStates;
+pub(super) use replicas::StateLog;
 
 use crate::ids::{CallId, ComponentId, ReplicaId, ReplicaSetId, ServiceId, SiteId, TaskId, WorkloadId};
 use crate::network::Route;

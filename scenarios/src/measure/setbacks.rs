@@ -4,9 +4,12 @@ use std::collections::BTreeMap;
 
 use models::place::RegionId;
 use models::requests::plan::SiteId;
-use models::requests::setback::{DegradationCause, Holder, Lines, Repeat};
+use models::requests::setback::{DegradationCause, Holder, Lines, Repeat, ReplicaStates};
 use models::requests::workload::WorkloadId;
 use models::service::ServiceId;
+use models::world::World;
+
+use super::Measure;
 
 /// What was seen in a step.
 #[derive(Clone, Debug, Default)]
@@ -18,6 +21,8 @@ pub(crate) struct SetbackStep {
     /// Who held what at its end, and where lines were.
     pub(crate) holders: Vec<(Holder, u64)>,
     pub(crate) lines: Vec<(ServiceId, Lines)>,
+    /// The services that have replicas in an abnormal state at its end.
+    pub(crate) states: Vec<(ServiceId, ReplicaStates)>,
     /// By site: calls until its end.
     pub(crate) calls: Vec<u64>,
     /// By service.
@@ -51,5 +56,20 @@ impl SetbackStep {
 impl Bad {
     pub(crate) fn all(self) -> f64 {
         (self.failed + self.late) as f64
+    }
+}
+
+impl Measure {
+    /// Copies the history of replica states from a world that has ended into the steps.
+    pub(super) fn read_replica_states(&mut self, world: &World) {
+        let mut changes = world.replica_states().iter().peekable();
+        let mut current: Vec<(ServiceId, ReplicaStates)> = Vec::new();
+        for (seen, step) in self.setbacks.iter_mut().zip(&self.run.steps) {
+            while let Some(&(_, service, states)) = changes.next_if(|(at, ..)| *at <= step.end) {
+                current.retain(|(other, _)| *other != service);
+                current.extend((states != ReplicaStates::default()).then_some((service, states)));
+            }
+            seen.states.clone_from(&current);
+        }
     }
 }

@@ -20,7 +20,8 @@ pub(super) fn find(scenario: &Scenario) -> Option<Problem> {
     })
 }
 
-/// Returns a warning for each cycle of startup dependencies. The scenario must be valid.
+/// Returns a warning for each cycle of startup dependencies, and for each pool or lock that nested use can deadlock.
+/// The scenario must be valid.
 pub fn deadlocks(scenario: &Scenario) -> Vec<Problem> {
     let services = &scenario.services;
     let circle = |first: usize| {
@@ -50,7 +51,7 @@ pub fn deadlocks(scenario: &Scenario) -> Vec<Problem> {
         Problem::new(Code::StartOrder, format!("services.{}.pod.needs", key(names[0])), message)
             .help("if all of them are down at once, none can restart; remove one of these `needs`")
     };
-    (0..services.len()).filter_map(circle).map(problem).collect()
+    (0..services.len()).filter_map(circle).map(problem).chain(super::nesting::warnings(scenario)).collect()
 }
 
 /// Whether some endpoint of the service `from` calls one of `to`; names that are unknown call nobody.

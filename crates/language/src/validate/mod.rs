@@ -15,6 +15,7 @@ mod cycles;
 mod expect;
 mod faults;
 mod monitoring;
+mod nesting;
 mod nodes;
 mod pipelines;
 mod recorded_work;
@@ -42,6 +43,7 @@ use crate::text::{Code, Problem, did_you_mean, key};
 pub use alerts::unmeasured;
 pub use capacity::overloads;
 pub use cycles::deadlocks;
+pub use nesting::{NestedUse, nested_use};
 
 /// Returns all errors in `scenario`. `inputs` holds the data files that it refers to.
 pub fn validate(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {

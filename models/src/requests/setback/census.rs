@@ -67,11 +67,16 @@ impl World {
         let requests = &mut self.requests;
         let slots = requests.tasks.capacity().max(requests.calls.capacity()) as u64;
         if slots > SLOTS.0 + SLOTS.1 * (requests.begun - requests.begun_at_census) {
-            return;
+            return self.record_states(cx.now, self.requests.is_troubled);
         }
         requests.begun_at_census = requests.begun;
-        let is_overdue = |call: &CallRecord| matches!(call.origin, Origin::Workload(of) if cx.now.since(call.began) > requests.workloads[of].limit);
-        if !std::mem::take(&mut requests.is_troubled) && !requests.calls.iter().any(is_overdue) {
+        let is_overdue = |call: &CallRecord| match call.origin {
+            Origin::Workload(of) => cx.now.since(call.began) > requests.workloads[of].limit,
+            _ => false,
+        };
+        let is_troubled = std::mem::take(&mut requests.is_troubled) || requests.calls.iter().any(is_overdue);
+        self.record_states(cx.now, is_troubled);
+        if !is_troubled {
             return;
         }
         self.holders(cx.now).into_iter().for_each(|(holder, count)| cx.emit(Fact::Holding { holder, count }));

@@ -1,9 +1,9 @@
-//! Explains why given calls fail or are slow, whether or not a client request suffers from it.
+//! Why do these calls fail or take long, whether or not a client request suffers from it?
 
-use language::layout::Caller;
 use models::requests::plan::SiteId;
 use models::requests::setback::{DegradationCause, Held, Kind, Part};
 use models::service::ServiceId;
+use models::world::Gauge;
 use sim_core::why::Why;
 
 use super::{Inquiry, Link, SEEN_MIN, links};
@@ -14,57 +14,56 @@ const FAILING: f64 = 0.02;
 impl Inquiry<'_> {
     /// The causal chain of the failures or delays of all calls to a service, and the part at its root.
     pub(super) fn explain_service(&self, id: ServiceId) -> (Why, Option<Part>) {
-        self.explain_calls(&self.sites(&|caller, callee| callee == id && caller != Caller::Probes))
+        self.explain_calls(&self.sites_to(id))
     }
 
     /// The causal chain of the failures or delays of the calls from `sites`, and the part at its root.
     ///
     /// The chain is empty if the calls succeed at their normal speed.
     pub(super) fn explain_calls(&self, sites: &[SiteId]) -> (Why, Option<Part>) {
-        let mut reached = vec![false; self.layout.scenario.services.len()];
-        let mut open: Vec<ServiceId> = sites.iter().map(|site| self.callee(*site)).collect();
-        while let Some(id) = open.pop() {
-            if !std::mem::replace(&mut reached[usize::from(id.0)], true) {
-                open.extend(
-                    self.sites(&|caller, _| caller == Caller::Service(id)).iter().map(|site| self.callee(*site)),
-                );
-            }
-        }
-        self.clone().explain_links(self.first_causes(sites), None, &reached)
-    }
-
-    /// The call sites whose caller and callee satisfy `keep`.
-    pub(super) fn sites(&self, keep: &dyn Fn(Caller, ServiceId) -> bool) -> Vec<SiteId> {
-        let all = (0..).map(SiteId).zip(&self.layout.sites);
-        all.filter(|(_, site)| keep(site.caller, site.callee)).map(|(id, _)| id).collect()
-    }
-
-    pub(super) fn callee(&self, site: SiteId) -> ServiceId {
-        self.layout.sites[usize::from(site.0)].callee
+        let callees: Vec<ServiceId> = sites.iter().map(|site| self.callee(*site)).collect();
+        self.explain_links(self.first_causes(sites), None, &self.reached_from(&callees))
     }
 
     /// What failed the calls from `sites` or, if few failed, what delayed them. The most frequent comes first.
     pub(super) fn first_causes(&self, sites: &[SiteId]) -> Vec<Link> {
-        let seen = |held: fn(SiteId) -> Held| -> Vec<(Option<DegradationCause>, f64)> {
-            let holders = sites.iter().flat_map(|site| self.holders(held(*site)));
-            holders.map(|(holder, count)| (holder.kept_by, count)).collect()
-        };
-        let failures = seen(Held::Failure);
-        let failed: f64 = failures.iter().map(|(_, count)| count).sum();
-        let rate = |site: &SiteId| self.rate(&self.during, |step| step.calls[usize::from(site.0)]);
-        let calls = sites.iter().map(rate).sum::<f64>() * self.seconds(&self.during);
-        if failed >= SEEN_MIN.max(FAILING * calls) {
-            return links(failures.into_iter());
+        let failed: f64 = self.seen(sites, Held::Failure).iter().map(|(_, count)| count).sum();
+        if failed >= SEEN_MIN.max(FAILING * self.calls(sites, &self.during) * self.seconds(&self.during)) {
+            return self.failures(sites, &|_| true);
         }
-        let delays = links(seen(Held::Call).into_iter());
-        if !delays.is_empty() {
+        let delays = links(self.seen(sites, Held::Call).into_iter());
+        if delays.first().is_some_and(|link| link.share >= 0.5) {
             return delays;
         }
-        // Calls without policies are not sampled, but a saturated callee delays them all.
-        let saturated = sites.iter().filter(|site| self.overloaded(self.callee(**site)).is_some()).map(|site| {
-            let at = Part::Service(self.callee(*site));
-            (Some(DegradationCause { kind: Kind::Queue, at, site: Some(*site), version: None }), SEEN_MIN)
-        });
-        links(saturated)
+        // Calls without policies are not sampled, and a consumer that is down gets no calls at all.
+        let shown = links(sites.iter().filter_map(|site| Some((Some(self.state_of_callee(*site)?), SEEN_MIN))));
+        if shown.is_empty() { delays } else { shown }
+    }
+
+    /// The causes of failed attempts at `sites` that satisfy `keep`. The most frequent comes first.
+    pub(super) fn failures(&self, sites: &[SiteId], keep: &dyn Fn(&DegradationCause) -> bool) -> Vec<Link> {
+        links(self.seen(sites, Held::Failure).into_iter().filter(|(cause, _)| cause.as_ref().is_some_and(keep)))
+    }
+
+    fn seen(&self, sites: &[SiteId], held: fn(SiteId) -> Held) -> Vec<(Option<DegradationCause>, f64)> {
+        let holders = sites.iter().flat_map(|site| self.holders(held(*site)));
+        holders.map(|(holder, count)| (holder.kept_by, count)).collect()
+    }
+
+    /// What the state of the service that a site calls shows to be wrong with it.
+    fn state_of_callee(&self, site: SiteId) -> Option<DegradationCause> {
+        let id = self.callee(site);
+        let running = self.gauge(id, Gauge::Running, &self.during);
+        let missing = self.replicas(id, |states| states.down + states.lost + states.pending + states.unready);
+        let kind = match () {
+            () if self.replicas(id, |states| states.paused) >= 0.5 => Kind::Paused,
+            () if self.replicas(id, |states| states.slow) >= 0.5 => Kind::SlowServer,
+            () if missing >= 0.5 && 2.0 * missing >= running => Kind::NoBackend,
+            () if self.overloaded(id).is_some() => Kind::Queue,
+            () if self.time_each(id, &self.during).is_some() => Kind::LongWork,
+            () => return None,
+        };
+        let version = self.new_version(id).filter(|_| kind == Kind::SlowServer);
+        Some(DegradationCause { kind, at: Part::Service(id), site: Some(site), version })
     }
 }

@@ -16,54 +16,18 @@ use sim_core::order::Order;
 use sim_core::why::Metastable;
 
 use super::{Inquiry, ranked, subject};
-use crate::figures::mean;
 use crate::measure::Measure;
-use crate::measure::setbacks::SetbackStep;
 
 /// From this share of its workers or cores on, a service is full.
-const FULL: f64 = 0.9;
+pub(super) const FULL: f64 = 0.9;
 /// From so many attempts for each request on, they are told.
 pub(super) const AMPLIFIED: f64 = 1.15;
 /// A trouble feeds itself that does so for so many steps at least, and this share of all of its own.
 const SUSTAINED: (usize, f64) = (5, 0.2);
-/// A system that has run for fewer seconds has not shown what is usual.
-const SETTLED: f64 = 5.0;
 /// Steps that are looked at together, so that chance decides less.
 const SMOOTHED: usize = 3;
 
 impl Inquiry<'_> {
-    /// Virtual seconds when a step began; behind the last, when that ended.
-    pub(super) fn time(&self, step: usize) -> f64 {
-        let steps = &self.measure.run.steps;
-        match step.checked_sub(1) {
-            Some(before) => steps[before].end.as_secs_f64(),
-            None => steps[0].end.as_secs_f64() - steps[0].length.as_secs_f64(),
-        }
-    }
-
-    pub(super) fn seconds(&self, steps: &Range<usize>) -> f64 {
-        self.time(steps.end) - self.time(steps.start)
-    }
-
-    /// By how much a second a counter rose.
-    pub(super) fn rate(&self, steps: &Range<usize>, counter: impl Fn(&SetbackStep) -> u64) -> f64 {
-        let at = |step: usize| step.checked_sub(1).map_or(0, |before| counter(&self.measure.setbacks[before])) as f64;
-        (at(steps.end) - at(steps.start)) / self.seconds(steps)
-    }
-
-    /// The median of a figure over the steps before the trouble; not a number if there were too few.
-    pub(super) fn before(&self, figure: impl Fn(&Range<usize>) -> f64) -> f64 {
-        let mut each: Vec<f64> = (0..self.onset).map(|step| figure(&(step..step + 1))).collect();
-        each.retain(|value| value.is_finite());
-        each.order_by(f64::total_cmp);
-        if each.len() < SMOOTHED || self.seconds(&(0..self.onset)) < SETTLED { f64::NAN } else { each[each.len() / 2] }
-    }
-
-    pub(super) fn gauge(&self, of: ServiceId, gauge: Gauge, steps: &Range<usize>) -> f64 {
-        let readings = &self.measure.services[usize::from(of.0)].gauges[gauge as usize].steps;
-        mean(readings.iter().take(steps.end).skip(steps.start).map(|(_, mean)| *mean))
-    }
-
     /// The share of its workers that are busy, or of its cores if that is more; not a number if neither is limited.
     pub(super) fn utilisation(&self, of: ServiceId, steps: &Range<usize>) -> f64 {
         let service = &self.layout.scenario.services[usize::from(of.0)];
@@ -110,16 +74,21 @@ impl Inquiry<'_> {
         }
     }
 
-    /// The steps from when it was full until its backlog had grown the most; none if it was not full then.
+    /// The steps from the start of saturation to the peak of the backlog, or `None` if the service is not saturated.
     pub(super) fn overloaded(&self, of: ServiceId) -> Option<Range<usize>> {
         let is_full = |step: &usize| self.is_full(of, &(*step..step + 1));
         let first = self.during.clone().find(is_full)?;
         let onset = (0..first).rev().take_while(is_full).last().unwrap_or(first);
         let backlog =
             |steps: &Range<usize>| (self.demand(of, steps) - self.throughput(of, steps)) * self.seconds(steps);
-        let stretches = (onset..self.during.end).filter(is_full).map(|last| onset..last + 1);
-        let grown = stretches.max_by(|a, b| backlog(a).total_cmp(&backlog(b)))?;
-        (4 * self.during.clone().filter(is_full).count() >= self.during.len()).then_some(grown)
+        if 4 * self.during.clone().filter(is_full).count() < self.during.len() {
+            return None;
+        }
+        let mut ends: Vec<(usize, f64)> =
+            (onset..self.during.end).filter(is_full).map(|last| (last + 1, backlog(&(onset..last + 1)))).collect();
+        ends.order_by(|a, b| a.1.total_cmp(&b.1));
+        // Means over a period with long gaps in the saturation would show spare capacity.
+        ends.into_iter().rev().map(|(end, _)| onset..end).find(|steps| self.is_full(of, steps))
     }
 
     /// The load amplification of a service along its busiest call path, and the kind and description of each source.

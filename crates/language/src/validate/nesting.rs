@@ -1,0 +1,77 @@
+//! Detects requests that take a second connection or permit from a pool or lock while they hold the first.
+//!
+//! Such requests deadlock once the waiting ones hold all of it. With `t` concurrent requests that need `c` each, that is
+//! impossible from a size of `t × (c − 1) + 1` on: one request can then always finish.
+//!
+//! Not detected: nested use through a call to another endpoint, and cycles through several components.
+
+use models::component::Component;
+
+use crate::schema::{Scenario, Step};
+use crate::text::{Code, Problem, key};
+
+use super::targets::replicas_max;
+
+/// The nested use of a pool or lock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct NestedUse {
+    /// The most connections or permits that one request holds at once.
+    pub depth: u64,
+    /// The size of the pool or lock.
+    pub size: u64,
+    /// The smallest size that cannot deadlock. `None` if the number of workers is unlimited.
+    pub safe_size: Option<u64>,
+}
+
+/// Returns how requests nest their uses of `component`, or `None` if they do not.
+pub fn nested_use(scenario: &Scenario, component: &str) -> Option<NestedUse> {
+    let (size, is_shared) = match scenario.components.get(component)? {
+        Component::Pool(pool) => (u64::from(pool.max), pool.shared),
+        Component::PgBouncer(bouncer) => {
+            (u64::from(bouncer.max) + bouncer.reserve.map_or(0, |reserve| u64::from(reserve.size)), bouncer.shared)
+        }
+        Component::Lock(lock) => (lock.holders as u64, lock.shared),
+        _ => return None,
+    };
+    let (mut deepest, mut held) = (0, Some(0_u64));
+    for service in scenario.services.values() {
+        let depth = service.endpoints.values().map(|steps| depth(steps, component)).max().unwrap_or(0);
+        if depth > 1 {
+            deepest = deepest.max(depth);
+            let replicas = if is_shared { u64::from(replicas_max(service)) } else { 1 };
+            let own = service.workers.map(|workers| (u64::from(workers) * replicas).saturating_mul(depth - 1));
+            held = held.zip(own).map(|(held, own)| if is_shared { held.saturating_add(own) } else { held.max(own) });
+        }
+    }
+    (deepest > 1).then(|| NestedUse { depth: deepest, size, safe_size: held.map(|held| held.saturating_add(1)) })
+}
+
+/// The most uses of `component` that enclose each other in `steps`.
+fn depth(steps: &[Step], component: &str) -> u64 {
+    let of_step = |step: &Step| {
+        let inside = || step.inside("").into_iter().map(|(_, steps)| depth(steps, component)).max().unwrap_or(0);
+        match step {
+            // All uses within a PgBouncer session share one connection.
+            Step::Use(usage) if usage.of == component && usage.to.as_deref() == Some("session") => 1,
+            Step::Use(usage) if usage.of == component => 1 + inside(),
+            _ => inside(),
+        }
+    };
+    steps.iter().map(of_step).max().unwrap_or(0)
+}
+
+/// Returns a warning for each pool or lock that is small enough to deadlock.
+pub(super) fn warnings(scenario: &Scenario) -> Vec<Problem> {
+    let warning = |name: &String| {
+        let NestedUse { depth, size, safe_size } = nested_use(scenario, name)?;
+        let help = match safe_size {
+            Some(safe) if safe <= size => return None,
+            Some(safe) => format!("remove the nested `Use`, or raise the size to {safe}: workers × {} + 1", depth - 1),
+            None => "remove the nested `Use`, or limit `workers`; with unlimited workers, no size is safe".to_owned(),
+        };
+        let message = format!("{name} can deadlock: its size is {size}, and one request holds up to {depth} at once");
+        Some(Problem::new(Code::StartOrder, format!("components.{}", key(name)), message).help(help))
+    };
+    scenario.components.keys().filter_map(warning).collect()
+}

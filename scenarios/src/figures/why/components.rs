@@ -1,0 +1,119 @@
+//! Why does a component make requests wait, or reject them?
+//!
+//! This is asked if the requests inside the component are not held up by anything else.
+
+use std::ops::Range;
+
+use language::validate::nested_use;
+use models::component::{Component, ComponentId};
+use models::requests::setback::{DegradationCause, Held, Kind, Part};
+use models::service::ServiceId;
+use models::world::Gauge;
+use sim_core::figure::Better;
+use sim_core::why::Evidence;
+
+use super::chain::Chain;
+use super::load::FULL;
+use super::{Inquiry, Link, name};
+use crate::figures::mean;
+use crate::figures::reading::over_time;
+use crate::measure::reading::ReadingMeter;
+
+impl Inquiry<'_> {
+    /// Adds what is behind waits or rejections at a component.
+    pub(super) fn explain_component(&self, chain: &mut Chain, id: ComponentId, kind: Kind) {
+        let component = &self.layout.scenario.components[usize::from(id.0)];
+        let server = component.connects_to().map(|name| self.layout.service(name));
+        if self.explain_deadlock(chain, id) || server.is_some_and(|to| self.explain_connecting(chain, id, to)) {
+            return;
+        }
+        let users = self.users_of(id);
+        let inside = self.sites_inside(id);
+        let sites = match component {
+            Component::Batcher(_) | Component::Llm(_) => {
+                let slow = users.iter().find(|user| self.replicas(**user, |states| states.slow) >= 0.5);
+                if slow.is_some_and(|user| self.extend_at(chain, Kind::SlowServer, Part::Service(*user))) {
+                    return;
+                }
+                users.iter().flat_map(|user| self.sites_to(*user)).collect()
+            }
+            Component::Pool(_) | Component::PgBouncer(_) | Component::Lock(_) => {
+                // Requests that give up at the door are rejected for the same reason for which others wait.
+                let holder = self.kept_by(Held::Place(Part::Component(id)));
+                let holder = holder.filter(|link| kind == Kind::Rejected && link.setback.kind != Kind::LongWork);
+                let callees: Vec<ServiceId> = inside.iter().map(|site| self.callee(*site)).collect();
+                if holder.is_some_and(|link| self.extend(chain, link))
+                    || (self.slower(&self.reached_from(&callees), None))
+                        .is_some_and(|(slower, cause)| chain.push(cause, Part::Service(slower)))
+                    || self.explain_cold_cache(chain, &inside)
+                {
+                    return;
+                }
+                users.iter().flat_map(|user| self.sites_to(*user)).collect()
+            }
+            Component::Database(_) => {
+                _ = users.iter().any(|host| self.explain_no_primary(chain, *host));
+                return;
+            }
+            _ => Vec::new(),
+        };
+        _ = self.earliest_first(&self.during).iter().any(|part| part.explain_callers(chain, &sites));
+    }
+
+    /// Adds that the holders of a pool or lock wait for more of it.
+    fn explain_deadlock(&self, chain: &mut Chain, id: ComponentId) -> bool {
+        let (at, pool) = (Part::Component(id), name(self.layout, Part::Component(id)));
+        let Some(link) = self.kept_by(Held::Place(at)).filter(|link| link.setback.at == at) else { return false };
+        let mut evidence =
+            vec![Evidence::Share { share: link.share, of: "of its holders wait for it again".to_owned() }];
+        let safe = nested_use(self.layout.scenario, pool).map(|nested| match nested.safe_size {
+            Some(safe) => format!("a size of {safe} cannot deadlock"),
+            None => "with unlimited workers, no size is safe".to_owned(),
+        });
+        evidence.extend(safe.map(Evidence::Seen));
+        chain.push(self.finding("deadlock", at, format!("{pool} is deadlocked by nested use"), evidence), at)
+    }
+
+    /// Adds why a pool cannot open connections to the service `to`, if it cannot.
+    fn explain_connecting(&self, chain: &mut Chain, id: ComponentId, to: ServiceId) -> bool {
+        let server = Part::Service(to);
+        if self.explain_no_primary(chain, to) {
+            return true;
+        }
+        let running = self.gauge(to, Gauge::Running, &self.during);
+        if running - self.replicas(to, |states| states.unready + states.ejected) < 0.5 {
+            return self.extend_at(chain, Kind::NoBackend, server);
+        }
+        let open = |id: ComponentId, steps: &Range<usize>| {
+            let part = self.over(steps.clone());
+            part.reading(id, "active") + part.reading(id, "idle")
+        };
+        let pools = (0..).map(ComponentId).zip(self.layout.scenario.components.values());
+        let pools = pools.filter(|(_, pool)| pool.connects_to() == Some(name(self.layout, server)));
+        let all: f64 = pools.map(|(pool, _)| open(pool, &self.during)).sum();
+        // Pools connect only to the primary of a database.
+        let replicas = if self.layout.scenario.keeps_data(self.service(to)) { 1.0 } else { running };
+        if self.service(to).connections.is_some_and(|most| all >= FULL * f64::from(most) * replicas) {
+            return self.extend_at(chain, Kind::NoConnection, server);
+        }
+        let fewer = self.changed("open connections", "", Better::Higher, &self.during, |steps| open(id, steps));
+        let Some(fewer) = fewer else { return false };
+        chain.root().evidence.push(fewer);
+        let wider = self.over(self.lead_up(self.during.start).start..self.during.end);
+        let site = self.sites_inside(id).into_iter().find(|site| self.callee(*site) == to);
+        let silent = DegradationCause { kind: Kind::Network, at: server, site, version: None };
+        wider.extend_by_any(chain, wider.failures(&self.sites_to(to), &|_| true))
+            || self.extend(chain, Link { setback: silent, share: 1.0, is_certain: false })
+    }
+
+    /// The mean of a component's reading over the period, or NaN if it has none of that name.
+    pub(super) fn reading(&self, id: ComponentId, name: &str) -> f64 {
+        let mut meters = self.measure.components[usize::from(id.0)].iter();
+        meters.find(|meter| meter.reading.name == name).map_or(f64::NAN, |meter| self.mean_of(meter))
+    }
+
+    pub(super) fn mean_of(&self, meter: &ReadingMeter) -> f64 {
+        let values = over_time(meter, &self.measure.run.steps);
+        mean(values[self.during.clone()].iter().copied().filter(|value| value.is_finite()))
+    }
+}

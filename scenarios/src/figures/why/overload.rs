@@ -1,0 +1,115 @@
+//! Why is a service overloaded?
+//!
+//! Utilisation is load times service time, divided by the number of replicas. The factor that has changed the most
+//! since the baseline is followed. The first seconds are examined first, because retries, OOM kills and failing probes
+//! change the other factors later, and can keep an overload going after its trigger has ended.
+
+use std::ops::Range;
+
+use models::requests::setback::{Held, Kind, Part};
+use models::service::ServiceId;
+use models::world::Gauge;
+use sim_core::why::Evidence;
+
+use super::baseline::CHANGED;
+use super::chain::Chain;
+use super::{Inquiry, is_overload, name, ranked};
+
+/// Load is uneven if, on average, this fraction of the replicas is idle.
+const UNEVEN: f64 = 0.25;
+
+/// A factor of utilisation.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Factor {
+    Load,
+    ServiceTime,
+    Replicas,
+}
+
+impl Inquiry<'_> {
+    /// Adds what has overloaded a service, or else the limit that has been too low all along.
+    pub(super) fn explain_overload(&self, chain: &mut Chain, id: ServiceId) {
+        let steps = self.overloaded(id).unwrap_or_else(|| self.during.clone());
+        let parts = self.earliest_first(&steps);
+        let sites = self.sites_to(id);
+        let explain = |chain: &mut Chain, part: &Inquiry<'_>, factor: Factor| match factor {
+            Factor::Load => {
+                self.explain_imbalance(chain, id)
+                    || self.behind_limit(chain, id, &|chain| part.explain_load(chain, &sites))
+            }
+            Factor::ServiceTime => part.explain_service_time(chain, id),
+            Factor::Replicas => part.explain_missing(chain, id),
+        };
+        let is_explained = parts.iter().any(|part| {
+            part.factors(id).into_iter().any(|(factor, _)| explain(chain, part, factor))
+                || part.explain_load(chain, &sites)
+        });
+        if is_explained
+            || self.explain_imbalance(chain, id)
+            || self.explain_misses(chain, id)
+            || self.explain_limit(chain, id)
+        {
+            return;
+        }
+        // A short queue at a service with spare capacity is more often an effect than a cause.
+        if self.has_headroom(id) {
+            chain.root().is_certain = false;
+        }
+    }
+
+    /// Whether a service is not saturated and, on average, less than one request waits for it.
+    pub(super) fn has_headroom(&self, id: ServiceId) -> bool {
+        self.overloaded(id).is_none() && self.gauge(id, Gauge::Waiting, &self.during) < 1.0
+    }
+
+    /// The factors that have clearly changed for the worse, and by how many times. The largest comes first.
+    fn factors(&self, id: ServiceId) -> Vec<(Factor, f64)> {
+        let load = self.risen(&|steps| self.first_attempts(id, steps)).map(|(before, during)| during / before);
+        let time = match self.time_each(id, &self.during) {
+            Some(Evidence::Changed { before, during, .. }) => Some(during / before),
+            _ => None,
+        };
+        let running = |steps: &Range<usize>| self.gauge(id, Gauge::Running, steps);
+        let unused = self.replicas(id, |states| states.unready + states.ejected + states.paused);
+        let replicas = Some(self.before(running) / (running(&self.during) - unused).max(0.0));
+        let all = [
+            (Factor::Load, load),
+            (Factor::ServiceTime, time),
+            (Factor::Replicas, replicas.filter(|times| *times >= CHANGED.sqrt())),
+        ];
+        ranked(all.into_iter().filter_map(|(factor, times)| Some((factor, times?))))
+    }
+
+    /// Adds why requests stay longer in a service: a dependency, or its own replicas.
+    fn explain_service_time(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        let at = Part::Service(id);
+        let blocked = self.kept_by(Held::Place(at)).filter(|link| {
+            link.setback.kind != Kind::LongWork && !(link.setback.at == at && is_overload(link.setback.kind))
+        });
+        blocked.is_some_and(|link| self.extend(chain, link))
+            || self.replicas(id, |states| states.slow) > 0.0 && self.extend_at(chain, Kind::SlowServer, at)
+            || self.slower(&self.reached_from(&[id]), None).is_some_and(|(slower, cause)| {
+                // More requests in service slow each other down, so a service's own time can be a mere effect.
+                (slower != id || self.new_version(id).is_some()) && chain.push(cause, Part::Service(slower))
+            })
+    }
+
+    /// Adds that some replicas are overloaded while others get almost nothing.
+    fn explain_imbalance(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        let (idle, running) = (self.replicas(id, |states| states.idle), self.gauge(id, Gauge::Running, &self.during));
+        if idle < UNEVEN * running || idle < 0.5 || self.is_full(id, &self.during) {
+            return false;
+        }
+        let (at, service) = (Part::Service(id), name(self.layout, Part::Service(id)));
+        let are_new = running - self.before(|steps| self.gauge(id, Gauge::Running, steps)) >= idle / 2.0;
+        let mut evidence = vec![Evidence::Seen(format!("{idle:.0} of {running:.0} replicas get almost no requests"))];
+        let mut pools = self.layout.scenario.components.iter().filter(|(_, pool)| pool.connects_to() == Some(service));
+        let pinned = pools.next().map(|(pool, _)| format!("the connections of {pool} stay on their replicas"));
+        evidence.extend(pinned.map(Evidence::Seen));
+        let claim = match are_new {
+            true => format!("load does not reach the new replicas of {service}"),
+            false => format!("load is uneven across the replicas of {service}"),
+        };
+        chain.push(self.finding("uneven load", at, claim, evidence), at)
+    }
+}
