@@ -411,6 +411,7 @@ impl Measure {
                 self.fact(now, &fact);
             }
         }
+        self.read_replica_states(world);
         for (component, reading, taken) in world.unfinished(now) {
             self.components[usize::from(component.0)][usize::from(reading)].conclude(taken);
         }
