@@ -113,11 +113,18 @@ impl World {
             let worker = is_scarce.then_some(Part::Service(replica.service));
             for part in worker.into_iter().chain(requests.inside_of(id).map(Part::Component)) {
                 let kept_by = awaited.get(&id).map(|call| requests.slow_of(now, *call)).or_else(|| self.kept_by(id));
-                let (workload, is_in_vain) = (task.workload(), self.is_in_vain(id));
+                let (workload, is_in_vain) = (task.workload().filter(|_| !self.is_background(id)), self.is_in_vain(id));
                 *holders.entry(Holder { held: Held::Place(part), kept_by, workload, is_in_vain }).or_default() += 1;
             }
         }
         holders
+    }
+
+    /// Whether a task works for a consumer. The workload that published its message does not set the pace of that work.
+    fn is_background(&self, id: TaskId) -> bool {
+        let first = std::iter::successors(Some(id), |id| self.requests.caller(*id)).last();
+        let call = first.and_then(|id| self.requests.calls.get(self.requests.tasks.get(id)?.call));
+        call.is_some_and(|call| matches!(call.origin, Origin::Component { .. }))
     }
 
     fn is_in_vain(&self, id: TaskId) -> bool {

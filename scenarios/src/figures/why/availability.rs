@@ -126,7 +126,7 @@ impl Inquiry<'_> {
             incident::Cause::Preempted => "are preempted",
             incident::Cause::Drained => "are evicted by a node drain",
             incident::Cause::Reclaimed => "are lost with reclaimed spot nodes",
-            incident::Cause::Killed => "are deleted",
+            incident::Cause::Killed => "are killed",
             incident::Cause::MissingDependency => "cannot start without a dependency",
         };
         let evidence = self.of_terminations(id, &steps).into_iter().collect();

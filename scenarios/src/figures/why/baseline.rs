@@ -113,6 +113,12 @@ impl<'a> Inquiry<'a> {
         (during > RISEN.0 * before && during - before > RISEN.1 * noise).then_some((before, during))
     }
 
+    /// The level to which a rate has risen. The first steps of a short period can still be from before the rise.
+    pub(super) fn settled(&self, rate: &dyn Fn(&Range<usize>) -> f64) -> f64 {
+        let last = self.during.end.saturating_sub(1);
+        rate(&self.during).max(rate(&(last..(last + self.opening_steps()).min(self.measure.run.steps.len()))))
+    }
+
     /// A value as evidence, if it is clearly worse in `steps` than its baseline.
     pub(super) fn changed(
         &self,

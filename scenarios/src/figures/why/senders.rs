@@ -75,7 +75,7 @@ impl Inquiry<'_> {
             Some(_) => ("reconnects", format!("many clients of {at} connect at once")),
             None => ("traffic", format!("traffic from {at} has increased")),
         };
-        let evidence = vec![change("request rate", "1/s", (self.before(rate), rate(&self.during)))];
+        let evidence = vec![change("request rate", "1/s", (self.before(rate), self.settled(&rate)))];
         // A workload is not a part, so the part that it overloads stays the root part.
         chain.push(Cause { kind: kind.to_owned(), at, claim, from_s: None, is_certain: true, evidence }, chain.part())
     }
@@ -114,7 +114,12 @@ impl Inquiry<'_> {
         let [queue, by] = [Part::Component(id), consumer].map(|part| name(self.layout, part));
         let waited = Evidence::Seen(format!("{:.0} messages were waiting", size(&peak)));
         let claim = format!("{by} drains the backlog of {queue}");
-        let cause = self.finding("backlog", consumer, claim, vec![change("its message rate", "1/s", rates), waited]);
+        let cause = self.finding(
+            "backlog",
+            consumer,
+            claim,
+            vec![change("its message rate", "1/s", (rates.0, self.settled(&|steps| self.calls(sites, steps)))), waited],
+        );
         if !chain.push(cause, consumer) {
             return false;
         }
