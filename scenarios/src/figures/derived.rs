@@ -1,7 +1,7 @@
 //! The values of the [derived metrics](crate::derived) in a replication, or in a window of it.
 //!
 //! Checks use these rather than the stored metrics, because a single replication needs batch means for its confidence
-//! interval.
+//! interval. A window also gets the metrics of the incidents that overlap it.
 
 use language::layout::Layout;
 use language::schema::During;
@@ -11,8 +11,9 @@ use sim_core::figure::MetricValue;
 use sim_core::metric;
 
 use super::checks::tallies;
-use super::{Replication, chunk_means, mean};
+use super::{Replication, chunk_means, harm, mean, troubles};
 use crate::derived::{ERROR_RATE, REPLICAS, THROUGHPUT};
+use crate::measure::windows::Covered;
 use crate::measure::{Meter, Tally};
 
 /// The derived metrics of the window `during`, always the same ones in the same order.
@@ -68,5 +69,19 @@ pub(super) fn figures(layout: &Layout<'_>, replication: &Replication, during: Du
     }
     list.push(replicas("run", "", total, &total_steps));
     list.extend(window.is_none().then(|| hours("run", "", total)));
+    list.extend(window.map(|window| incidents(layout, replication, window)).unwrap_or_default());
     list
+}
+
+/// The metrics of the incidents that are in progress during any step of a window. Each counts with its whole size.
+fn incidents(layout: &Layout<'_>, replication: &Replication, window: &Covered) -> Vec<MetricValue> {
+    let step = layout.scenario.step().as_secs_f64();
+    // Rounding must not let an incident that only touches the window overlap it.
+    let margin = 1e-6 * step;
+    let mut incidents = troubles(layout, replication);
+    incidents.retain(|incident| {
+        let (from, to) = (incident.from_s.unwrap_or(0.0), incident.to_s.unwrap_or(f64::INFINITY));
+        window.ends.iter().map(|end| end.as_secs_f64()).any(|end| from < end - margin && to > end - step + margin)
+    });
+    harm::figures(&incidents)
 }

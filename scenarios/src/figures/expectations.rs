@@ -25,7 +25,7 @@ fn of_figure(layout: &Layout<'_>, expect: &Expect, path: &str, metric: &str) -> 
             let path = format!("{path}.metric");
             if expect.during != During::Whole && catalogue(layout, During::Whole).find(metric).is_ok() {
                 let message = format!("{metric} is only measured over the whole run");
-                let help = "remove `during`; windows only have request, latency and load metrics, and `replicas`";
+                let help = "remove `during`; windows only have request, latency, load and harm metrics, and `replicas`";
                 return Some(Problem::new(Code::InvalidValue, path, message).help(help));
             }
             return Some(Problem::new(Code::UnknownReference, path, message).help(help));

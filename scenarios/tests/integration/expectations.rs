@@ -86,7 +86,7 @@ fn figures_that_are_not_known() {
     35 |     expect: [(metric: "shop.replica_hours", below: 5, during: Faults)],
        |                       ^^^^^^^^^^^^^^^^^^^^ at expect[0].metric
        |
-       = help: remove `during`; windows only have request, latency and load metrics, and `replicas`
+       = help: remove `during`; windows only have request, latency, load and harm metrics, and `replicas`
 
     error[E008]: unknown workload "shop"
       --> shop.ron:35:20
