@@ -1,5 +1,6 @@
 //! Describes the run that a fault search found: its summary and a timeline of events.
 
+use sim_core::harm::Harm;
 use sim_core::order::Order;
 use sim_core::results::Results;
 
@@ -20,12 +21,18 @@ pub fn quantity(value: f64, unit: &str) -> String {
     if value.is_infinite() { "n/a (no request succeeded)".to_owned() } else { words::quantity(value, unit) }
 }
 
+/// The start and end of an incident in seconds, as text: "from 0:01:00 to 0:02:30".
+pub fn period(from_s: Option<f64>, to_s: Option<f64>) -> String {
+    let end = to_s.map_or("the end of the run".to_owned(), words::clock);
+    format!("from {} to {end}", from_s.map_or("the start".to_owned(), words::clock))
+}
+
 /// The faults, the system's reactions to them and the incidents, as pairs of a time and a description, in order.
 pub fn timeline(results: &Results) -> Vec<(String, String)> {
     let journal = results.tables.iter().filter(|table| table.name == "journal").flat_map(|table| &table.rows);
     let mut lines: Vec<(f64, String)> = Vec::new();
     let mut reactions = 0;
-    for row in journal.skip_while(|row| row[1] != "strike") {
+    for row in journal.skip_while(|row| row[1] != "strike" && row[1] != "action") {
         let [at, what, of, how] = &row[..] else { continue };
         let how = if how.is_empty() { String::new() } else { format!(": {how}") };
         reactions += usize::from(what != "strike" && what != "mended");
@@ -39,7 +46,10 @@ pub fn timeline(results: &Results) -> Vec<(String, String)> {
         lines.push((at.parse().unwrap_or(0.0), line));
     }
     for incident in &results.troubles {
-        let subject = &incident.subject;
+        let subject = match incident.harm() {
+            Harm::Requests => incident.subject.clone(),
+            harm => format!("{} ({})", incident.subject, harm.label()),
+        };
         lines.push((incident.from_s.unwrap_or(0.0), format!("{subject}: incident starts")));
         lines.push(match incident.to_s {
             Some(to) => (to, format!("{subject}: incident ends")),

@@ -3,6 +3,7 @@
 //! The results folder stores the failing schedules, and the next search tries them first. A `finding-N.ron` file is
 //! never overwritten, because the user may have edited it.
 
+mod scope;
 mod told;
 
 use std::fs;
@@ -11,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::Context;
 use scenarios::study::{Fingerprint, Progress, Store};
-use search::{Finding, Goal, Limits, ScheduledFault, Subject};
+use search::{Finding, Goal, Limits, ScheduledFault, Strategy, Subject};
 use serde_json::{Value, json};
 use sim_core::SimDuration;
 
@@ -26,9 +27,9 @@ use crate::stored::{Simulator, data, marked};
 use crate::study::{Cells, threads};
 use told::{Account, SearchReport};
 
-/// Where neither runs nor time are given, a search ends with whichever of these is over first.
+/// The limits on runs and time if neither is given. The search ends at whichever comes first.
 const USUAL: (u64, SimDuration) = (300, SimDuration::from_secs(600));
-/// Schedules that a folder remembers.
+/// The most schedules that a folder remembers.
 const KNOWN_MAX: usize = 20;
 
 pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exit> {
@@ -58,13 +59,15 @@ pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exi
     });
     let store: &dyn Store = if args.shard.is_some() { &cells } else { &() };
     let limits = Limits { store, runs: runs.unwrap_or(u64::MAX), stop: &over, progress: &reporter, found: &found };
-    let outcome = interrupt::within(budget, &over, || threads.install(|| search::hunt(&mut subject, &known, &limits)));
+    let strategy = if args.guided { Strategy::Guided } else { Strategy::Random };
+    let explore = || search::explore(&mut subject, &known, &limits, strategy);
+    let explored = interrupt::within(budget, &over, || threads.install(explore));
     reporter.finish();
-    let outcome = outcome.context("cannot save a completed run")?;
+    let (outcome, scope) = explored.context("cannot save a completed run")?;
     let account =
         outcome.finding.as_ref().and_then(|finding| threads.install(|| Account::of(&subject, finding, interrupted)));
-    let mut told =
-        SearchReport { subject: &subject, outcome: &outcome, account: account.unwrap_or_default(), file: None };
+    let account = account.unwrap_or_default();
+    let mut told = SearchReport { subject: &subject, outcome: &outcome, scope: &scope, account, file: None };
     let kept = keep(cells, &mut told, args);
     match args.format {
         Format::Json => console.result(&format!("{:#}\n", marked(told.data())))?,
@@ -79,7 +82,7 @@ pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exi
         for subcommand in ["run", "advise"] {
             console.next(&command::suggested(subcommand, place.join(file), &[]));
         }
-    } else if outcome.tried.is_empty() && subject.goals.is_empty() {
+    } else if !outcome.missed.is_empty() {
         console.next(&command::suggested("advise", &args.file, &overrides));
     } else if outcome.tried.is_empty() && outcome.unjudged > 0 {
         console.next(&command::suggested("run", &args.file, &overrides));
@@ -88,7 +91,7 @@ pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exi
         _ if interrupted.load(Ordering::Relaxed) => Exit::Interrupted,
         Some(_) => Exit::CheckFailed,
         None if !outcome.missed.is_empty() => Exit::CheckFailed,
-        None if outcome.tried.is_empty() || outcome.unjudged + outcome.open > 0 => Exit::Failure,
+        None if !told.has_tested_faults() || outcome.unjudged + outcome.open > 0 => Exit::Failure,
         None => Exit::Pass,
     })
 }

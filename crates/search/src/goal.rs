@@ -1,8 +1,8 @@
 //! The goals that a search tries to violate, and how close a run came to violating them.
 //!
-//! Goals are ordinary `expect` entries, so `gameday run` judges a finding as the search did. To compare goals with
-//! different units, each has an allowance, like the error budget of an SLO: 99.8% uses twice the allowance of "above
-//! 99.9%".
+//! Each goal corresponds to an `expect` entry, so `gameday run` judges a finding as the search did. To compare goals
+//! with different units, each has an allowance, like the error budget of an SLO: 99.8% uses twice the allowance of
+//! "above 99.9%".
 
 use models::component::{Component, SideEffect};
 use models::reading::{self, Reading};
@@ -10,13 +10,18 @@ use scenarios::schema::{Bound, During, Expect, LIMIT_DEFAULT, Scenario};
 use scenarios::text::closest;
 use sim_core::SimDuration;
 use sim_core::figure::Better;
+use sim_core::harm::Harm;
 use sim_core::metric;
 use sim_core::results::{Check, Verdict};
 
+use crate::harm::{HarmGoal, Incident};
+
 /// A goal is clearly missed at this multiple of its allowance.
-const CLEARLY: f64 = 1.2;
+pub(crate) const CLEARLY: f64 = 1.2;
 /// The accepted spellings of the recovery goal, which a duration follows. The first is displayed.
 const RECOVERS: [&str; 2] = ["recovers within", "good again within"];
+/// The name of the goals for all kinds of permanent harm.
+const NO_PERMANENT_HARM: &str = "no permanent harm";
 /// The percentage of good requests at which a system has recovered.
 const GOOD_AGAIN: &str = "99%";
 /// The safety goals: the forbidden side effect, its accepted spellings (the first is displayed), and what it requires.
@@ -37,13 +42,15 @@ enum Kind {
     Recovers(SimDuration),
     /// The consistency guarantees of stores.
     Consistency,
+    /// No permanent harm of one kind, or recovery from another kind.
+    Harm(HarmGoal),
 }
 
 /// A condition that must hold under any fault schedule.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Goal {
     kind: Kind,
-    /// `None` for the guarantees of Raft, which every run checks.
+    /// `None` for harm and for the guarantees of Raft, which every run reports without a check.
     pub(crate) expect: Option<Expect>,
 }
 
@@ -58,9 +65,23 @@ pub struct Measured {
     pub used: f64,
     /// Whether this run alone fails the check.
     pub(crate) fails: bool,
+    /// Whether an incident that had to end lasted until the end of the run.
+    pub(crate) is_ongoing: bool,
 }
 
 impl Measured {
+    /// The result of a goal that allows none of what is counted.
+    pub(crate) fn count(count: u64, unit: &str) -> Measured {
+        let value = count as f64;
+        let used = if count == 1 { CLEARLY } else { value };
+        Measured { value, unit: unit.to_owned(), used, fails: count > 0, is_ongoing: false }
+    }
+
+    /// Whether the system had not recovered by the end of the run. The recovery time is then only a lower bound.
+    pub fn is_unrecovered(&self) -> bool {
+        self.is_ongoing
+    }
+
     pub(crate) fn is_kept(&self) -> bool {
         self.used < 1.0
     }
@@ -86,22 +107,42 @@ impl Goal {
         Goal { kind: Kind::Limit, expect: Some(expect) }
     }
 
-    /// That of all members who agree by Raft, if there are any.
+    fn of_harm(goal: HarmGoal) -> Goal {
+        Goal { kind: Kind::Harm(goal), expect: None }
+    }
+
+    /// The consistency guarantees of the scenario's stores, if it has any.
     pub(crate) fn promises(scenario: &Scenario) -> Option<Goal> {
         let has_store = scenario.components.values().any(|component| matches!(component, Component::Store(_)));
         has_store.then_some(Goal { kind: Kind::Consistency, expect: None })
     }
 
-    /// For a scenario that expects nothing: the named goals that fit it, and that it recovers.
-    pub(crate) fn usual(scenario: &Scenario) -> Vec<Goal> {
-        let within = SimDuration::from_secs(((scenario.duration / 5).as_secs_f64() as u64).clamp(1, 300));
-        let named = NAMED.iter().flat_map(|(effect, ..)| Goal::never(scenario, *effect));
-        named.chain(Goal::recovers(scenario, within)).collect()
+    /// The default goals: the scenario's own checks, no permanent harm, and recovery from all other harm.
+    pub(crate) fn defaults(scenario: &Scenario) -> Vec<Goal> {
+        // No fault can change what comes before it.
+        let own = scenario.expect.iter().filter(|expect| expect.during != During::BeforeFaults);
+        let mut goals: Vec<Goal> = own.cloned().map(Goal::of).collect();
+        let measured = scenario.duration.saturating_sub(scenario.warm_up);
+        let fifth = SimDuration::from_secs(((measured / 5).as_secs_f64() as u64).clamp(1, 300));
+        let within = goals.iter().filter_map(Goal::recovery_time).max().unwrap_or(fifth);
+        if goals.is_empty() {
+            goals.extend(Goal::never(scenario, SideEffect::Stale));
+            // A threshold that the scenario does not set would change which requests count towards an incident.
+            goals.extend(Goal::succeeds_again(scenario, within, None));
+        }
+        // The scenario's own check on a kind of harm says how much of it is acceptable.
+        let harm = HarmGoal::permanent().chain(HarmGoal::recovery(within));
+        let unchecked: Vec<HarmGoal> = harm.filter(|one| !goals.iter().any(|goal| goal.checks(one.harm))).collect();
+        goals.extend(unchecked.into_iter().map(Goal::of_harm));
+        goals
     }
 
     /// Parses "p99 < 250ms", "recovers within 5min" or the name of a safety goal. Each may expand to several goals.
     pub(crate) fn parse(text: &str, scenario: &Scenario) -> Result<Vec<Goal>, String> {
         let text = text.trim();
+        if text == NO_PERMANENT_HARM {
+            return Ok(HarmGoal::permanent().map(Goal::of_harm).collect());
+        }
         if let Some((effect, _, needs)) = NAMED.iter().find(|(_, spellings, _)| spellings.contains(&text)) {
             let goals = Goal::never(scenario, *effect);
             let is_promised = *effect == SideEffect::Lost && Goal::promises(scenario).is_some();
@@ -114,11 +155,14 @@ impl Goal {
             let span = span.trim_end_matches("after the last fault").trim();
             let spoken = [(" minutes", "min"), (" minute", "min"), (" seconds", "s")];
             let span = spoken.iter().fold(span.to_owned(), |span, (word, unit)| span.replace(word, unit));
-            return Ok(Goal::recovers(scenario, span.parse()?));
+            let within = span.parse()?;
+            let harm = HarmGoal::recovery(within).map(Goal::of_harm);
+            return Ok(Goal::succeeds_again(scenario, within, Some(LIMIT_DEFAULT)).into_iter().chain(harm).collect());
         }
         let Some(at) = text.find(['<', '>']) else {
-            let names = NAMED.map(|(_, [name, _], _)| name);
-            return Err(match closest(text, NAMED.iter().flat_map(|(_, spellings, _)| *spellings)) {
+            let names: Vec<&str> = NAMED.iter().map(|(_, [name, _], _)| *name).chain([NO_PERMANENT_HARM]).collect();
+            let spellings = NAMED.iter().flat_map(|(_, spellings, _)| *spellings).chain([NO_PERMANENT_HARM]);
+            return Err(match closest(text, spellings) {
                 Some(near) => format!("unknown goal {text:?}: did you mean {near:?}?"),
                 None => format!(
                     "unknown goal {text:?}: write a limit such as \"p99 < 250ms\", \"{} 5min\" or one of {names:?}",
@@ -143,11 +187,12 @@ impl Goal {
         metrics.map(|metric| Goal { kind: Kind::Never(deed), expect: Some(none(metric)) }).collect()
     }
 
-    fn recovers(scenario: &Scenario, within: SimDuration) -> Vec<Goal> {
+    /// For each workload, an SLO after the recovery time. `threshold` is its latency limit if the scenario sets none.
+    fn succeeds_again(scenario: &Scenario, within: SimDuration, threshold: Option<SimDuration>) -> Vec<Goal> {
         let objective = |workload: &String| Expect {
             slo: Some(workload.clone()),
             good: GOOD_AGAIN.parse().ok(),
-            within: Some(scenario.limit(workload).unwrap_or(LIMIT_DEFAULT)),
+            within: scenario.limit(workload).or(threshold),
             during: During::Recovered(within),
             ..Expect::default()
         };
@@ -155,12 +200,58 @@ impl Goal {
         scenario.workloads.keys().map(objective).map(goal).collect()
     }
 
-    /// Whether it is about what must not happen even once.
+    /// Whether the goal forbids even one occurrence of something.
     pub(crate) fn is_never(&self) -> bool {
-        self.expect.as_ref().is_none_or(|expect| expect.below.as_ref().is_some_and(|limit| limit.0 == "1"))
+        match (self.kind, &self.expect) {
+            (Kind::Harm(goal), _) => goal.within.is_none(),
+            (_, expect) => expect.as_ref().is_none_or(|one| one.below.as_ref().is_some_and(|limit| limit.0 == "1")),
+        }
     }
 
-    /// For a quantile of latency: that so many are answered at all. Who gets no answer is in no latency.
+    /// The time after the last fault from which the goal applies, if it is about recovery.
+    pub(crate) fn recovery_time(&self) -> Option<SimDuration> {
+        match (self.kind, self.expect.as_ref().map(|expect| expect.during)) {
+            (Kind::Harm(goal), _) => goal.within,
+            (_, Some(During::Recovered(within))) => Some(within),
+            _ => None,
+        }
+    }
+
+    /// Whether the goal can be met although every request fails during a fault.
+    pub(crate) fn tolerates_outage(&self) -> bool {
+        self.kind != Kind::Limit || self.recovery_time().is_some() || self.harm().is_some_and(Harm::is_permanent)
+    }
+
+    pub(crate) fn harm_goal(&self) -> Option<HarmGoal> {
+        if let Kind::Harm(goal) = self.kind { Some(goal) } else { None }
+    }
+
+    /// Whether the goal is a check on the metric of this kind of harm.
+    fn checks(&self, harm: Harm) -> bool {
+        let metric = self.expect.as_ref().and_then(|expect| expect.metric.as_ref());
+        metric.is_some_and(|metric| metric.ends_with(harm.metric()))
+    }
+
+    /// The kind of harm that the goal is about, if it is about one.
+    pub(crate) fn harm(&self) -> Option<Harm> {
+        match self.kind {
+            Kind::Harm(goal) => Some(goal.harm),
+            Kind::Never(SideEffect::DoneAgain) => Some(Harm::RepeatedOperations),
+            Kind::Never(SideEffect::Lost) => Some(Harm::LostWrites),
+            Kind::Never(SideEffect::Stale) => Some(Harm::StaleReads),
+            _ if self.expect.as_ref().is_some_and(|expect| expect.slo.is_some()) => Some(Harm::Requests),
+            _ => Harm::ALL.iter().copied().find(|harm| self.checks(*harm)),
+        }
+    }
+
+    /// Keeps the incidents of a run without faults from counting against a recovery goal.
+    pub(crate) fn excuse(&mut self, baseline: &[Incident]) {
+        if let Kind::Harm(goal) = &mut self.kind {
+            goal.excuse(baseline);
+        }
+    }
+
+    /// For a latency percentile, the goal that this share of requests succeeds. Failed requests have no latency.
     pub(crate) fn answered(&self) -> Option<Goal> {
         let Expect { metric, during, .. } = self.expect.as_ref().filter(|expect| expect.below.is_some())?;
         [("p50", "50%"), ("p95", "95%"), ("p99", "99%"), ("p999", "99.9%")].into_iter().find_map(|(quantile, share)| {
@@ -178,7 +269,23 @@ impl Goal {
             Kind::Never(effect) => NAMED.iter().find(|named| named.0 == effect).map(|named| named.1[0].to_owned()),
             Kind::Recovers(within) => Some(format!("{} {within}", RECOVERS[0])),
             Kind::Consistency => Some("stores keep their consistency guarantees".to_owned()),
+            Kind::Harm(goal) => Some(Goal::harm_words(goal.within, &[goal.harm])),
         }
+    }
+
+    fn harm_words(within: Option<SimDuration>, kinds: &[Harm]) -> String {
+        let name = within.map_or(NO_PERMANENT_HARM.to_owned(), |within| format!("{} {within}", RECOVERS[0]));
+        format!("{name} ({})", kinds.iter().map(|harm| harm.label()).collect::<Vec<_>>().join(", "))
+    }
+
+    /// The [descriptions](Self::words) of `goals`, with the kinds of harm that have the same goal joined into one.
+    pub fn summary(goals: &[Goal]) -> Vec<String> {
+        let limit = |goal: &Goal| goal.harm_goal().map(|goal| goal.within);
+        let describe = |group: &[Goal]| match limit(&group[0]) {
+            Some(within) => Goal::harm_words(within, &group.iter().filter_map(Goal::harm).collect::<Vec<_>>()),
+            None => group[0].words(),
+        };
+        goals.chunk_by(|a, b| limit(a).is_some() && limit(a) == limit(b)).map(describe).collect()
     }
 
     /// A description for users: "no duplicate operations (money.done_again < 1)".
@@ -203,30 +310,30 @@ impl Goal {
         }
     }
 
-    /// What its figure stays above, and below.
+    /// The lower and the upper limit of the goal's metric.
     fn limits(&self, unit: &str) -> (Option<f64>, Option<f64>) {
         let Some(expect) = &self.expect else { return (None, Some(1.0)) };
         let read = |limit: &Option<Bound>| limit.as_ref().and_then(|limit| limit.in_unit(unit).ok());
         (expect.good.map(|good| 100.0 * good.fraction()).or(read(&expect.above)), read(&expect.below))
     }
 
-    /// How much of its allowance `value` is.
+    /// The fraction of the goal's allowance that `value` uses.
     pub(crate) fn used(&self, value: f64, unit: &str) -> f64 {
         let (above, below) = self.limits(unit);
         let above = above.map(|limit| if unit == "%" { (100.0 - value) / (100.0 - limit) } else { limit / value });
-        // Of what is counted, "below 1" means never: once is clearly too often.
+        // For a count, "below 1" means never, so one occurrence is a clear violation.
         let below = below.map(|limit| if limit == 1.0 && value == 1.0 { CLEARLY } else { value / limit });
-        // What was not observed, and nothing of no allowance, are no numbers and use none.
+        // `max` ignores NaN, which comes from a metric without data or from 0 / 0.
         above.into_iter().chain(below).fold(0.0, f64::max)
     }
 
     pub(crate) fn measured(&self, check: &Check) -> Measured {
         let (value, unit) = (check.value.unwrap_or(f64::NAN), check.unit.clone());
         let fails = check.verdict == Verdict::Fail;
-        Measured { value, used: self.used(value, &unit).max(f64::from(fails)), unit, fails }
+        Measured { value, used: self.used(value, &unit).max(f64::from(fails)), unit, fails, is_ongoing: false }
     }
 
-    /// For a goal that is missed without any fault: the one that allows twice that, if there is such a one.
+    /// For a goal that is missed without faults, the goal that allows a result twice as bad, if that is possible.
     pub(crate) fn eased(&self, Measured { value, unit, .. }: &Measured) -> Option<Goal> {
         let mut expect = self.expect.clone()?;
         let round = |value: f64| format!("{value:.1e}").parse::<f64>().unwrap_or(value);
@@ -251,7 +358,7 @@ impl Goal {
     }
 }
 
-/// An expectation as people write it in a file.
+/// An expectation in RON.
 pub(crate) fn written(expect: &Expect) -> String {
     let texts = [
         ("metric", expect.metric.clone()),

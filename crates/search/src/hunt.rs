@@ -1,163 +1,120 @@
 //! The search loop. It runs a baseline without faults, replays the schedules of earlier findings, and then tries new
 //! schedules in rounds. A violation is confirmed on a second seed and shrunk.
 //!
-//! Rounds have fixed sizes and are evaluated in order, so the result does not depend on the number of threads. Faults
-//! are shrunk before the duration and the system, because a smaller system could fail under faults that the real one
-//! tolerates.
+//! Rounds have fixed sizes and are evaluated in order, so the result does not depend on the number of threads.
 
-use std::collections::BTreeMap;
+mod confirm;
+mod shrink;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use scenarios::study::{ClaimResult, Progress, Store, gather};
 use sim_core::order::Order;
 use sim_core::rng::hash_name;
-use sim_core::search::{Coverage, Explorer, shrink};
-use sim_core::stats::Interval;
+use sim_core::search::{Coverage, Explorer};
 use sim_core::{Seed, SimDuration, Time};
 
-use crate::faults::ScheduledFault;
+use crate::fault::ScheduledFault;
 use crate::goal::{Goal, Measured};
+use crate::outcome::{Finding, Missed, Outcome};
+use crate::scope::Scope;
 use crate::states::magnitude;
-use crate::subject::{Case, Subject, edited};
-use crate::trial::Trial;
+use crate::subject::{Case, Subject};
+use crate::trial::{Run, Trial};
 
-/// Schedules of the first round, and of each at most: where runs are long, what is easily found is confirmed before time is up.
+/// The least and the most schedules per round. Rounds start small, so that an easy finding is confirmed early.
 const ROUND: (u64, u64) = (2, 16);
-/// If so many proposals hold no new schedule, there is none.
+/// The space counts as exhausted if this many proposals contain no new schedule.
 const PROPOSALS_MAX: usize = 2_000;
-/// A finding has to fail its check with so many replications, or fewer.
-const REPLICATIONS_MAX: u32 = 4;
-/// What must never happen may be a rare race: so many other seeds are tried for a second time.
-const SEEDS_MAX: u32 = 12;
-/// The confidence of a check.
-const LEVEL: f64 = 0.95;
-/// In a smaller system the goal is missed by as much, give or take this factor: otherwise something else has broken.
-const ALIKE: f64 = 1.25;
 
-/// When a search ends, and who hears how far it is.
+/// When a search ends, and where it reports progress.
 pub struct Limits<'a> {
-    /// After so many runs, those that confirm and shrink among them.
+    /// The most runs, including those that confirm and shrink a finding.
     pub runs: u64,
-    /// Or when this is set.
+    /// Ends the search when set.
     pub stop: &'a AtomicBool,
-    /// Where runs are kept, if other processes share them.
+    /// Stores runs, if other processes share them.
     pub store: &'a dyn Store,
-    /// Hears of each run.
+    /// Is told of each run.
     pub progress: &'a dyn Progress,
-    /// Hears of a finding before it is shrunk.
+    /// Is called with the violated goal before a finding is shrunk.
     pub found: &'a (dyn Fn(&Goal) + Sync),
 }
 
-/// A goal that is missed without any fault.
-#[derive(Clone, Debug)]
-pub struct Missed {
-    /// Which.
-    pub goal: Goal,
-    /// By how much.
-    pub calm: Measured,
-    /// What the search tried to break instead; none where it cannot get twice as bad.
-    pub eased: Option<Goal>,
-}
-
-/// Faults that break a goal.
-#[derive(Clone, Debug)]
-pub struct Finding {
-    /// Which goal.
-    pub goal: Goal,
-    /// The faults, shrunk.
-    pub schedule: Vec<ScheduledFault>,
-    /// As they were found.
-    pub unshrunk: Vec<ScheduledFault>,
-    /// Whether they broke it in an earlier search too.
-    pub is_known: bool,
-    /// What became of the goal on two seeds, in the system as it is.
-    pub with: [Measured; 2],
-    /// And without the faults.
-    pub without: [Measured; 2],
-    /// Whether nothing simpler was left to try.
-    pub is_minimal: bool,
-    /// What its scenario has less of than the user's, as "path=value".
-    pub reduced: Vec<String>,
-    /// Its scenario, which fails its check.
-    pub text: String,
-    pub(crate) case: Case,
-}
-
-/// What a search has come to.
-#[derive(Clone, Debug, Default)]
-pub struct Outcome {
-    /// Goals that need no fault to be missed.
-    pub missed: Vec<Missed>,
-    /// How many schedules were tried, by their number of faults.
-    pub tried: BTreeMap<usize, u64>,
-    /// How many of them broke it in earlier searches.
-    pub known: u64,
-    /// How many missed a goal, but not clearly, not on both seeds, or without their faults too.
-    pub doubtful: u64,
-    /// How many of those leave the question open: no run was left to confirm them, or what must never happen did.
-    pub open: u64,
-    /// How many could not be judged: more was under way at once than a world may hold, or a goal's figure was not observed.
-    pub unjudged: u64,
-    /// The one that used most of a goal's allowance.
-    pub closest: Option<(Vec<ScheduledFault>, Goal, Measured)>,
-    /// Abstract states that were reached.
-    pub states: usize,
-    /// All runs.
-    pub runs: u64,
-    /// What breaks it.
-    pub finding: Option<Finding>,
+/// How a search chooses its next schedule.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Strategy {
+    /// Draws every schedule independently.
+    #[default]
+    Random,
+    /// Mostly mutates schedules whose runs reached rare abstract states.
+    Guided,
 }
 
 /// A scenario's text and a replication: all that a run depends on.
 type Job = (String, u32);
 
-/// What a run yields: by goal, and nothing where it could not be run to its end.
-type Seen = Option<Vec<Measured>>;
-
-/// That a case breaks a goal.
-#[derive(Clone)]
-struct Proof {
-    with: [Measured; 2],
-    without: [Measured; 2],
-    /// With so many its check fails.
-    replications: u32,
-}
-
 struct Hunt<'a> {
     subject: &'a mut Subject,
     limits: &'a Limits<'a>,
+    strategy: Strategy,
     explorer: Explorer<Vec<ScheduledFault>>,
-    /// By the hash of a text, and the replication.
-    seen: BTreeMap<(u64, u32), Seen>,
-    /// Whether a run was wanted that the limits did not allow.
+    states: BTreeSet<u64>,
+    /// By the hash of a text, and the replication. Coverage is not kept.
+    trials: BTreeMap<(u64, u32), Trial>,
+    /// The first replication without faults.
+    baseline: Run,
+    /// Whether the limits have prevented a run.
     is_spent: bool,
-    /// Why a run could not be kept, which ends it.
-    unkept: Option<io::Error>,
+    /// The error that ended the search, if a run could not be stored.
+    store_error: Option<io::Error>,
     outcome: Outcome,
+    scope: Scope,
 }
 
-/// Searches on rayon's current threads, the schedules that are `known` to have broken it first. Goals of `subject` that are missed
-/// without faults are eased.
+/// As [`explore`] with the default strategy, but without the [`Scope`].
 ///
 /// # Errors
 ///
 /// If the store cannot be written.
 pub fn hunt(subject: &mut Subject, known: &[Vec<ScheduledFault>], limits: &Limits<'_>) -> io::Result<Outcome> {
+    explore(subject, known, limits, Strategy::default()).map(|(outcome, _)| outcome)
+}
+
+/// Searches on rayon's current threads, starting with the `known` schedules of earlier findings.
+///
+/// Goals of `subject` that are violated without faults are eased or removed.
+///
+/// # Errors
+///
+/// If the store cannot be written.
+pub fn explore(
+    subject: &mut Subject,
+    known: &[Vec<ScheduledFault>],
+    limits: &Limits<'_>,
+    strategy: Strategy,
+) -> io::Result<(Outcome, Scope)> {
     let explorer = Explorer::new(Seed::new(subject.given.scenario.seed));
     let allowed = known.iter().filter(|schedule| subject.faults.allow(&subject.given.scenario, schedule));
     let known: Vec<Vec<ScheduledFault>> = allowed.cloned().collect();
     let mut hunt = Hunt {
         subject,
         limits,
+        strategy,
         explorer,
-        seen: BTreeMap::new(),
+        states: BTreeSet::new(),
+        trials: BTreeMap::new(),
+        baseline: Run::default(),
         is_spent: false,
-        unkept: None,
+        store_error: None,
         outcome: Outcome::default(),
+        scope: Scope::default(),
     };
-    if hunt.calm() {
-        // One by one: the first is the simplest.
+    if hunt.run_baseline() {
+        // One at a time, because the first is the simplest.
         let mut finding = known.into_iter().find_map(|schedule| hunt.round(&[schedule], true));
         hunt.outcome.known = hunt.outcome.tried.values().sum();
         finding = finding.or_else(|| hunt.round(&hunt.subject.faults.obvious(), false));
@@ -168,58 +125,81 @@ pub fn hunt(subject: &mut Subject, known: &[Vec<ScheduledFault>], limits: &Limit
         }
         hunt.outcome.finding = finding;
     }
-    hunt.unkept.map_or(Ok(Outcome { states: hunt.explorer.states(), ..hunt.outcome }), Err)
+    match hunt.store_error {
+        Some(error) => Err(error),
+        None => Ok((Outcome { states: hunt.states.len(), ..hunt.outcome }, hunt.scope.finish(hunt.subject))),
+    }
+}
+
+fn key((text, replication): &Job) -> (u64, u32) {
+    (hash_name(text), *replication)
 }
 
 impl Hunt<'_> {
-    /// Runs those of `jobs` side by side that have not been run, as far as the limits allow; the states of each that it ran.
+    /// Runs the new `jobs` in parallel, as far as the limits allow. Returns their coverage by position.
     fn run(&mut self, jobs: &[Job]) -> BTreeMap<usize, Coverage> {
-        let name = |index: usize| (hash_name(&jobs[index].0), jobs[index].1);
-        let mut new: Vec<usize> = (0..jobs.len()).filter(|index| !self.seen.contains_key(&name(*index))).collect();
+        let mut new: Vec<usize> = (0..jobs.len()).filter(|at| !self.trials.contains_key(&key(&jobs[*at]))).collect();
         let (subject, limits) = (&*self.subject, self.limits);
         let left = usize::try_from(limits.runs - self.outcome.runs).unwrap_or(usize::MAX);
         self.is_spent |= new.len() > left;
         new.truncate(left);
         let ran = gather(&new, |index| Trial::of(subject, &jobs[*index].0, jobs[*index].1, limits));
-        let ran = ran.map_err(|error| self.unkept = Some(error)).unwrap_or_default();
-        self.is_spent |= limits.stop.load(Ordering::Relaxed) || self.unkept.is_some();
+        let ran = ran.map_err(|error| self.store_error = Some(error)).unwrap_or_default();
+        self.is_spent |= limits.stop.load(Ordering::Relaxed) || self.store_error.is_some();
         let mut states = BTreeMap::new();
-        for (index, got) in new.into_iter().zip(ran) {
-            let ClaimResult::Done(Trial(ran)) = got else { continue };
-            let (seen, coverage) = ran.unzip();
+        for (index, claim) in new.into_iter().zip(ran) {
+            let ClaimResult::Done(mut trial) = claim else { continue };
+            let coverage = match &mut trial {
+                Trial::Completed(_, coverage) => std::mem::take(coverage),
+                Trial::Oversized | Trial::Invalid => Coverage::default(),
+            };
             self.outcome.runs += 1;
-            self.seen.insert(name(index), seen);
-            states.insert(index, coverage.unwrap_or_default());
+            self.trials.insert(key(&jobs[index]), trial);
+            states.insert(index, coverage);
         }
         states
     }
 
-    fn seen(&self, (text, replication): &Job) -> Option<&Vec<Measured>> {
-        self.seen.get(&(hash_name(text), *replication))?.as_ref()
+    fn completed(&self, job: &Job) -> Option<&Run> {
+        match self.trials.get(&key(job))? {
+            Trial::Completed(run, _) => Some(run),
+            Trial::Oversized | Trial::Invalid => None,
+        }
     }
 
-    /// What becomes of a goal in each of `jobs`.
-    fn measure<const N: usize>(&mut self, jobs: [(&str, u32); N], goal: usize) -> Option<[Measured; N]> {
+    /// The runs of `jobs`, if all of them can be completed.
+    fn runs<const N: usize>(&mut self, jobs: [(&str, u32); N]) -> Option<[Run; N]> {
         let jobs = jobs.map(|(text, replication)| (text.to_owned(), replication));
         self.run(&jobs);
-        let all: Option<Vec<Measured>> = jobs.iter().map(|job| Some(self.seen(job)?[goal].clone())).collect();
+        let all: Option<Vec<Run>> = jobs.iter().map(|job| self.completed(job).cloned()).collect();
         all?.try_into().ok()
     }
 
-    /// Runs it without faults, and eases the goals that it misses so. Whether any is left for faults to break.
-    fn calm(&mut self) -> bool {
-        let text = self.subject.control(&self.subject.case(Vec::new()));
-        for coverage in self.run(&[(text.clone(), 0), (text.clone(), 1)]).values() {
-            self.explorer.learn(&Vec::new(), coverage);
+    fn learn(&mut self, schedule: &Vec<ScheduledFault>, coverage: &Coverage) {
+        self.states.extend(coverage.0.keys());
+        // An explorer that learns nothing proposes random schedules.
+        if self.strategy == Strategy::Guided {
+            self.explorer.learn(schedule, coverage);
         }
+    }
+
+    /// Runs without faults, and eases or removes the goals that are violated. Returns whether any goal is left.
+    fn run_baseline(&mut self) -> bool {
+        let case = self.subject.case(Vec::new());
+        let text = self.subject.control(&case);
+        for coverage in self.run(&[(text.clone(), 0), (text.clone(), 1)]).values() {
+            self.learn(&Vec::new(), coverage);
+        }
+        let Some(runs) = self.runs([(&text, 0), (&text, 1)]) else {
+            self.outcome.unjudged += u64::from(!self.is_spent);
+            return false;
+        };
+        let [first, second] = runs.each_ref().map(|run| self.subject.evaluate(&case, run));
         let mut left = Vec::new();
-        for (index, goal) in self.subject.goals.clone().into_iter().enumerate() {
-            let Some([one, other]) = self.measure([(&text, 0), (&text, 1)], index) else {
-                self.outcome.unjudged += u64::from(!self.is_spent);
-                return false;
-            };
+        for (mut goal, (one, other)) in self.subject.goals.clone().into_iter().zip(first.into_iter().zip(second)) {
             let calm = if other.used > one.used { other } else { one };
             if calm.is_kept() {
+                runs.iter().for_each(|run| goal.excuse(&run.incidents));
                 left.push(goal);
                 continue;
             }
@@ -227,6 +207,10 @@ impl Hunt<'_> {
             left.extend(eased.clone());
             self.outcome.missed.push(Missed { goal, calm, eased });
         }
+        let [first, second] = runs;
+        self.scope.baseline_incidents =
+            if first.incidents.is_empty() { second.incidents } else { first.incidents.clone() };
+        self.baseline = first;
         self.subject.goals = left;
         !self.subject.goals.is_empty()
     }
@@ -237,7 +221,7 @@ impl Hunt<'_> {
         let size = self.outcome.tried.values().sum::<u64>().clamp(ROUND.0, ROUND.1) as usize;
         for _ in 0..PROPOSALS_MAX {
             let schedule = self.explorer.propose(&subject.faults);
-            let is_new = || !self.seen.contains_key(&(hash_name(&subject.text(&subject.case(schedule.clone()))), 0));
+            let is_new = || !self.trials.contains_key(&key(&(subject.text(&subject.case(schedule.clone())), 0)));
             if subject.faults.allow(&subject.given.scenario, &schedule) && !round.contains(&schedule) && is_new() {
                 round.push(schedule);
             }
@@ -248,114 +232,51 @@ impl Hunt<'_> {
         round
     }
 
-    /// Tries `schedules`; of those that miss a goal, the worst that can be confirmed is the finding.
+    /// Tries `schedules`. The finding is the worst violation that can be confirmed.
     fn round(&mut self, schedules: &[Vec<ScheduledFault>], is_known: bool) -> Option<Finding> {
         let cases: Vec<Case> = schedules.iter().map(|schedule| self.subject.case(schedule.clone())).collect();
         let jobs: Vec<Job> = cases.iter().map(|case| (self.subject.text(case), 0)).collect();
         let mut suspects = Vec::new();
         for (index, mut coverage) in self.run(&jobs) {
             let schedule = &schedules[index];
-            *self.outcome.tried.entry(schedule.len()).or_default() += 1;
-            let seen = self.seen(&jobs[index]).cloned().unwrap_or_default();
-            self.outcome.unjudged += u64::from(seen.is_empty() || seen.iter().any(|measured| measured.value.is_nan()));
-            self.outcome.doubtful += u64::from(!seen.iter().all(Measured::is_kept));
-            for (goal, measured) in seen.into_iter().enumerate() {
-                // To have come so near is a state too.
+            let results = self.record(&cases[index], &jobs[index]);
+            for (goal, measured) in results.into_iter().enumerate() {
+                // How close the run came to violating a goal is an abstract state too.
                 let nearness = magnitude((measured.used * measured.used * 1_024.0) as u64);
                 coverage.reach(Time::ZERO + SimDuration::from_secs(schedule[0].at), &[goal as u64, nearness]);
-                suspects.extend(measured.is_clearly_missed().then_some((measured.used, index, goal)));
+                if measured.is_clearly_missed() {
+                    suspects.push((measured.clone(), index, goal));
+                }
                 if measured.used > self.outcome.closest.as_ref().map_or(0.0, |(.., closest)| closest.used) {
                     self.outcome.closest = Some((schedule.clone(), self.subject.goals[goal].clone(), measured));
                 }
             }
-            self.explorer.learn(schedule, &coverage);
+            self.learn(schedule, &coverage);
         }
-        suspects.order_by(|a, b| b.0.total_cmp(&a.0));
-        suspects.into_iter().find_map(|(_, index, goal)| {
+        suspects.order_by(|(a, ..), (b, ..)| b.is_ongoing.cmp(&a.is_ongoing).then(b.used.total_cmp(&a.used)));
+        suspects.into_iter().find_map(|(measured, index, goal)| {
             let proof = self.confirm(&cases[index], goal, &|_| true);
-            self.outcome.open += u64::from(proof.is_none() && (self.is_spent || self.subject.goals[goal].is_never()));
+            self.outcome.open += u64::from(proof.is_none() && (self.is_spent || self.is_lasting(goal, &measured)));
             let proof = proof?;
             (self.limits.found)(&self.subject.goals[goal]);
             Some(self.finding(&cases[index], goal, proof, is_known))
         })
     }
 
-    /// Whether a case misses a goal clearly on two seeds, which keep it without its faults, and whether `gameday run` would say so.
-    fn confirm(&mut self, case: &Case, goal: usize, is_alike: &dyn Fn(&Measured) -> bool) -> Option<Proof> {
-        let (text, control) = (self.subject.text(case), self.subject.control(case));
-        let [first] =
-            self.measure([(&text, 0)], goal).filter(|[first]| first.is_clearly_missed() && is_alike(first))?;
-        let mut other = 1;
-        while self.subject.goals[goal].is_never()
-            && other < SEEDS_MAX
-            && self.measure([(&text, other)], goal)?[0].is_kept()
-        {
-            other += 1;
+    /// Counts a schedule that has been tried. Returns the result of each goal, or none if the run was not completed.
+    fn record(&mut self, case: &Case, job: &Job) -> Vec<Measured> {
+        *self.outcome.tried.entry(case.schedule.len()).or_default() += 1;
+        let mut results = Vec::new();
+        match &self.trials[&key(job)] {
+            Trial::Completed(run, _) => {
+                self.scope.record(self.subject, &case.schedule, run, &self.baseline);
+                results = self.subject.evaluate(case, run);
+            }
+            Trial::Oversized => self.scope.oversized.push(case.schedule.clone()),
+            Trial::Invalid => {}
         }
-        let [second, without @ ..] = self.measure([(&text, other), (&control, 0), (&control, other)], goal)?;
-        if !second.is_clearly_missed() || !without.iter().all(Measured::is_kept) {
-            return None;
-        }
-        // One bad minute leaves a single run's interval wide: then it takes several to fail the check.
-        let (mut values, mut fails) = (vec![first.value], first.fails);
-        while !fails && values.len() < REPLICATIONS_MAX as usize {
-            let [next] = self.measure([(&text, values.len() as u32)], goal)?;
-            values.push(next.value);
-            let Interval { low, high, .. } = Interval::of(&values, LEVEL)?;
-            let is_missed = |value: f64| self.subject.goals[goal].used(value.max(0.0), &first.unit) > 1.0;
-            fails = is_missed(low) && is_missed(high);
-        }
-        fails.then_some(Proof { with: [first, second], without, replications: values.len() as u32 })
-    }
-
-    /// Shrinks a case that has a proof.
-    fn shrunk(
-        &mut self,
-        (case, mut proof): (Case, Proof),
-        goal: usize,
-        simpler: &dyn Fn(&Case) -> Vec<Case>,
-        is_alike: &dyn Fn(&Measured) -> bool,
-    ) -> (Case, Proof) {
-        let case = shrink(case, simpler, |case| {
-            (!self.is_spent).then(|| self.confirm(case, goal, is_alike).map(|found| proof = found).is_some())
-        });
-        (case, proof)
-    }
-
-    fn finding(&mut self, found: &Case, goal: usize, proof: Proof, is_known: bool) -> Finding {
-        let subject = self.subject.clone();
-        let milder = |case: &Case| {
-            let simpler = subject.faults.simpler(&case.schedule).into_iter();
-            let allowed = simpler.filter(|schedule| subject.faults.allow(&subject.given.scenario, schedule));
-            allowed.map(|schedule| subject.case(schedule)).collect()
-        };
-        let mildest = self.shrunk((found.clone(), proof), goal, &milder, &|_| true);
-        let Proof { with, without, .. } = mildest.1.clone();
-        let shortest = self.shrunk(mildest, goal, &|case| subject.shorter(case), &|_| true);
-        let used = shortest.1.with[0].used;
-        let is_alike = |measured: &Measured| (used / ALIKE..=used * ALIKE).contains(&measured.used);
-        let (case, proof) = self.shrunk(shortest, goal, &|case| subject.smaller(case), &is_alike);
-        let goal = subject.goals[goal].clone();
-        let mut edits =
-            vec![format!("description={:?}", format!("Found by gameday search. Violates the goal: {}.", goal.words()))];
-        if proof.replications != subject.given.scenario.replications {
-            edits.push(format!("replications={}", proof.replications));
-        }
-        let shorter = (case.duration < subject.duration).then(|| format!("duration={}", case.duration));
-        Finding {
-            goal,
-            schedule: case.schedule.clone(),
-            unshrunk: found.schedule.clone(),
-            is_known,
-            with,
-            without,
-            is_minimal: !self.is_spent,
-            reduced: shorter
-                .into_iter()
-                .chain(case.sizes.iter().map(|(path, size)| format!("{path}={size}")))
-                .collect(),
-            text: edited(&subject.text(&case), &edits),
-            case,
-        }
+        self.outcome.unjudged += u64::from(results.is_empty() || results.iter().any(|one| one.value.is_nan()));
+        self.outcome.doubtful += u64::from(!results.iter().all(Measured::is_kept));
+        results
     }
 }

@@ -10,7 +10,8 @@
 //! # Entry points
 //!
 //! - [`Subject::read`] loads a scenario and its goals.
-//! - [`hunt()`] searches within [`Limits`] and returns an [`Outcome`].
+//! - [`explore`] searches within [`Limits`], and returns an [`Outcome`] and the [`Scope`] of what was tested.
+//!   [`hunt()`] is its short form.
 //! - [`testimony`] traces the first request that a [`Finding`] affected.
 //!
 //! # Example
@@ -30,17 +31,26 @@
 //! }
 //! ```
 
+mod fault;
 mod faults;
 mod goal;
+mod harm;
 mod hunt;
+mod outcome;
+mod redundancy;
+mod scope;
 mod states;
 mod subject;
 mod trial;
+mod vitals;
 mod witness;
 
-pub use faults::ScheduledFault;
+pub use fault::ScheduledFault;
 pub use goal::{Goal, Measured};
-pub use hunt::{Finding, Limits, Missed, Outcome, hunt};
+pub use harm::Incident;
+pub use hunt::{Limits, Strategy, explore, hunt};
+pub use outcome::{Finding, Missed, Outcome};
+pub use scope::{Scope, Untested};
 pub use subject::Subject;
 pub use witness::{CounterexampleTrace, testimony};
 

@@ -7,32 +7,35 @@ use std::path::{Path, PathBuf};
 
 use models::component::Component;
 use scenarios::Loaded;
-use scenarios::schema::{During, Expect, Fault, Scenario};
+use scenarios::schema::{During, Expect, Fault, Scenario, Service};
 use scenarios::text::{Code, Diagnostic, Diagnostics, Outline, Problem, Source, key};
 use sim_core::SimDuration;
 
-use crate::faults::{Faults, ScheduledFault};
-use crate::goal::{self, Goal};
+use crate::fault::{Kind, ScheduledFault};
+use crate::faults::Faults;
+use crate::goal::{self, Goal, Measured};
+use crate::harm::Timing;
+use crate::trial::Run;
 
-/// A scenario, what shall hold of it, and what may be done to it.
+/// A scenario, its goals, and the faults that may be injected.
 #[derive(Clone)]
 pub struct Subject {
     source: Source,
     folder: PathBuf,
     /// The file as the user gave it.
     pub given: Loaded,
-    /// Whether the file's own faults strike in every run too, since people's actions or its releases wait for them.
+    /// Whether the file's own faults are injected in every run, because its actions or releases wait for them.
     pub keeps_faults: bool,
-    /// What shall hold.
+    /// The goals.
     pub goals: Vec<Goal>,
-    /// Objectives of the file that are no goals.
+    /// The file's SLOs that are not goals.
     objectives: Vec<Expect>,
-    /// How long each run is: longer than the file says, where there would be no time to recover.
+    /// The length of each run. It exceeds the file's if there would be no time to recover.
     pub duration: SimDuration,
     pub(crate) faults: Faults,
 }
 
-/// What is done to the subject in one scenario.
+/// One variant of the subject.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Case {
     pub(crate) schedule: Vec<ScheduledFault>,
@@ -49,7 +52,7 @@ fn list(items: impl Iterator<Item = String>) -> String {
     format!("[\n{}    ]", items.map(|item| format!("        {item},\n")).collect::<String>())
 }
 
-/// The goals that are asked for; or those of the file; or the usual ones.
+/// The goals that are `asked` for, or else the default ones.
 fn goals(asked: &[String], source: &Source, folder: &Path, scenario: &Scenario) -> Result<Vec<Goal>, Diagnostics> {
     let wrong = |why: String| Diagnostic::new(Code::Override, "--expect", why);
     let mut goals = Vec::new();
@@ -67,26 +70,21 @@ fn goals(asked: &[String], source: &Source, folder: &Path, scenario: &Scenario) 
         }
     }
     if asked.is_empty() {
-        // No fault can change what comes before it.
-        let own = scenario.expect.iter().filter(|expect| expect.during != During::BeforeFaults);
-        goals = own.cloned().map(Goal::of).collect();
-    }
-    if asked.is_empty() && goals.is_empty() {
-        goals = Goal::usual(scenario);
+        goals = Goal::defaults(scenario);
     }
     let answered: Vec<Goal> = goals.iter().filter_map(Goal::answered).filter(|goal| !goals.contains(goal)).collect();
     Ok(goals.into_iter().chain(answered).chain(Goal::promises(scenario)).collect())
 }
 
-/// The objectives that no goal takes the place of. They still say how soon a good answer comes, but ask next to nothing: a finding
-/// shall pass once its goal is kept.
+/// The SLOs that no goal replaces. They keep their latency threshold but get a trivial target, so that a finding passes
+/// once its goal is met.
 fn limits(scenario: &Scenario, goals: &[Goal]) -> Vec<Expect> {
     let is_goal = |own: &Expect| goals.iter().flat_map(|goal| &goal.expect).any(|expect| expect.slo == own.slo);
     let others = scenario.expect.iter().filter(|own| own.within.is_some() && !is_goal(own));
     others.map(|own| Expect { good: "1%".parse().ok(), during: During::Whole, ..own.clone() }).collect()
 }
 
-/// From when faults strike and when all are over, in seconds.
+/// The earliest start and the latest end of a fault, in seconds.
 fn between(scenario: &Scenario) -> Result<(u64, u64), String> {
     let measured = scenario.duration.saturating_sub(scenario.warm_up);
     let usual = (scenario.warm_up + measured / 10, scenario.warm_up + measured / 4 * 3);
@@ -101,11 +99,11 @@ fn between(scenario: &Scenario) -> Result<(u64, u64), String> {
 }
 
 impl Subject {
-    /// Reads `file` with `overrides`, to be held to the goals that are `asked` for.
+    /// Reads `file` with `overrides`. If no goals are `asked` for, it gets the default ones.
     ///
     /// # Errors
     ///
-    /// What is wrong with the file or a goal; or that no fault can be drawn.
+    /// If the file or a goal is invalid, or no fault can be drawn.
     pub fn read(file: &str, overrides: &[String], asked: &[String]) -> Result<Subject, Diagnostics> {
         let folder = Path::new(file).parent().unwrap_or(Path::new("")).to_owned();
         let mut source =
@@ -113,9 +111,12 @@ impl Subject {
         let given = scenarios::parse(&source, &folder)?;
         let scenario = &given.scenario;
         let goals = goals(asked, &source, &folder, scenario)?;
-        let accepts = |blow: &ScheduledFault| {
+        let accepts = |fault: &ScheduledFault| {
+            if fault.is_action() {
+                return true;
+            }
             let fault =
-                Fault::from_source(&Source::new("", blow.written())).expect("faults are written as they are read");
+                Fault::from_source(&Source::new("", fault.written())).expect("faults are written as they are read");
             let with = Scenario { faults: vec![fault], ..scenario.clone() };
             scenarios::validate::validate(&with, &given.inputs)
                 .iter()
@@ -130,7 +131,7 @@ impl Subject {
                 source = source.set(&format!("components.{}.check=true", key(name)))?;
             }
         }
-        // No guard heals a real fault, and a scorecard is about other trials.
+        // A guard would end the faults early, and a scorecard runs trials of its own.
         for (field, _) in [("guard", scenario.guard), ("scorecard", scenario.scorecard)].iter().filter(|(_, is)| *is) {
             source = source.set(&format!("{field}=false"))?;
         }
@@ -142,9 +143,9 @@ impl Subject {
         load(&subject).map(|_| subject)
     }
 
-    /// The services for which nothing stands in, and which are therefore never taken away whole.
+    /// The services without a fallback. Most kinds of fault never take down all their replicas.
     pub fn single_points(&self) -> &[String] {
-        &self.faults.single_points
+        &self.faults.redundancy.single_points
     }
 
     /// The folder that the scenario's data files are relative to.
@@ -152,7 +153,7 @@ impl Subject {
         &self.folder
     }
 
-    /// Checks a text that was made of this subject.
+    /// Parses and validates a text that was derived from this subject.
     ///
     /// # Errors
     ///
@@ -161,20 +162,20 @@ impl Subject {
         scenarios::parse(&Source::new(self.source.name(), text), &self.folder)
     }
 
-    /// All that a case expects, in its order: goals come last.
+    /// The checks of every run, in order. Goals come last.
     pub(crate) fn expected(&self) -> impl Iterator<Item = &Expect> {
         self.objectives.iter().chain(self.goals.iter().filter_map(|goal| goal.expect.as_ref()))
     }
 
-    /// How long a run has to be to show whether the system recovers from faults that are over at `end`.
+    /// The shortest run that shows whether the system recovers from faults that are over at `end`.
     fn duration_least(&self, end: u64) -> SimDuration {
         let steps = self.given.scenario.step() * 5;
-        let needed = |expect: &Expect| match expect.during {
-            During::Recovered(within) => within + (within / 4).max(steps),
-            During::AfterFaults => steps,
-            _ => SimDuration::ZERO,
+        let needed = |goal: &Goal| match goal.recovery_time() {
+            Some(within) => within + (within / 4).max(steps),
+            None if goal.expect.as_ref().is_some_and(|expect| expect.during == During::AfterFaults) => steps,
+            None => SimDuration::ZERO,
         };
-        SimDuration::from_secs(end + seconds(self.expected().map(needed).max().unwrap_or(SimDuration::ZERO)))
+        SimDuration::from_secs(end + seconds(self.goals.iter().map(needed).max().unwrap_or(SimDuration::ZERO)))
     }
 
     /// These faults in the system as it is.
@@ -184,25 +185,64 @@ impl Subject {
 
     /// The scenario of a case.
     pub(crate) fn text(&self, case: &Case) -> String {
-        self.written(case, &case.schedule, self.expected().cloned())
+        match case.schedule.iter().all(ScheduledFault::defines_windows) {
+            true => self.written(case, &case.schedule, self.expected().cloned()),
+            false => self.written(case, &case.schedule, self.expected_at_fixed_times(case)),
+        }
     }
 
-    /// The same customers without its faults, looked at at the same times.
+    /// The scenario of a case without its faults: identical traffic, checked in the same windows.
     pub(crate) fn control(&self, case: &Case) -> String {
-        let fixed = |expect: &Expect| match self.window(case, expect.during) {
+        self.written(case, &[], self.expected_at_fixed_times(case))
+    }
+
+    /// The scenario of a case, with a check for the `goal` that it violates.
+    pub(crate) fn reproduction(&self, case: &Case, goal: &Goal) -> String {
+        match goal.harm_goal() {
+            Some(_) => {
+                self.written(case, &case.schedule, self.expected_at_fixed_times(case).chain(self.check(goal, case)))
+            }
+            None => self.text(case),
+        }
+    }
+
+    /// The checks, with each window that follows faults replaced by its times in `case`.
+    fn expected_at_fixed_times(&self, case: &Case) -> impl Iterator<Item = Expect> {
+        self.expected().map(move |expect| match self.window(case, expect.during) {
             (from, until) if expect.during.follows_faults() => {
                 Expect { during: During::Between(from, until), ..expect.clone() }
             }
             _ => expect.clone(),
-        };
-        self.written(case, &[], self.expected().map(fixed))
+        })
     }
 
-    /// From when to when a part of the run is, in this case.
+    /// The check that corresponds to a goal in `case`. The guarantees of stores need none.
+    pub(crate) fn check(&self, goal: &Goal, case: &Case) -> Option<Expect> {
+        goal.harm_goal().map(|goal| goal.check(self.timing(case))).or_else(|| goal.expect.clone())
+    }
+
+    /// The result of each goal in a `run` of `case` or of its control.
+    pub(crate) fn evaluate(&self, case: &Case, run: &Run) -> Vec<Measured> {
+        let mut checks = run.checks.iter();
+        let measure = |goal: &Goal| match (goal.harm_goal(), goal.expect.as_ref().and_then(|_| checks.next())) {
+            (Some(goal), _) => goal.measure(&run.incidents, self.timing(case)),
+            (None, Some(check)) => check.clone(),
+            (None, None) => Measured::count(run.inconsistent, "broken"),
+        };
+        self.goals.iter().map(measure).collect()
+    }
+
+    /// The times of a case. Without faults, recovery is counted from the latest time at which one could end.
+    fn timing(&self, case: &Case) -> Timing {
+        let cleared = case.schedule.iter().map(ScheduledFault::end).max().unwrap_or(self.faults.between.1);
+        Timing { cleared: SimDuration::from_secs(cleared), end: case.duration, step: self.given.scenario.step() }
+    }
+
+    /// The start and the end of a check's window in `case`.
     pub(crate) fn window(&self, case: &Case, during: During) -> (SimDuration, SimDuration) {
-        let (scenario, (from, until)) = (&self.given.scenario, self.faults.between);
-        let first = SimDuration::from_secs(case.schedule.iter().map(|blow| blow.at).min().unwrap_or(from));
-        let last = SimDuration::from_secs(case.schedule.iter().map(ScheduledFault::end).max().unwrap_or(until));
+        let scenario = &self.given.scenario;
+        let first = case.schedule.iter().map(|fault| fault.at).min().unwrap_or(self.faults.between.0);
+        let (first, last) = (SimDuration::from_secs(first), self.timing(case).cleared);
         let (from, until) = match during {
             During::Whole => (scenario.warm_up, case.duration),
             During::BeforeFaults => (SimDuration::ZERO, first),
@@ -216,13 +256,20 @@ impl Subject {
 
     fn written(&self, case: &Case, schedule: &[ScheduledFault], expected: impl Iterator<Item = Expect>) -> String {
         let (text, scenario) = (self.source.text(), &self.given.scenario);
-        let outline = self.keeps_faults.then(|| Outline::parse(text).ok()).flatten();
-        let own = (0..).map_while(|index| Some(text[outline.as_ref()?.span(&format!("faults[{index}]"))?].to_owned()));
+        let has_actions = schedule.iter().any(ScheduledFault::is_action);
+        let outline = (self.keeps_faults || has_actions).then(|| Outline::parse(text).ok()).flatten();
+        let entries = |field: &str, keeps_own: bool, is_action: bool| {
+            let outline = outline.as_ref().filter(|_| keeps_own);
+            let own = (0..).map_while(|index| Some(text[outline?.span(&format!("{field}[{index}]"))?].to_owned()));
+            let drawn = schedule.iter().filter(|fault| fault.is_action() == is_action).map(ScheduledFault::written);
+            format!("{field}={}", list(own.chain(drawn)))
+        };
         let mut edits: Vec<String> = case.sizes.iter().map(|(path, size)| format!("{path}={size}")).collect();
         if case.duration != scenario.duration {
             edits.extend([format!("duration=\"{}\"", case.duration), format!("sample_every=\"{}\"", scenario.step())]);
         }
-        edits.push(format!("faults={}", list(own.chain(schedule.iter().map(ScheduledFault::written)))));
+        edits.push(entries("faults", self.keeps_faults, false));
+        edits.extend(has_actions.then(|| entries("actions", true, true)));
         edits.push(format!("expect={}", list(expected.map(|expect| goal::written(&expect)))));
         edited(text, &edits)
     }
@@ -240,14 +287,24 @@ impl Subject {
     }
 
     /// The same faults with half the replicas of a service, half the nodes of a pool, or three members.
+    ///
+    /// The capacity that absorbs the loss of a node is kept. Without it, the finding would still fail after its fix.
     pub(crate) fn smaller(&self, case: &Case) -> Vec<Case> {
         let scenario = &self.given.scenario;
-        let services = scenario.services.iter().filter(|(_, service)| !scenario.is_scaled(service));
+        let has = |kinds: &[Kind]| case.schedule.iter().any(|fault| kinds.contains(&fault.kind));
+        let is_kept =
+            |service: &Service| scenario.is_scaled(service) || (service.budget.is_some() && has(&[Kind::Drain]));
+        let services = scenario.services.iter().filter(|(_, service)| !is_kept(service));
         let services = services.filter_map(|(name, service)| {
             let least = if scenario.keeps_data(service) { 3 * u32::from(scenario.shards_of(name)) } else { 2 };
             Some((format!("services.{}.replicas", key(name)), service.replicas?, least))
         });
-        let pools = scenario.nodes.iter().map(|(name, pool)| (format!("nodes.{}.count", key(name)), pool.count, 2));
+        let loses_nodes = has(&[Kind::Drain, Kind::LoseNodes, Kind::LoseZone, Kind::LoseRegion]);
+        let pools = scenario
+            .nodes
+            .iter()
+            .filter(|_| !loses_nodes)
+            .map(|(name, pool)| (format!("nodes.{}.count", key(name)), pool.count, 2));
         let stores = scenario.components.iter().filter_map(|(name, component)| {
             Some((format!("components.{}.group.members", key(name)), component.group()?.members, 3))
         });
@@ -256,16 +313,16 @@ impl Subject {
             let size = smaller.sizes.entry(path).or_insert(given);
             *size = (*size > least).then_some(least.max(*size / 2))?;
             let loaded = self.load(&self.text(&smaller)).ok()?;
-            self.faults.spares(&loaded.scenario, &case.schedule).then_some(smaller)
+            self.faults.redundancy.survives(&loaded.scenario, &case.schedule).then_some(smaller)
         };
         services.chain(pools).chain(stores).filter_map(halved).collect()
     }
 }
 
-/// A scenario with other values at places that it has.
+/// Applies "path=value" edits to the text of a scenario.
 pub(crate) fn edited(text: &str, edits: &[String]) -> String {
     let edit = |text: String, edit: &String| {
-        // What cannot be said so stays as it is.
+        // An edit whose path does not exist is skipped.
         let Ok(source) = Source::new("", &text).set(edit) else { return text };
         // A new field gets a line of its own.
         let field = edit.replacen('=', ": ", 1);

@@ -1,4 +1,4 @@
-//! One run of a search: the result of each goal and the states reached, stored so that processes can share the work.
+//! One run of a search: its checks, incidents and abstract states, stored so that processes can share the work.
 
 use std::io;
 use std::sync::atomic::Ordering;
@@ -6,84 +6,149 @@ use std::sync::atomic::Ordering;
 use scenarios::Loaded;
 use scenarios::study::{CellName, ClaimResult, Fingerprint, Piece, once};
 use sim_core::Time;
+use sim_core::harm::Harm;
 use sim_core::rng::{hash_name, mix};
 use sim_core::search::Coverage;
 
 use crate::goal::{self, Goal, Measured};
+use crate::harm::Incident;
 use crate::hunt::Limits;
 use crate::states::States;
 use crate::subject::Subject;
+use crate::vitals::{Vitals, VitalsMeter};
 
-/// Ends a text that is whole.
+/// The last line of a completely written trial.
 const END: &str = "end\n";
 
-/// What a run yields; nothing where it could not be run to its end.
-pub(crate) struct Trial(pub(crate) Option<(Vec<Measured>, Coverage)>);
+/// What a completed run yields.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Run {
+    /// The result of each goal that is a check.
+    pub(crate) checks: Vec<Measured>,
+    /// The number of stores that violated their consistency guarantees.
+    pub(crate) inconsistent: u64,
+    pub(crate) incidents: Vec<Incident>,
+    pub(crate) vitals: Vitals,
+}
+
+/// The result of trying to run a scenario's text.
+#[derive(Debug, PartialEq)]
+pub(crate) enum Trial {
+    Completed(Run, Coverage),
+    /// The run exceeded the simulation size limit.
+    Oversized,
+    /// The text is not a valid scenario. This is never stored.
+    Invalid,
+}
 
 impl Trial {
-    /// A replication of a scenario's text, unless somebody else has run it.
+    /// Runs a replication of a scenario's text, unless the store has it.
     pub(crate) fn of(
         subject: &Subject,
         text: &str,
         replication: u32,
         limits: &Limits<'_>,
     ) -> io::Result<ClaimResult<Trial>> {
-        let Ok(loaded) = subject.load(text) else { return Ok(ClaimResult::Done(Trial(None))) };
+        let Ok(loaded) = subject.load(text) else { return Ok(ClaimResult::Done(Trial::Invalid)) };
         let identity = |goal: &Goal| hash_name(&goal.expect.as_ref().map(goal::written).unwrap_or_default());
         let all = subject.goals.iter().fold(Fingerprint::of(&loaded).0, |hash, goal| mix(hash ^ identity(goal)));
         let make = || {
-            let ran = run(subject, &loaded, replication, limits);
-            (ran.is_some() || !limits.stop.load(Ordering::Relaxed)).then_some(Trial(ran))
+            let oversized = || (!limits.stop.load(Ordering::Relaxed)).then_some(Trial::Oversized);
+            run(subject, &loaded, replication, limits).or_else(oversized)
         };
         let name = CellName { point: Fingerprint(all), replication };
         once((limits.store, limits.stop), name, || limits.progress.advanced(1.0, 0), Some(make))
     }
 }
 
-fn run(subject: &Subject, loaded: &Loaded, replication: u32, limits: &Limits<'_>) -> Option<(Vec<Measured>, Coverage)> {
-    let mut states = States::new(&loaded.scenario);
-    let (checks, events) =
-        scenarios::run::checked((&loaded.scenario, &loaded.inputs), replication, &|_| {}, &mut states, limits.stop)?;
-    limits.progress.advanced(1.0, events);
-    // Broken promises come first, then what the file expects, whose last are the goals.
-    let promises = (checks.len() - loaded.scenario.expect.len()) as f64;
-    let mut checks = checks[checks.len() - subject.goals.iter().filter(|goal| goal.expect.is_some()).count()..].iter();
-    let measured = |goal: &Goal| match goal.expect.as_ref().and_then(|_| checks.next()) {
-        Some(check) => goal.measured(check),
-        None => Measured {
-            value: promises,
-            unit: "broken".to_owned(),
-            used: goal.used(promises, ""),
-            fails: promises > 0.0,
-        },
+fn run(subject: &Subject, loaded: &Loaded, replication: u32, limits: &Limits<'_>) -> Option<Trial> {
+    let Loaded { scenario, inputs, .. } = loaded;
+    let mut observers = (States::new(scenario), VitalsMeter::new(scenario));
+    let found = scenarios::run::assess((scenario, inputs), replication, &|_| {}, &mut observers, limits.stop)?;
+    limits.progress.advanced(1.0, found.events);
+    // Violated guarantees come first. The file's expectations follow, and the last of those are the goals.
+    let goals: Vec<&Goal> = subject.goals.iter().filter(|goal| goal.expect.is_some()).collect();
+    let checks = &found.checks[found.checks.len() - goals.len()..];
+    let run = Run {
+        checks: goals.iter().zip(checks).map(|(goal, check)| goal.measured(check)).collect(),
+        inconsistent: (found.checks.len() - scenario.expect.len()) as u64,
+        incidents: found.incidents.iter().map(Incident::of).collect(),
+        vitals: observers.1.finish(),
     };
-    Some((subject.goals.iter().map(measured).collect(), states.coverage))
+    Some(Trial::Completed(run, observers.0.coverage))
 }
 
-/// A line a goal, then a line a state.
+/// One record per line, with tab-separated fields. The first field names the record.
 impl Piece for Trial {
     fn text(&self) -> String {
-        let Some((goals, states)) = &self.0 else { return END.to_owned() };
-        let goals =
-            goals.iter().map(|Measured { value, unit, used, fails }| format!("{value}\t{unit}\t{used}\t{fails}\n"));
-        goals.chain(states.0.iter().map(|(state, at)| format!("{state}\t{}\n", at.as_nanos()))).collect::<String>()
-            + END
+        let Trial::Completed(Run { checks, inconsistent, incidents, vitals }, states) = self else {
+            return END.to_owned();
+        };
+        let Vitals { behaviour, bad_share, latency_s, unready, without_victims } = vitals;
+        let time = |seconds: &Option<f64>| seconds.map(|seconds| seconds.to_string()).unwrap_or_default();
+        let mut text = format!("run\t{inconsistent}\t{behaviour}\t{bad_share}\t{latency_s}\t{unready}\n");
+        for Measured { value, unit, used, fails, .. } in checks {
+            text += &format!("check\t{value}\t{unit}\t{used}\t{fails}\n");
+        }
+        for Incident { harm, subject, from_s, to_s, size } in incidents {
+            text += &format!("incident\t{}\t{subject}\t{}\t{}\t{size}\n", harm.id(), time(from_s), time(to_s));
+        }
+        text.extend(without_victims.iter().map(|fault| format!("no victim\t{fault}\n")));
+        text.extend(states.0.iter().map(|(state, at)| format!("state\t{state}\t{}\n", at.as_nanos())));
+        text + END
     }
 
     fn parse(text: &str) -> Option<Trial> {
-        let (mut goals, mut states) = (Vec::new(), Coverage::default());
+        let (mut run, mut states) = (Run::default(), Coverage::default());
+        let time = |text: &str| if text.is_empty() { Some(None) } else { text.parse::<f64>().ok().map(Some) };
         for line in text.strip_suffix(END)?.lines() {
             match line.split('\t').collect::<Vec<_>>()[..] {
-                [value, unit, used, fails] => goals.push(Measured {
+                ["run", inconsistent, behaviour, bad_share, latency_s, unready] => {
+                    run.inconsistent = inconsistent.parse().ok()?;
+                    run.vitals.behaviour = behaviour.parse().ok()?;
+                    run.vitals.bad_share = bad_share.parse().ok()?;
+                    run.vitals.latency_s = latency_s.parse().ok()?;
+                    run.vitals.unready = unready.parse().ok()?;
+                }
+                ["check", value, unit, used, fails] => run.checks.push(Measured {
                     value: value.parse().ok()?,
                     unit: unit.to_owned(),
                     used: used.parse().ok()?,
                     fails: fails.parse().ok()?,
+                    is_ongoing: false,
                 }),
-                [state, at] => _ = states.0.insert(state.parse().ok()?, Time::from_nanos(at.parse().ok()?)),
+                ["incident", harm, subject, from_s, to_s, size] => run.incidents.push(Incident {
+                    harm: *Harm::ALL.iter().find(|known| known.id() == harm)?,
+                    subject: subject.to_owned(),
+                    from_s: time(from_s)?,
+                    to_s: time(to_s)?,
+                    size: size.parse().ok()?,
+                }),
+                ["no victim", fault] => run.vitals.without_victims.push(fault.parse().ok()?),
+                ["state", state, at] => _ = states.0.insert(state.parse().ok()?, Time::from_nanos(at.parse().ok()?)),
                 _ => return None,
             }
         }
-        Some(Trial((text != END).then_some((goals, states))))
+        Some(if text == END { Trial::Oversized } else { Trial::Completed(run, states) })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stored_trial_is_read_back_exactly() {
+        let incident =
+            Incident { harm: Harm::Backlog, subject: "jobs".to_owned(), from_s: Some(0.5), to_s: None, size: 7 };
+        let vitals =
+            Vitals { behaviour: u64::MAX, bad_share: 0.1, latency_s: 0.3, unready: 2, without_victims: vec![1] };
+        let run =
+            Run { checks: vec![Measured::count(3, "writes")], inconsistent: 1, incidents: vec![incident], vitals };
+        let mut states = Coverage::default();
+        states.reach(Time::from_nanos(5), &[1]);
+        for trial in [Trial::Completed(run, states), Trial::Oversized] {
+            assert_eq!(Trial::parse(&trial.text()), Some(trial));
+        }
     }
 }

@@ -16,8 +16,8 @@ use models::world::{Event, Fact, World};
 use scenarios::layout::{Caller, each_call};
 use scenarios::schema::{Expect, LIMIT_DEFAULT, Scenario};
 use scenarios::{Loaded, derived};
-use sim_core::metric;
 use sim_core::{Observer, SimDuration, Time};
+use sim_core::{harm, metric};
 
 use crate::goal::counted;
 use crate::{Finding, Subject};
@@ -29,21 +29,33 @@ pub struct CounterexampleTrace {
     pub steps: Vec<(Time, usize, String)>,
 }
 
-/// What a request suffers that counts against a check.
+/// What must happen to a request for it to count against a check.
 #[derive(Clone)]
 enum Harm {
-    Deed(ComponentId, SideEffect),
-    /// By workload, if it counts: how long an answer may take. And whether a failure counts.
+    /// A side effect in one component, or in any.
+    Deed(Option<ComponentId>, SideEffect),
+    /// The latency threshold of each workload that counts, and whether a failure counts.
     Served(Vec<Option<SimDuration>>, bool),
 }
 
 impl Harm {
     fn of(expect: &Expect, scenario: &Scenario) -> Option<Harm> {
         let metric = expect.metric.as_deref().unwrap_or_default();
+        match harm::Harm::ALL.iter().find(|kind| metric.ends_with(kind.metric())) {
+            Some(harm::Harm::RepeatedOperations) => return Some(Harm::Deed(None, SideEffect::DoneAgain)),
+            Some(harm::Harm::LostWrites) => return Some(Harm::Deed(None, SideEffect::Lost)),
+            Some(harm::Harm::StaleReads) => return Some(Harm::Deed(None, SideEffect::Stale)),
+            Some(harm::Harm::Requests) => {
+                let limit = |name: &String| Some(scenario.limit(name).unwrap_or(LIMIT_DEFAULT));
+                return Some(Harm::Served(scenario.workloads.keys().map(limit).collect(), true));
+            }
+            Some(_) => return None,
+            None => {}
+        }
         for (index, name) in scenario.components.keys().enumerate() {
             if let Some(reading) = scenario.readings(name).find(|one| metric.ends_with(&format!("{name}.{}", one.name)))
             {
-                return Some(Harm::Deed(ComponentId(index as u16), counted(reading)?));
+                return Some(Harm::Deed(Some(ComponentId(index as u16)), counted(reading)?));
             }
         }
         let has = |word: &str| metric.split('.').any(|part| part == word);
@@ -152,7 +164,7 @@ impl Witness for Victims {
     fn effect(&mut self, now: Time, effect: Effect) {
         let Harm::Deed(component, deed) = self.harm else { return };
         let request = effect.by.map(|(request, _)| request).or_else(|| self.writers.get(&effect.task).copied());
-        let Some(request) = request.filter(|_| effect.component == component) else { return };
+        let Some(request) = request.filter(|_| component.is_none_or(|id| id == effect.component)) else { return };
         if effect.deed == deed {
             self.note(now, request);
         } else if (effect.deed, deed) == (SideEffect::Written, SideEffect::Lost) {
@@ -283,12 +295,13 @@ impl Witness for Follower<'_> {
     }
 }
 
-/// The first request of the finding's scenario that its faults make count against its goal; none if no single request does, or
-/// `stop` is set.
+/// Traces the first request that counts against the finding's goal because of its faults.
+///
+/// Returns `None` if no single request does, or if `stop` is set.
 pub fn testimony(subject: &Subject, finding: &Finding, stop: &AtomicBool) -> Option<CounterexampleTrace> {
     let (broken, calm) = (subject.load(&finding.text).ok()?, subject.load(&subject.control(&finding.case)).ok()?);
-    let expect = finding.goal.expect.as_ref()?;
-    let (harm, window) = (Harm::of(expect, &broken.scenario)?, subject.window(&finding.case, expect.during));
+    let expect = subject.check(&finding.goal, &finding.case)?;
+    let (harm, window) = (Harm::of(&expect, &broken.scenario)?, subject.window(&finding.case, expect.during));
     let victims = |loaded| {
         let (writers, open, found) = Default::default();
         watch(loaded, Victims { harm: harm.clone(), window, writers, open, found }, stop).map(Victims::all)

@@ -2,16 +2,18 @@
 
 use std::sync::atomic::AtomicBool;
 
-use reports::finding::{quantity, timeline, why};
+use reports::finding::{period, quantity, timeline, why};
 use reports::terminal::wrapped;
-use search::{CounterexampleTrace, Finding, Goal, Measured, Missed, Outcome, ScheduledFault, Subject};
+use search::{CounterexampleTrace, Finding, Goal, Incident, Measured, Missed, Outcome, ScheduledFault, Scope, Subject};
 use serde_json::{Value, json};
-use sim_core::Time;
+use sim_core::{SimDuration, Time};
+
+use super::scope;
 
 /// The most steps of a request that the text shows, half from each end.
 const STEPS_MAX: usize = 50;
 
-/// How a finding comes about, in its own scenario.
+/// The analysis of a finding, from a run of its scenario.
 #[derive(Default)]
 pub(super) struct Account {
     why: Vec<String>,
@@ -24,14 +26,17 @@ fn paragraph(text: &str, indent: &str, width: usize) -> String {
 }
 
 fn listed(schedule: &[ScheduledFault]) -> String {
-    schedule.iter().map(|blow| format!("  {}\n", blow.written())).collect()
+    schedule.iter().map(|fault| format!("  {}\n", fault.written())).collect()
 }
 
 fn figure(measured: &Measured) -> String {
-    quantity(measured.value, &measured.unit)
+    match measured.is_unrecovered() {
+        true => format!("no recovery in {}", SimDuration::from_secs(measured.value as u64)),
+        false => quantity(measured.value, &measured.unit),
+    }
 }
 
-fn counted(count: u64, noun: &str) -> String {
+pub(super) fn counted(count: u64, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
@@ -39,8 +44,12 @@ impl Account {
     /// Runs the finding as `gameday run` would; none if that is interrupted.
     pub(super) fn of(subject: &Subject, finding: &Finding, stop: &AtomicBool) -> Option<Account> {
         let loaded = subject.load(&finding.text).ok()?;
-        let run =
+        let mut run =
             Some(scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), stop)).filter(|run| !run.interrupted)?;
+        // The incident that violates the goal leads the analysis, even if another one is larger.
+        if let Some(index) = finding.incident(subject, &run.results.troubles) {
+            run.results.troubles[..=index].rotate_right(1);
+        }
         let testimony = search::testimony(subject, finding, stop).unwrap_or_default();
         Some(Account { why: why(&run.results), timeline: timeline(&run.results), testimony })
     }
@@ -64,10 +73,11 @@ impl Account {
     }
 }
 
-/// All that there is to tell.
+/// Everything that a search reports.
 pub(super) struct SearchReport<'a> {
     pub(super) subject: &'a Subject,
     pub(super) outcome: &'a Outcome,
+    pub(super) scope: &'a Scope,
     pub(super) account: Account,
     /// The finding's name in the folder.
     pub(super) file: Option<String>,
@@ -76,7 +86,7 @@ pub(super) struct SearchReport<'a> {
 impl SearchReport<'_> {
     pub(super) fn text(&self, width: usize) -> String {
         let say = |text: String| paragraph(&text, "", width);
-        let mut text = String::new();
+        let mut text = self.baseline(&say);
         for Missed { goal, calm, eased } in &self.outcome.missed {
             let then = eased
                 .as_ref()
@@ -97,6 +107,24 @@ impl SearchReport<'_> {
         text + &self.remarks().into_iter().map(say).collect::<String>()
     }
 
+    /// Whether any fault had an effect.
+    pub(super) fn has_tested_faults(&self) -> bool {
+        self.outcome.tried.values().sum::<u64>() > self.scope.without_effect
+    }
+
+    /// The incidents that occur without faults.
+    fn baseline(&self, say: &dyn Fn(String) -> String) -> String {
+        let describe = |Incident { harm, subject, from_s, to_s, size, .. }: &Incident| {
+            let size = quantity(*size as f64, harm.unit());
+            format!("{} in {subject} {} ({size})", harm.label(), period(*from_s, *to_s))
+        };
+        let incidents: Vec<String> = self.scope.baseline_incidents.iter().map(describe).collect();
+        match incidents.is_empty() {
+            true => String::new(),
+            false => say(format!("The system is already harmed without faults: {}.", incidents.join("; "))) + "\n",
+        }
+    }
+
     fn untried(&self) -> &'static str {
         match (self.subject.goals.is_empty(), self.outcome.unjudged) {
             (true, _) => "No faults were tested, because every goal is already violated without them.",
@@ -106,10 +134,15 @@ impl SearchReport<'_> {
     }
 
     fn held(&self, say: &dyn Fn(String) -> String) -> String {
-        let Outcome { known, doubtful, unjudged, closest, .. } = self.outcome;
-        let goals: Vec<String> = self.subject.goals.iter().map(Goal::words).collect();
-        let verdict = if doubtful + unjudged == 0 { "Goals met" } else { "No confirmed violation" };
-        let mut text = say(format!("{verdict}: {}.", goals.join("; ")));
+        let Outcome { missed, known, doubtful, unjudged, closest, .. } = self.outcome;
+        let verdict = match doubtful + unjudged {
+            _ if !self.has_tested_faults() => "Undecided, because no fault had an effect",
+            1.. => "No confirmed violation",
+            0 if missed.is_empty() => "Goals met",
+            0 => "Remaining goals met",
+        };
+        let mut text = say(format!("{verdict}: {}.", Goal::summary(&self.subject.goals).join("; ")));
+        let oversized = self.scope.oversized.len() as u64;
         let counts = [
             (known, "from earlier searches ran first."),
             (
@@ -117,10 +150,25 @@ impl SearchReport<'_> {
                 "had an unconfirmed violation: it was marginal, occurred on only one seed or also without faults, or \
                  no runs were left to confirm it.",
             ),
-            (unjudged, "could not be evaluated: the run exceeded the simulation size limit, or a goal had no data."),
+            (
+                &(unjudged - oversized),
+                "could not be evaluated: a goal had no data, or the faults were invalid together.",
+            ),
         ];
         for (count, what) in counts.into_iter().filter(|(count, _)| **count > 0) {
             text += &say(format!("{} {what}", counted(*count, "schedule")));
+        }
+        if let Some(first) = self.scope.oversized.first() {
+            text += &say(format!(
+                "{} exceeded the simulation size limit and could not be evaluated. This usually means that a backlog or \
+                 retries grew without bound. The first was:",
+                counted(oversized, "schedule")
+            ));
+            text += &listed(first);
+        }
+        for (harm, count) in &self.scope.other_harm {
+            let schedules = counted(*count, "schedule");
+            text += &say(format!("{schedules} caused lasting harm that no goal covers: {}.", harm.label()));
         }
         text + &match closest {
             Some((schedule, goal, measured)) => {
@@ -133,7 +181,7 @@ impl SearchReport<'_> {
 
     /// What was tried, and what was not.
     fn remarks(&self) -> Vec<String> {
-        let (subject, Outcome { tried, runs, states, .. }) = (self.subject, self.outcome);
+        let (subject, Outcome { tried, runs, .. }) = (self.subject, self.outcome);
         let scenario = &subject.given.scenario;
         let sizes: Vec<String> =
             tried.iter().map(|(faults, count)| format!("{count} with {}", counted(*faults as u64, "fault"))).collect();
@@ -141,15 +189,19 @@ impl SearchReport<'_> {
         let point =
             |name: &String| format!("{name} ({})", counted(scenario.services[name].replica_count().into(), "replica"));
         let points: Vec<String> = subject.single_points().iter().map(point).collect();
+        let mut tested = vec![format!("Tested {all} ({}) in {runs} runs.", sizes.join(", "))];
+        if self.outcome.finding.is_none() {
+            tested.extend(scope::sentences(self.scope));
+        }
         let remarks = [
-            Some(format!("Tested {all} ({}) in {runs} runs, covering {states} abstract states.", sizes.join(", "))),
             (self.outcome.finding.is_some() && subject.goals.len() > 1)
                 .then(|| "The search stops at its first finding, so the other goals are undecided.".to_owned()),
             (!points.is_empty()).then(|| {
-                format!(
-                    "Single points of failure: {}. They have no fallback, so no schedule took one down completely.",
-                    points.join(", ")
-                )
+                let limit = match &self.scope.unconfined[..] {
+                    [] => "no schedule took one down completely".to_owned(),
+                    kinds => format!("only these faults could take one down completely: {}", kinds.join(", ")),
+                };
+                format!("Single points of failure: {}. They have no fallback, so {limit}.", points.join(", "))
             }),
             (!scenario.faults.is_empty()).then(|| match subject.keeps_faults {
                 true => {
@@ -162,7 +214,7 @@ impl SearchReport<'_> {
             (subject.duration > scenario.duration)
                 .then(|| format!("Runs were extended to {} to allow time for recovery.", subject.duration)),
         ];
-        remarks.into_iter().flatten().collect()
+        tested.into_iter().chain(remarks.into_iter().flatten()).collect()
     }
 
     pub(super) fn data(&self) -> Value {
@@ -181,6 +233,7 @@ impl SearchReport<'_> {
                 "unit": finding.with[0].unit,
                 "with_faults": finding.with.each_ref().map(|one| one.value),
                 "without_faults": finding.without.each_ref().map(|one| one.value),
+                "unrecovered": finding.with[0].is_unrecovered(),
                 "why": account.why,
                 "timeline": account.timeline,
                 "request": account.testimony.steps.iter().map(step).collect::<Vec<_>>(),
@@ -200,6 +253,7 @@ impl SearchReport<'_> {
             "tried_from_before": outcome.known,
             "missed_a_goal": outcome.doubtful,
             "unjudged": outcome.unjudged,
+            "scope": scope::data(self.scope),
             "closest": outcome.closest.as_ref().map(closest),
             "finding": outcome.finding.as_ref().map(finding),
         })

@@ -1,1 +1,171 @@
-//! Tests of search.
+//! `gameday search` finds every kind of harm by default, keeps its findings sound, and says what it did not test.
+
+mod kinds;
+mod strategies;
+
+use serde_json::{Value, json};
+use sim_core::harm::Harm;
+use sim_core::results::{Results, Verdict};
+
+use super::path;
+use crate::support::scratch::Scratch;
+
+/// A finished `gameday search` of a file in `tests/incidents/`.
+struct Search {
+    scratch: Scratch,
+    code: i32,
+    /// The output, with all white space reduced to single spaces.
+    text: String,
+    data: Value,
+}
+
+impl Search {
+    fn of(test: &str, name: &str, arguments: &[&str]) -> Search {
+        let (scratch, file) = (Scratch::new(&format!("search-{test}"), "unused", ""), path(&format!("{name}.ron")));
+        let (code, text) = scratch.say(&[&["search", &file, "--out", "out"], arguments].concat());
+        assert_ne!(code, 3, "{text}");
+        let data = serde_json::from_str(&scratch.read("out/search.json")).unwrap();
+        Search { scratch, code, text: text.split_whitespace().collect::<Vec<_>>().join(" "), data }
+    }
+
+    #[track_caller]
+    fn assert_says(&self, code: i32, phrases: &[&str]) {
+        assert_eq!(self.code, code, "{}", self.text);
+        phrases.iter().for_each(|phrase| assert!(self.text.contains(phrase), "{phrase:?} is not in: {}", self.text));
+    }
+
+    /// Runs the written finding.
+    fn finding(&self, overrides: &[&str]) -> Results {
+        let overrides: Vec<String> = overrides.iter().map(|text| (*text).to_owned()).collect();
+        let loaded = scenarios::load(self.scratch.0.join("out/finding-1.ron").to_str().unwrap(), &overrides);
+        crate::support::run_shared(&loaded.unwrap_or_else(|error| panic!("{}\n{}", error.render(false), self.text)))
+    }
+
+    /// Asserts that the finding fails the check on `harm`, and that it is healthy without its faults.
+    #[track_caller]
+    fn assert_reproduces(&self, harm: Harm) -> Results {
+        assert_eq!(self.code, 99, "{}", self.text);
+        let results = self.finding(&[]);
+        let check = results.checks.iter().find(|check| check.figure == harm.metric());
+        assert_eq!(check.map(|check| check.verdict), Some(Verdict::Fail), "{}", self.text);
+        let calm = self.finding(&["faults=[]", "actions=[]"]);
+        assert_eq!((calm.checked(Verdict::Fail), &calm.troubles), (0, &Vec::new()), "{}", self.text);
+        results
+    }
+}
+
+#[test]
+fn the_default_goals_find_a_rebalance_loop() {
+    let search = Search::of("loop", "rebalance-loop", &[]);
+    search.assert_says(99, &["Goal violated: recovers within 4min (backlog)", "no recovery in", "backlog of orders"]);
+    assert_eq!(search.data["finding"]["unrecovered"], true);
+    search.assert_reproduces(Harm::Backlog);
+    let fixed = search.finding(&["components.orders.max_poll_interval=10min"]);
+    assert_eq!(fixed.checked(Verdict::Fail), 0);
+}
+
+#[test]
+fn a_passing_slo_does_not_hide_other_harm() {
+    let slo = r#"expect=[(slo: "users", good: "1%")]"#;
+    Search::of("slo", "search/two-providers", &["--set", slo]).assert_reproduces(Harm::DeadLetters);
+}
+
+#[test]
+fn a_check_on_a_kind_of_harm_replaces_its_default_goal() {
+    let tolerant = r#"expect=[(metric: "harm.dead_letters", below: 1000)]"#;
+    let search = Search::of("tolerant", "search/certificate", &["--set", tolerant, "--runs", "20"]);
+    search
+        .assert_says(0, &["Goals met: harm.dead_letters < 1000; no permanent harm (repeated operations, lost writes)"]);
+}
+
+#[test]
+fn harm_outside_the_goals_is_reported() {
+    let only = r#"search.faults=["ExpiredCertificate"]"#;
+    let search =
+        Search::of("outside", "search/certificate", &["--expect", "ok_share > 9%", "--set", only, "--runs", "8"]);
+    search.assert_says(0, &["caused lasting harm that no goal covers: dead letters"]);
+}
+
+#[test]
+fn a_repeated_operation_is_traced_without_naming_its_ledger() {
+    let search = Search::of("repeated", "search/unsafe-fallback", &["--expect", "no permanent harm"]);
+    search.assert_reproduces(Harm::RepeatedOperations);
+    search.assert_says(99, &["money: operation applied AGAIN"]);
+}
+
+#[test]
+fn harm_without_faults_is_reported_as_such() {
+    let overloaded = r#"services.worker.endpoints.job=[Work("1s")]"#;
+    let search = Search::of("harmed", "search/poll-interval", &["--set", overloaded, "--runs", "6"]);
+    search.assert_says(99, &["already harmed without faults: backlog in orders", "Goal violated without faults"]);
+    assert!(search.data["finding"].is_null() && !search.text.contains("Goals met"), "{}", search.text);
+}
+
+#[test]
+fn an_incident_that_ends_without_faults_is_not_blamed_on_them() {
+    let peak = r#"actions=[(do: Throttle(workload: "users", to: "1/s"), when: At("30s"), lasts: "10s")]"#;
+    let early = r#"search=(faults: ["Load"], between: ("2s", "40s"), lasts: "1s", slowdown: 2, at_most: 1)"#;
+    let goal = r#"expect=[(slo: "users", good: "10%")]"#;
+    let search = Search::of("peak", "search/dns", &["--set", peak, "--set", early, "--set", goal, "--runs", "20"]);
+    search.assert_says(0, &["already harmed without faults: failed or slow requests in users", "Goals met"]);
+}
+
+#[test]
+fn shrinking_keeps_the_system_healthy_without_faults() {
+    let bounds = r#"search=(faults: ["Duplication"], targets: ["payment"], at_most: 1, lasts: "5s")"#;
+    let arguments = ["--expect", "nobody charged twice", "--set", bounds, "--set", "duration=40s"];
+    let search = Search::of("shrunk", "shrunk-too-far", &arguments);
+    assert_eq!(search.data["finding"]["is_minimal"], true, "{}", search.text);
+    assert_eq!(search.data["finding"]["reduced"], json!(["nodes.general.count=3"]));
+    let calm = search.finding(&["faults=[]"]);
+    assert_eq!((calm.checked(Verdict::Fail), calm.troubles), (0, Vec::new()));
+}
+
+#[test]
+fn shrinking_keeps_capacity_whose_loss_raises_no_incident() {
+    // Every response takes longer than 1 s, so a slower one is no incident. With 4 replicas, requests would queue.
+    let slow = r#"services.web=(replicas: 8, workers: 1, endpoints: { "order": [Work("1500ms"), Use(of: "mails")] })"#;
+    let only = r#"search.faults=["ExpiredCertificate"]"#;
+    let search = Search::of("capacity", "search/certificate", &["--set", slow, "--set", only]);
+    search.assert_reproduces(Harm::DeadLetters);
+    assert!(!search.data["finding"]["reduced"].to_string().contains("web"), "{}", search.text);
+}
+
+#[test]
+fn a_search_without_a_finding_says_what_it_tested() {
+    let kinds = r#"search=(faults: ["Slow", "Crash", "Duplication", "LoseZone"], targets: ["web"], lasts: "2s")"#;
+    let search = Search::of(
+        "scope",
+        "search/cold-cache",
+        &["--set", kinds, "--set", "components.pages.warm=30", "--runs", "20"],
+    );
+    let untested = &search.data["scope"]["untested"];
+    assert_eq!((&untested["no_redundancy"], &untested["no_target"]), (&json!(["Crash"]), &json!(["LoseZone"])));
+    search.assert_says(0, &["Faults injected: Duplication", "Load (not in `search.faults`)", "targeted: db."]);
+}
+
+#[test]
+fn faults_that_hit_nothing_prove_nothing() {
+    // The cache is warm, so db is never called.
+    let idle = r#"search=(faults: ["Slow", "Latency"], targets: ["db"])"#;
+    let search =
+        Search::of("idle", "search/cold-cache", &["--set", idle, "--set", "components.pages.warm=30", "--runs", "12"]);
+    search.assert_says(1, &["Undecided", "10 schedules had no effect", "Slow, Latency (never had an effect)"]);
+}
+
+#[test]
+fn a_run_over_the_size_limit_leaves_the_search_undecided() {
+    let search = Search::of("oversized", "search/retry-loop", &["--runs", "3"]);
+    search.assert_says(1, &["1 schedule exceeded the simulation size limit", "(what: DeletePods"]);
+    assert!(!search.text.contains("Goals met"), "{}", search.text);
+}
+
+#[test]
+fn a_window_counts_the_incidents_that_overlap_it() {
+    let fault = r#"faults=[(what: ExpiredCertificate, target: (service: "web"), when: At("20s"), lasts: "10s")]"#;
+    let windows = ["BeforeFaults", "Faults", r#"Between("25s", "27s")"#, r#"Recovered("5s")"#];
+    let checks = windows.map(|during| format!(r#"(metric: "incidents", below: 1, during: {during})"#));
+    let results = super::run("search/dns", &[fault, &format!("expect=[{}]", checks.join(", "))]);
+    let counts: Vec<Option<f64>> = results.checks.iter().map(|check| check.value).collect();
+    assert_eq!(counts, [0.0, 1.0, 1.0, 0.0].map(Some));
+}

@@ -8,22 +8,23 @@ use sim_core::{Ratio, SimDuration};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Search {
-    /// The fault types to try, such as "Crash" and "Latency". Default: every supported type that has a target in the
-    /// scenario.
+    /// The fault types to try, such as "Crash", "Latency" and "Load" (a traffic surge). Default: every supported type
+    /// that has a target in the scenario.
     pub faults: Vec<String>,
-    /// The services and components to inject faults into. Default: all of them, plus availability zones, regions and
-    /// the control plane.
+    /// The services and components to inject faults into, and the workloads whose traffic may surge. Default: all of
+    /// them, plus availability zones, regions and the control plane.
     pub targets: Vec<String>,
     /// Maximum number of faults per run. Default: 3.
     pub at_most: u32,
     /// Time window for faults: the earliest injection, and the time by which all faults have ended. Default: from 10%
     /// to 75% of the measured period.
     pub between: Option<(SimDuration, SimDuration)>,
-    /// Maximum duration of a fault. Default: 2min.
+    /// Maximum duration of a fault. A drained node stays cordoned until the end of the run. Default: 2min.
     pub lasts: SimDuration,
-    /// Maximum percentage of pods, responses, messages or cores that a fault affects. Default: 50%.
+    /// Maximum percentage of pods, responses, messages, cores or a memory limit that a fault affects. Default: 50%.
     pub share: Ratio,
-    /// Maximum factor by which a fault slows down work. Default: 10.
+    /// Maximum factor by which a fault slows down work. A surge multiplies traffic by up to a third of this, or by
+    /// 2 if that is more. Default: 10.
     pub slowdown: u32,
     /// Maximum network latency that a fault adds to a message. Default: 1s.
     pub delay: SimDuration,

@@ -5,20 +5,26 @@ use sim_core::SimDuration;
 
 use super::Check;
 
+/// The operator action with which a search injects traffic surges.
+const SURGE: &str = "Load";
+
 impl Check<'_> {
     pub(super) fn search(&mut self) {
         let scenario = self.scenario;
         let Some(search) = &scenario.search else { return };
-        let kinds = || Disruption::LIST.iter().map(|listing| listing.name);
+        let kinds = || Disruption::LIST.iter().map(|listing| listing.name).chain([SURGE]);
         for (index, name) in search.faults.iter().enumerate() {
             if kinds().all(|kind| kind != name) {
                 self.unknown(&format!("search.faults[{index}]"), "fault", name, kinds());
             }
         }
-        let parts = || scenario.services.keys().chain(scenario.components.keys()).map(String::as_str);
+        let parts = || {
+            let names = scenario.services.keys().chain(scenario.components.keys()).chain(scenario.workloads.keys());
+            names.map(String::as_str)
+        };
         for (index, name) in search.targets.iter().enumerate() {
             if parts().all(|part| part != name) {
-                self.unknown(&format!("search.targets[{index}]"), "service or component", name, parts());
+                self.unknown(&format!("search.targets[{index}]"), "service, component or workload", name, parts());
             }
         }
         let second = SimDuration::from_secs(1);

@@ -1,0 +1,88 @@
+//! The results of a search.
+
+use std::collections::BTreeMap;
+
+use sim_core::results::DegradedPeriod;
+
+use crate::fault::ScheduledFault;
+use crate::goal::{Goal, Measured};
+use crate::subject::{Case, Subject};
+
+/// A goal that is violated without any fault.
+#[derive(Clone, Debug)]
+pub struct Missed {
+    /// The goal.
+    pub goal: Goal,
+    /// Its result without faults.
+    pub calm: Measured,
+    /// The goal that the search used instead. `None` if the result cannot become twice as bad.
+    pub eased: Option<Goal>,
+}
+
+/// A fault schedule that violates a goal.
+#[derive(Clone, Debug)]
+pub struct Finding {
+    /// The violated goal.
+    pub goal: Goal,
+    /// The faults after shrinking.
+    pub schedule: Vec<ScheduledFault>,
+    /// The faults as they were found.
+    pub unshrunk: Vec<ScheduledFault>,
+    /// Whether the schedule came from an earlier search.
+    pub is_known: bool,
+    /// The goal's result on two seeds, in the system at its original size.
+    pub with: [Measured; 2],
+    /// The result on the same seeds without the faults.
+    pub without: [Measured; 2],
+    /// Whether shrinking finished.
+    pub is_minimal: bool,
+    /// The settings that shrinking reduced, as "path=value".
+    pub reduced: Vec<String>,
+    /// The text of a scenario that reproduces the violation as a failed check.
+    pub text: String,
+    pub(crate) case: Case,
+}
+
+impl Finding {
+    /// The position of the incident that explains the violation, among the `incidents` of a run of [`text`](Self::text).
+    pub fn incident(&self, subject: &Subject, incidents: &[DegradedPeriod]) -> Option<usize> {
+        let check = subject.check(&self.goal, &self.case)?;
+        let (from, until) = subject.window(&self.case, check.during);
+        let named = check.slo.or(check.metric).unwrap_or_default();
+        let harm = self.goal.harm();
+        let rank = |incident: &DegradedPeriod| {
+            let is_named = named.split('.').any(|part| part == incident.subject);
+            let overlaps = incident.from_s.is_none_or(|start| start < until.as_secs_f64())
+                && incident.to_s.is_none_or(|end| end > from.as_secs_f64());
+            let is_relevant = overlaps && harm.is_none_or(|harm| harm == incident.harm());
+            is_relevant.then_some((!is_named, incident.to_s.is_some()))
+        };
+        let ranked = incidents.iter().enumerate().filter_map(|(index, incident)| Some((rank(incident)?, index)));
+        ranked.min().map(|(_, index)| index)
+    }
+}
+
+/// The result of a search.
+#[derive(Clone, Debug, Default)]
+pub struct Outcome {
+    /// The goals that are violated without faults.
+    pub missed: Vec<Missed>,
+    /// The number of schedules that were tried, by their number of faults.
+    pub tried: BTreeMap<usize, u64>,
+    /// How many of them came from earlier searches.
+    pub known: u64,
+    /// How many violated a goal, confirmed or not.
+    pub doubtful: u64,
+    /// How many violations remain undecided: no run was left to confirm them, or they were lasting but on one seed only.
+    pub open: u64,
+    /// How many could not be evaluated: the run exceeded the size limit, or a goal's metric had no data.
+    pub unjudged: u64,
+    /// The schedule that used most of a goal's error budget.
+    pub closest: Option<(Vec<ScheduledFault>, Goal, Measured)>,
+    /// The number of abstract states that were reached.
+    pub states: usize,
+    /// The number of runs, including baselines, confirmation and shrinking.
+    pub runs: u64,
+    /// The confirmed violation, if there is one.
+    pub finding: Option<Finding>,
+}

@@ -1,0 +1,98 @@
+//! Decides which schedules leave a system enough replicas to work with.
+//!
+//! An outage after losing the only database is not a useful finding. A schedule therefore does not take down every
+//! replica of a single point of failure, though it may slow them all. Consensus groups lose at most a minority of their
+//! members.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use scenarios::schema::{Scenario, Step, walk};
+
+use crate::fault::{Effect, Extent, Kind, ScheduledFault};
+
+/// The faults that often cannot be confined to some replicas, and would never be tested if they had to be.
+pub(crate) const UNCONFINED: [Kind; 4] = [Kind::Drain, Kind::MemoryStress, Kind::DnsFailure, Kind::ExpiredCertificate];
+
+/// What every schedule must leave running.
+#[derive(Clone)]
+pub(crate) struct Redundancy {
+    /// The services that must keep a replica.
+    pub(crate) single_points: Vec<String>,
+    /// Whether the [`UNCONFINED`] faults may take them down nevertheless.
+    pub(crate) allows_unconfined: bool,
+}
+
+impl Redundancy {
+    /// Whether each single point of failure keeps a replica at all times, and each consensus group a majority.
+    pub(crate) fn survives(&self, scenario: &Scenario, schedule: &[ScheduledFault]) -> bool {
+        let is_exempt = |fault: &ScheduledFault| self.allows_unconfined && UNCONFINED.contains(&fault.kind);
+        let harsh = || schedule.iter().filter(|fault| takes_down(scenario, fault) && !is_exempt(fault));
+        harsh().all(|first| {
+            let concurrent = || harsh().filter(|fault| (fault.at..=fault.end()).contains(&first.at));
+            let keeps_replica = |name: &String| {
+                let replicas = scenario.services[name].replica_count() / u32::from(scenario.shards_of(name));
+                concurrent().map(|fault| pods_lost(scenario, fault, name, replicas)).sum::<u32>() < replicas.max(1)
+            };
+            let group =
+                first.part.as_ref().map_or(scenario.raft_group(), |name| scenario.components.get(name)?.group());
+            let members = |fault: &ScheduledFault| if let Extent::Members(count) = fault.extent { count } else { 0 };
+            let lost: u32 = concurrent().filter(|fault| fault.part == first.part).map(members).sum();
+            self.single_points.iter().all(keeps_replica) && group.is_none_or(|group| 2 * lost < group.members)
+        })
+    }
+}
+
+/// The services that some client requests cannot do without, because no call on the way to them has a fallback.
+pub(crate) fn single_points(scenario: &Scenario) -> Vec<String> {
+    let mut known = BTreeMap::new();
+    let targets = scenario.workloads.values().flat_map(|workload| workload.targets());
+    let all: BTreeSet<usize> = targets.flat_map(|(_, to)| needed(scenario, to, &mut known)).collect();
+    scenario.services.keys().enumerate().filter(|(at, _)| all.contains(at)).map(|(_, name)| name.clone()).collect()
+}
+
+/// The services that an endpoint needs. Of alternative calls, only the services that all of them need count.
+fn needed<'a>(scenario: &'a Scenario, to: &'a str, known: &mut BTreeMap<&'a str, BTreeSet<usize>>) -> BTreeSet<usize> {
+    if let Some((service, endpoint)) = scenario.resolve(to).filter(|_| !known.contains_key(to)) {
+        let mut all = BTreeSet::from([service]);
+        known.insert(to, all.clone());
+        walk("", &scenario.services[service].endpoints[endpoint], &mut |_, step| {
+            let each = step.calls().iter().map(|call| needed(scenario, &call.to, known));
+            match step {
+                Step::Call(_) | Step::All(_) => all.extend(each.flatten()),
+                Step::Fallback { or_default: true, .. } => {}
+                _ => all.extend(each.reduce(|a, b| &a & &b).unwrap_or_default()),
+            }
+        });
+        known.insert(to, all);
+    }
+    known.get(to).cloned().unwrap_or_default()
+}
+
+/// Whether a fault makes its victims unavailable. Memory pressure does so only if it kills even an idle replica.
+fn takes_down(scenario: &Scenario, fault: &ScheduledFault) -> bool {
+    if fault.kind != Kind::MemoryStress {
+        return fault.effect() != Effect::Slows;
+    }
+    let memory = fault.part.as_ref().and_then(|name| scenario.services.get(name)?.memory);
+    memory.is_some_and(|memory| memory.base.count().saturating_add(fault.strength << 20) >= memory.limit.count())
+}
+
+/// How many of the `replicas` that can serve a request to `service` a fault takes down at worst.
+fn pods_lost(scenario: &Scenario, fault: &ScheduledFault, service: &str, replicas: u32) -> u32 {
+    let regions = scenario.regions_with(&scenario.services[service]);
+    let zones: u32 =
+        regions.iter().filter_map(|name| scenario.regions.get(*name)).map(|one| u32::from(one.zones)).sum();
+    match (fault.kind, fault.extent) {
+        (Kind::LoseZone, _) => replicas.div_ceil(zones.max(1)),
+        (Kind::LoseRegion, _) => replicas.div_ceil(regions.len().max(1) as u32),
+        (Kind::Flush | Kind::Disconnect, _) | (_, Extent::Members(_)) => 0,
+        // A disruption budget is meant to protect the service, so the drain tests it.
+        (Kind::Drain, _) if scenario.services[service].budget.is_some() => 0,
+        (kind, _) if fault.part.as_deref() != Some(service) => {
+            u32::from(matches!(kind, Kind::LoseNodes | Kind::Drain) && !scenario.nodes.is_empty())
+        }
+        (_, Extent::One | Extent::Pod(_)) => 1,
+        (_, Extent::Percent(share)) => (replicas * share).div_ceil(100),
+        (_, Extent::All) => replicas.max(1),
+    }
+}

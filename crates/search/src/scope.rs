@@ -1,0 +1,122 @@
+//! What a search did and did not test. A search without a finding says nothing about the rest.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use models::chaos::Disruption;
+use sim_core::SimDuration;
+use sim_core::harm::Harm;
+
+use crate::fault::{KINDS, ScheduledFault};
+use crate::harm::Incident;
+use crate::redundancy::UNCONFINED;
+use crate::subject::Subject;
+use crate::trial::Run;
+
+/// Why a kind of fault was not tested.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Untested {
+    /// It was injected, but never had an effect.
+    NoEffect,
+    /// The search ended before a run with it was completed.
+    NotReached,
+    /// It would take down a single point of failure or a majority of a consensus group.
+    NoRedundancy,
+    /// It has no target in the scenario, or none among `search.targets`.
+    NoTarget,
+    /// It is not listed in `search.faults`.
+    Excluded,
+    /// A search cannot draw it.
+    Unsupported,
+}
+
+impl Untested {
+    /// The identifier in machine-readable output.
+    pub fn id(self) -> &'static str {
+        match self {
+            Untested::NoEffect => "no_effect",
+            Untested::NotReached => "not_reached",
+            Untested::NoRedundancy => "no_redundancy",
+            Untested::NoTarget => "no_target",
+            Untested::Excluded => "excluded",
+            Untested::Unsupported => "unsupported",
+        }
+    }
+}
+
+/// What a search covered.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Scope {
+    /// The incidents that occur without faults, in the first baseline run that has any.
+    pub baseline_incidents: Vec<Incident>,
+    /// The number of faults that hit something in completed runs, by kind.
+    pub injected: BTreeMap<String, u64>,
+    /// The number of faults that hit nothing, by kind: they found no victim, or their run was identical to the baseline.
+    pub hit_nothing: BTreeMap<String, u64>,
+    /// The number of schedules in which every fault hit nothing.
+    pub without_effect: u64,
+    /// The schedules whose runs exceeded the simulation size limit.
+    pub oversized: Vec<Vec<ScheduledFault>>,
+    /// The number of schedules that caused permanent or unrecovered harm that no goal covers, by kind of harm.
+    pub other_harm: BTreeMap<Harm, u64>,
+    /// The kinds of fault that were not tested, by reason.
+    pub untested: BTreeMap<Untested, Vec<String>>,
+    /// The services that were not the target of any fault that hit something.
+    pub untargeted: Vec<String>,
+    /// The kinds of fault that were allowed to take down a single point of failure.
+    pub unconfined: Vec<String>,
+    /// The longest duration of a fault.
+    pub lasts_max: SimDuration,
+    targeted: BTreeSet<String>,
+}
+
+impl Scope {
+    /// Counts a schedule whose `run` was completed. `baseline` is the same replication without faults.
+    pub(crate) fn record(&mut self, subject: &Subject, schedule: &[ScheduledFault], run: &Run, baseline: &Run) {
+        let is_unchanged = run.vitals.behaviour == baseline.vitals.behaviour && run.incidents == baseline.incidents;
+        // The scenario's own faults come first in the file.
+        let mut position = if subject.keeps_faults { subject.given.scenario.faults.len() } else { 0 };
+        let mut has_effect = false;
+        for fault in schedule {
+            let has_victims = fault.is_action() || !run.vitals.without_victims.contains(&position);
+            position += usize::from(!fault.is_action());
+            let hits = has_victims && !is_unchanged;
+            let counts = if hits { &mut self.injected } else { &mut self.hit_nothing };
+            *counts.entry(fault.kind.name()).or_default() += 1;
+            self.targeted.extend(fault.part.clone().filter(|_| hits && !fault.is_action()));
+            has_effect |= hits;
+        }
+        self.without_effect += u64::from(!has_effect);
+        let has = |run: &Run, harm: Harm| run.incidents.iter().any(|one| one.harm == harm && one.is_lasting());
+        for &harm in Harm::ALL {
+            if has(run, harm) && !has(baseline, harm) && !subject.goals.iter().any(|goal| goal.harm() == Some(harm)) {
+                *self.other_harm.entry(harm).or_default() += 1;
+            }
+        }
+    }
+
+    /// Fills in what was not tested, once the search has ended.
+    pub(crate) fn finish(mut self, subject: &Subject) -> Scope {
+        let faults = &subject.faults;
+        for (kind, ..) in KINDS {
+            let name = kind.name();
+            let reason = match faults.omitted.iter().find(|(omitted, _)| *omitted == kind) {
+                Some((_, reason)) => *reason,
+                None if self.injected.contains_key(&name) => continue,
+                None if self.hit_nothing.contains_key(&name) => Untested::NoEffect,
+                None => Untested::NotReached,
+            };
+            self.untested.entry(reason).or_default().push(name);
+        }
+        let drawn = KINDS.map(|(kind, ..)| kind.name());
+        let all = Disruption::LIST.iter().map(|listing| listing.name.to_owned());
+        self.untested.insert(Untested::Unsupported, all.filter(|name| !drawn.contains(name)).collect());
+        let services = subject.given.scenario.services.keys();
+        self.untargeted = services.filter(|name| !self.targeted.contains(*name)).cloned().collect();
+        let unconfined = faults.kinds().into_iter().filter(|kind| UNCONFINED.contains(kind));
+        self.unconfined = unconfined.filter(|_| faults.redundancy.allows_unconfined).map(|kind| kind.name()).collect();
+        self.lasts_max = SimDuration::from_secs(faults.lasts_max());
+        self
+    }
+}

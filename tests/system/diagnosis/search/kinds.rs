@@ -1,0 +1,72 @@
+//! Each of these systems has a weakness that only one kind of fault exposes.
+
+use serde_json::json;
+use sim_core::harm::Harm;
+
+use super::Search;
+
+/// Asserts that a default search finds `fault`, and that the same search without its `kind` finds nothing.
+fn assert_only(name: &str, kind: &str, harm: Harm, fault: &str) {
+    let file = format!("search/{name}");
+    let search = Search::of(name, &file, &[]);
+    search.assert_reproduces(harm);
+    assert_eq!(search.data["finding"]["faults"], json!([fault]));
+
+    let scope = &search.data["scope"];
+    let kinds = |counts: &str| scope[counts].as_object().unwrap().keys().cloned().collect::<Vec<_>>();
+    let unreached = scope["untested"]["not_reached"].as_array().cloned().unwrap_or_default();
+    let unreached = unreached.iter().map(|kind| kind.as_str().unwrap().to_owned());
+    let mut others: Vec<String> = kinds("injected").into_iter().chain(kinds("hit_nothing")).chain(unreached).collect();
+    others.retain(|other| other != kind);
+    let without = Search::of(name, &file, &["--set", &format!("search.faults={others:?}"), "--runs", "80"]);
+    without.assert_says(0, &["Goals met"]);
+    assert!(without.data["scope"]["untested"]["excluded"].as_array().unwrap().contains(&json!(kind)));
+}
+
+#[test]
+fn a_drain_finds_a_budget_that_allows_no_eviction() {
+    let fault = r#"(what: Drain, target: (service: "db", count: 1), when: At("12s"))"#;
+    assert_only("drain", "Drain", Harm::BlockedDrain, fault);
+}
+
+#[test]
+fn memory_pressure_finds_a_crash_loop() {
+    let fault = r#"(what: MemoryStress("175MiB"), target: (service: "recs"), when: At("12s"), lasts: "38s")"#;
+    assert_only("memory", "MemoryStress", Harm::DegradedResponses, fault);
+}
+
+#[test]
+fn a_dns_failure_finds_a_gap_in_the_retries() {
+    let fault = r#"(what: DnsFailure(share: "50%"), target: (service: "smtp"), when: At("30s"), lasts: "1s")"#;
+    assert_only("dns", "DnsFailure", Harm::DeadLetters, fault);
+}
+
+#[test]
+fn an_expired_certificate_finds_a_gap_in_the_retries() {
+    let fault = r#"(what: ExpiredCertificate, target: (service: "smtp"), when: At("30s"), lasts: "1s")"#;
+    assert_only("certificate", "ExpiredCertificate", Harm::DeadLetters, fault);
+}
+
+#[test]
+fn a_surge_finds_a_tight_rate_limit() {
+    let fault = r#"(do: Load(workload: "users", to: "300%"), when: At("10s"), lasts: "5s")"#;
+    assert_only("surge", "Load", Harm::DeadLetters, fault);
+}
+
+#[test]
+fn a_surge_is_added_to_the_scenarios_own_actions_and_is_remembered() {
+    let own = r#"actions=[(do: Scale(service: "smtp", to: 3), when: At("5s"))]"#;
+    let arguments = ["--set", own, "--set", r#"search.faults=["Load"]"#];
+    let search = Search::of("own-actions", "search/surge", &arguments);
+    let finding = search.scratch.read("out/finding-1.ron");
+    assert!(finding.contains("(do: Scale(") && finding.contains("(do: Load("), "{finding}");
+    let file = super::path("search/surge.ron");
+    let (code, again) = search.scratch.say(&[&["search", &file, "--out", "out"][..], &arguments].concat());
+    assert!(code == 99 && again.contains("Goal violated again"), "{again}");
+}
+
+#[test]
+fn an_outage_of_a_single_point_of_failure_is_not_held_against_an_slo() {
+    let search = Search::of("confined", "search/drain", &["--expect", "ok_share > 50%", "--runs", "4"]);
+    assert_eq!(search.data["scope"]["untested"]["no_redundancy"], json!(["DnsFailure", "ExpiredCertificate"]));
+}
