@@ -164,8 +164,8 @@ pub(crate) struct SearchArgs {
     /// Scenario file or built-in name; its `search` section limits the faults to try
     #[arg(value_name = "FILE")]
     pub(crate) file: String,
-    /// Goal to test: "p99 < 250ms", "recovers within 5min", "no duplicate operations", "no lost writes" or "read your
-    /// writes"; repeatable [default: the scenario's `expect`]
+    /// Goal to test: "p99 < 250ms", "recovers within 5min", "no permanent harm", "no duplicate operations", "no lost
+    /// writes" or "read your writes"; repeatable [default: the scenario's `expect`, no permanent harm, and recovery]
     #[arg(help_heading = GOALS, long, value_name = "GOAL")]
     pub(crate) expect: Vec<String>,
     /// Wall-clock time limit for searching and shrinking [default: 10min, unless --runs is given]
@@ -174,6 +174,9 @@ pub(crate) struct SearchArgs {
     /// Maximum number of runs [default: 300, unless --budget is given]
     #[arg(help_heading = RUNS, long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) runs: Option<u64>,
+    /// Mutate schedules that reached rare states, instead of drawing every schedule at random
+    #[arg(help_heading = RUNS, long)]
+    pub(crate) guided: bool,
     /// Random seed (overrides the scenario)
     #[arg(help_heading = RUNS, long, value_name = "N")]
     pub(crate) seed: Option<u64>,
