@@ -61,6 +61,22 @@ pub(crate) fn describe(results: &Results, check: &Check, margin: bool) -> String
     format!("{result} (target: {})", check.demand)
 }
 
+/// One warning for each fault or action that hit nothing.
+pub(crate) fn misses(results: &Results) -> Vec<String> {
+    results.missed().iter().map(|missed| format!("Warning: {}.", missed.describe())).collect()
+}
+
+/// "1 fault hit nothing", if any fault or action did.
+pub(crate) fn miss_count(results: &Results) -> Option<String> {
+    let missed = results.missed();
+    let count = |kind| {
+        let count = missed.iter().filter(|missed| missed.kind == kind).count();
+        (count > 0).then(|| words::plural(count as f64, kind))
+    };
+    let counts: Vec<String> = ["fault", "action"].into_iter().filter_map(count).collect();
+    (!counts.is_empty()).then(|| format!("{} hit nothing", counts.join(" and ")))
+}
+
 /// The displayed name of a scorecard mark. [`Mark::label`] is the value in JSON.
 pub(crate) fn mark(mark: Mark) -> &'static str {
     match mark {

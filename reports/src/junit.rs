@@ -1,24 +1,38 @@
 //! Writes checks as JUnit XML for CI systems: one suite per scenario and one test case per check.
 //!
 //! The format is that of Jenkins (junit-10.xsd). An inconclusive check is a skipped case, because it neither failed
-//! nor passed. Durations are left out: simulated time is not test time, and the file must be the same on every run.
+//! nor passed, unless [`strict_text`] is used. A fault that hit nothing is a skipped case too, and the worst incident is described
+//! in the suite's output. Durations are left out: simulated time is not test time, and the file must be the same on
+//! every run.
 
 use std::fmt::Write as _;
 
 use sim_core::results::{Check, Results, Verdict};
 
 use crate::checks;
+use crate::story::story;
 use crate::words;
 
 /// The checks of `results` as an XML document. The first test case reports an error unless `whole` is set, which means
 /// that the run was not interrupted.
 pub fn text(results: &Results, whole: bool) -> String {
-    let suite = attribute(&results.scenario);
-    let (failed, skipped) = (results.checked(Verdict::Fail), results.checked(Verdict::Inconclusive));
+    document(results, whole, false)
+}
+
+/// As [`text`], but an inconclusive check is a failure.
+pub fn strict_text(results: &Results, whole: bool) -> String {
+    document(results, whole, true)
+}
+
+fn document(results: &Results, whole: bool, is_strict: bool) -> String {
+    let (suite, missed) = (attribute(&results.scenario), results.missed());
+    let (failed, inconclusive) = (results.checked(Verdict::Fail), results.checked(Verdict::Inconclusive));
+    let (failed, skipped) = if is_strict { (failed + inconclusive, 0) } else { (failed, inconclusive) };
     let counts = format!(
-        "tests=\"{}\" failures=\"{failed}\" errors=\"{}\" skipped=\"{skipped}\"",
-        results.checks.len() + 1,
-        u32::from(!whole)
+        "tests=\"{}\" failures=\"{failed}\" errors=\"{}\" skipped=\"{}\"",
+        results.checks.len() + missed.len() + 1,
+        u32::from(!whole),
+        skipped + missed.len()
     );
     let mut xml = String::from("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n");
     // Writing to a String cannot fail.
@@ -38,7 +52,16 @@ pub fn text(results: &Results, whole: bool) -> String {
     case(&mut xml, &suite, "the run comes to its end", error);
     for check in &results.checks {
         let name = attribute(&format!("{} {}, {}", check.figure, check.demand, check.during));
-        case(&mut xml, &suite, &name, outcome(results, check));
+        case(&mut xml, &suite, &name, outcome(results, check, is_strict));
+    }
+    for missed in &missed {
+        let name = attribute(&format!("the {} {} hits its target", missed.kind, missed.name));
+        let skipped = format!("      <skipped message=\"{}\"/>\n", attribute(&missed.describe()));
+        case(&mut xml, &suite, &name, Some(skipped));
+    }
+    // Without a failure, a CI system would show nothing of an incident.
+    if failed == 0 && !results.troubles.is_empty() {
+        let _ = writeln!(xml, "    <system-out>{}</system-out>", attribute(&story(results).headline));
     }
     xml.push_str("  </testsuite>\n</testsuites>\n");
     xml
@@ -54,12 +77,15 @@ fn case(xml: &mut String, suite: &str, name: &str, within: Option<String>) {
 }
 
 /// The child element of a check that did not pass.
-fn outcome(results: &Results, check: &Check) -> Option<String> {
+fn outcome(results: &Results, check: &Check, is_strict: bool) -> Option<String> {
     let because = if check.reason.is_empty() { String::new() } else { format!("; {}", check.reason) };
     let message = attribute(&(checks::describe(results, check, true) + &because));
     match check.verdict {
         Verdict::Pass => None,
         Verdict::Fail => Some(format!("      <failure type=\"check\" message=\"{message}\"/>\n")),
+        Verdict::Inconclusive if is_strict => {
+            Some(format!("      <failure type=\"inconclusive\" message=\"inconclusive: {message}\"/>\n"))
+        }
         Verdict::Inconclusive => Some(format!("      <skipped message=\"{message}\"/>\n")),
     }
 }

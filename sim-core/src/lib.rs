@@ -70,6 +70,7 @@ pub mod format;
 pub mod harm;
 pub mod keys;
 pub mod metric;
+pub mod miss;
 #[doc(hidden)]
 pub mod order;
 pub mod queue;

@@ -1,5 +1,6 @@
 # Runs every scenario in scenarios/ on each pull request and each push to main. The job fails if a check
-# (`expect` in the scenario) fails, or if a metric differs by more than 1% from scenarios/snapshots/.
+# (`expect` in the scenario) fails or is inconclusive, or if a metric differs by more than 1% from
+# scenarios/snapshots/. A longer run or more `replications` decide an inconclusive check.
 #
 # After an intended change, update the snapshots and commit them:
 #   gameday snapshot scenarios/*.ron --update
@@ -28,7 +29,7 @@ jobs:
           mkdir -p junit
           for file in scenarios/*.ron; do
             name=$(basename "$file" .ron)
-            gameday run "$file" --quiet --out "results/$name" \
+            gameday run "$file" --quiet --fail-on-inconclusive --out "results/$name" \
               --junit "junit/$name.xml" --github-summary "$GITHUB_STEP_SUMMARY" || status=$?
           done
           exit "$status"

@@ -8,7 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use sim_core::figure::{Attention, Metric};
 use sim_core::format::{self, FormatError};
+use sim_core::harm::Harm;
 use sim_core::metric;
+use sim_core::miss::Miss;
 use sim_core::results::Results;
 
 use crate::format1;
@@ -88,6 +90,10 @@ impl<'a> Snapshot<'a> {
         if self.mentioned.contains(&(kind, name)) {
             return false;
         }
+        // A release that has these metrics reports them or lists them as omitted.
+        if is_about_incidents(name) || Miss::ALL.iter().any(|miss| miss.metric() == name) {
+            return true;
+        }
         // A new section means that the scenario has a new service, fault or other subject.
         let metric = possible.iter().find(|metric| metric.kind == kind && metric.name == name);
         let metric = metric.filter(|_| self.sections.contains(section));
@@ -101,6 +107,11 @@ impl<'a> Snapshot<'a> {
             _ => metric.is_some(),
         }
     }
+}
+
+fn is_about_incidents(name: &str) -> bool {
+    [metric::INCIDENTS, metric::INCIDENTS_UNRECOVERED].contains(&name)
+        || Harm::ALL.iter().any(|harm| harm.metric() == name)
 }
 
 /// `service` for the section `service web`.

@@ -5,14 +5,18 @@ use sim_core::results::{Results, Verdict};
 use super::{BOLD, GAP, Pen, YELLOW, color_of, cut, indented, wide, wrapped};
 use crate::story::incident::{self, Incident};
 use crate::story::{self, cluster, data, delivery, monitoring, requests};
-use crate::words;
+use crate::{checks, words};
 
 /// The column at which the text beside a section heading starts.
 const INDENT: usize = 10;
 
 /// The scenario's name and verdict, with the duration, seed and replications beside or below them.
 pub(super) fn title(results: &Results, width: usize, pen: Pen) -> Vec<String> {
-    let (verdict, text) = verdict(results);
+    let (verdict, text) = match (verdict(results), checks::miss_count(results)) {
+        (verdict, None) => verdict,
+        ((Verdict::Fail, text), Some(misses)) => (Verdict::Fail, format!("{text}; {misses}")),
+        ((_, text), Some(misses)) => (Verdict::Inconclusive, format!("{text}; {misses}")),
+    };
     let title = format!("{}: {text}", cut(&results.scenario, width - 1));
     let paint = |line: &str| pen.paint(BOLD, &pen.paint(color_of(verdict), line));
     let settings = format!(
@@ -56,10 +60,10 @@ fn verdict(results: &Results) -> (Verdict, String) {
     }
 }
 
-/// The warning about placeholder inputs, if the scenario has any.
+/// The warnings about faults that hit nothing and about placeholder inputs.
 pub(super) fn warning(results: &Results, width: usize, pen: Pen) -> Vec<String> {
-    let lines = wrapped(&story::guesses(results).unwrap_or_default(), width);
-    lines.iter().map(|line| pen.paint(YELLOW, line)).collect()
+    let warnings = checks::misses(results).into_iter().chain(story::guesses(results));
+    warnings.flat_map(|warning| wrapped(&warning, width)).map(|line| pen.paint(YELLOW, &line)).collect()
 }
 
 /// One section for each of the worst incidents, and the number of the others.

@@ -5,10 +5,10 @@ use models::incident::Affected;
 use sim_core::figure::MetricValue;
 use sim_core::metric;
 use sim_core::order::Order;
-use sim_core::results::Table;
+use sim_core::results::{DegradedPeriod, Table};
 use sim_core::{SimDuration, Time};
 
-use super::{Replication, mean};
+use super::{Replication, mean, misses};
 use crate::measure::Measure;
 use crate::measure::chaos::{AROUND, ChaosMeter, DeedRecord, InjectionRecord};
 use crate::measure::cluster::RecoveryEnd;
@@ -16,11 +16,19 @@ use crate::measure::cluster::RecoveryEnd;
 /// Victims that a table names, of each injection.
 const NAMED: usize = 5;
 
-/// The figures of each fault and each check.
-pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<MetricValue> {
+/// The metrics of each fault, action and steady-state check.
+pub(super) fn figures(
+    layout: &Layout<'_>,
+    replication: &Replication,
+    incidents: &[DegradedPeriod],
+) -> Vec<MetricValue> {
     let chaos = &replication.measure.chaos;
     let mut list = Vec::new();
-    for (index, title) in layout.faults[..layout.scenario.faults.len()].iter().enumerate() {
+    for (index, (title, spec)) in layout.faults.iter().zip(layout.scenario.strikes()).enumerate() {
+        list.extend(misses::figures(layout, replication, incidents, (index, &spec)));
+        if spec.people.is_some() {
+            continue;
+        }
         let injections: Vec<&InjectionRecord> =
             chaos.injections.iter().filter(|record| usize::from(record.fault.0) == index).collect();
         let figure = |metric: &str, unit, value| MetricValue::new("fault", title, metric, unit, value);

@@ -1,11 +1,10 @@
 //! Evaluates the `expect` entries of a scenario as pass, fail or inconclusive.
 //!
-//! A check applies to a metric over the whole run or a window of it. Its confidence interval is Student's t over
-//! replications, or over batch means for a single replication. A probability, such as that of a rollback, uses the
-//! Wilson interval. A check passes if the whole interval meets the limit, fails if the whole interval misses it, and is
-//! inconclusive otherwise. A value without an interval, such as a count in a single replication, is compared directly.
+//! A check applies to a metric over the whole run or a window of it. It passes if the whole range of the metric's
+//! [estimate](super::intervals) meets the limit, fails if the whole range misses it, and is inconclusive otherwise. The
+//! range is the confidence interval or, where the data supports none, a more cautious one that is not reported.
 //!
-//! A fault or an incident widens the interval, but that is not sampling noise. In such a run, a check whose observed
+//! A fault or an incident widens the range, but that is not sampling noise. In such a run, a check whose observed
 //! value misses the limit fails.
 //!
 //! A violated consistency guarantee of a store is always reported as a failed check.
@@ -18,11 +17,11 @@ use models::council::ConsensusGroupId;
 use models::raft::check::Rule;
 use sim_core::figure::{Metric, MetricValue};
 use sim_core::metric;
-use sim_core::results::{Check, Verdict, possible};
-use sim_core::stats::Interval;
+use sim_core::results::{Check, Verdict};
 use sim_core::{SimDuration, Time};
 
-use super::{CHANCE, Catalogue, LEVEL, Replication, derived, load, stream, troubles};
+use super::intervals::{self, Support, latency};
+use super::{Catalogue, Replication, derived, load, stream, troubles};
 use crate::measure::windows::{Covered, Windows};
 use crate::measure::{Measure, Meter, Readings, ServiceMeter, Tally};
 
@@ -77,71 +76,100 @@ fn broken_promises(layout: &Layout<'_>, replications: &[Replication]) -> Vec<Che
     runs.into_iter().map(check).collect()
 }
 
+/// Evaluates one check. `figures` has the metrics of its window in each replication.
 fn check(
     layout: &Layout<'_>,
     expect: &Expect,
     figures: &[Vec<MetricValue>],
     replications: &[Replication],
 ) -> Option<Check> {
-    let scenario = layout.scenario;
+    let (scenario, during) = (layout.scenario, expect.during);
     let mut figure = name(expect);
-    let (bounds, mut seen): (Bounds, Vec<(f64, Vec<f64>)>) = match &expect.slo {
+    // Nothing fails in an empty window, but that must not pass a check.
+    let measured = |values: &mut dyn Iterator<Item = f64>| -> Vec<f64> {
+        let values = values.zip(replications).filter(|(value, one)| !value.is_nan() && !is_empty(one, during));
+        values.map(|(value, _)| value).collect()
+    };
+    let (bounds, estimate) = match &expect.slo {
         Some(workload) => {
-            let seen = replications.iter().map(|one| good(scenario, one, workload, expect)).collect();
-            (Bounds::of_objective(expect)?, seen)
+            let seen: Vec<_> = replications.iter().map(|one| good(scenario, one, workload, expect)).collect();
+            let values = measured(&mut seen.iter().map(|(value, _)| *value));
+            (Bounds::of_objective(expect)?, intervals::of_values(&values, &seen.first()?.1, replications.len(), "%"))
         }
         None => {
             let (text, known) = (expect.metric.as_deref()?, catalogue_of(scenario, figures.first()?));
             let at = known.position(text).ok()?;
-            let found = &figures[0][at].metric;
-            if Catalogue::is_cost_fallback(text, found) {
-                figure = format!("{text} ({})", found.name);
+            let found = &figures[0][at];
+            if Catalogue::is_cost_fallback(text, &found.metric) {
+                figure = format!("{text} ({})", found.metric.name);
             }
-            let seen = figures.iter().map(|list| (observed(list, at), list[at].sections.clone())).collect();
-            (Bounds::of(expect, &found.unit)?, seen)
+            let values = measured(&mut figures.iter().map(|list| observed(list, at)));
+            (Bounds::of(expect, &found.metric.unit)?, intervals::estimate(layout, replications, during, found, &values))
         }
     };
-    for ((value, _), one) in seen.iter_mut().zip(replications) {
-        // In no time nothing fails: that is no good news.
-        if is_empty(one, expect.during) {
-            *value = f64::NAN;
+    let is_disrupted = || replications.iter().any(|one| is_disrupted(layout, one, during));
+    let (verdict, reason) = match estimate {
+        None if replications.iter().all(|one| is_empty(one, during)) => {
+            (Verdict::Inconclusive, format!("the window ({during}) contains no measured sampling interval"))
         }
-    }
-    let values: Vec<f64> = seen.iter().map(|(value, _)| *value).filter(|value| !value.is_nan()).collect();
-    let sections = seen.first().map_or(&[][..], |(_, sections)| sections);
-    let (value, interval) = estimate(&values, sections, replications.len(), &bounds.unit);
-    let (low, high) = (interval.map(|ends| ends.0), interval.map(|ends| ends.1));
-    let verdict =
-        value.map_or(Verdict::Inconclusive, |value| bounds.judge(low.unwrap_or(value), high.unwrap_or(value)));
-    let missed_in_disruption = verdict == Verdict::Inconclusive
-        && value.is_some_and(|value| bounds.judge(value, value) == Verdict::Fail)
-        && replications.iter().any(|one| is_disrupted(layout, one, expect.during));
-    let verdict = if missed_in_disruption { Verdict::Fail } else { verdict };
-    let reason = match (value, verdict) {
-        _ if missed_in_disruption => {
-            "the observed value misses the limit in a run with a fault or an incident".to_owned()
-        }
-        (None, _) if replications.iter().all(|one| is_empty(one, expect.during)) => {
-            format!("the window ({}) contains no measured sampling interval", expect.during)
-        }
-        (None, _) => "the metric has no observations".to_owned(),
-        (Some(_), Verdict::Inconclusive) => {
-            "the confidence interval includes the limit; more replications will narrow it".to_owned()
-        }
-        (Some(value), _) if value.is_infinite() => "no request succeeded".to_owned(),
-        _ => String::new(),
+        None => (Verdict::Inconclusive, "the metric has no observations".to_owned()),
+        Some(estimate) => match bounds.judge(estimate.range.0, estimate.range.1) {
+            Verdict::Inconclusive
+                if bounds.judge(estimate.value, estimate.value) == Verdict::Fail && is_disrupted() =>
+            {
+                (Verdict::Fail, "the observed value misses the limit in a run with a fault or an incident".to_owned())
+            }
+            Verdict::Inconclusive => (Verdict::Inconclusive, doubt(estimate.support).to_owned()),
+            Verdict::Pass if may_be_lucky(scenario, expect, replications) && !is_disrupted() => {
+                (Verdict::Inconclusive, FEW_BUSY_PERIODS_FOR_SLO.to_owned())
+            }
+            verdict if estimate.value.is_infinite() => (verdict, "no request succeeded".to_owned()),
+            verdict => (verdict, String::new()),
+        },
     };
+    let (low, high) = estimate.and_then(|estimate| estimate.interval()).unzip();
     Some(Check {
         figure,
         demand: bounds.demand,
-        during: expect.during.to_string(),
-        value,
+        during: during.to_string(),
+        value: estimate.map(|estimate| estimate.value),
         low,
         high,
         unit: bounds.unit,
         verdict,
         reason,
     })
+}
+
+const FEW_BUSY_PERIODS_FOR_SLO: &str = "latency is near the threshold, and the run has too few independent busy periods \
+                                        to show how often it is exceeded; use a longer run or more replications";
+
+/// Why a range that includes the limit leaves a check undecided, and what would decide it.
+fn doubt(support: Support) -> &'static str {
+    match support {
+        Support::Interval | Support::Value => {
+            "the confidence interval includes the limit; more replications will narrow it"
+        }
+        Support::CorrelatedBatches => {
+            "no confidence interval: the metric drifts during the run, and the limit is within its range; use several \
+             replications"
+        }
+        Support::FewBusyPeriods => {
+            "no confidence interval: the slow requests come from too few independent busy periods; use a longer run or \
+             more replications"
+        }
+        Support::FewRequests => {
+            "no confidence interval: too few requests were measured; use a longer run or more replications"
+        }
+    }
+}
+
+/// Whether a latency SLO may be met only because the run happened to have no long busy period. Such a run has few or no
+/// slow requests, so the interval of their share is narrow and too low.
+fn may_be_lucky(scenario: &Scenario, expect: &Expect, replications: &[Replication]) -> bool {
+    let workload = expect.slo.as_deref().and_then(|name| scenario.workloads.get_index_of(name));
+    let (Some(workload), Some(good), Some(within)) = (workload, expect.good, expect.within) else { return false };
+    latency::may_exceed(replications, workload, expect.during, good.fraction(), within.as_secs_f64() * 1e3)
 }
 
 /// Whether a fault or an incident may have affected this part of the replication.
@@ -153,37 +181,6 @@ fn is_disrupted(layout: &Layout<'_>, replication: &Replication, during: During) 
     // No fault has been injected yet, so only an incident that starts within the window counts.
     let end = windows.find(during).and_then(|(_, covered)| covered.ends.last()).map_or(0.0, |end| end.as_secs_f64());
     troubles(layout, replication).iter().any(|incident| incident.from_s.unwrap_or(0.0) < end)
-}
-
-/// The mean of what replications yielded, and its interval; of a single one that of its sections.
-pub(super) fn estimate(
-    values: &[f64],
-    sections: &[f64],
-    replications: usize,
-    unit: &str,
-) -> (Option<f64>, Option<(f64, f64)>) {
-    if values.is_empty() {
-        return (None, None);
-    }
-    let value = values.iter().sum::<f64>() / values.len() as f64;
-    let interval = if replications > 1 { over_replications(values, unit) } else { Interval::of(sections, LEVEL) };
-    let ends = interval.filter(|interval| interval.half_width().is_finite()).map(|interval| match unit {
-        CHANCE => (interval.low, interval.high),
-        // That of sections is laid around the figure of the whole, which is not quite their mean.
-        _ => possible(unit, value, interval.half_width()),
-    });
-    (Some(value), ends)
-}
-
-/// The mean of what replications yielded, with its interval; `None` for a single one.
-pub(crate) fn over_replications(values: &[f64], unit: &str) -> Option<Interval> {
-    match unit {
-        CHANCE if values.len() > 1 => {
-            let times = values.iter().filter(|value| **value > 0.0).count();
-            Interval::share(times as u64, values.len() as u64, LEVEL)
-        }
-        _ => Interval::of(values, LEVEL),
-    }
 }
 
 /// The figure at `at`. Where there were requests and none was answered, latency has no end.

@@ -1,8 +1,6 @@
 //! Turns measured replications into results: metrics with confidence intervals, time series and distributions.
 //!
-//! With several replications, a metric is their mean, with a Student's t interval. With one, the interval comes from
-//! batch means (called sections here), and counts have none. A yes-or-no outcome per replication is a probability, with
-//! a Wilson interval.
+//! [`intervals`] combines the replications of a metric, and decides whether it has a confidence interval.
 
 mod alerts;
 mod chaos;
@@ -13,6 +11,8 @@ mod expectations;
 mod graph;
 mod harm;
 mod health;
+mod intervals;
+mod misses;
 pub(crate) mod names;
 mod pipeline;
 mod reading;
@@ -25,7 +25,7 @@ mod troubles;
 mod why;
 
 use language::layout::Layout;
-use language::schema::{Scenario, Service};
+use language::schema::{During, Scenario, Service};
 use models::cluster::ReplicaSetId;
 use models::outcome::Outcome;
 use models::schedule::Unfit;
@@ -36,8 +36,9 @@ use sim_core::stats::Histogram;
 use sim_core::{SimDuration, Time};
 
 pub(crate) use chaos::journal;
-pub(crate) use checks::{catalogue, checks, known, over_replications};
+pub(crate) use checks::{catalogue, checks, known};
 pub(crate) use expectations::expectations;
+pub(crate) use intervals::over_replications;
 pub(crate) use names::{Catalogue, Unclear};
 pub(crate) use spread::series as spread;
 pub(crate) use troubles::troubles;
@@ -55,6 +56,17 @@ pub(crate) const CHANCE: &str = "of 1";
 
 /// The latency that stands for a failed request.
 const ENDLESS: SimDuration = SimDuration::from_millis(metric::FAILURE_MS as u64);
+
+/// The percentiles of the latency of successful requests.
+const PERCENTILES: [(&str, f64); 4] = [
+    (metric::LATENCY_P50, 0.5),
+    (metric::LATENCY_P95, 0.95),
+    (metric::LATENCY_P99, 0.99),
+    (metric::LATENCY_P999, 0.999),
+];
+
+/// The percentiles of the latency of all requests, in which failures rank as the slowest.
+const PERCENTILES_OF_ALL: [(&str, f64); 2] = [(metric::LATENCY_ALL_P50, 0.5), (metric::LATENCY_ALL_P99, 0.99)];
 
 /// Services with at most this many replicas get figures for each of them.
 const REPLICAS_LISTED: usize = 32;
@@ -81,7 +93,7 @@ pub(crate) struct Replication {
     pub(crate) left: Left,
 }
 
-/// The figures of all replications: each over those in which it makes sense, if there are any.
+/// The metrics of a run, each estimated from the replications in which it is defined.
 pub(crate) fn over_all(layout: &Layout<'_>, replications: &[Replication]) -> Vec<MetricValue> {
     let each: Vec<Vec<MetricValue>> = replications.iter().map(|replication| figures(layout, replication)).collect();
     let Some(first) = each.first() else { return Vec::new() };
@@ -91,10 +103,9 @@ pub(crate) fn over_all(layout: &Layout<'_>, replications: &[Replication]) -> Vec
         if values.is_empty() || (is_rare && values.iter().all(|value| *value == 0.0)) {
             return None;
         }
-        let metric = figure.metric.clone();
-        let (value, interval) = checks::estimate(&values, &figure.sections, replications.len(), &metric.unit);
-        let (low, high) = (interval.map(|ends| ends.0), interval.map(|ends| ends.1));
-        Some(MetricValue { metric, value: value?, low, high, sections: Vec::new() })
+        let estimate = intervals::estimate(layout, replications, During::Whole, figure, &values)?;
+        let (low, high) = estimate.interval().unzip();
+        Some(MetricValue { metric: figure.metric.clone(), value: estimate.value, low, high, sections: Vec::new() })
     };
     first.iter().enumerate().filter_map(over_all).collect()
 }
@@ -149,8 +160,8 @@ pub(crate) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
     list.extend(release::figures(layout, replication));
     list.extend(pipeline::figures(layout, replication));
     list.extend(cluster::whole(scenario, replication));
-    list.extend(chaos::figures(layout, replication));
     let incidents = troubles(layout, replication);
+    list.extend(chaos::figures(layout, replication, &incidents));
     if let Some(monitoring) = &scenario.monitoring {
         list.extend(alerts::figures(monitoring, replication, &incidents));
     }
@@ -159,7 +170,7 @@ pub(crate) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
     list
 }
 
-/// The figures of a stream of requests, counted in these sections of `span`; `predicts` says whether answers can be wrong.
+/// The metrics of a stream of requests, from its batches over `span`. `predicts` says whether responses can be wrong.
 fn stream(kind: &str, subject: &str, sections: &[Tally], span: SimDuration, predicts: bool) -> Vec<MetricValue> {
     let total = Tally::total(sections);
     let count = |name: &str, value: u64| MetricValue::new(kind, subject, name, "requests", value as f64).counted();
@@ -176,13 +187,14 @@ fn stream(kind: &str, subject: &str, sections: &[Tally], span: SimDuration, pred
         sections: sections.iter().filter_map(of).collect(),
         ..MetricValue::new(kind, subject, name, unit, of(&total).unwrap_or(f64::NAN))
     };
-    // Of the whole run, studies report it.
+    // Latency needs no batch means: its intervals come from the histograms of the batches.
+    let latency = |name, ms: Option<f64>| MetricValue::new(kind, subject, name, "ms", ms.unwrap_or(f64::NAN)).lower();
+    // Studies report these metrics of the whole run by default.
     let headline = |figure: MetricValue| if kind == "run" { figure.headline() } else { figure };
     if kind != "service" {
         list.push(headline(spread(metric::GOOD_SHARE, "%", &|tally| tally.good().map(|share| 100.0 * share)).higher()));
-        for (name, q) in [(metric::LATENCY_ALL_P50, 0.5), (metric::LATENCY_ALL_P99, 0.99)] {
-            let of = |tally: &Tally| Some(tally.latency_of_all(q, ENDLESS)?.as_nanos() as f64 / 1e6);
-            list.push(headline(spread(name, "ms", &of).lower()));
+        for (name, q) in PERCENTILES_OF_ALL {
+            list.push(headline(latency(name, total.latency_of_all(q, ENDLESS).map(|all| all.as_nanos() as f64 / 1e6))));
         }
     }
     list.push(headline(spread(metric::OK_SHARE, "%", &|tally| tally.served(None).map(|share| 100.0 * share)).higher()));
@@ -196,16 +208,8 @@ fn stream(kind: &str, subject: &str, sections: &[Tally], span: SimDuration, pred
         };
         list.push(headline(spread("accuracy", "%", &accuracy).higher()));
     }
-    let mean = |tally: &Tally| (tally.ok() > 0).then(|| tally.latency.mean() / 1e6);
-    list.push(spread(metric::LATENCY_MEAN, "ms", &mean).lower());
-    for (name, q) in [("p50", 0.5), ("p95", 0.95), ("p99", 0.99), ("p999", 0.999)] {
-        let mut figure = spread(&format!("latency.{name}"), "ms", &|tally| quantile_ms(&tally.latency, q)).lower();
-        // A section with few answers beyond its quantile does not show how much that of the whole scatters.
-        if sections.iter().any(|tally| tally.ok() > 0 && tally.ok() as f64 * (1.0 - q) < 10.0) {
-            figure.sections.clear();
-        }
-        list.push(figure);
-    }
+    list.push(latency(metric::LATENCY_MEAN, (total.ok() > 0).then(|| total.latency.mean() / 1e6)));
+    list.extend(PERCENTILES.map(|(name, q)| latency(name, quantile_ms(&total.latency, q))));
     list
 }
 

@@ -61,6 +61,7 @@ pub(crate) struct DeedRecord {
     pub(crate) action: FaultId,
     injection: InjectionId,
     pub(crate) done: Time,
+    pub(crate) victims: u32,
     pub(crate) ended: Option<Time>,
 }
 
@@ -160,11 +161,16 @@ impl ChaosMeter {
         (all > 0).then(|| 100.0 * well as f64 / all as f64)
     }
 
-    /// Takes in a fact.
+    /// Whether there were more injections or actions than are recorded.
+    pub(crate) fn is_truncated(&self) -> bool {
+        self.injections.len().max(self.deeds.len()) >= STRIKES_MAX
+    }
+
+    /// Records a fact about faults, actions or their detection.
     pub(super) fn fact(&mut self, now: Time, fact: &Fact) {
         match *fact {
-            Fact::Injected { fault, injection, at_once, .. } if usize::from(fault.0) >= self.faults => {
-                self.act(DeedRecord { action: fault, injection, done: now, ended: at_once.then_some(now) });
+            Fact::Injected { fault, injection, victims, at_once } if usize::from(fault.0) >= self.faults => {
+                self.act(DeedRecord { action: fault, injection, done: now, victims, ended: at_once.then_some(now) });
             }
             Fact::Reverted { fault, injection } if usize::from(fault.0) >= self.faults => {
                 let deed = self.deeds.iter_mut().find(|deed| deed.injection == injection);

@@ -42,7 +42,10 @@ fn parts_of_the_run_are_told_apart() {
         assert!((whole - (before + faults + after) / 3.0).abs() < 2.0, "{values:?}");
         let verdicts: Vec<Verdict> = checks.iter().map(|check| check.verdict).collect();
         assert_eq!(verdicts[1..], [Verdict::Pass, Verdict::Fail, verdicts[3], Verdict::Fail]);
-        assert!(checks.iter().all(|check| check.low.is_some() && check.high.is_some()), "{checks:?}");
+        // The batches of a single run are correlated through the outage, so the whole run has no interval.
+        assert_eq!(checks[0].low.is_some(), replications > 1, "{checks:?}");
+        assert_eq!(verdicts[0], Verdict::Fail);
+        assert!(checks[1..].iter().all(|check| check.low.is_some() && check.high.is_some()), "{checks:?}");
     }
 }
 
