@@ -57,6 +57,22 @@ pub fn summary(results: &Results, width: usize, color: bool) -> String {
     joined(sections)
 }
 
+/// `text` after `prefix`, wrapped to `width` columns (at least 40) with a hanging indent, and a line break.
+pub fn paragraph(prefix: &str, text: &str, width: usize) -> String {
+    let lines = wrapped(text, width.max(WIDTH_MIN).saturating_sub(wide(prefix)).max(1));
+    format!("{prefix}{}\n", lines.join(&format!("\n{:1$}", "", wide(prefix))))
+}
+
+/// `value` with its unit, as summaries show it.
+pub fn quantity(value: f64, unit: &str) -> String {
+    words::quantity(value, unit)
+}
+
+/// The observed value of a check, as summaries show it.
+pub fn observed(check: &sim_core::results::Check) -> String {
+    crate::checks::found(check, false)
+}
+
 /// The sections that have any lines, separated by blank lines and followed by a line break.
 fn joined(sections: Vec<Vec<String>>) -> String {
     let sections = sections.into_iter().filter(|lines| !lines.is_empty());

@@ -26,7 +26,7 @@ use crate::stored::marked;
 
 pub(crate) use cells::{Cells, cell_files, of_run};
 pub(crate) use estimate::describe;
-pub(crate) use place::Place;
+pub(crate) use place::{Addition, Place};
 
 /// A study on the way.
 pub(crate) struct Session<'a> {
@@ -177,17 +177,20 @@ pub(crate) fn hand_over(
 
 /// Prints the results of a study. `limits` are its `--subject-to` constraints.
 pub(crate) fn show(results: &StudyResults, limits: &[Limit], format: Format, console: &Console) -> anyhow::Result<()> {
+    console.result(&match format {
+        Format::Json => format!("{:#}\n", marked(json!(results))),
+        Format::Human => console.fit(|width, color| summary(results, limits, width, color)),
+    })
+}
+
+/// The results of a study for a terminal.
+pub(crate) fn summary(results: &StudyResults, limits: &[Limit], width: usize, color: bool) -> String {
     let constraint = |limit: &Limit| {
         let metric = results.metrics.iter().position(|metric| *metric == limit.metric)?;
         Some(Constraint::new(&limit.text, metric, limit.value))
     };
     let constraints: Vec<Constraint> = limits.iter().filter_map(constraint).collect();
-    console.result(&match format {
-        Format::Json => format!("{:#}\n", marked(json!(results))),
-        Format::Human => {
-            console.fit(|width, color| terminal::study_with_constraints(results, &constraints, width, color))
-        }
-    })
+    terminal::study_with_constraints(results, &constraints, width, color)
 }
 
 /// `results/` and the study's file name without its ending; a run of the same scenario has a folder of its own.

@@ -11,6 +11,7 @@ use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use scenarios::study::{Plan, variants};
 use serde_json::json;
 use sim_core::digest::Digest;
+use sim_core::results::Verdict;
 use sim_core::study::StudyResults;
 
 use super::cells::{Cells, tidy};
@@ -24,6 +25,17 @@ use crate::stored::{Simulator, marked};
 pub(crate) struct Place {
     pub(crate) cells: Cells,
     shared: bool,
+    /// What the report and `study.json` get in addition to the results.
+    pub(crate) addition: Option<Addition>,
+}
+
+/// The checks and the harm of a comparison.
+#[derive(Debug)]
+pub(crate) struct Addition {
+    /// The value of the key `gate`.
+    pub(crate) json: serde_json::Value,
+    pub(crate) headline: Option<(String, Verdict)>,
+    pub(crate) sentences: Vec<String>,
 }
 
 impl Place {
@@ -63,7 +75,8 @@ impl Place {
 
     fn open(path: &Path, plan: &Plan, simulator: Simulator, shared: bool) -> anyhow::Result<Place> {
         let text = marked(json!({ "gameday": env!("CARGO_PKG_VERSION"), "sources": simulator.id(), "plan": plan }));
-        let place = Place { cells: Cells { folder: Folder::begin(path, Kind::Study)?, simulator }, shared };
+        let place =
+            Place { cells: Cells { folder: Folder::begin(path, Kind::Study)?, simulator }, shared, addition: None };
         let written = place.cells.folder.write_now(PLAN, format!("{text:#}\n"));
         written.with_context(|| format!("cannot write to {}", path.display()))?;
         tidy(path)?;
@@ -73,7 +86,11 @@ impl Place {
     /// Writes what the study found, and puts it in its place; returns where that is.
     pub(crate) fn finish(mut self, results: &StudyResults, plan: &Plan) -> anyhow::Result<PathBuf> {
         let _turn = self.shared.then(|| self.cells.take_turn()).transpose()?;
-        let study = format!("{:#}\n", marked(json!(results)));
+        let (mut study, addition) = (json!(results), self.addition.take());
+        if let Some(addition) = &addition {
+            study["gate"] = addition.json.clone();
+        }
+        let study = format!("{:#}\n", marked(study));
         // Of all who share the work, the first that is through writes the results.
         if self.shared && self.cells.folder.has_already(STUDY, &study) {
             return Ok(self.path().to_owned());
@@ -88,9 +105,11 @@ impl Place {
             self.cells.folder.write(&format!("plots/{}.svg", plot.name), &plot.svg)?;
             self.cells.folder.write(&format!("plots/{}.png", plot.name), image)?;
         }
-        self.cells
-            .folder
-            .write("report.html", reports::html::study(results, variants.as_ref(), &plan.text, &plan.command))?;
+        let (headline, sentences) = addition.map(|one| (one.headline, one.sentences)).unwrap_or_default();
+        let headline = headline.as_ref().map(|(text, verdict)| (text.as_str(), *verdict));
+        let source = (plan.text.as_str(), plan.command.as_str());
+        let page = reports::html::study_with_findings(results, variants.as_ref(), source, headline, &sentences);
+        self.cells.folder.write("report.html", page)?;
         self.cells.folder.write(STUDY, study)?;
         let digest = Digest::combine(results.points.iter().map(|point| point.digest));
         let path = self.path().to_owned();

@@ -2,25 +2,34 @@
 //!
 //! With `--fail-on-regression` it is a CI gate. See docs/guides/ci.md.
 
+mod gate;
 mod recorded;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::bail;
-use scenarios::study::{MARGIN, Replications, Request, Variant, across_metrics, split_outside};
+use scenarios::study::gate::{Change, Observed, REPLICATIONS_MAX};
+use scenarios::study::{
+    Cell, CellName, Limit, MARGIN, Piece, Replications, Request, Variant, across_metrics, split_outside,
+};
 use scenarios::text::Diagnostics;
+use serde_json::json;
 use sim_core::figure::Metric;
+use sim_core::results;
 use sim_core::study::{StudyResults, Verdict};
 
-use crate::args::{CompareArgs, StudyArgs};
+use crate::args::{CompareArgs, Format, StudyArgs};
 use crate::command;
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::folder::{self, Kind};
 use crate::importable;
-use crate::stored::sweep;
-use crate::study::{Ended, Place, Session, hand_over, show};
+use crate::stored::sweep::{self, StoredPlan};
+use crate::stored::{Simulator, marked};
+use crate::study::{Addition, Ended, Place, Session, cell_files, hand_over, summary};
+use gate::Gate;
 use recorded::Recordings;
 
 pub(crate) fn compare(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
@@ -51,8 +60,59 @@ pub(crate) fn compare(args: &CompareArgs, console: &Console) -> anyhow::Result<E
         args.study.metric.is_empty() && !results.metrics.iter().any(|compared| compared.measures_same(metric))
     };
     warn_not_compared(studies.iter().flat_map(|(_, study)| &study.metrics).filter(is_dropped), console);
-    show(&results, &[], args.study.format, console)?;
-    Ok(verdict(args, &results, console))
+    let gate = sweep_gate(&places, margin)?;
+    show(&results, &[], &gate, args.study.format, console)?;
+    Ok(verdict(args, &results, &gate, console))
+}
+
+/// Compares the harm of the configurations that sweeps have in common with the first.
+fn sweep_gate(places: &[PathBuf], margin: f64) -> anyhow::Result<Gate> {
+    let mut gate = Gate::default();
+    gate.warn("sweep folders do not record checks, so none were compared".to_owned());
+    let baselines = sweep_points(&places[0])?;
+    for place in &places[1..] {
+        for (label, other) in sweep_points(place)? {
+            if let Some(baseline) = baselines.get(&label) {
+                let [base, name] = [&places[0], place].map(|place| format!("{} ({label})", place.display()));
+                gate.compare((&base, baseline), (&name, &other), margin);
+            }
+        }
+    }
+    Ok(gate)
+}
+
+/// The recorded replications of each configuration of a sweep, by label.
+fn sweep_points(place: &Path) -> anyhow::Result<BTreeMap<String, Observed>> {
+    let (files, stored) = (cell_files(place)?, StoredPlan::find(place)?);
+    let cell = |name: CellName| {
+        let (_, body) = Simulator::decode(&fs::read_to_string(files.get(&name)?).ok()?).ok()??;
+        Cell::parse(&body)
+    };
+    let observed = |label: String| {
+        let planned = stored.iter().flat_map(|stored| &stored.plan.points).find(|point| point.label == label);
+        let most = stored.as_ref().map_or(0, |stored| stored.plan.repeat.most().min(REPLICATIONS_MAX));
+        let cells = (0..most).map_while(|replication| cell(CellName { point: planned?.fingerprint, replication }));
+        let cells = cells.collect();
+        (label, Observed::new(Vec::new(), cells))
+    };
+    Ok(sweep::results(place)?.points.into_iter().map(|point| observed(point.label)).collect())
+}
+
+fn show(
+    results: &StudyResults,
+    limits: &[Limit],
+    gate: &Gate,
+    format: Format,
+    console: &Console,
+) -> anyhow::Result<()> {
+    console.result(&match format {
+        Format::Json => {
+            let mut object = json!(results);
+            object["gate"] = gate.json();
+            format!("{:#}\n", marked(object))
+        }
+        Format::Human => console.fit(|width, color| gate.terminal(&summary(results, limits, width, color), width)),
+    })
 }
 
 /// Whether `file` names a folder. One that contains no results does not hide the built-in scenario of its name.
@@ -108,15 +168,26 @@ fn compare_runs(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
     };
     session.note_unsettled(&prepared);
     warn_not_compared(recordings.adapt(&mut prepared.plan)?.iter(), console);
-    let plan = prepared.plan.clone();
-    let place = args.study.out.as_ref().map(|path| Place::begin(path, &plan, false, console)).transpose()?;
-    let results = match recordings.run(&session, prepared, place.as_ref())? {
-        Ended::Results(results) => results,
-        Ended::Missing(missing) => bail!("{missing} runs are missing"),
-        Ended::Stopped => return Ok(session.stopped(place.as_ref())),
+    let plan = &prepared.plan;
+    let mut place = args.study.out.as_ref().map(|path| Place::begin(path, plan, false, console)).transpose()?;
+    let (results, observed) = match recordings.run(&session, &prepared, place.as_ref())? {
+        (Ended::Results(results), observed) => (results, observed),
+        (Ended::Missing(missing), _) => bail!("{missing} runs are missing"),
+        (Ended::Stopped, _) => return Ok(session.stopped(place.as_ref())),
     };
-    hand_over(&results, &plan, place, console, || show(&results, &plan.limits, args.study.format, console))?;
-    Ok(verdict(args, &results, console))
+    let sides = plan.points.iter().map(|point| point.label.as_str()).zip(&observed);
+    let sides: Vec<_> = sides.zip(prepared.scenarios.iter().map(|loaded| &loaded.scenario)).collect();
+    let mut gate = Gate::default();
+    gate.check_disruption(&sides);
+    sides[1..].iter().for_each(|(other, _)| gate.compare(sides[0].0, *other, plan.margin));
+    if let Some(place) = &mut place {
+        let is_regression = !gate.with(Change::Regression).is_empty();
+        let colour = if is_regression { results::Verdict::Fail } else { results::Verdict::Inconclusive };
+        let headline = gate.headline().map(|text| (text, colour));
+        place.addition = Some(Addition { json: gate.json(), headline, sentences: gate.sentences() });
+    }
+    hand_over(&results, plan, place, console, || show(&results, &plan.limits, &gate, args.study.format, console))?;
+    Ok(verdict(args, &results, &gate, console))
 }
 
 /// What is compared: the files, and variants of the first.
@@ -158,17 +229,22 @@ fn label(set: &[String]) -> String {
     set.iter().map(short).collect::<Vec<_>>().join(", ")
 }
 
-/// Reports each metric that is significantly worse by at least the `--fail-on-regression` threshold.
-fn verdict(args: &CompareArgs, results: &StudyResults, console: &Console) -> Exit {
-    let Some(threshold) = args.fail_on_regression else { return Exit::Pass };
-    let regressed = results.comparisons.iter().filter(|one| {
-        let by = one.relative.map_or(f64::INFINITY, |(share, ..)| share.abs());
-        one.verdict == Verdict::Worse && by >= threshold.fraction()
-    });
-    let mut exit = Exit::Pass;
-    for one in regressed {
-        console.note(&format!("regression: {}", reports::describe_regression(results, one)));
-        exit = Exit::Regression;
+/// Reports everything that makes the comparison fail under the `--fail-on-*` options.
+fn verdict(args: &CompareArgs, results: &StudyResults, gate: &Gate, console: &Console) -> Exit {
+    let mut reasons = Vec::new();
+    if args.fail_on_regression.is_some() || args.fail_on_inconclusive {
+        reasons.extend(gate.with(Change::Regression).iter().map(|text| format!("regression: {text}")));
     }
-    exit
+    if args.fail_on_inconclusive {
+        reasons.extend(gate.with(Change::Inconclusive).iter().map(|text| format!("inconclusive: {text}")));
+    }
+    if let Some(threshold) = args.fail_on_regression {
+        let regressed = results.comparisons.iter().filter(|one| {
+            let by = one.relative.map_or(f64::INFINITY, |(share, ..)| share.abs());
+            one.verdict == Verdict::Worse && by >= threshold.fraction()
+        });
+        reasons.extend(regressed.map(|one| format!("regression: {}", reports::describe_regression(results, one))));
+    }
+    reasons.iter().for_each(|reason| console.note(reason));
+    if reasons.is_empty() { Exit::Pass } else { Exit::Regression }
 }

@@ -3,11 +3,14 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
+use std::sync::Mutex;
 
 use anyhow::bail;
 use scenarios::Loaded;
+use scenarios::study::gate::{self, Observed};
 use scenarios::study::{
-    CellName, Claim, Fingerprint, Piece, Plan, Prepared, Replications, Request, Share, Store, analyse_with_summaries,
+    CellName, Claim, Fingerprint, Piece, Plan, Prepared, Repeat, Replications, Request, Share, Store,
+    analyse_with_summaries,
 };
 use scenarios::text::Diagnostics;
 use sim_core::figure::Metric;
@@ -17,6 +20,7 @@ use sim_core::rng::hash_name;
 use crate::args::CompareArgs;
 use crate::console::Console;
 use crate::folder::{self, Kind};
+use crate::progress::StudyReporter;
 use crate::stored::run::RecordedRun;
 use crate::study::{Ended, Place, Session};
 
@@ -141,7 +145,7 @@ impl<'a> Recordings<'a> {
                 let is_required = !self.args.study.metric.is_empty()
                     || plan.goal.iter().any(|goal| goal.metric == metric)
                     || plan.limits.iter().any(|limit| limit.metric == metric)
-                    || matches!(plan.repeat, scenarios::study::Repeat::Until(..));
+                    || matches!(plan.repeat, Repeat::Until(..));
                 if is_required {
                     bail!(
                         "{} was written by an earlier release, which did not record {}; pass its scenario.ron to \
@@ -156,34 +160,83 @@ impl<'a> Recordings<'a> {
         Ok(dropped)
     }
 
-    /// Simulates what was not recorded, and analyses all variants.
+    /// Simulates what was not recorded, and analyses all variants. Also returns the checks and the harm of each.
     pub(super) fn run(
         &self,
         session: &Session<'_>,
-        mut prepared: Prepared,
+        prepared: &Prepared,
         place: Option<&Place>,
-    ) -> anyhow::Result<Ended> {
-        let plan = prepared.plan.clone();
-        let (mut recorded, mut summaries) = (RecordedCells(BTreeMap::new()), Vec::new());
+    ) -> anyhow::Result<(Ended, Vec<Observed>)> {
+        let (plan, mut rest) = (&prepared.plan, prepared.clone());
+        let (recorded, mut summaries) = (MemoryCells::default(), Vec::new());
         for (&index, Recording { run, .. }) in &self.folders {
             for (cell, replication) in run.cells.iter().zip(0..) {
                 let name = CellName { point: plan.points[index].fingerprint, replication };
                 match place {
                     Some(place) => place.cells.save(name, cell)?,
-                    None => drop(recorded.0.insert(name, cell.text())),
+                    None => recorded.insert(name, cell),
                 }
             }
             if run.cells.is_empty() {
-                prepared.plan.points.remove(index - summaries.len());
-                let loaded = prepared.scenarios.remove(index - summaries.len());
+                rest.plan.points.remove(index - summaries.len());
+                let loaded = rest.scenarios.remove(index - summaries.len());
                 summaries.push((index, run.summary(&plan.metrics, &loaded.scenario)?));
             }
         }
         let store = place.map_or(&recorded as &dyn Store, |place| &place.cells);
-        session.run_and_analyse(&prepared, store, Share::ALL, |mut samples| {
+        // If the number of replications is known, the checks go first and the study reuses their runs.
+        let mut observed = None;
+        if let Repeat::Times(count) = plan.repeat {
+            observed = self.observe(session, prepared, count, store)?;
+            if observed.is_none() {
+                return Ok((Ended::Stopped, Vec::new()));
+            }
+        }
+        let ended = session.run_and_analyse(&rest, store, Share::ALL, |mut samples| {
             summaries.iter().for_each(|(index, _)| samples.insert(*index, Vec::new()));
-            analyse_with_summaries(&plan, &samples, &summaries)
-        })
+            analyse_with_summaries(plan, &samples, &summaries)
+        })?;
+        if let (None, Ended::Results(results)) = (&observed, &ended) {
+            let count = results.points.iter().map(|point| point.replications).min().unwrap_or(1);
+            observed = self.observe(session, prepared, count, store)?;
+        }
+        Ok(observed.map_or((Ended::Stopped, Vec::new()), |observed| (ended, observed)))
+    }
+
+    /// Judges each variant by the checks of all of them, in `count` replications. `None` if it was stopped.
+    fn observe(
+        &self,
+        session: &Session<'_>,
+        prepared: &Prepared,
+        count: u32,
+        store: &dyn Store,
+    ) -> anyhow::Result<Option<Vec<Observed>>> {
+        let checks = gate::all_checks(&prepared.scenarios);
+        let reporter = StudyReporter::new(self.args.study.progress, self.console.is_quiet());
+        let observe = |(index, loaded): (usize, &Loaded)| -> anyhow::Result<Option<Observed>> {
+            if let Some(Recording { run, can_extend, missing_data }) = self.folders.get(&index) {
+                let own = &loaded.scenario.expect;
+                let lacks_checks = gate::applicable(&loaded.scenario, &checks).iter().any(|check| !own.contains(check));
+                let is_enough = !lacks_checks && (!can_extend || run.replications == count);
+                if is_enough || missing_data.is_some() {
+                    let cells = run.cells.iter().take(count as usize).cloned().collect();
+                    return Ok(Some(Observed::new(run.checks()?, cells)));
+                }
+                if lacks_checks {
+                    let file = &self.args.files[index];
+                    self.console.warning(&format!("simulating {file} to evaluate checks that it did not record"));
+                }
+            }
+            // The cells of another simulator's recording must not be mixed with new ones.
+            let is_foreign = self.folders.get(&index).is_some_and(|recording| !recording.can_extend);
+            let store = if is_foreign { &() } else { store };
+            Ok(session
+                .threads
+                .install(|| Observed::simulate(loaded, &checks, count, store, &reporter, session.stop))?)
+        };
+        let observed = prepared.scenarios.iter().enumerate().map(observe).collect();
+        reporter.finish();
+        observed
     }
 }
 
@@ -191,19 +244,29 @@ fn warn_simulated(folder: &str, reason: &str, console: &Console) {
     console.warning(&format!("simulating {folder} again, because {reason}. Its recorded values are not used"));
 }
 
-/// Recorded replications in memory. Newly simulated ones are not kept.
-struct RecordedCells(BTreeMap<CellName, String>);
+/// Replications in memory: all recorded ones, and those new ones from which checks and harm are judged.
+#[derive(Default)]
+struct MemoryCells(Mutex<BTreeMap<CellName, String>>);
 
-impl Store for RecordedCells {
+impl MemoryCells {
+    fn insert(&self, name: CellName, piece: &dyn Piece) {
+        self.0.lock().expect("no holder of the lock panics").insert(name, piece.text());
+    }
+}
+
+impl Store for MemoryCells {
     fn load(&self, name: CellName) -> Option<String> {
-        self.0.get(&name).cloned()
+        self.0.lock().expect("no holder of the lock panics").get(&name).cloned()
     }
 
     fn claim(&self, name: CellName) -> io::Result<Option<Claim>> {
         ().claim(name)
     }
 
-    fn save(&self, _name: CellName, _piece: &dyn Piece) -> io::Result<()> {
+    fn save(&self, name: CellName, piece: &dyn Piece) -> io::Result<()> {
+        if name.replication < gate::REPLICATIONS_MAX {
+            self.insert(name, piece);
+        }
         Ok(())
     }
 }

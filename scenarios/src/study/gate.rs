@@ -1,0 +1,237 @@
+//! Compares the checks and the harm of variants with those of a baseline.
+//!
+//! Every variant is judged by the checks of all variants, so deleting or loosening a check cannot hide a regression.
+//! That also gives them the same latency threshold, so their harm is comparable.
+
+use std::io;
+use std::sync::atomic::AtomicBool;
+
+use language::layout::Layout;
+use language::schema::{Expect, Scenario};
+use rayon::iter::{IntoParallelIterator, ParallelIterator};
+use serde::Serialize;
+use sim_core::harm::Harm;
+use sim_core::metric;
+use sim_core::miss::Missed;
+use sim_core::results::{Check, Verdict};
+use sim_core::stats::Interval;
+
+use super::cell::{Cell, CellName, Fingerprint};
+use super::execute::Progress;
+use super::store::{Piece, Store};
+use super::summary::LEVEL;
+use crate::{Loaded, figures, run};
+
+/// The most replications from which checks and harm are judged. They are all in memory at once.
+pub const REPLICATIONS_MAX: u32 = 200;
+
+/// The checks of all `scenarios` without duplicates, those of the first one first.
+pub fn all_checks(scenarios: &[Loaded]) -> Vec<Expect> {
+    let mut all: Vec<Expect> = Vec::new();
+    for expect in scenarios.iter().flat_map(|loaded| &loaded.scenario.expect) {
+        if !all.contains(expect) {
+            all.push(expect.clone());
+        }
+    }
+    all
+}
+
+/// Those of `checks` whose workload or metric exists in `scenario`.
+pub fn applicable(scenario: &Scenario, checks: &[Expect]) -> Vec<Expect> {
+    let applies = |expect: &&Expect| match &expect.slo {
+        _ if scenario.expect.contains(expect) => true,
+        Some(workload) => scenario.workloads.contains_key(workload),
+        None => figures::expectations(&Scenario { expect: vec![(*expect).clone()], ..scenario.clone() }).is_empty(),
+    };
+    checks.iter().filter(applies).cloned().collect()
+}
+
+/// The checks and the replications of one variant.
+#[derive(Clone, Debug, Default, PartialEq)]
+#[non_exhaustive]
+pub struct Observed {
+    /// The results of its checks.
+    pub checks: Vec<Check>,
+    /// Its replications, in order. Empty if they were not kept.
+    pub cells: Vec<Cell>,
+}
+
+impl Observed {
+    /// From recorded results.
+    pub fn new(checks: Vec<Check>, cells: Vec<Cell>) -> Observed {
+        Observed { checks, cells }
+    }
+
+    /// Simulates `loaded` with `checks` in place of its own. `None` if it was stopped.
+    ///
+    /// If those are its own checks, the cells are shared with `store`, so that a study does not simulate them again.
+    ///
+    /// # Errors
+    ///
+    /// If the store cannot be written.
+    pub fn simulate(
+        loaded: &Loaded,
+        checks: &[Expect],
+        replications: u32,
+        store: &dyn Store,
+        progress: &dyn Progress,
+        stop: &AtomicBool,
+    ) -> io::Result<Option<Observed>> {
+        let scenario = Scenario { expect: applicable(&loaded.scenario, checks), ..loaded.scenario.clone() };
+        let (layout, point) = (Layout::of(&scenario), Fingerprint::of(loaded));
+        let store = if scenario.expect == loaded.scenario.expect { store } else { &() };
+        // Checks need more than a cell holds. The guarantees of a consensus group are checks too.
+        let has_consensus = scenario.components.values().any(|component| component.group().is_some());
+        let has_checks = !scenario.expect.is_empty() || has_consensus || scenario.raft_group().is_some();
+        let replications = replications.min(REPLICATIONS_MAX);
+        progress.planned(replications as usize);
+        let replicate = |replication| {
+            let name = CellName { point, replication };
+            let stored = store.load(name).and_then(|text| Cell::parse(&text));
+            if !has_checks && stored.is_some() {
+                progress.advanced(1.0, 0);
+                return Ok(stored.map(|cell| (cell, None)));
+            }
+            let before = std::cell::Cell::new((0.0, 0));
+            let advanced = |share: f64, events: u64| {
+                let (share_before, events_before) = before.replace((share, events));
+                progress.advanced(share - share_before, events - events_before);
+            };
+            let Some((figures, run)) = run::single(&scenario, &loaded.inputs, replication, stop, &advanced) else {
+                return Ok(None);
+            };
+            let cell = Cell::of(figures, &run, replication);
+            if stored.is_none() {
+                store.save(name, &cell)?;
+            }
+            Ok(Some((cell, has_checks.then_some(run.replication))))
+        };
+        let all: Vec<io::Result<Option<_>>> = (0..replications).into_par_iter().map(replicate).collect();
+        let (mut cells, mut kept) = (Vec::new(), Vec::new());
+        for one in all {
+            let Some((cell, replication)) = one? else { return Ok(None) };
+            cells.push(cell);
+            kept.extend(replication);
+        }
+        Ok(Some(Observed { checks: figures::checks(&layout, &kept), cells }))
+    }
+
+    /// The faults and actions that hit nothing in any replication.
+    pub fn missed(&self) -> Vec<Missed> {
+        let figures = self.cells.iter().flat_map(|cell| &cell.figures);
+        let count = self.cells.len() as f64;
+        Missed::among(&mut figures.map(|(key, value)| (key.each_ref().map(String::as_str), value / count)))
+    }
+
+    /// Whether the release that produced the cells measured harm.
+    pub fn has_harm(&self) -> bool {
+        self.values(metric::INCIDENTS).iter().any(Option::is_some)
+    }
+
+    /// A metric of the run in each replication.
+    fn values(&self, name: &str) -> Vec<Option<f64>> {
+        let value =
+            |cell: &Cell| cell.figures.iter().find(|(key, _)| *key == ["run", "", name]).map(|(_, value)| *value);
+        self.cells.iter().map(value).collect()
+    }
+
+    /// Whether a replication exceeded the simulator's size limit, and so has no metrics.
+    pub fn is_overloaded(&self) -> bool {
+        self.cells.iter().any(|cell| cell.figures.is_empty())
+    }
+}
+
+/// How a check or a kind of harm differs from the baseline.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum Change {
+    /// A check fails that did not, or there is new harm or clearly more of it.
+    Regression,
+    /// A check that passed is undecided, or harm has doubled without that being significant.
+    Inconclusive,
+    /// A check passes that did not, or harm is gone or clearly less.
+    Improved,
+    /// None of these.
+    Unchanged,
+}
+
+/// A check in the baseline and in a variant. It is `None` where it could not be evaluated.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct CheckChange {
+    /// Its result in the baseline.
+    pub baseline: Option<Check>,
+    /// Its result in the variant.
+    pub other: Option<Check>,
+    /// The conclusion.
+    pub change: Change,
+}
+
+/// The mean size per replication of one kind of harm, in the baseline and in a variant.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct HarmChange {
+    /// The metric: a [`Harm::metric`], or the number of unrecovered incidents.
+    pub metric: &'static str,
+    /// The size in the baseline.
+    pub baseline: f64,
+    /// The size in the variant.
+    pub other: f64,
+    /// The conclusion.
+    pub change: Change,
+}
+
+/// Compares every check that either side has.
+pub fn checks(baseline: &Observed, other: &Observed) -> Vec<CheckChange> {
+    let find = |among: &Observed, like: &Check| {
+        let key = (&like.figure, &like.demand, &like.during);
+        among.checks.iter().find(|one| (&one.figure, &one.demand, &one.during) == key).cloned()
+    };
+    let added = other.checks.iter().filter(|check| find(baseline, check).is_none());
+    let compare = |check: &Check| {
+        let (baseline, other) = (find(baseline, check), find(other, check));
+        // A consistency guarantee is listed only when it is violated.
+        let absent = check.guarantees_of().map(|_| Verdict::Pass);
+        let verdict = |side: &Option<Check>| side.as_ref().map(|check| check.verdict).or(absent);
+        let value = |side: &Option<Check>| side.as_ref().and_then(|check| check.value);
+        let change = match (verdict(&baseline), verdict(&other)) {
+            (before, after) if before == after => Change::Unchanged,
+            // An earlier release may have judged the same value differently.
+            (Some(Verdict::Inconclusive), _) if value(&baseline).is_some() && value(&baseline) == value(&other) => {
+                Change::Unchanged
+            }
+            (_, Some(Verdict::Fail)) => Change::Regression,
+            (Some(Verdict::Pass), _) => Change::Inconclusive,
+            (Some(_), Some(Verdict::Pass)) => Change::Improved,
+            _ => Change::Unchanged,
+        };
+        CheckChange { baseline, other, change }
+    };
+    baseline.checks.iter().chain(added).map(compare).collect()
+}
+
+/// Compares each kind of harm that either side has, in the replications in which both measured it. A relative change of
+/// at most `margin` does not count.
+pub fn harm(baseline: &Observed, other: &Observed, margin: f64) -> Vec<HarmChange> {
+    let compare = |metric: &'static str| {
+        let pairs = baseline.values(metric).into_iter().zip(other.values(metric)).filter_map(|(a, b)| a.zip(b));
+        let (a, b): (Vec<f64>, Vec<f64>) = pairs.unzip();
+        let [before, after] = [&a, &b].map(|values| values.iter().sum::<f64>() / values.len().max(1) as f64);
+        let interval = Interval::paired(&b, &a, LEVEL);
+        // One pair has no interval, so only a doubling counts.
+        let is_more = interval.map_or(after >= 2.0 * before, |interval| interval.low > 0.0);
+        let is_less = interval.map_or(before >= 2.0 * after, |interval| interval.high < 0.0);
+        let change = if before == 0.0 || (is_more && after > before * (1.0 + margin)) {
+            Change::Regression
+        } else if after == 0.0 || (is_less && after < before * (1.0 - margin)) {
+            Change::Improved
+        } else if !is_more && after >= 2.0 * before {
+            Change::Inconclusive
+        } else {
+            Change::Unchanged
+        };
+        (before + after > 0.0).then_some(HarmChange { metric, baseline: before, other: after, change })
+    };
+    Harm::ALL.iter().map(|harm| harm.metric()).chain([metric::INCIDENTS_UNRECOVERED]).filter_map(compare).collect()
+}
