@@ -8,6 +8,7 @@ use serde_json::{Map, Value, json};
 use sim_core::figure::MetricValue;
 use sim_core::harm::Harm;
 use sim_core::metric;
+use sim_core::miss::Missed;
 use sim_core::results::{DegradedPeriod, Results};
 
 /// The run as one JSON object; figures that were not measured are null.
@@ -42,6 +43,11 @@ pub(crate) fn object(run: &Run) -> Value {
     }
     if !results.checks.is_empty() {
         object["checks"] = json!(results.checks);
+    }
+    let missed = results.missed();
+    if !missed.is_empty() {
+        let entry = |one: &Missed| json!({ "kind": one.kind, "name": one.name, "reason": one.reason.id() });
+        object["missed"] = missed.iter().map(entry).collect();
     }
     if !results.scorecard.is_empty() {
         object["scorecard"] = json!(results.scorecard);

@@ -29,7 +29,7 @@ use crate::plot::plots_for_page;
 use crate::story::{margins, story};
 use crate::{placeholder, words};
 
-pub use study::study;
+pub use study::{study, study_with_findings};
 
 /// The script and style sheet that draw interactive time series charts, for use in other pages.
 pub const CHARTS: (&str, &str) = (include_str!("html/chart.js"), include_str!("html/explore.css"));

@@ -51,7 +51,12 @@ pub(crate) fn story(results: &Results) -> Story {
     sentences.extend(cluster::sentences(results));
     sentences.extend(warm_up(results));
     let headline = sentences.remove(0);
-    Story { headline, details: guesses(results).into_iter().chain(sentences).collect(), verdict: verdict(results) }
+    let misses = checks::misses(results);
+    let verdict = match verdict(results) {
+        Verdict::Pass if !misses.is_empty() || results.checked(Verdict::Inconclusive) > 0 => Verdict::Inconclusive,
+        verdict => verdict,
+    };
+    Story { headline, details: misses.into_iter().chain(guesses(results)).chain(sentences).collect(), verdict }
 }
 
 fn verdict(results: &Results) -> Verdict {

@@ -109,10 +109,13 @@ pub(crate) struct CompareArgs {
     /// Override a field in every scenario and variant, such as duration=1min
     #[arg(help_heading = RUNS, long, value_name = "PATH=VALUE")]
     pub(crate) common: Vec<String>,
-    /// Exit with code 4 if a metric is significantly worse than the baseline by at least this percentage; smaller
-    /// differences are ignored
+    /// Exit with code 4 if a check starts to fail, if there is new harm, or if harm or a metric is significantly worse
+    /// than in the baseline by at least this percentage
     #[arg(help_heading = CHECKS, long, value_name = "PERCENT")]
     pub(crate) fail_on_regression: Option<Ratio>,
+    /// Exit with code 4 if a check or harm regresses, and also if a check that passed is inconclusive
+    #[arg(help_heading = CHECKS, long)]
+    pub(crate) fail_on_inconclusive: bool,
     #[command(flatten)]
     pub(crate) study: StudyArgs,
 }

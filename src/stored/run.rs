@@ -11,6 +11,9 @@ use scenarios::study::{Cell, CellName, Fingerprint, Piece, Summary};
 use scenarios::text::{Diagnostics, Source};
 use scenarios::{Loaded, derived};
 use sim_core::figure::{Attention, Metric};
+use sim_core::harm::Harm;
+use sim_core::metric::{INCIDENTS, INCIDENTS_UNRECOVERED};
+use sim_core::results::{Check, Verdict};
 
 use super::Simulator;
 use crate::study::cell_files;
@@ -75,7 +78,34 @@ impl RecordedRun {
 
     /// Whether the release that wrote the folder measured `metric`.
     pub(crate) fn has(&self, metric: &Metric) -> bool {
+        let is_harm = Harm::ALL.iter().any(|harm| harm.metric() == metric.name);
+        if is_harm || [INCIDENTS, INCIDENTS_UNRECOVERED].contains(&metric.name.as_str()) {
+            return self.cells.iter().any(|cell| !cell.value(metric).is_nan());
+        }
         !self.is_format1 || derived::is_derived(metric) || reports::format1::has_metric(&metric.kind, &metric.name)
+    }
+
+    /// The recorded results of the checks, from `summary.json`.
+    pub(crate) fn checks(&self) -> anyhow::Result<Vec<Check>> {
+        let path = self.folder.join("summary.json");
+        let check = |entry: &serde_json::Value| {
+            let text = |key: &str| entry[key].as_str().map(str::to_owned);
+            let verdicts = [Verdict::Pass, Verdict::Fail, Verdict::Inconclusive];
+            Some(Check {
+                figure: text("figure")?,
+                demand: text("demand")?,
+                during: text("during")?,
+                value: entry["value"].as_f64(),
+                low: entry["low"].as_f64(),
+                high: entry["high"].as_f64(),
+                unit: text("unit")?,
+                verdict: verdicts.into_iter().find(|verdict| entry["verdict"] == verdict.label())?,
+                reason: text("reason").unwrap_or_default(),
+            })
+        };
+        let summary = super::read_json(&path)?;
+        let checks: Option<_> = summary["checks"].as_array().into_iter().flatten().map(check).collect();
+        checks.with_context(|| format!("{} is damaged", path.display()))
     }
 
     /// The means and intervals of `metrics`, from `summary.csv`.

@@ -105,6 +105,13 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
         return Ok(Exit::Interrupted);
     }
     let inconclusive = if args.fail_on_inconclusive { run.results.checked(Verdict::Inconclusive) } else { 0 };
+    if inconclusive > 0 {
+        let checks = run.results.checks.iter().filter(|check| check.verdict == Verdict::Inconclusive);
+        for check in checks {
+            let why = format!("the check `{} {}` is inconclusive: {}", check.figure, check.demand, check.reason);
+            console.error(&anyhow::anyhow!("{why} (--fail-on-inconclusive)"));
+        }
+    }
     let failed = run.results.checked(Verdict::Fail) + inconclusive;
     Ok(if failed > 0 && !args.no_fail { Exit::CheckFailed } else { Exit::Pass })
 }
@@ -160,7 +167,8 @@ fn load(file: &str, overrides: &[String]) -> Result<Loaded, Diagnostics> {
 /// Writes what CI systems read: the checks as JUnit XML, a summary in Markdown.
 fn write_for_ci(args: &RunArgs, run: &Run) -> anyhow::Result<()> {
     if let Some(path) = &args.junit {
-        let xml = reports::junit::text(&run.results, !run.interrupted);
+        let text = if args.fail_on_inconclusive { reports::junit::strict_text } else { reports::junit::text };
+        let xml = text(&run.results, !run.interrupted);
         fs::write(path, xml).with_context(|| format!("cannot write {}", path.display()))?;
     }
     if let Some(path) = &args.github_summary {

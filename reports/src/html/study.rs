@@ -28,6 +28,17 @@ const FILE_MAX: usize = 60_000;
 /// `variants` holds the time series of its points, `file` is the text of the study file (empty if there is none), and
 /// `command` is the shell command that reproduces the study. All text is escaped.
 pub fn study(results: &StudyResults, variants: Option<&Series>, file: &str, command: &str) -> String {
+    study_with_findings(results, variants, (file, command), None, &[])
+}
+
+/// As [`study`], with further `findings` on the first screen. `verdict` replaces the headline, which then follows it.
+pub fn study_with_findings(
+    results: &StudyResults,
+    variants: Option<&Series>,
+    (file, command): (&str, &str),
+    verdict: Option<(&str, Verdict)>,
+    findings: &[String],
+) -> String {
     let mut page = String::new();
     frame::begin(&mut page, &results.study);
     let mut details: Vec<String> = match results.winners.len() {
@@ -37,7 +48,10 @@ pub fn study(results: &StudyResults, variants: Option<&Series>, file: &str, comm
         }
     };
     details.push(format!("{}.", closing(results)));
-    frame::opening(&mut page, &results.study, &results.description, (&headline(results), Verdict::Pass), &details);
+    let headline = headline(results);
+    let details = Vec::from_iter(verdict.map(|_| headline.clone()).into_iter().chain(findings.to_vec()).chain(details));
+    let verdict = verdict.unwrap_or((&headline, Verdict::Pass));
+    frame::opening(&mut page, &results.study, &results.description, verdict, &details);
     page.push_str("<main>\n");
     section(&mut page, "winners", "Best configurations", &[&winners(results)]);
     let charts = page.len();

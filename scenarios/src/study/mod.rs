@@ -17,6 +17,7 @@ mod constraint;
 mod design;
 mod execute;
 mod factor;
+pub mod gate;
 mod plan;
 mod prepare;
 mod quantity;
