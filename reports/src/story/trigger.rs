@@ -9,6 +9,17 @@ use crate::words;
 /// The most events that one line names.
 const NAMED_MAX: usize = 4;
 
+/// Describes the trigger of the incident with this index in [`Results::troubles`], in labelled sentences such as
+/// "Trigger: fault Slow database (confirmed): the incident disappears without it."
+///
+/// Returns `None` if there is no such incident, or nothing is known about its trigger.
+pub fn describe_trigger(results: &Results, index: usize) -> Option<String> {
+    results.troubles.get(index)?;
+    let sentences: Vec<String> =
+        facts(results, index).iter().map(|(label, text)| format!("{label}: {text}.")).collect();
+    (!sentences.is_empty()).then(|| sentences.join(" "))
+}
+
 /// The facts about the trigger of the incident with this index.
 pub(crate) fn facts(results: &Results, index: usize) -> Vec<Fact> {
     let Some(found) = results.triggers().into_iter().find(|found| found.incident == index) else {

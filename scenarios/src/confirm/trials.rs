@@ -1,6 +1,6 @@
 //! Runs counterfactual replications within a budget, and measures how much of each incident remains in them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use language::inputs::Inputs;
@@ -27,7 +27,7 @@ pub(super) struct Trial {
 
 impl Trial {
     pub(super) fn without(removed: &[usize]) -> Trial {
-        let removed: std::collections::BTreeSet<usize> = removed.iter().copied().collect();
+        let removed: BTreeSet<usize> = removed.iter().copied().collect();
         Trial { removed: removed.into_iter().collect(), offset: 0 }
     }
 }

@@ -1,6 +1,7 @@
 //! Lists the events that may have triggered an incident, and ranks them.
 
-use language::schema::{InjectionSpec, LIMIT_DEFAULT};
+use language::layout::Caller;
+use language::schema::{InjectionSpec, LIMIT_DEFAULT, Release};
 use language::text::key;
 use models::chaos::{FaultId, Hits, Named};
 use models::incident::Affected;
@@ -117,7 +118,9 @@ impl Ranking<'_> {
 
     fn add_injection(&mut self, id: FaultId, record: Option<&InjectionRecord>, at: Time, ended: Option<Time>) {
         let (scope, index, begun) = (self.scope, usize::from(id.0), at.as_secs_f64());
-        if begun > 2.0 * scope.onset + scope.step - scope.since {
+        // A long run can have thousands of injections, of which few are near any one incident.
+        let is_long_over = ended.is_some_and(|ended| ended.as_secs_f64() < scope.since - LINGERS);
+        if is_long_over || begun > 2.0 * scope.onset + scope.step - scope.since {
             return;
         }
         let spec = self.specs[index].clone();
@@ -156,7 +159,7 @@ impl Ranking<'_> {
             && [name, &release.service].contains(&&scope.incident.subject);
         let place = scope.place(Part::Service(services[0]));
         let fit = |mechanism: &Mechanism| mechanism.fit(scope, place, &services, began.as_secs_f64());
-        let is_same_version = |other: &&language::schema::Release| other.is_of(release);
+        let is_same_version = |other: &&Release| other.is_of(release);
         let version = &layout.scenario.releases.iter().find(is_same_version).unwrap_or(release).version;
         let mut defects = mechanism::of_version(version).iter().map(fit).max().unwrap_or_default();
         defects.explains |= is_blocked;
@@ -202,7 +205,7 @@ impl Ranking<'_> {
             let place = scope.place(Part::Service(pods.service));
             let fit = Mechanism::Churn.fit(scope, place, &[pods.service], begun);
             self.add(Candidate { precedence: Precedence::Background, begun, ended: Some(begun), place, fit }, &|| {
-                let service = layout.caller(language::layout::Caller::Service(pods.service));
+                let service = layout.caller(Caller::Service(pods.service));
                 let description = format!("scale-in of {} from {} to {} replicas", pods.name, scaling.from, scaling.to);
                 Event::new(description, format!("services.{}.autoscaler", key(service)), None, begun)
             });
@@ -225,8 +228,8 @@ impl Ranking<'_> {
             let description =
                 format!("expiry of service DNS records{after}, because the API server was overloaded{by}");
             let begun = (*since + dns.lasts()).as_secs_f64();
-            let fit = Fit { explains: scope.shows_anywhere(&[Kind::Unresolved]), is_severe: false };
-            let fit = Fit { is_severe: fit.explains, ..fit };
+            let explains = scope.shows_anywhere(&[Kind::Unresolved]);
+            let fit = Fit { explains, is_severe: explains };
             let candidate = Candidate { precedence: Precedence::Effect, begun, ended: None, place: Place::Root, fit };
             self.add(candidate, &|| Event::new(description.clone(), path.clone(), None, begun));
         }

@@ -28,7 +28,12 @@ impl Extent {
             (Some(sent), Some(originally)) if sent > 0.0 && sent < originally => sent / originally,
             _ => 1.0,
         };
-        let fraction = (self.size / (traffic * original.size).max(1.0)).min(1.0);
+        let expected = (traffic * original.size).max(1.0);
+        let fraction = (self.size / expected).min(1.0);
+        // Two counts of requests that differ by less than two standard deviations are the same incident.
+        if self.sent.is_some() && self.size > 0.0 && expected - self.size < 2.0 * (expected + self.size).sqrt() {
+            return 1.0;
+        }
         // A small remainder is the usual background of errors. A large one merely fell below the detection threshold.
         if !self.is_incident && fraction < 0.5 { 0.0 } else { fraction }
     }

@@ -13,7 +13,7 @@ use super::scope::{Place, Scope};
 /// Symptoms of replicas that are missing or not ready.
 const DOWN: &[Kind] = &[Kind::LostNode, Kind::Refused, Kind::Reset, Kind::NoBackend, Kind::Paused];
 /// Symptoms of too little capacity.
-const OVERLOAD: &[Kind] =
+pub(super) const OVERLOAD: &[Kind] =
     &[Kind::Queue, Kind::FullQueue, Kind::Shed, Kind::Contention, Kind::NoConnection, Kind::Wait, Kind::Throttled];
 
 /// A slowdown or load increase is severe from this factor on.
@@ -38,8 +38,10 @@ pub(super) enum Mechanism {
     Network(bool),
     /// Replicas or members stop working.
     Outage,
-    /// Replicas are added, removed or replaced in an orderly way, which is normally harmless.
+    /// Replicas are removed or replaced in an orderly way, which is normally harmless.
     Churn,
+    /// Replicas are added. They can get traffic before they are ready, exhaust connections or cause a rebalance.
+    ScaleOut,
     /// Nodes are drained: churn that a disruption budget can block.
     Drain,
     /// A change whose symptoms cannot be predicted, such as new settings or lost data.
@@ -63,7 +65,7 @@ pub(super) fn of_injection(scenario: &Scenario, index: usize) -> Vec<Mechanism> 
             OperatorAction::Release(_) | OperatorAction::End(_) => Vec::new(),
             OperatorAction::Load(load) => vec![Mechanism::Load(load.to.fraction())],
             OperatorAction::Scale(scale) if scale.to >= scenario.services[&scale.service].replica_count() => {
-                vec![Mechanism::Churn]
+                vec![Mechanism::ScaleOut]
             }
             OperatorAction::Scale(_) | OperatorAction::DeletePods(_) | OperatorAction::Stop(_) => {
                 vec![Mechanism::Outage]
@@ -135,6 +137,8 @@ impl Mechanism {
     pub(super) fn fit(self, scope: &Scope<'_>, place: Place, services: &[ServiceId], at_s: f64) -> Fit {
         let (harm, is_in_chain) = (scope.incident.harm(), place >= Place::Chain);
         let is_overloaded = || harm == Harm::Backlog || scope.shows_anywhere(OVERLOAD);
+        let is_disrupted =
+            || is_in_chain && (scope.shows(services, DOWN) || scope.shows_anywhere(&[Kind::NoConnection]));
         let (explains, is_severe) = match self {
             Mechanism::Slowdown(factor) => {
                 let is_severe = factor >= SEVERE_FACTOR;
@@ -159,13 +163,16 @@ impl Mechanism {
             Mechanism::Outage => (is_in_chain || scope.shows(services, DOWN), true),
             Mechanism::Drain if harm == Harm::BlockedDrain => (true, true),
             Mechanism::Churn | Mechanism::Drain => {
-                let is_disrupted = scope.shows(services, DOWN) || scope.shows_anywhere(&[Kind::NoConnection]);
                 // Fewer or cold replicas overload the root. Rebalancing and failover disturb messages and data.
                 let is_exposed = match harm {
                     Harm::Requests | Harm::DegradedResponses => place == Place::Root && is_overloaded(),
                     _ => place == Place::Root || (is_in_chain && scope.incident.why.chain.len() <= 1),
                 };
-                (scope.incident.from_s.is_some() && ((is_in_chain && is_disrupted) || is_exposed), false)
+                (scope.incident.from_s.is_some() && (is_disrupted() || is_exposed), false)
+            }
+            Mechanism::ScaleOut => {
+                let rebalances = is_in_chain && matches!(harm, Harm::Redelivery | Harm::RepeatedOperations);
+                (scope.incident.from_s.is_some() && (is_disrupted() || rebalances), false)
             }
             Mechanism::Other => (is_in_chain, true),
         };

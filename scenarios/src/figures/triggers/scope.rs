@@ -5,11 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use language::layout::{Caller, Layout};
 use language::schema::{LIMIT_DEFAULT, Service, Step, walk};
 use models::component::ComponentId;
+use models::requests::plan::SiteId;
 use models::requests::setback::{Held, Kind, Part};
 use models::service::ServiceId;
 use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;
 
+use super::mechanism::OVERLOAD;
 use crate::figures::Replication;
 use crate::figures::troubles::requests::{BAD, PAUSE, served};
 
@@ -186,10 +188,14 @@ impl<'a> Scope<'a> {
         let is_during = |end: f64| from < end && end - self.step < to;
         let steps =
             measure.setbacks.iter().zip(&measure.run.steps).filter(|(_, step)| is_during(step.end.as_secs_f64()));
+        // Bad requests have their own first causes, so slow calls are of interest only for other harm.
+        let is_background = incident.harm() != Harm::Requests;
+        let has_queue = |part| OVERLOAD.iter().any(|kind| self.symptoms.contains(&(part, *kind)));
+        let callee = |site: SiteId| self.place(Part::Service(layout.sites[usize::from(site.0)].callee));
         let is_involved = |held: Held| match held {
-            Held::Place(part) => self.place(part) >= Place::Chain,
-            Held::Call(site) => self.place(Part::Service(layout.sites[usize::from(site.0)].callee)) >= Place::Chain,
-            Held::Failure(site) => self.place(Part::Service(layout.sites[usize::from(site.0)].callee)) >= Place::Near,
+            Held::Place(part) => self.place(part) >= Place::Chain && (is_background || has_queue(part)),
+            Held::Call(site) => is_background && callee(site) >= Place::Chain,
+            Held::Failure(site) => callee(site) >= Place::Near,
         };
         // The key `None` stands for the bad requests themselves.
         let mut counts: BTreeMap<Option<Held>, BTreeMap<Option<(Part, Kind)>, f64>> = BTreeMap::new();
