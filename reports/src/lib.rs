@@ -87,4 +87,5 @@ mod sample;
 mod sample_study;
 
 pub use plot::{Plot, plots, png, study_plots};
+pub use story::trigger::describe_trigger;
 pub use study::{Constraint, describe_regression};

@@ -10,7 +10,7 @@ pub(crate) mod delivery;
 pub(crate) mod incident;
 pub(crate) mod monitoring;
 pub(crate) mod requests;
-mod trigger;
+pub(crate) mod trigger;
 mod why;
 
 use sim_core::figure::MetricValue;
