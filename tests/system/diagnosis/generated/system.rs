@@ -261,7 +261,9 @@ impl System {
     fn size_for_latency(&mut self, rng: &mut Rng) {
         for index in (0..self.services.len()).rev() {
             let callees = self.children(index).into_iter().chain(self.services[index].also_calls.clone());
-            let awaited = callees.map(|at| &self.services[at]).filter(|callee| !callee.is_consumer());
+            // The caches are warm and hold every key.
+            let is_awaited = |callee: &&Service| !callee.is_consumer() && callee.link != Link::Cached;
+            let awaited = callees.map(|at| &self.services[at]).filter(is_awaited);
             let below: f64 = awaited.map(|callee| callee.latency_ms + 2.0).sum();
             let may_repeat = !self.reaches(index, Link::Payment);
             let service = &mut self.services[index];
