@@ -129,9 +129,8 @@ fn key_figures(page: &mut String, results: &Results) {
         subjects(page, &format!("By {kind}{}{first}{}", shown_of(all), others.concat()), kind, &rows, &ranking);
     }
     for kind in figures::TELLING {
-        let mut all = figures::told(results, kind);
+        let all = ranking.own_metrics(kind);
         let caption = format!("By {kind}{}", shown_of(all.len()));
-        ranking.sort(&mut all, |&(name, _)| ((kind, name), 0.0));
         let (names, metrics): (Vec<_>, Vec<_>) = all.into_iter().take(SUBJECTS_MAX).unzip();
         if !names.is_empty() {
             let mut columns = name_columns(kind, &names, &ranking);

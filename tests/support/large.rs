@@ -1,6 +1,7 @@
-//! Generates systems of 200 services in which the last service of the file, `culprit`, fails from 0:00:30 to 0:00:50.
+//! Generates systems of 200 services in which the last service of the file, `culprit`, fails from 0:00:30 to the end.
 //!
-//! No service gets fewer calls than the culprit, so a view that keeps the first or the busiest subjects loses it.
+//! Except in [`Shape::Shared`], no service gets fewer calls than the culprit, so a view that keeps the first or the
+//! busiest subjects loses it.
 
 /// The number of services.
 pub(crate) const SERVICES: usize = 200;
@@ -12,7 +13,7 @@ pub(crate) enum Shape {
     Deep,
     /// One gateway in front of all others.
     Wide,
-    /// A tree in which every leaf calls the culprit, so that all services fail. Here the culprit is busy.
+    /// A tree in which every leaf calls the culprit, so that all services fail.
     Shared,
     /// A tree with caches. The culprit consumes a queue, and no client request fails.
     Queues,
@@ -31,21 +32,25 @@ impl Shape {
             format!("Branch([{}])", arms.join(", "))
         };
         let children = |at: usize| (6 * at + 1..(6 * at + 7).min(last)).map(|to| (1, call(to))).collect::<Vec<_>>();
+        let in_turn = |at: usize| children(at).into_iter().map(|(_, call)| call).collect::<Vec<_>>().join(", ");
         let steps = |at: usize| match self {
             _ if at == last => String::new(),
             Shape::Deep => call(at + 1),
             Shape::Wide if at == 0 => {
                 let fan_out = (1..last).step_by(22).map(|first| (first..first + 22).map(call).collect::<Vec<_>>());
-                branch(fan_out.map(|calls| (1, calls.join(", "))).chain([(1, call(last))]).collect())
+                branch(fan_out.map(|calls| (2, calls.join(", "))).chain([(1, call(last))]).collect())
             }
             Shape::Wide => String::new(),
-            Shape::Queues if at == 6 => format!("Use(of: \"jobs\"), {}", branch(children(at))),
+            Shape::Queues if at == 6 => {
+                format!("{}, {}", branch(vec![(1, "Use(of: \"jobs\")".to_owned()), (1, String::new())]), in_turn(at))
+            }
+            Shape::Queues if !children(at).is_empty() => in_turn(at),
             _ if children(at).len() > 1 => branch(children(at)),
             Shape::Shared => call(last),
             Shape::Queues => format!("Use(of: \"cache-{}\", steps: [Work(\"1ms\")])", at % 30),
         };
         let service = |at: usize| {
-            let (workers, work) = if self == Shape::Queues && at == last { (1, "40ms") } else { (64, "200us") };
+            let (workers, work) = if self == Shape::Queues && at == last { (1, "100ms") } else { (64, "200us") };
             let steps = format!("Work(Exponential(mean: \"{work}\")), {}", steps(at));
             format!("\"{}\": (replicas: 2, workers: {workers}, endpoints: {{ \"get\": [{steps}] }}),", name(at))
         };
@@ -57,11 +62,15 @@ impl Shape {
             }
             _ => (String::new(), "Errors(\"80%\")"),
         };
-        let rate = if self == Shape::Deep { 10 } else { 60 };
+        let (rate, seconds) = match self {
+            Shape::Deep => (10, 60),
+            Shape::Queues => (5, 150),
+            Shape::Wide | Shape::Shared => (60, 60),
+        };
         format!(
-            "Scenario(name: \"{self:?}\", duration: \"80s\", components: {{ {components} }}, services: {{\n{}\n}},
+            "Scenario(name: \"{self:?}\", duration: \"{seconds}s\", components: {{ {components} }}, services: {{\n{}\n}},
             workloads: {{ \"users\": (to: \"gateway\", rate: \"{rate}/s\", keys: Zipf(keys: 100, exponent: 0.6)) }},
-            faults: [(what: {fault}, target: (service: \"culprit\"), when: At(\"30s\"), lasts: \"20s\")])",
+            faults: [(what: {fault}, target: (service: \"culprit\"), when: At(\"30s\"))])",
             services.join("\n")
         )
     }

@@ -1,7 +1,8 @@
 //! The order in which every table and chart lists its subjects, so that a failure is never among those that are cut.
 //!
-//! Root causes come first, then the other links of their causal chains, then the subjects of incidents. Within each of
-//! these, the worst incident comes first. All other subjects follow by the metric that the view shows.
+//! Root causes come first, then the other links of their causal chains and the nearest callers that passed the failure
+//! on, then the subjects of incidents. Within each of these, the worst incident comes first. All other subjects follow
+//! by the metric that the view shows.
 
 use sim_core::harm::Harm;
 use sim_core::order::Order;
@@ -13,6 +14,8 @@ use crate::words;
 const CAUSE_KINDS: [&str; 5] = ["service", "component", "workload", "pool", "region"];
 /// The same for incidents other than failed or slow requests.
 const INCIDENT_KINDS: [&str; 5] = ["component", "service", "workload", "pool", "region"];
+/// The most callers that extend a causal chain. More would leave a chart no room for other subjects.
+const CALLERS_MAX: usize = 3;
 /// How much more a second of downtime counts than a second of degradation.
 const DOWN_WEIGHT: f64 = 10.0;
 
@@ -65,6 +68,11 @@ impl<'a> Ranking<'a> {
         }
         for cause in results.troubles.iter().flat_map(|incident| incident.why.chain.iter().rev()) {
             ranking.add(&CAUSE_KINDS, &cause.at, Role::Chain);
+        }
+        for incident in results.troubles.iter().filter(|incident| incident.harm() == Harm::Requests) {
+            let symptom = incident.why.chain.first().map(|cause| cause.at.as_str());
+            let callers = std::iter::successors(symptom, |callee| failing_caller(results, callee));
+            callers.skip(1).take(CALLERS_MAX).for_each(|caller| ranking.add(&["service"], caller, Role::Chain));
         }
         for incident in &results.troubles {
             match incident.harm() {
@@ -141,6 +149,15 @@ impl<'a> Ranking<'a> {
         subjects
     }
 
+    /// Each subject of `kind` with its metrics as text. They have no common metric, so the least healthy come first.
+    pub(crate) fn own_metrics(&self, kind: &'a str) -> Vec<(&'a str, Vec<String>)> {
+        let health = self.health();
+        let place = |name: &str| health.iter().position(|periods| periods[0][..2] == [kind, name]);
+        let mut subjects = super::told(self.results, kind);
+        self.sort(&mut subjects, |&(name, _)| ((kind, name), place(name).map_or(f64::NAN, |place| -(place as f64))));
+        subjects
+    }
+
     /// Describes a view that has room for `shown` of `all` subjects of `kind`; empty if it shows them all.
     pub(crate) fn cut_note(&self, kind: &str, (shown, all): (usize, usize), order: &str) -> String {
         if shown >= all {
@@ -150,6 +167,15 @@ impl<'a> Ranking<'a> {
         let first = if is_involved { "those in incidents, then " } else { "" };
         format!("{shown} of {} ({first}{order})", counted(all, kind))
     }
+}
+
+/// The service with the most failed calls to `callee`, if any has some.
+fn failing_caller<'a>(results: &'a Results, callee: &str) -> Option<&'a str> {
+    let calls = results.entries("call_graph", ["caller_kind", "caller", "callee", "calls_per_s", "failed_pct"]);
+    let callers = calls.into_iter().filter(|[kind, _, to, ..]| *kind == "service" && *to == callee);
+    let number = |text: &str| text.parse::<f64>().unwrap_or(0.0);
+    let failures = callers.map(|[_, caller, _, rate, failed]| (caller, number(rate) * number(failed)));
+    failures.filter(|(_, failed)| *failed > 0.0).max_by(|a, b| a.1.total_cmp(&b.1)).map(|(caller, _)| caller)
 }
 
 /// "36 services", "2 policies".

@@ -111,9 +111,8 @@ fn columns(rows: &[Row<'_>], margins: bool, loads: usize) -> Vec<Column> {
 /// The metrics of up to [`ROWS_MAX`] subjects of a kind whose metrics differ too much to share columns.
 pub(super) fn own_metrics(results: &Results, kind: &str, width: usize, pen: Pen) -> Vec<String> {
     let ranking = Ranking::of(results);
-    let mut subjects = figures::told(results, kind);
+    let subjects = ranking.own_metrics(kind);
     let all = subjects.len();
-    ranking.sort(&mut subjects, |&(name, _)| ((kind, name), 0.0));
     let name_max = OWN_NAME_MAX.min(width - WIDTH_MIN / 2 - GAP);
     let labelled = |(name, metrics)| (label(&ranking, (kind, name), name_max, name_max), metrics);
     let subjects: Vec<(String, Vec<String>)> = subjects.into_iter().take(ROWS_MAX).map(labelled).collect();

@@ -6,7 +6,8 @@
  * @typedef {{ name: string, path: string | null }} Named A part of the system; without a path, it is not on the map.
  * @typedef {Named & { claim: string, certain: boolean }} Cause
  * @typedef {object} Details
- * @property {string} label The kind of harm.
+ * @property {string} harm The identifier of the kind of harm.
+ * @property {string} label Its name.
  * @property {number} size
  * @property {string} unit
  * @property {number | null} from In seconds; null if it was present from the start.
@@ -58,13 +59,14 @@ export function jumpLink({ name, path }, id) {
  */
 export function listItems(incidents, clock) {
   return incidents.toSorted((a, b) => Number(a.to !== null) - Number(b.to !== null)).map((incident, at) => {
-    const { label, size, unit, from, to, chain: [root] } = incident;
+    const { harm, label, size, unit, from, to, chain: [root] } = incident;
     const item = document.createElement('li');
     const start = clock(Math.floor(from ?? 0));
     const time = Object.assign(document.createElement('b'), { textContent: to === null ? `Since ${start}` : `${start} to ${clock(Math.floor(to))}` });
     item.dataset.health = to === null ? 'bad' : 'idle';
-    const amount = `${size.toLocaleString('en-US')} ${size === 1 ? unit.replace(/s$/, '') : unit}`;
-    item.append(time, ' ', jumpLink(incident, `incident-${at}`), `: ${label}, ${amount}`);
+    const count = size.toLocaleString('en-US');
+    const impact = harm === 'requests' ? `${count} ${label}` : `${label}, ${count} ${size === 1 ? unit.replace(/s$/, '') : unit}`;
+    item.append(time, ' ', jumpLink(incident, `incident-${at}`), `: ${impact}`);
     if (root) item.append(` · ${rootLabel(incident)} `, jumpLink(root, `cause-${at}`), ` (${root.claim})`);
     return item;
   });

@@ -90,7 +90,7 @@ class SystemMap {
     const order = [...marks.keys()];
     const place = ({ path }) => (marks.has(path) ? order.indexOf(path) : order.length);
     cards.sort((a, b) => place(a) - place(b) || (b.severity ?? 1) - (a.severity ?? 1));
-    return cards.map(({ path, name }) => ({ path, name, role: marks.get(path)?.isRoot ? marks.get(path).text : undefined, ...this.boxOf(path) }));
+    return cards.map(({ path, name, severity }) => ({ path, name, isKey: marks.has(path) || !(severity <= 1), role: marks.get(path)?.isRoot ? marks.get(path).text : undefined, ...this.boxOf(path) }));
   }
 
   draw(moment) {

@@ -3,7 +3,8 @@
 /**
  * @typedef {import('./viewport.js').Box} Box
  * @typedef {import('./viewport.js').Viewport} Viewport
- * @typedef {Box & { path: string, name: string, role?: string }} Failing A card; `role` is set for a root cause.
+ * @typedef {Box & { path: string, name: string, isKey: boolean, role?: string }} Failing A card. `role` is set for a root
+ *   cause. `isKey` is false if it only passes on the failures of others.
  */
 
 /** The most labels. The others are counted. */
@@ -44,6 +45,8 @@ export class Pins {
     /** @type {Box[]} The cards that have a label. No other label may cover them. */
     const cards = [];
     let unlabelled = 0;
+    // In a wide outage, a few labels among the callers would look like a selection of causes.
+    const keysOnly = failing.length > PINS_MAX && failing.some((part) => part.isKey);
     for (const part of failing) {
       const card = { ...viewport.toScreen(part), width: part.width * scale, height: part.height * scale };
       const [x, y] = [card.x + card.width / 2, card.y + card.height / 2];
@@ -54,7 +57,7 @@ export class Pins {
       const left = Math.max(Math.min(x - width / 2, size.width - width - SPACE), SPACE);
       const tops = arrow ? [0, -1, 1, -2, 2].map((row) => Math.min(Math.max(y, HEIGHT), size.height - HEIGHT) + (row - 0.5) * (HEIGHT + SPACE))
         : [card.y - HEIGHT - 1, card.y + card.height + 1];
-      const free = placed.size < PINS_MAX && tops.map((top) => ({ x: left, y: top, width, height: HEIGHT }))
+      const free = placed.size < PINS_MAX && (part.isKey || !keysOnly) && tops.map((top) => ({ x: left, y: top, width, height: HEIGHT }))
         .find((box) => box.y >= 0 && box.y + HEIGHT <= size.height && ![...placed.values(), ...cards].some((other) => overlap(box, other)));
       if (!free) {
         unlabelled += 1;

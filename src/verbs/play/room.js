@@ -58,8 +58,6 @@ class Room {
     this.incidents = [];
     this.pins = new this.modules.Pins($('pins'), $('unlabelled'), (path) => this.jump(path));
     this.viewport = new this.modules.Viewport($('canvas'), $('map'), () => this.showPins());
-    // The layout keeps its first shape, so that cards stay in place when a panel opens.
-    this.shape = this.viewport.size;
   }
 
   listen() {
@@ -276,8 +274,8 @@ class Room {
   show({ plan, charts, stamps, reached, moment }) {
     Object.assign(this, { stamps, plan: plan ?? this.plan, charts: charts?.filter(Boolean) ?? this.charts });
     this.moment = enriched(moment, this.plan, this.charts[0].reduce((most, one) => Math.max(most, one.offered), 1));
-    if (plan) this.showPlan();
     this.history.show(this.charts, stamps);
+    if (plan) this.showPlan();
     this.showMap();
     showTiles(this.plan, this.moment, this.modules.jumpLink);
     showJournal(this.moment);
@@ -299,6 +297,8 @@ class Room {
     $('futures').replaceChildren(...futures.map((title, at) => new Option(`${letter(at)}: ${title}`, at, false, at === shown)));
     $('swap').hidden = compared === null;
     if (compared !== null) put($('compared'), `vs. ${letter(compared)}: ${futures[compared]}`);
+    // The layout keeps its first shape, so that cards stay in place when a panel opens.
+    this.shape ??= { width: $('canvas').clientWidth, height: $('canvas').clientHeight };
     this.map = new SystemMap($('map'), this.plan, this.moment, {
       onSelect: (thing, byKeyboard) => this.select(thing, byKeyboard),
       onWire: (from, to) => wire(this, from, endpointsOf(to)[0]),

@@ -94,14 +94,14 @@ fn forty_services_show_the_failing_three() {
         assert!(first.starts_with("payments-db<") && first.contains(">root cause<"), "{first}");
     }
     let (subtitle, rows) = report.chart("Error rate by service over time");
-    let mut names: Vec<&str> = rows.iter().map(|(name, _)| *name).collect();
-    names[1..].sort_unstable();
-    assert_eq!(names, ["* payments-db", "api-gateway", "checkout-api", "payments"]);
+    let chain = ["* payments-db", "payments", "checkout-api", "api-gateway"];
+    assert_eq!(rows.iter().map(|row| row.0).collect::<Vec<_>>(), chain);
+    assert!(rows.iter().all(|row| row.1 <= 100.0), "an error rate cannot exceed 100%: {rows:?}");
     assert!(subtitle.ends_with("* root cause · not shown: 36 services with no value above zero"), "{subtitle}");
     for title in ["CPU utilisation by service over time", "Worker utilisation by service over time"] {
         let (subtitle, rows) = report.chart(title);
-        assert!(rows[0].0 == "* payments-db" && rows[0].1 > 99.0, "{rows:?}");
-        assert!(rows[1..].is_sorted_by(|a, b| a.1 >= b.1), "{rows:?}");
+        assert!(rows[..4].iter().map(|row| row.0).eq(chain) && rows[0].1 > 99.0, "{rows:?}");
+        assert!(rows[4..].is_sorted_by(|a, b| a.1 >= b.1), "{rows:?}");
         assert!(subtitle.contains("24 of 40 services"), "{subtitle}");
     }
     for title in ["Service health", "Failed calls by service", "p99 latency by service"] {
@@ -119,6 +119,11 @@ fn forty_services_show_the_failing_three() {
 fn two_hundred_services_show_the_root_cause_in_every_shape() {
     for shape in Shape::ALL {
         let results = large(shape);
+        let calls = results.of_kind("service").filter(|figure| figure.metric.name == "requests");
+        let least_busy = calls.min_by(|a, b| a.value.total_cmp(&b.value)).unwrap();
+        let culprit = results.figure("service", "culprit", "requests").unwrap();
+        assert!(shape == Shape::Shared || culprit.value <= least_busy.value, "{shape:?}: {least_busy:?}");
+
         let rows = terminal_table(&results, "SERVICE", 100);
         assert!(rows[0].starts_with("culprit (") && rows[0].contains("root cause)"), "{shape:?}: {rows:?}");
         let counted = |row: &String| row.split(' ').next().unwrap().parse().unwrap_or(1);
@@ -144,7 +149,7 @@ fn two_hundred_services_show_the_root_cause_in_every_shape() {
         assert!(services == SERVICES && boxes <= 24, "{shape:?}: {services} in {boxes} boxes: {}", graph.alt);
         let path = match shape {
             Shape::Deep => {
-                &["gateway calls service-1", "service-1 calls 195 services", "service-198 calls culprit"][..]
+                &["gateway calls service-1", "service-1 calls 194 services", "service-198 calls culprit"][..]
             }
             Shape::Wide => &["gateway calls culprit", "gateway calls 198 healthy services"],
             Shape::Shared => &["degraded services calls culprit"],
@@ -198,4 +203,22 @@ fn a_healthy_system_has_a_call_graph_too() {
     let graph = call_graph(&results);
     assert_eq!(accounted_for(&graph, &results).0, 40, "{}", graph.alt);
     assert!(graph.alt.contains("users calls api-gateway") && !graph.alt.contains("root cause"), "{}", graph.alt);
+}
+
+#[test]
+fn a_cycle_through_a_queue_is_drawn() {
+    let text = r#"Scenario(name: "cycle", duration: "10s", components: { "jobs": Queue(to: "web/notify") },
+        services: { "web": (endpoints: { "get": [Work("1ms"), Use(of: "jobs")], "notify": [Work("1ms")] }) },
+        workloads: { "users": (to: "web/get", rate: "10/s") })"#;
+    let loaded = scenarios::parse(&Source::new("cycle.ron", text), Path::new("")).unwrap();
+    let graph = call_graph(&crate::support::simulate(&loaded));
+    assert!(graph.alt.contains("web calls jobs") && graph.alt.contains("jobs calls web"), "{}", graph.alt);
+    let top = |name: &str| -> f64 {
+        let label = graph
+            .svg
+            .split("<text ")
+            .find(|text| text.split(['>', '<']).nth(1).is_some_and(|text| text.trim() == name));
+        between(label.unwrap(), " y=\"", "\"")[0].parse().unwrap()
+    };
+    assert!(top("users") < top("web") && top("web") < top("jobs"));
 }

@@ -32,13 +32,11 @@ impl<'a> Chooser<'a> {
                 .iter_mut()
                 .for_each(|edge| edge.is_marked |= boxes.windows(2).any(|step| step == [edge.from, edge.to]));
         }
-        let groups = collapsed.groups.iter().filter(|group| group.members.len() > 1);
-        let grouped: usize = groups.map(|group| group.members.len()).sum();
+        let has_groups = collapsed.groups.iter().any(|group| group.content != Content::Single);
         let notes = [
             (self.results.replications > 1).then(|| "edges show the first replication".to_owned()),
             edges.iter().any(|edge| edge.is_marked).then(|| "highlighted: path to the root cause".to_owned()),
-            (grouped > 0)
-                .then(|| format!("{grouped} of {} nodes are grouped; call_graph.csv has all calls", nodes.len())),
+            has_groups.then(|| "stacked boxes are groups; call_graph.csv has all calls".to_owned()),
         ];
         Some(Chart::Graph(GraphChart {
             caption: Caption::new(
@@ -94,7 +92,7 @@ impl<'a> Chooser<'a> {
         let is_degraded = members.iter().any(|node| node.is_degraded);
         let weight = members.iter().map(|node| node.traffic).sum();
         let (name, lines, look) = match members[..] {
-            [node] => {
+            [node] if group.content == Content::Single => {
                 let look = match self.ranking.root(node.subject) {
                     Some(_) => NodeLook::RootCause,
                     None if node.subject.0 == "service" => NodeLook::Service,
@@ -144,6 +142,7 @@ impl<'a> Chooser<'a> {
         let busiest = members.iter().rev().max_by(|a, b| a.traffic.total_cmp(&b.traffic));
         lines.extend(match (content, members) {
             (Content::Path, [first, .., last]) => Some(format!("{} to {}", first.subject.1, last.subject.1)),
+            (_, [only]) => Some(only.subject.1.to_owned()),
             _ => busiest.map(|node| format!("busiest: {}", node.subject.1)),
         });
         let roots = members.iter().filter(|node| self.ranking.root(node.subject).is_some()).count();

@@ -15,14 +15,14 @@ const ROWS_MAX: usize = 24;
 /// Values that span more than this are coloured by magnitude.
 const WIDE_SPAN: f64 = 10.0;
 
-/// A field: of which series, which column as a share of which other, and its title.
+/// A heat map of one column of a series.
 struct Field {
     name: &'static str,
     series: &'static str,
     kind: &'static str,
     column: &'static str,
-    /// What `column` is divided by, for a percentage.
-    of: Option<&'static str>,
+    /// If set, `column` is shown as a percentage of its sum with this column.
+    complement: Option<&'static str>,
     title: &'static str,
     /// With fewer subjects lines show the same better.
     least: usize,
@@ -34,7 +34,7 @@ const FIELDS: [Field; 5] = [
         series: "regions",
         kind: "region",
         column: "failed",
-        of: Some("offered"),
+        complement: Some("ok"),
         title: "Error rate by client region",
         least: 3,
     },
@@ -43,16 +43,25 @@ const FIELDS: [Field; 5] = [
         series: "region_latency",
         kind: "region",
         column: "p99",
-        of: None,
+        complement: None,
         title: "p99 latency by client region",
         least: 3,
+    },
+    Field {
+        name: "service-failures",
+        series: "calls",
+        kind: "service",
+        column: "failed",
+        complement: Some("ok"),
+        title: "Error rate by service",
+        least: 5,
     },
     Field {
         name: "service-cpu",
         series: "utilisation",
         kind: "service",
         column: "cpu",
-        of: None,
+        complement: None,
         title: "CPU utilisation by service",
         least: 5,
     },
@@ -61,17 +70,8 @@ const FIELDS: [Field; 5] = [
         series: "utilisation",
         kind: "service",
         column: "busy",
-        of: None,
+        complement: None,
         title: "Worker utilisation by service",
-        least: 5,
-    },
-    Field {
-        name: "service-failures",
-        series: "calls",
-        kind: "service",
-        column: "failed",
-        of: Some("calls"),
-        title: "Error rate by service",
         least: 5,
     },
 ];
@@ -98,7 +98,7 @@ impl Chooser<'_> {
         if all < field.least || drawable == 0 || (most <= least && drawable == all) {
             return None;
         }
-        let unit = match field.of {
+        let unit = match field.complement {
             Some(_) => "%".to_owned(),
             None => series.columns.iter().find(|column| column.name == field.column)?.unit.clone(),
         };
@@ -133,15 +133,16 @@ impl Chooser<'_> {
     }
 }
 
-/// The column of a subject, or its share of another.
+/// The values of one row.
 fn values(series: &Series, group: &Group, field: &Field) -> Option<Vec<f64>> {
     let column = |name: &str| {
         let at = series.columns.iter().position(|column| column.name == name)?;
         group.values.get(at)
     };
     let values = column(field.column)?;
-    Some(match field.of {
-        Some(of) => values.iter().zip(column(of)?).map(|(part, all)| 100.0 * part / all).collect(),
+    Some(match field.complement {
+        // Not of the requests that started: those that fail in an interval often started in an earlier one.
+        Some(rest) => values.iter().zip(column(rest)?).map(|(part, rest)| 100.0 * part / (part + rest)).collect(),
         None => values.clone(),
     })
 }

@@ -33,6 +33,20 @@ fn failing(mut results: StudyResults, points: &[usize]) -> StudyResults {
 }
 
 #[test]
+fn the_axes_of_a_frontier_hold_both_ends_of_its_error_bars() {
+    let mut results = grown(5, 9);
+    // Values this close together get an axis that does not start at zero.
+    for estimate in results.points.iter_mut().flat_map(|point| &mut point.estimates) {
+        (estimate.mean, estimate.half_width) = (90.0, Some(5.0));
+    }
+    let charts = (Chooser { results: &results }).frontiers();
+    let [Chart::Scatter(chart)] = &charts[..] else { panic!("no frontier: {charts:?}") };
+    for axis in [&chart.x.axis, &chart.y.axis] {
+        assert!(axis.from <= 85.0 && axis.to >= 95.0, "{axis:?}");
+    }
+}
+
+#[test]
 fn a_heat_map_names_its_rows_and_outlines_every_tied_cell() {
     let chart = heat(&balancers());
     assert_eq!(chart.rows, ["balancer=Random", "balancer=LeastConnections"]);

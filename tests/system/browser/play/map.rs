@@ -99,11 +99,12 @@ fn the_root_cause_is_found_among_two_hundred_services() {
     let Some(browser) = Browser::start() else { return };
     for (shape, screen) in [(Shape::Deep, DESK), (Shape::Wide, PHONE), (Shape::Queues, DESK)] {
         browser.screen(screen);
-        let _room = open(&browser, &format!("{shape:?}"), &shape.scenario(), 49);
+        let _room =
+            open(&browser, &format!("{shape:?}"), &shape.scenario(), if shape == Shape::Queues { 140 } else { 50 });
         assert_eq!(outside(&browser, "#map .card, #pins button"), 0, "{shape:?}");
         assert!(card(&browser, "culprit").1 > 20.0, "{shape:?}");
         assert!(browser.texts("#pins .root")[0].starts_with("culprit: "), "{shape:?}");
-        let harm = if shape == Shape::Queues { "jobs: backlog" } else { "users: failed or slow requests" };
+        let harm = if shape == Shape::Queues { "jobs: backlog" } else { " failed or slow requests" };
         assert!(browser.texts("#incidents li")[0].contains(harm), "{:?}", browser.texts("#incidents li"));
         click(&browser, "#cause-0");
         assert_jumped_to(&browser, "culprit");

@@ -74,7 +74,13 @@ impl<'g> Collapsed<'g> {
             return graph;
         }
         let is_healthy = !nodes.iter().any(|node| node.is_degraded);
-        order.iter().filter(|node| is_healthy || nodes[**node].is_degraded).for_each(|node| graph.keep_path(*node));
+        // Callers that only pass on a known failure add nothing to its path.
+        let is_victim = upstream_of_incidents(nodes, edges);
+        for &node in order {
+            if is_healthy || nodes[node].position.is_some() || (nodes[node].is_degraded && !is_victim[node]) {
+                graph.keep_path(node);
+            }
+        }
         graph.group_callees((0..nodes.len()).filter(|node| graph.homes[*node].is_some()).collect());
         // What remains cannot be reached from any path: other entry points first, then cycles without one.
         let (entries, others): (Vec<usize>, Vec<usize>) =
@@ -188,6 +194,20 @@ impl<'g> Collapsed<'g> {
     pub(super) fn home(&self, node: usize) -> Option<usize> {
         self.homes[node]
     }
+}
+
+/// For each node, whether it calls a subject of an incident, directly or not.
+fn upstream_of_incidents(nodes: &[Node<'_>], edges: &[GraphEdge]) -> Vec<bool> {
+    let mut is_upstream = vec![false; nodes.len()];
+    let mut pending: Vec<usize> = (0..nodes.len()).filter(|node| nodes[*node].position.is_some()).collect();
+    while let Some(node) = pending.pop() {
+        for edge in edges.iter().filter(|edge| edge.to == node) {
+            if !std::mem::replace(&mut is_upstream[edge.from], true) {
+                pending.push(edge.from);
+            }
+        }
+    }
+    is_upstream
 }
 
 fn add_calls(total: &mut GraphEdge, more: &GraphEdge) {
