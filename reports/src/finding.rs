@@ -18,7 +18,12 @@ pub fn why(results: &Results) -> Vec<String> {
 
 /// A value with its unit. An infinite latency means that no request succeeded.
 pub fn quantity(value: f64, unit: &str) -> String {
-    if value.is_infinite() { "n/a (no request succeeded)".to_owned() } else { words::quantity(value, unit) }
+    let is_count = Harm::ALL.iter().any(|harm| harm.unit() == unit);
+    match unit.strip_suffix('s').filter(|_| is_count && value == 1.0) {
+        _ if value.is_infinite() => "n/a (no request succeeded)".to_owned(),
+        Some(singular) => format!("1 {singular}"),
+        None => words::quantity(value, unit),
+    }
 }
 
 /// The start and end of an incident in seconds, as text: "from 0:01:00 to 0:02:30".

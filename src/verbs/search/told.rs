@@ -6,6 +6,7 @@ use reports::finding::{period, quantity, timeline, why};
 use reports::terminal::wrapped;
 use search::{CounterexampleTrace, Finding, Goal, Incident, Measured, Missed, Outcome, ScheduledFault, Scope, Subject};
 use serde_json::{Value, json};
+use sim_core::results::Results;
 use sim_core::{SimDuration, Time};
 
 use super::scope;
@@ -40,15 +41,24 @@ pub(super) fn counted(count: u64, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
+/// Makes an incident the first, so that it leads the analysis even if another one is larger.
+fn move_to_front(results: &mut Results, index: usize) {
+    let mut triggers = results.triggers();
+    for trigger in triggers.iter_mut().filter(|trigger| trigger.incident <= index) {
+        trigger.incident = (trigger.incident + 1) % (index + 1);
+    }
+    results.troubles[..=index].rotate_right(1);
+    results.set_triggers(&triggers);
+}
+
 impl Account {
     /// Runs the finding as `gameday run` would; none if that is interrupted.
     pub(super) fn of(subject: &Subject, finding: &Finding, stop: &AtomicBool) -> Option<Account> {
         let loaded = subject.load(&finding.text).ok()?;
         let mut run =
             Some(scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), stop)).filter(|run| !run.interrupted)?;
-        // The incident that violates the goal leads the analysis, even if another one is larger.
         if let Some(index) = finding.incident(subject, &run.results.troubles) {
-            run.results.troubles[..=index].rotate_right(1);
+            move_to_front(&mut run.results, index);
         }
         let testimony = search::testimony(subject, finding, stop).unwrap_or_default();
         Some(Account { why: why(&run.results), timeline: timeline(&run.results), testimony })

@@ -41,16 +41,19 @@ impl Search {
         crate::support::run_shared(&loaded.unwrap_or_else(|error| panic!("{}\n{}", error.render(false), self.text)))
     }
 
-    /// Asserts that the finding fails the check on `harm`, and that it is healthy without its faults.
+    /// Asserts that the finding fails the check on `harm`, that one of `roots` is the root cause of that harm, and that
+    /// it is healthy without its faults.
     #[track_caller]
-    fn assert_reproduces(&self, harm: Harm) -> Results {
+    fn assert_reproduces(&self, harm: Harm, roots: &[&str]) {
         assert_eq!(self.code, 99, "{}", self.text);
         let results = self.finding(&[]);
         let check = results.checks.iter().find(|check| check.figure == harm.metric());
         assert_eq!(check.map(|check| check.verdict), Some(Verdict::Fail), "{}", self.text);
+        let incident = results.troubles.iter().find(|incident| incident.harm() == harm).unwrap();
+        let root = incident.why.chain.last().map(|cause| cause.at.as_str());
+        assert!(root.is_some_and(|root| roots.contains(&root)), "the root cause is at {root:?}: {}", self.text);
         let calm = self.finding(&["faults=[]", "actions=[]"]);
         assert_eq!((calm.checked(Verdict::Fail), &calm.troubles), (0, &Vec::new()), "{}", self.text);
-        results
     }
 }
 
@@ -59,15 +62,30 @@ fn the_default_goals_find_a_rebalance_loop() {
     let search = Search::of("loop", "rebalance-loop", &[]);
     search.assert_says(99, &["Goal violated: recovers within 4min (backlog)", "no recovery in", "backlog of orders"]);
     assert_eq!(search.data["finding"]["unrecovered"], true);
-    search.assert_reproduces(Harm::Backlog);
+    search.assert_reproduces(Harm::Backlog, &["orders"]);
     let fixed = search.finding(&["components.orders.max_poll_interval=10min"]);
     assert_eq!(fixed.checked(Verdict::Fail), 0);
 }
 
 #[test]
+fn the_violating_incident_leads_the_analysis() {
+    // Most requests fail during the fault, which makes theirs the worst incident of the run.
+    let search = Search::of(
+        "leads",
+        "search/certificate",
+        &["--set", r#"search=(faults: ["ExpiredCertificate"], targets: ["smtp"])"#, "--runs", "7"],
+    );
+    assert_eq!(search.finding(&[]).troubles[0].harm(), Harm::Requests);
+    let mut sentences = search.data["finding"]["why"].as_array().unwrap().iter().filter_map(Value::as_str);
+    let first = sentences.find(|sentence| sentence.starts_with("Incident"));
+    assert!(first.is_some_and(|sentence| sentence.contains("mails")), "{}", search.text);
+}
+
+#[test]
 fn a_passing_slo_does_not_hide_other_harm() {
     let slo = r#"expect=[(slo: "users", good: "1%")]"#;
-    Search::of("slo", "search/two-providers", &["--set", slo]).assert_reproduces(Harm::DeadLetters);
+    Search::of("slo", "search/two-providers", &["--set", slo])
+        .assert_reproduces(Harm::DeadLetters, &["first", "second"]);
 }
 
 #[test]
@@ -89,7 +107,7 @@ fn harm_outside_the_goals_is_reported() {
 #[test]
 fn a_repeated_operation_is_traced_without_naming_its_ledger() {
     let search = Search::of("repeated", "search/unsafe-fallback", &["--expect", "no permanent harm"]);
-    search.assert_reproduces(Harm::RepeatedOperations);
+    search.assert_reproduces(Harm::RepeatedOperations, &["shop", "backup"]);
     search.assert_says(99, &["money: operation applied AGAIN"]);
 }
 
@@ -127,7 +145,7 @@ fn shrinking_keeps_capacity_whose_loss_raises_no_incident() {
     let slow = r#"services.web=(replicas: 8, workers: 1, endpoints: { "order": [Work("1500ms"), Use(of: "mails")] })"#;
     let only = r#"search.faults=["ExpiredCertificate"]"#;
     let search = Search::of("capacity", "search/certificate", &["--set", slow, "--set", only]);
-    search.assert_reproduces(Harm::DeadLetters);
+    search.assert_reproduces(Harm::DeadLetters, &["smtp"]);
     assert!(!search.data["finding"]["reduced"].to_string().contains("web"), "{}", search.text);
 }
 

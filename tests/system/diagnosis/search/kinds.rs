@@ -6,10 +6,10 @@ use sim_core::harm::Harm;
 use super::Search;
 
 /// Asserts that a default search finds `fault`, and that the same search without its `kind` finds nothing.
-fn assert_only(name: &str, kind: &str, harm: Harm, fault: &str) {
+fn assert_only(name: &str, kind: &str, (harm, roots): (Harm, &[&str]), fault: &str) {
     let file = format!("search/{name}");
     let search = Search::of(name, &file, &[]);
-    search.assert_reproduces(harm);
+    search.assert_reproduces(harm, roots);
     assert_eq!(search.data["finding"]["faults"], json!([fault]));
 
     let scope = &search.data["scope"];
@@ -26,31 +26,31 @@ fn assert_only(name: &str, kind: &str, harm: Harm, fault: &str) {
 #[test]
 fn a_drain_finds_a_budget_that_allows_no_eviction() {
     let fault = r#"(what: Drain, target: (service: "db", count: 1), when: At("12s"))"#;
-    assert_only("drain", "Drain", Harm::BlockedDrain, fault);
+    assert_only("drain", "Drain", (Harm::BlockedDrain, &["db"]), fault);
 }
 
 #[test]
 fn memory_pressure_finds_a_crash_loop() {
     let fault = r#"(what: MemoryStress("175MiB"), target: (service: "recs"), when: At("12s"), lasts: "38s")"#;
-    assert_only("memory", "MemoryStress", Harm::DegradedResponses, fault);
+    assert_only("memory", "MemoryStress", (Harm::DegradedResponses, &["recs"]), fault);
 }
 
 #[test]
 fn a_dns_failure_finds_a_gap_in_the_retries() {
     let fault = r#"(what: DnsFailure(share: "50%"), target: (service: "smtp"), when: At("30s"), lasts: "1s")"#;
-    assert_only("dns", "DnsFailure", Harm::DeadLetters, fault);
+    assert_only("dns", "DnsFailure", (Harm::DeadLetters, &["smtp"]), fault);
 }
 
 #[test]
 fn an_expired_certificate_finds_a_gap_in_the_retries() {
     let fault = r#"(what: ExpiredCertificate, target: (service: "smtp"), when: At("30s"), lasts: "1s")"#;
-    assert_only("certificate", "ExpiredCertificate", Harm::DeadLetters, fault);
+    assert_only("certificate", "ExpiredCertificate", (Harm::DeadLetters, &["smtp"]), fault);
 }
 
 #[test]
 fn a_surge_finds_a_tight_rate_limit() {
     let fault = r#"(do: Load(workload: "users", to: "300%"), when: At("10s"), lasts: "5s")"#;
-    assert_only("surge", "Load", Harm::DeadLetters, fault);
+    assert_only("surge", "Load", (Harm::DeadLetters, &["users", "mailer", "smtp"]), fault);
 }
 
 #[test]
