@@ -1,10 +1,9 @@
-//! Coverage-guided search for failing cases, and their minimisation. The caller defines what a case is and how to run
-//! it.
+//! Random or coverage-guided search for failing cases, and their minimisation. The caller defines what a case is and
+//! how to run it.
 //!
-//! The first cases are random (swarm testing: Groce et al., 2012). Each run reports which abstract states it reached,
-//! and when. Most later cases replay a run that reached a rare state, and diverge from that moment. The cost of finding
-//! a failure that needs three unlikely steps is then the sum of the costs of the steps, not their product. Coverage is
-//! used as in Mallory (Meng et al., 2023).
+//! Cases are random (swarm testing: Groce et al., 2012) unless the caller reports which abstract states each run
+//! reached, and when. Most later cases then replay a run that reached a rare state, and diverge from that moment, as in
+//! Mallory (Meng et al., 2023). docs/guides/fault-search.md compares the two methods.
 //!
 //! An [`Explorer`] does not run cases. It proposes them and learns from their results in order, so they can run
 //! anywhere.
@@ -118,7 +117,7 @@ impl<C: Clone> Explorer<C> {
 /// reproduces the failure, or `None` to stop, for example when time has run out.
 pub fn shrink<C>(mut case: C, simpler: impl Fn(&C) -> Vec<C>, mut breaks: impl FnMut(&C) -> Option<bool>) -> C {
     let mut candidates = simpler(&case);
-    // What has just been in vain will hardly do now: it comes last.
+    // A candidate that has just failed is unlikely to succeed now, so it is retried last.
     let (mut next, mut in_vain) = (0, 0);
     while in_vain < candidates.len() {
         next %= candidates.len();
