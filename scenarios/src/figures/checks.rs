@@ -5,19 +5,21 @@
 //! range is the confidence interval or, where the data supports none, a more cautious one that is not reported.
 //!
 //! A fault or an incident widens the range, but that is not sampling noise. In such a run, a check whose observed
-//! value misses the limit fails.
+//! value misses the limit fails. The exception is a latency check on a steady queue, whose busy periods are that noise.
 //!
 //! A violated consistency guarantee of a store is always reported as a failed check.
 
 use std::collections::BTreeMap;
 
 use language::layout::Layout;
-use language::schema::{Bound, During, Expect, Scenario, Service};
+use language::schema::{Bound, During, Expect, Scenario, Service, Workload};
 use models::council::ConsensusGroupId;
 use models::raft::check::Rule;
+use models::traffic::{Arrivals, Profile};
 use sim_core::figure::{Metric, MetricValue};
+use sim_core::harm::Harm;
 use sim_core::metric;
-use sim_core::results::{Check, Verdict};
+use sim_core::results::{Check, DegradedPeriod, Verdict};
 use sim_core::{SimDuration, Time};
 
 use super::intervals::{self, Support, latency};
@@ -84,7 +86,7 @@ fn check(
     replications: &[Replication],
 ) -> Option<Check> {
     let (scenario, during) = (layout.scenario, expect.during);
-    let mut figure = name(expect);
+    let (mut figure, mut is_latency) = (name(expect), false);
     // Nothing fails in an empty window, but that must not pass a check.
     let measured = |values: &mut dyn Iterator<Item = f64>| -> Vec<f64> {
         let values = values.zip(replications).filter(|(value, one)| !value.is_nan() && !is_empty(one, during));
@@ -100,6 +102,7 @@ fn check(
             let (text, known) = (expect.metric.as_deref()?, catalogue_of(scenario, figures.first()?));
             let at = known.position(text).ok()?;
             let found = &figures[0][at];
+            is_latency = found.metric.unit == "ms";
             if Catalogue::is_cost_fallback(text, &found.metric) {
                 figure = format!("{text} ({})", found.metric.name);
             }
@@ -108,6 +111,7 @@ fn check(
         }
     };
     let is_disrupted = || replications.iter().any(|one| is_disrupted(layout, one, during));
+    let is_steady = || replications.iter().all(|one| is_steady(layout, one));
     let (verdict, reason) = match estimate {
         None if replications.iter().all(|one| is_empty(one, during)) => {
             (Verdict::Inconclusive, format!("the window ({during}) contains no measured sampling interval"))
@@ -115,12 +119,14 @@ fn check(
         None => (Verdict::Inconclusive, "the metric has no observations".to_owned()),
         Some(estimate) => match bounds.judge(estimate.range.0, estimate.range.1) {
             Verdict::Inconclusive
-                if bounds.judge(estimate.value, estimate.value) == Verdict::Fail && is_disrupted() =>
+                if bounds.judge(estimate.value, estimate.value) == Verdict::Fail
+                    && is_disrupted()
+                    && !(is_latency && is_steady()) =>
             {
                 (Verdict::Fail, "the observed value misses the limit in a run with a fault or an incident".to_owned())
             }
             Verdict::Inconclusive => (Verdict::Inconclusive, doubt(estimate.support).to_owned()),
-            Verdict::Pass if may_be_lucky(scenario, expect, replications) && !is_disrupted() => {
+            Verdict::Pass if may_be_lucky(scenario, expect, replications) && (!is_disrupted() || is_steady()) => {
                 (Verdict::Inconclusive, FEW_BUSY_PERIODS_FOR_SLO.to_owned())
             }
             verdict if estimate.value.is_infinite() => (verdict, "no request succeeded".to_owned()),
@@ -181,6 +187,22 @@ fn is_disrupted(layout: &Layout<'_>, replication: &Replication, during: During) 
     // No fault has been injected yet, so only an incident that starts within the window counts.
     let end = windows.find(during).and_then(|(_, covered)| covered.ends.last()).map_or(0.0, |end| end.as_secs_f64());
     troubles(layout, replication).iter().any(|incident| incident.from_s.unwrap_or(0.0) < end)
+}
+
+/// Whether the replication is a queueing network under constant load in which nothing else happens. Its incidents are
+/// then busy periods that chance alone caused: no request failed, and the queues drained.
+fn is_steady(layout: &Layout<'_>, replication: &Replication) -> bool {
+    let scenario = layout.scenario;
+    let is_constant = |workload: &Workload| {
+        matches!(workload.rate, Some(Profile::Constant(_))) && workload.arrivals == Arrivals::default()
+    };
+    let is_busy_period = |incident: &DegradedPeriod| {
+        incident.harm() == Harm::Requests && incident.failed == 0 && incident.to_s.is_some()
+    };
+    !scenario.has_cluster()
+        && scenario.components.is_empty()
+        && scenario.workloads.values().all(is_constant)
+        && troubles(layout, replication).iter().all(is_busy_period)
 }
 
 /// The figure at `at`. Where there were requests and none was answered, latency has no end.
