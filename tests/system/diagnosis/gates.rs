@@ -173,6 +173,7 @@ fn a_comparison_says_that_nothing_was_disrupted() {
 #[test]
 fn a_fault_that_hit_nothing_has_a_reason() {
     let during = r#"when: At("1min"), lasts: "20s""#;
+    let node_loss = r#"what: LoseNodes, when: At("50s"), lasts: "1min""#;
     let cases = [
         (format!(r#"faults=[(what: Slow(2.0), target: (service: "db"), {during})]"#), None),
         (format!(r#"faults=[(what: Partition, from: (service: "db"), target: (service: "api"), {during})]"#), None),
@@ -182,7 +183,10 @@ fn a_fault_that_hit_nothing_has_a_reason() {
             r#"actions=[(do: Scale(service: "api", to: 3), when: At("1min"), takes: "5min")]"#.to_owned(),
             Some(Miss::NeverFired),
         ),
-        (format!(r#"faults=[(what: Slow(2.0), target: (service: "db", pod: 7), {during})]"#), Some(Miss::NoTarget)),
+        (
+            format!(r#"faults=[({node_loss}), (what: Slow(2.0), target: (service: "db"), {during})]"#),
+            Some(Miss::NoTarget),
+        ),
         (r#"faults=[(what: Errors("100%"), when: At("2s"), lasts: "5s")]"#.to_owned(), Some(Miss::WarmUp)),
         (format!(r#"faults=[(what: Errors("100%"), target: (service: "idle"), {during})]"#), Some(Miss::Unused)),
         (r#"faults=[(what: Crash, target: (service: "idle"), when: At("1min"))]"#.to_owned(), Some(Miss::Unused)),
