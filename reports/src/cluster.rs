@@ -1,12 +1,13 @@
 //! Looks up replica counts, self-healing and cluster resources for the HTML report, the terminal and the summary text.
 //!
-//! A service is listed only if it is autoscaled, has a release, or its replica count changed. Results without a
-//! cluster yield nothing.
+//! A service is listed only if it is autoscaled, has a release, blocked a drain, or its replica count changed. Results
+//! without a cluster yield nothing.
 
 use sim_core::figure::MetricValue;
+use sim_core::harm::Harm;
 use sim_core::metric;
 use sim_core::order::Order;
-use sim_core::results::{Results, Table};
+use sim_core::results::{DegradedPeriod, Results, Table};
 
 use crate::figures;
 use crate::words;
@@ -53,7 +54,8 @@ pub(crate) fn fleets<'a>(results: &'a Results) -> Vec<Fleet<'a>> {
         let fleet = Fleet { service, desired, figures };
         let is_released = || results.entries("releases", ["service"]).contains(&[service]);
         let can_change = fleet.figure(metric::SCALED_OUT).is_some() || columns.iter().any(|column| changes(column));
-        (can_change || is_released()).then_some(fleet)
+        let blocks = |incident: &DegradedPeriod| incident.harm() == Harm::BlockedDrain && incident.subject == service;
+        (can_change || is_released() || results.troubles.iter().any(blocks)).then_some(fleet)
     };
     known.filter_map(fleet).collect()
 }

@@ -435,7 +435,7 @@ pub(crate) fn explained() -> Results {
     };
     let (alert, paged) = ("HighErrorRate".to_owned(), "on-call".to_owned());
     results.troubles[0].notice = Notice::By(Alarm { alert, after_s: 105.0, paged, paged_after_s: Some(135.0) });
-    results.figures.push(figure("component", "orders", "lost", 6_055.0, None, "writes"));
+    results.figures.push(figure("component", "orders", "lost", 6_055.0, None, "writes").loss());
     results.tables.push(Table::new("guesses", "line,text", vec![vec!["7".to_owned(), String::new()]; 4]));
     results
 }

@@ -14,6 +14,7 @@ pub(crate) mod trigger;
 mod why;
 
 use sim_core::figure::MetricValue;
+use sim_core::harm::Harm;
 use sim_core::results::{Results, Series, Verdict};
 
 use crate::{checks, figures, words};
@@ -71,7 +72,7 @@ fn verdict(results: &Results) -> Verdict {
 pub(crate) fn problems(results: &Results) -> Vec<String> {
     let problems = [
         (!results.troubles.is_empty()).then(|| words::plural(results.troubles.len() as f64, "incident")),
-        (!data::lost(results).is_empty()).then(|| "data loss".to_owned()),
+        data::has_loss(results).then(|| "data loss".to_owned()),
         requests::is_overrun(results).then(|| "backlog".to_owned()),
     ];
     problems.into_iter().flatten().collect()
@@ -79,7 +80,8 @@ pub(crate) fn problems(results: &Results) -> Vec<String> {
 
 /// The most frequent causes of failed or slow requests, for a run that has some but no incident with a root cause.
 pub(crate) fn first_causes(results: &Results) -> Option<String> {
-    let is_explained = results.troubles.iter().any(|incident| !incident.why.chain.is_empty());
+    let mut of_requests = results.troubles.iter().filter(|incident| incident.harm() == Harm::Requests);
+    let is_explained = of_requests.any(|incident| !incident.why.chain.is_empty());
     let is_notable = verdict(results) != Verdict::Pass || requests::has_bad_requests(results);
     why::first_causes(results).filter(|_| is_notable && !is_explained)
 }

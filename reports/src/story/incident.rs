@@ -42,7 +42,14 @@ pub(crate) fn incidents(results: &Results) -> Vec<Incident> {
 
 /// A sentence on the incidents that [`incidents`] leaves out, if there are any.
 pub(crate) fn omitted(results: &Results) -> Option<String> {
-    rest(results.troubles.len(), LISTED_MAX, "incident", "detected")
+    let sentence = rest(results.troubles.len(), LISTED_MAX, "incident", "detected")?;
+    let is_omitted = |harm: &&Harm| results.troubles[LISTED_MAX..].iter().any(|incident| incident.harm() == **harm);
+    let kinds: Vec<&Harm> = Harm::ALL.iter().filter(is_omitted).collect();
+    if kinds == [&Harm::Requests] {
+        return Some(sentence);
+    }
+    let labels: Vec<String> = kinds.iter().map(|harm| harm.label()).collect();
+    Some(format!("{} ({}).", sentence.trim_end_matches('.'), labels.join(", ")))
 }
 
 /// Two paragraphs for each incident: what happened, and its causes.

@@ -8,6 +8,7 @@ use monitoring::alertmanager::Notification;
 use monitoring::rules::Alert;
 use sim_core::Time;
 use sim_core::figure::MetricValue;
+use sim_core::harm::Harm;
 use sim_core::metric;
 use sim_core::results::{Alarm, DegradedPeriod, Group, Notice, Series, Table};
 
@@ -17,7 +18,7 @@ use crate::monitor::{Alerts, Budget};
 /// An alert that fires so many seconds after a trouble still belongs to it: five minutes of a window, and as much to wait.
 const AFTER: f64 = 600.0;
 
-/// The figures of all pages, of each objective, and of each alert that there could be.
+/// The metrics of the pager, of each SLO and of each alert rule.
 pub(super) fn figures(
     settings: &Monitoring,
     replication: &Replication,
@@ -25,7 +26,10 @@ pub(super) fn figures(
 ) -> Vec<MetricValue> {
     let (end, alerts) = (replication.end.as_secs_f64(), replication.alerts.as_ref());
     let told = alerts.into_iter().flat_map(|alerts| &alerts.notifications);
-    let delay = troubles.iter().filter_map(|trouble| match notice(alerts?, trouble, end) {
+    // Other harm can last for hours, so a page for an outage in that time would look like a very late page for it.
+    let has_requests = troubles.iter().any(|trouble| trouble.harm() == Harm::Requests);
+    let paged_for = troubles.iter().filter(|trouble| !has_requests || trouble.harm() == Harm::Requests);
+    let delay = paged_for.filter_map(|trouble| match notice(alerts?, trouble, end) {
         Notice::By(Alarm { paged_after_s, .. }) => paged_after_s,
         _ => None,
     });

@@ -15,11 +15,14 @@ use super::{Replication, alerts};
 
 /// From this fraction of bad requests on, an incident of requests ranks above all other harm.
 const MAJOR: f64 = 0.05;
+/// At most this many do, so that a series of outages cannot push other harm out of the summary.
+const MAJOR_MAX: usize = 2;
 
 /// The incidents of a replication, worst first, before they are [explained](super::explain).
 pub(crate) fn troubles(layout: &Layout<'_>, replication: &Replication) -> Vec<DegradedPeriod> {
     let mut incidents = requests::incidents(layout, replication);
-    let minor = incidents.split_off(incidents.iter().rposition(|one| one.share() >= MAJOR).map_or(0, |last| last + 1));
+    let major = incidents.iter().take(MAJOR_MAX).rposition(|one| one.share() >= MAJOR).map_or(0, |last| last + 1);
+    let minor = incidents.split_off(major);
     let mut others = signals::incidents(layout, &replication.measure);
     others.extend(blocked::drains(layout, replication).into_iter().map(|(incident, _)| incident));
     others.extend(blocked::rollouts(layout, replication).into_iter().map(|(incident, _)| incident));
@@ -32,19 +35,20 @@ pub(crate) fn troubles(layout: &Layout<'_>, replication: &Replication) -> Vec<De
     incidents
 }
 
-/// Orders the kinds of harm: what cannot be undone, what keeps getting worse, what users notice, and then the rest.
+/// Orders the kinds of harm: what cannot be undone, what has not ended, what users notice, and then the rest.
 fn rank(incident: &DegradedPeriod) -> u8 {
     match incident.harm() {
         Harm::LostWrites => 0,
         Harm::RepeatedOperations => 1,
         Harm::DeadLetters => 2,
         Harm::Backlog if incident.to_s.is_none() => 3,
-        Harm::Requests => 4,
-        Harm::DegradedResponses => 5,
-        Harm::Backlog => 6,
-        Harm::StaleReads => 7,
-        Harm::Redelivery => 8,
-        _ => 9,
+        Harm::Requests => 5,
+        _ if incident.to_s.is_none() => 4,
+        Harm::DegradedResponses => 6,
+        Harm::Backlog => 7,
+        Harm::StaleReads => 8,
+        Harm::Redelivery => 9,
+        _ => 10,
     }
 }
 

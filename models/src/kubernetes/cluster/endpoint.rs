@@ -26,9 +26,7 @@ impl World {
             self.ready_changed(cx, service, ready);
         }
         self.touch(self.cluster.pods[pod].replica_set);
-        if ready {
-            self.cluster.recovered(cx, pod, true);
-        }
+        self.recover_if_serving(cx, pod);
         self.announce(cx, pod);
     }
 

@@ -202,12 +202,23 @@ impl World {
         replica.working.set(now, u64::from(cores));
     }
 
-    /// The program listens.
+    /// Ends the incident of a pod that can serve again. A pod without a readiness probe is ready before it listens.
+    pub(super) fn recover_if_serving(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
+        let record = &self.cluster.pods[pod];
+        let is_starting =
+            |id: ReplicaId| self.servers[id].reachability == Reachability::Refusing && !self.servers[id].settings.down;
+        if record.ready && !record.replica.is_some_and(is_starting) {
+            self.cluster.recovered(cx, pod, true);
+        }
+    }
+
+    /// The process starts to accept connections.
     fn listen(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         let id = self.cluster.pods[pod].replica.expect("a pod that runs has a replica");
         if !self.servers[id].settings.down {
             self.set_reachability(cx, id, Reachability::Listening);
             self.tell_components(cx, id, ProcessEvent::Listens);
+            self.recover_if_serving(cx, pod);
         }
     }
 

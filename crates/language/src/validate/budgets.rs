@@ -1,0 +1,24 @@
+//! Warns about disruption budgets that never allow an eviction, and so block every node drain.
+
+use models::pod::budget::Guarded;
+
+use super::targets::replicas_max;
+use crate::schema::{Scenario, Service};
+use crate::text::{Code, Problem, key};
+
+/// Returns a warning for each budget that allows no eviction even if the service has all its replicas ready. The
+/// scenario must be valid.
+pub fn strict_budgets(scenario: &Scenario) -> Vec<Problem> {
+    let problem = |(name, service): (&String, &Service)| {
+        let replicas = replicas_max(service);
+        let status = service.budget?.status(&Guarded { pods: replicas, healthy: replicas, scales: &[replicas] });
+        let message = format!(
+            "the disruption budget of {name} never allows an eviction: {} must stay ready, and it has at most {replicas}",
+            if status.desired == 1 { "1 replica".to_owned() } else { format!("{} replicas", status.desired) }
+        );
+        let problem = Problem::new(Code::StartOrder, format!("services.{}.budget", key(name)), message)
+            .help("a drain of its nodes cannot finish; add a replica, or use `MaxUnavailable(1)`");
+        (replicas > 0 && status.allowed == 0).then_some(problem)
+    };
+    scenario.services.iter().filter_map(problem).collect()
+}

@@ -1,0 +1,110 @@
+//! The call graph by endpoint: which calls lead to a component, and which follow from a workload.
+
+use std::collections::BTreeSet;
+
+use language::layout::{Caller, Layout};
+use language::schema::{Step, walk};
+use models::component::ComponentId;
+use models::requests::plan::SiteId;
+use models::service::ServiceId;
+
+/// Something that runs on behalf of a request.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Node {
+    /// The indices of a service and of its endpoint.
+    Endpoint(usize, usize),
+    /// A workload or a component.
+    Other(Caller),
+}
+
+impl Node {
+    pub(super) fn component(id: ComponentId) -> Node {
+        Node::Other(Caller::Component(id))
+    }
+}
+
+/// A call, the use of a component, or the replacement of an endpoint in a new version.
+#[derive(Clone, Copy)]
+pub(super) struct Edge {
+    pub(super) from: Node,
+    pub(super) to: Node,
+    pub(super) site: Option<SiteId>,
+    /// Whether a fallback or a cache can respond if the call fails.
+    pub(super) is_optional: bool,
+}
+
+pub(super) struct Graph(Vec<Edge>);
+
+impl Graph {
+    pub(super) fn of(layout: &Layout<'_>) -> Graph {
+        let scenario = layout.scenario;
+        let endpoint = |to: &str| scenario.resolve(to).map(|(service, endpoint)| Node::Endpoint(service, endpoint));
+        let mut edges = Vec::new();
+        // The sites of endpoints come first, in this order.
+        let mut callers = Vec::new();
+        for (service, settings) in scenario.services.values().enumerate() {
+            for (index, steps) in settings.endpoints.values().enumerate() {
+                let from = Node::Endpoint(service, index);
+                let mut cached: Vec<String> = Vec::new();
+                walk("", steps, &mut |path, step| {
+                    let is_optional =
+                        matches!(step, Step::Fallback { .. }) || cached.iter().any(|outer| path.starts_with(outer));
+                    callers.extend(step.calls().iter().map(|_| (from, is_optional)));
+                    if let Step::Use(usage) = step {
+                        let to = Node::component(layout.component(&usage.of));
+                        edges.push(Edge { from, to, site: None, is_optional: false });
+                        if matches!(scenario.components[&usage.of], models::component::Component::Cache(_)) {
+                            cached.push(path.to_owned());
+                        }
+                    }
+                });
+            }
+        }
+        let mut site = 0;
+        language::layout::each_call(scenario, &mut |caller, to, _| {
+            let (from, is_optional) = callers.get(usize::from(site)).copied().unwrap_or((Node::Other(caller), false));
+            edges.extend(endpoint(to).map(|to| Edge { from, to, site: Some(SiteId(site)), is_optional }));
+            site += 1;
+        });
+        for release in &scenario.releases {
+            for (old, new) in &release.version.endpoints {
+                let [from, to] = [old, new].map(|name| endpoint(&format!("{}/{name}", release.service)));
+                edges.extend(from.zip(to).map(|(from, to)| Edge { from, to, site: None, is_optional: false }));
+            }
+        }
+        Graph(edges)
+    }
+
+    /// The edges of all paths that end at `node`.
+    pub(super) fn above(&self, node: Node) -> Vec<Edge> {
+        self.follow(node, |edge| (edge.to, edge.from))
+    }
+
+    /// The edges of all paths that start at `node`.
+    pub(super) fn below(&self, node: Node) -> Vec<Edge> {
+        self.follow(node, |edge| (edge.from, edge.to))
+    }
+
+    /// The services that use a component.
+    pub(super) fn users(&self, id: ComponentId) -> Vec<ServiceId> {
+        let users = self.0.iter().filter_map(|edge| match edge.from {
+            Node::Endpoint(service, _) if edge.to == Node::component(id) => Some(ServiceId(service as u16)),
+            _ => None,
+        });
+        let mut users: Vec<ServiceId> = users.collect();
+        users.dedup();
+        users
+    }
+
+    fn follow(&self, start: Node, ends: fn(&Edge) -> (Node, Node)) -> Vec<Edge> {
+        let (mut seen, mut open, mut found) = (BTreeSet::from([start]), vec![start], Vec::new());
+        while let Some(node) = open.pop() {
+            for edge in self.0.iter().filter(|edge| ends(edge).0 == node) {
+                found.push(*edge);
+                let (_, next) = ends(edge);
+                open.extend(seen.insert(next).then_some(next));
+            }
+        }
+        found
+    }
+}
