@@ -90,6 +90,7 @@ pub fn warnings(path: &str, overrides: &[String]) -> Result<Diagnostics, Diagnos
 fn warnings_of(Loaded { scenario, inputs, .. }: &Loaded, source: &Source) -> Diagnostics {
     let mut found =
         [validate::overloads(scenario, inputs), validate::deadlocks(scenario), validate::unmeasured(inputs)].concat();
+    found.extend(validate::strict_budgets(scenario));
     found.extend(source.guessed());
     Diagnostics::locate(&found, source)
 }

@@ -43,8 +43,9 @@ pub enum Code {
     Override = 17,
     /// The load on a service exceeds its capacity. This is a warning, because the overload may be intended.
     Overload = 18,
-    /// A deadlock is possible: services have a circular startup dependency, or requests nest their uses of a pool or
-    /// lock that is too small for that. This is a warning, because the system works until the deadlock occurs.
+    /// A deadlock is possible: services have a circular startup dependency, requests nest their uses of a pool or lock
+    /// that is too small for that, or a disruption budget never allows an eviction. This is a warning, because the
+    /// system works until the deadlock occurs.
     StartOrder = 19,
     /// The scenario contains placeholder values marked `// guess`. This is a warning; the run uses them as written.
     Guess = 20,

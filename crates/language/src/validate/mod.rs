@@ -8,6 +8,7 @@
 mod actions;
 mod alerts;
 mod analyses;
+mod budgets;
 mod capacity;
 mod cluster;
 mod components;
@@ -41,6 +42,7 @@ use crate::layout::Layout;
 use crate::schema::{Scenario, split_reference};
 use crate::text::{Code, Problem, did_you_mean, key};
 pub use alerts::unmeasured;
+pub use budgets::strict_budgets;
 pub use capacity::overloads;
 pub use cycles::deadlocks;
 pub use nesting::{NestedUse, nested_use};
