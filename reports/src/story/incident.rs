@@ -116,7 +116,7 @@ fn impact(results: &Results, incident: &DegradedPeriod) -> String {
         Harm::LostWrites => format!("{} to {subject} {was} lost", count("acknowledged write")),
         Harm::StaleReads => format!("{} from {subject} ({share}) missed an acknowledged write", count("read")),
         Harm::DegradedResponses => {
-            format!("{} of workload {subject} ({share}) got a degraded response", count("request"))
+            format!("{} of workload {subject} ({share}) {was} served with a fallback or stale data", count("request"))
         }
         Harm::BlockedDrain => format!("the drain of {} was blocked by pods of {subject}", count("node")),
         Harm::BlockedRollout => format!("the rollout of {subject} was blocked: it neither finished nor rolled back"),

@@ -3,6 +3,7 @@
 mod backlog;
 pub(super) mod blocked;
 mod counts;
+pub(super) mod paths;
 pub(super) mod requests;
 pub(super) mod signals;
 

@@ -1,23 +1,213 @@
-//! Harm that no failed or slow client request shows.
+//! Harm that no failed or slow client request shows: its detection, its root cause and its output.
 
 use sim_core::harm::Harm;
+use sim_core::results::DegradedPeriod;
 
-use super::run;
+use super::{path, run};
+use crate::support::scratch::Scratch;
+
+/// The worst incident of this kind.
+#[track_caller]
+fn incident(name: &str, overrides: &[&str], harm: Harm) -> DegradedPeriod {
+    let all = run(name, overrides).troubles;
+    let found = all.iter().find(|incident| incident.harm() == harm);
+    found.unwrap_or_else(|| panic!("no {harm:?} with {overrides:?}: {all:?}")).clone()
+}
+
+/// Asserts the place of the root cause, and a part of its description.
+#[track_caller]
+fn assert_root(incident: &DegradedPeriod, at: &str, claim: &str) {
+    let root = incident.why.chain.last();
+    assert!(root.is_some_and(|root| root.at == at && root.claim.contains(claim)), "{:?}", incident.why.chain);
+}
+
+#[track_caller]
+fn assert_quiet(name: &str, overrides: &[&str]) {
+    let all = run(name, overrides).troubles;
+    assert!(all.is_empty(), "{overrides:?}: {all:?}");
+}
+
+/// An override that injects a fault into a service from minute 2 to minute 4.
+fn fault(what: &str, service: &str) -> String {
+    format!(r#"faults=[(what: {what}, target: (service: "{service}"), when: At("2min"), lasts: "2min")]"#)
+}
 
 #[test]
-fn each_reproducer_reports_its_harm() {
-    for (name, harm, subject) in [
-        ("slow-consumer", Harm::Backlog, "mails"),
-        ("poison-record", Harm::RepeatedOperations, "charges"),
-        ("poll-interval", Harm::Backlog, "changes"),
-        ("visibility", Harm::Redelivery, "jobs"),
-        ("blocked-drain", Harm::BlockedDrain, "db"),
-    ] {
-        let incidents = run(name, &[]).troubles;
-        eprintln!(
-            "{name}: {:?}",
-            incidents.iter().map(|i| (&i.kind, i.from_s, i.to_s, i.size(), i.ended)).collect::<Vec<_>>()
-        );
-        assert!(incidents.iter().any(|one| one.harm() == harm && one.subject == subject), "{name}: {incidents:?}");
+fn a_slow_consumer_has_a_backlog_that_never_drains() {
+    let backlog = incident("slow-consumer", &[], Harm::Backlog);
+    assert_eq!((backlog.subject.as_str(), backlog.from_s, backlog.to_s), ("mails", Some(122.0), None));
+    assert!((1_360..=1_380).contains(&backlog.size()), "2,439 mails were published and 1,069 delivered");
+    assert_root(&backlog, "mailer", "slow");
+}
+
+#[test]
+fn a_backlog_leads_to_the_dependency_of_its_consumer() {
+    let backlog = incident("jobs", &[&fault("Slow(8.0)", "mail")], Harm::Backlog);
+    assert!(backlog.to_s.is_some_and(|to| to > 240.0), "it drains after the fault: {backlog:?}");
+    assert_root(&backlog, "mail", "slow");
+}
+
+#[test]
+fn a_backlog_leads_to_a_surge_or_to_the_limit_that_binds() {
+    let surge = r#"workloads.users.rate=Spike(base: "8/s", peak: "40/s", at: "2min", hold: "90s")"#;
+    assert_root(&incident("jobs", &[surge], Harm::Backlog), "users", "traffic");
+    let prefetch = ["components.jobs.prefetch=1", "workloads.users.rate=14/s"];
+    assert_root(&incident("jobs", &prefetch, Harm::Backlog), "jobs", "prefetch");
+    assert_root(&incident("jobs", &["workloads.users.rate=25/s"], Harm::Backlog), "worker", "saturated");
+}
+
+#[test]
+fn busy_queues_batches_and_long_jobs_are_healthy() {
+    assert_quiet("jobs", &[]);
+    assert_quiet("jobs", &["workloads.users.rate=18.5/s"]);
+    assert_quiet("jobs", &["components.jobs.delivery_delay=2min"]);
+    assert_quiet("jobs", &["services.mail.error_rate=5%", "services.recs.error_rate=3%"]);
+    assert_quiet("visibility", &["components.jobs.prefetch=1"]);
+    assert_quiet("poll-interval", &["components.changes.max_poll_records=50"]);
+    assert_quiet("scale-in", &["services.worker.autoscaler.min=20"]);
+}
+
+#[test]
+fn poison_records_repeat_charges() {
+    let results = run("poison-record", &[]);
+    let worst = &results.troubles[0];
+    assert_eq!((worst.harm(), worst.subject.as_str(), worst.size()), (Harm::RepeatedOperations, "charges", 995));
+    assert_root(worst, "billing", "billing v2 returns errors");
+    assert_root(&incident("poison-record", &[], Harm::Backlog), "billing", "billing v2 returns errors");
+}
+
+#[test]
+fn a_retry_is_harm_only_if_it_repeats_an_operation() {
+    let slow = fault("Slow(15.0)", "pay");
+    let repeated = incident("jobs", &[&slow], Harm::RepeatedOperations);
+    assert!(repeated.why.chain.iter().any(|cause| cause.claim.starts_with("retries from api")), "{repeated:?}");
+    assert_root(&repeated, "pay", "slow");
+    let deduplicated = run("jobs", &[&slow, "components.charges.once=true"]).troubles;
+    assert!(deduplicated.iter().all(|incident| incident.harm() != Harm::RepeatedOperations));
+}
+
+#[test]
+fn a_rebalance_loop_leads_to_the_poll_interval_or_its_trigger() {
+    for harm in [Harm::Backlog, Harm::Redelivery] {
+        assert_root(&incident("poll-interval", &[], harm), "changes", "max_poll_interval (5min)");
     }
+    let slow = fault("Slow(10.0)", "worker");
+    let repeats = incident("rebalance-loop", &[&slow], Harm::Redelivery);
+    assert_eq!((repeats.size(), repeats.to_s), (14_775, None));
+    assert!(repeats.why.chain.iter().any(|cause| cause.kind == "poll interval"), "{repeats:?}");
+    assert_root(&repeats, "worker", "slow");
+}
+
+#[test]
+fn redelivery_leads_to_the_visibility_timeout_or_to_scale_in() {
+    let timed_out = incident("visibility", &[], Harm::Redelivery);
+    assert_eq!(timed_out.size(), 87);
+    assert_root(&timed_out, "jobs", "visibility timeout of jobs (30s)");
+    assert_root(&incident("scale-in", &[], Harm::Redelivery), "worker", "scale-in");
+}
+
+#[test]
+fn discarded_messages_lead_to_what_held_up_their_consumer() {
+    let errors = fault(r#"Errors("90%")"#, "mail");
+    assert_root(&incident("jobs", &[&errors, "components.jobs.max_deliveries=3"], Harm::DeadLetters), "mail", "errors");
+    let pause = fault("Pause", "worker");
+    for limit in ["components.jobs.max_length=100", "components.jobs.message_ttl=20s"] {
+        assert_root(&incident("jobs", &[&pause, limit], Harm::DeadLetters), "worker", "paused");
+    }
+    let flush = r#"faults=[(what: Flush("jobs"), when: At("3min"))]"#;
+    assert_root(&incident("jobs", &[flush, "workloads.users.rate=25/s"], Harm::DeadLetters), "jobs", "destroyed");
+}
+
+#[test]
+fn degraded_responses_lead_to_the_dependency_behind_the_fallback() {
+    let degraded = incident("jobs", &[&fault(r#"Errors("50%")"#, "recs")], Harm::DegradedResponses);
+    assert_eq!(degraded.subject, "users");
+    assert!((0.45..0.55).contains(&degraded.share()), "{degraded:?}");
+    assert_root(&degraded, "recs", "errors");
+    let in_consumer = r#"services.worker.endpoints.run=[Fallback(of: [(to: "mail/send")], or_default: true)]"#;
+    let errors = fault(r#"Errors("50%")"#, "mail");
+    assert_root(&incident("jobs", &[in_consumer, &errors], Harm::DegradedResponses), "mail", "errors");
+}
+
+#[test]
+fn stale_reads_are_harm_only_above_their_normal_rate() {
+    assert!(run("replicas", &[]).figure("component", "rows", "stale").is_some_and(|stale| stale.value > 20.0));
+    assert_quiet("replicas", &[]);
+    let import = r#"workloads.writers.rate=Spike(base: "20/s", peak: "80/s", at: "1min", hold: "40s")"#;
+    assert_root(&incident("replicas", &[import], Harm::StaleReads), "writers", "traffic");
+}
+
+#[test]
+fn lost_writes_lead_to_the_failover() {
+    let cut = r#"faults=[(what: Partition, from: (service: "db", pod: 0), target: (service: "db"), when: At("1min"))]"#;
+    let lost = incident("replicas", &[cut], Harm::LostWrites);
+    assert_eq!(lost.why.chain[0].kind, "failover");
+    assert_root(&lost, "db", "replication");
+}
+
+#[test]
+fn a_blocked_drain_names_its_budget_or_the_lack_of_room() {
+    let blocked = incident("blocked-drain", &[], Harm::BlockedDrain);
+    assert_eq!((blocked.from_s, blocked.to_s, blocked.size()), (Some(300.0), None, 1));
+    assert_root(&blocked, "db", "PodDisruptionBudget of db, MinAvailable(1)");
+    let two = ["services.db.replicas=2", r#"actions[0].target=(service: "db", count: 2)"#];
+    assert_quiet("blocked-drain", &two);
+    let no_room = [two[0], two[1], "nodes.general.count=2"];
+    assert_root(&incident("blocked-drain", &no_room, Harm::BlockedDrain), "db", "no node has room");
+}
+
+#[test]
+fn check_warns_about_a_budget_that_never_allows_an_eviction() {
+    let warnings = |overrides: [&str; 2]| {
+        let found = scenarios::warnings(&path("blocked-drain.ron"), &overrides.map(str::to_owned));
+        found.unwrap_or_else(|errors| panic!("{}", errors.render(false))).render(false)
+    };
+    for (replicas, budget, is_strict) in [
+        (1, "MinAvailable(1)", true),
+        (3, "MinAvailable(5)", true),
+        (3, r#"MinAvailable("70%")"#, true),
+        (3, "MaxUnavailable(0)", true),
+        (2, "MinAvailable(1)", false),
+        (1, "MaxUnavailable(1)", false),
+    ] {
+        let text = warnings([&format!("services.db.replicas={replicas}"), &format!("services.db.budget={budget}")]);
+        assert_eq!(text.contains("never allows an eviction"), is_strict, "{replicas}, {budget}: {text}");
+    }
+}
+
+#[test]
+fn a_rollout_is_blocked_only_if_it_makes_no_progress() {
+    let release = |version: &str| {
+        let rollout = "rollout: Rolling(max_surge: 1, max_unavailable: 0)";
+        format!(r#"releases=[(service: "db", when: At("1min"), {rollout}, version: (name: "v2", {version}))]"#)
+    };
+    let (base, crashing, healthy) = (["actions=[]", "duration=6min"], release(r#"crash_after: "5s""#), release(""));
+    let blocked = incident("blocked-drain", &[base[0], base[1], &crashing], Harm::BlockedRollout);
+    assert_eq!((blocked.subject.as_str(), blocked.from_s, blocked.to_s), ("db v2", Some(60.0), None));
+    assert_root(&blocked, "db", "keep restarting");
+    let full = [base[0], base[1], &healthy, "nodes.general.count=1", "services.db.pod.cpu=3"];
+    assert_root(&incident("blocked-drain", &full, Harm::BlockedRollout), "db", "no node has room");
+    assert_quiet("blocked-drain", &[base[0], base[1], &release(r#"startup: "8min""#)]);
+}
+
+#[test]
+fn a_pod_without_a_readiness_probe_recovers_when_it_listens() {
+    let results = run("primary-crash", &[]);
+    let restart = results
+        .of_kind("cluster")
+        .find(|figure| figure.metric.name.starts_with("healing.restart.") && figure.metric.name.ends_with(".mean"));
+    assert!(restart.is_some_and(|took| (40.0..=50.0).contains(&took.value)), "its startup takes 40 s: {restart:?}");
+}
+
+#[test]
+fn the_summary_states_the_harm_and_json_counts_no_failed_request() {
+    let scratch = Scratch::new("harm-summary", "drain.ron", include_str!("../../incidents/blocked-drain.ron"));
+    let text = scratch.expect(0, "run drain.ron --out out --threads 1");
+    for part in ["DEGRADED (1 incident", "the drain of 1 node was blocked", "MinAvailable(1)", "REPLICAS"] {
+        assert!(text.contains(part), "{part}: {text}");
+    }
+    let summary = scratch.read("out/summary.json");
+    let entry = &serde_json::from_str::<serde_json::Value>(&summary).unwrap()["troubles"][0];
+    let values = ["harm", "service", "size", "unit", "failed", "requests"].map(|key| entry[key].to_string());
+    assert_eq!(values.join(" "), r#""blocked_drain" "db" 1 "nodes" 0 0"#);
 }

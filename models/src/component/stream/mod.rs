@@ -116,6 +116,7 @@ const STOPPED: u8 = 7;
 const REBALANCES: u8 = 8;
 const EXPELLED: u8 = 9;
 const FLUSHED: u8 = 10;
+const RETRIED: u8 = 11;
 
 impl Settings for Stream {
     fn validate(&self) -> Result<(), SettingsError> {
@@ -189,6 +190,7 @@ impl Settings for Stream {
             // They live, but stood still or took too long for what they had polled.
             Reading { name: "expelled", kind: Kind::Count("readers"), better: Better::Lower },
             Reading { name: "flushed", kind: Kind::Count("records"), better: Better::Lower },
+            Reading { name: "retried", kind: Kind::Count("records"), better: Better::Lower },
         ]
     }
 
@@ -196,7 +198,12 @@ impl Settings for Stream {
         vec![
             HarmSignal::backlog(&["lag"], &["published"], "delay"),
             HarmSignal::every(Harm::DeadLetters, &[metric::SKIPPED, "flushed"]),
-            HarmSignal::rate_with_failures(Harm::Redelivery, &[metric::HANDLED_AGAIN], &["handled"], &["expelled"]),
+            HarmSignal::rate_with_failures(
+                Harm::Redelivery,
+                &[metric::HANDLED_AGAIN, "retried"],
+                &["handled", "retried"],
+                &["expelled"],
+            ),
         ]
     }
 
@@ -512,6 +519,7 @@ impl ComponentModel for Partitions {
         } else {
             reader.batch.remove(&number);
             if is_reader {
+                env.emit(RETRIED, 1);
                 self.partitions[number].rests = true;
                 env.after(self.settings.retry_delay, number as u64);
             }

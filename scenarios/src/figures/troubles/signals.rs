@@ -3,14 +3,16 @@
 use language::layout::{Caller, Layout};
 use models::component::{ComponentId, HarmSignal};
 use models::reading::Kind;
+use models::requests::workload::WorkloadId;
 use models::service::ServiceId;
 use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;
 
 use super::backlog::Backlog;
 use super::counts::Counts;
-use crate::measure::Measure;
+use super::paths::{Graph, Node};
 use crate::measure::reading::ReadingMeter;
+use crate::measure::{Measure, Meter, StepFigures};
 
 /// The readings of one component.
 #[derive(Clone, Copy)]
@@ -102,11 +104,19 @@ pub(super) fn incidents(layout: &Layout<'_>, measure: &Measure) -> Vec<DegradedP
             }
         }
     }
-    for (name, meter) in layout.scenario.workloads.keys().zip(&measure.workloads) {
-        if meter.steps.iter().all(|step| step.degraded == 0) {
-            continue;
-        }
-        let degraded = |(at, step): (usize, &crate::measure::StepFigures)| {
+    found.extend(degraded_responses(layout, measure, &times, &by_design));
+    found
+}
+
+/// The incidents of degraded responses. `by_design` has the series of those that caches serve on purpose.
+fn degraded_responses(
+    layout: &Layout<'_>,
+    measure: &Measure,
+    times: &[(f64, f64)],
+    by_design: &[Vec<f64>],
+) -> Vec<DegradedPeriod> {
+    let detect = |workload: &str, meter: &Meter| {
+        let degraded = |(at, step): (usize, &StepFigures)| {
             let intended: f64 = by_design.iter().map(|events| events[at]).sum();
             // Stale responses stop being intended when the calls that should refresh them fail.
             let failed: u64 = measure.services.iter().map(|service| service.calls.steps[at].failed).sum();
@@ -114,7 +124,33 @@ pub(super) fn incidents(layout: &Layout<'_>, measure: &Measure) -> Vec<DegradedP
         };
         let events: Vec<f64> = meter.steps.iter().enumerate().map(degraded).collect();
         let total: Vec<f64> = meter.steps.iter().map(|step| (step.ok + step.failed) as f64).collect();
-        found.extend(Counts { times: &times, events: &events, total: &total }.rate(Harm::DegradedResponses, name, &[]));
+        Counts { times, events: &events, total: &total }.rate(Harm::DegradedResponses, workload, &[])
+    };
+    let has_any = |meter: &Meter| meter.steps.iter().any(|step| step.degraded > 0);
+    let workloads = layout.scenario.workloads.keys().zip(&measure.workloads).filter(|(_, meter)| has_any(meter));
+    let mut found: Vec<DegradedPeriod> = workloads.flat_map(|(name, meter)| detect(name, meter)).collect();
+    // No client sees the fallback of a consumer. It counts for the busiest workload whose messages it processes.
+    for site in &layout.sites {
+        let (Caller::Component(id), meter) = (site.caller, &measure.services[usize::from(site.callee.0)].calls) else {
+            continue;
+        };
+        let edges = if has_any(meter) { Graph::of(layout).above(Node::component(id)) } else { Vec::new() };
+        let publishers = edges.iter().filter_map(|edge| match edge.from {
+            Node::Other(Caller::Workload(workload)) => Some(workload),
+            _ => None,
+        });
+        let requests =
+            |id: &WorkloadId| -> u64 { measure.workloads[usize::from(id.0)].steps.iter().map(|step| step.begun).sum() };
+        let Some(workload) = publishers.max_by_key(requests) else { continue };
+        let mut own = detect(layout.caller(Caller::Workload(workload)), meter);
+        let starts_before_end =
+            |a: &DegradedPeriod, b: &DegradedPeriod| a.from_s.unwrap_or(0.0) < b.to_s.unwrap_or(f64::INFINITY);
+        own.retain(|new| {
+            !found
+                .iter()
+                .any(|old| old.subject == new.subject && starts_before_end(old, new) && starts_before_end(new, old))
+        });
+        found.extend(own);
     }
     found
 }

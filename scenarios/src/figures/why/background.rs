@@ -2,10 +2,11 @@
 //!
 //! Each kind of harm starts its own chain, such as "consumers fall behind" or "retries repeat the operation". Where the
 //! chain reaches calls that fail or are slow, it continues with the same analysis as for client requests.
+//! Replication and backups are not traced, so the causes of lost and stale data also refer to the injected faults.
 
+mod backlogs;
 mod blocked;
 mod data;
-mod graph;
 mod messages;
 mod repeats;
 
@@ -17,7 +18,8 @@ use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;
 use sim_core::why::{Cause, Evidence, Why};
 
-use super::{Inquiry, name};
+use super::Inquiry;
+use super::baseline::change;
 use crate::figures::Replication;
 
 /// A value has risen if it is this many times what it was before the incident.
@@ -40,13 +42,13 @@ pub(super) fn why(mut inquiry: Inquiry<'_>, replication: &Replication, incident:
     match incident.harm() {
         Harm::Backlog => {
             // What made the backlog grow may be over while it drains.
-            let peak = inquiry.step_at(incident.worst.1) + 1;
+            let peak = inquiry.step_at(incident.worst.1) + 2;
             inquiry.during.end = peak.clamp(start + 1, inquiry.during.end);
             inquiry.why_backlog(component())
         }
         Harm::DeadLetters => inquiry.why_discarded(component()),
         Harm::Redelivery => inquiry.why_redelivered(component()),
-        Harm::RepeatedOperations => inquiry.why_repeated(component()),
+        Harm::RepeatedOperations => inquiry.why_repeated(component(), incident.size() as f64),
         Harm::LostWrites => inquiry.why_lost(component()),
         Harm::StaleReads => inquiry.why_stale(component()),
         Harm::DegradedResponses => inquiry.why_degraded(layout.workload(&incident.subject)),
@@ -99,16 +101,8 @@ impl Finding {
 }
 
 impl Inquiry<'_> {
-    fn finding(&self, kind: &str, at: Part, claim: String) -> Finding {
-        let (kind, place) = (kind.to_owned(), name(self.layout, at).to_owned());
-        let cause = Cause { kind, at: place, claim, from_s: None, is_certain: true, evidence: Vec::new() };
-        Finding { cause, at: Some(at) }
-    }
-
-    /// The step that contains this time, or the last step.
-    fn step_at(&self, seconds: f64) -> usize {
-        let steps = &self.measure.run.steps;
-        steps.partition_point(|step| step.end.as_secs_f64() <= seconds).min(steps.len() - 1)
+    fn found(&self, kind: &str, at: Part, claim: String) -> Finding {
+        Finding { cause: self.finding(kind, at, claim, Vec::new()), at: Some(at) }
     }
 
     /// The same inquiry, starting this many seconds earlier.
@@ -138,7 +132,7 @@ impl Inquiry<'_> {
 /// Evidence that a value has risen, if it has.
 fn rise(what: &str, unit: &str, (before, during): (f64, f64)) -> Option<Evidence> {
     let has_risen = during > RISEN * before && during.is_finite();
-    has_risen.then(|| Evidence::Changed { what: what.to_owned(), unit: unit.to_owned(), before, during })
+    has_risen.then(|| change(what, unit, (before, during)))
 }
 
 /// A duration for people: "450 ms", "42 s" or "8 min".

@@ -30,7 +30,7 @@ impl Inquiry<'_> {
         let BudgetStatus { expected, desired, healthy, .. } = refused.budget;
         let claim = format!("the PodDisruptionBudget of {}, {setting}, allows no eviction", incident.subject);
         let budget = self
-            .finding("disruption budget", Part::Service(refused.service), claim)
+            .found("disruption budget", Part::Service(refused.service), claim)
             .noting(format!("{healthy} of {expected} pods are ready, and it requires {desired} to stay ready"));
         // More ready pods would not help a budget that requires them all.
         let unready = refused.unready.filter(|_| desired < expected);
@@ -51,18 +51,18 @@ impl Inquiry<'_> {
             };
             let claim = format!("the analysis of {release} is inconclusive, so the rollout waits for an operator");
             let requests = format!("requests served by the new version until then: {}", counts.map(until).sum::<u64>());
-            return self.finding("inconclusive analysis", at, claim).noting(requests).root();
+            return self.found("inconclusive analysis", at, claim).noting(requests).root();
         }
         let deadline = stall.reason.map(|_| Evidence::Seen("its progress deadline has passed".to_owned()));
         let claim = format!("the rollout of {release} waits for pods to become ready");
         let pods = stall.unready.map(|(set, why)| self.why_not_ready(replication, set, why));
-        self.finding("no progress", at, claim).with(deadline).because(pods.unwrap_or_default())
+        self.found("no progress", at, claim).with(deadline).because(pods.unwrap_or_default())
     }
 
     fn why_not_ready(&self, replication: &Replication, set: ReplicaSetId, why: Unready) -> Chain {
         let pods = &self.layout.pods[usize::from(set.0)];
         let (service, of) = (pods.service, &pods.name);
-        let finding = |kind, claim| self.finding(kind, Part::Service(service), claim);
+        let finding = |kind, claim| self.found(kind, Part::Service(service), claim);
         match why {
             Unready::Unschedulable => {
                 let unfit = replication.unplaced.iter().find(|(other, ..)| *other == set);
@@ -74,7 +74,7 @@ impl Inquiry<'_> {
                 let needed = lacked.find(|(_, (pod, _))| matches!(pod, Affected::Pod(other, _) if *other == set));
                 let needed = needed.map(|(_, (_, needed))| {
                     let at = Part::Service(*needed);
-                    self.finding("no backend", at, format!("{} is not available", name(self.layout, at))).root()
+                    self.found("no backend", at, format!("{} is not available", name(self.layout, at))).root()
                 });
                 let claim = format!("pods of {of} cannot start without a service that they need");
                 finding("missing dependency", claim).because(needed.unwrap_or_default())

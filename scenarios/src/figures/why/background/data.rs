@@ -4,19 +4,17 @@ use language::layout::Caller;
 use models::chaos::{Hits, Named};
 use models::component::database::replication::Replication;
 use models::component::{Component, ComponentId};
-use models::incident::{Affected, Incident};
 use models::requests::setback::Part;
 use models::service::ServiceId;
 use sim_core::metric;
 
-use super::graph::Graph;
 use super::{Chain, Finding, LOOKBACK, rise};
-use crate::figures::why::{Inquiry, name, ranked};
+use crate::figures::why::{Inquiry, name};
 
 impl Inquiry<'_> {
     pub(super) fn why_lost(&self, id: ComponentId) -> Chain {
-        let ((at, settings), graph) = (self.settings_of(id), Graph::of(self.layout));
-        let finding = |kind, claim| self.finding(kind, Part::Component(id), claim);
+        let (at, settings) = self.settings_of(id);
+        let finding = |kind, claim| self.found(kind, Part::Component(id), claim);
         if self.is_restored(id) {
             return finding("restore", format!("{at} was restored from a backup that lacks later writes")).root();
         }
@@ -24,7 +22,7 @@ impl Inquiry<'_> {
             return finding("flush", format!("a fault destroyed the contents of {at}")).root();
         }
         let recent = self.looking_back(LOOKBACK);
-        let hosts = self.hosts(id, &graph);
+        let hosts = self.hosts(id);
         let outage = || hosts.iter().find_map(|host| recent.outage(*host)).map(Finding::root).unwrap_or_default();
         match settings {
             Component::Database(_) if self.count_of(id, metric::DESTROYED) > self.count_of(id, metric::LOST) => {
@@ -55,18 +53,22 @@ impl Inquiry<'_> {
 
     pub(super) fn why_stale(&self, id: ComponentId) -> Chain {
         let ((at, _), readings) = (self.settings_of(id), self.readings_of(id));
-        let hosts = self.hosts(id, &Graph::of(self.layout));
+        let hosts = self.hosts(id);
         let (counts, seconds): (Vec<f64>, Vec<f64>) = readings.durations("lag").into_iter().unzip();
         let (reads, lag) = (self.rates_of(&counts), self.rates_of(&seconds));
         let lag = rise("replication lag", "ms", (1e3 * lag.0 / reads.0, 1e3 * lag.1 / reads.1));
         let claim = format!("reads of {at} go to replicas that lag behind");
-        let symptom = self.finding("replica lag", Part::Component(id), claim).with(lag);
+        let symptom = self.found("replica lag", Part::Component(id), claim).with(lag);
         if self.onset == 0 {
             return symptom.root();
         }
         let recent = self.looking_back(LOOKBACK);
-        if recent.was_applied(&|named| matches!(named, Named::Emptied(name) | Named::Restored(name) if name == at)) {
-            return self.finding("lost data", Part::Component(id), format!("reads of {at} miss lost data")).root();
+        let lost = readings.series(&[metric::DESTROYED]);
+        if let Some(step) = (0..=self.onset.min(lost.len() - 1)).rfind(|step| lost[*step] > 0.0) {
+            let claim = format!("reads of {at} miss data that was lost");
+            return self
+                .found("lost data", Part::Component(id), claim)
+                .or_deeper(self.over(step..step + 1).why_lost(id));
         }
         if let Some(evidence) = rise("write rate", "1/s", self.rates_of(&readings.series(&["writes"]))) {
             return symptom.or_deeper(self.why_more_traffic(id, "writes", evidence));
@@ -75,7 +77,14 @@ impl Inquiry<'_> {
             let fault = self.network_fault(*host).or_else(|| recent.outage(*host)).map(Finding::root);
             fault.or_else(|| Some(self.explain_service(*host)).filter(|(why, _)| !why.chain.is_empty()))
         });
-        symptom.or_deeper(cause.unwrap_or_default())
+        // The members of a store are not replicas of a service.
+        let cut_off = || {
+            let fault =
+                self.active_fault(Part::Component(id), &|hits| hits == Hits::Messages).filter(|_| hosts.is_empty())?;
+            let claim = format!("the network cuts members of {at} off from their leader (fault {fault})");
+            Some(self.found("network", Part::Component(id), claim).certain_if(false).root())
+        };
+        symptom.or_deeper(cause.or_else(cut_off).unwrap_or_default())
     }
 
     /// Whether a restore from a backup finished during the incident.
@@ -84,9 +93,9 @@ impl Inquiry<'_> {
     }
 
     /// The services whose replicas hold the data of a component.
-    fn hosts(&self, id: ComponentId, graph: &Graph) -> Vec<ServiceId> {
+    fn hosts(&self, id: ComponentId) -> Vec<ServiceId> {
         let (scenario, (at, settings)) = (self.layout.scenario, self.settings_of(id));
-        let mut users = graph.users(id);
+        let mut users = self.users_of(id);
         users.retain(|user| {
             settings.divides(1).is_none() || scenario.keeps(&scenario.services[usize::from(user.0)], at)
         });
@@ -103,46 +112,34 @@ impl Inquiry<'_> {
         all.any(|(id, at)| within.contains(&at.as_secs_f64()) && is_such(strikes[usize::from(id.0)].what.names()))
     }
 
-    /// The failures of a service's pods that overlap the incident.
-    pub(super) fn pod_failures(&self, id: ServiceId) -> Vec<Incident> {
-        let (from, to) = (self.time(self.during.start), self.time(self.during.end));
-        let all = self.measure.cluster.recoveries.0.iter().map(|(until, (recovery, _))| (until, recovery.incident));
-        let own = all.filter(|(until, incident)| {
-            matches!(incident.affected, Affected::Pod(set, _) if self.layout.pods[usize::from(set.0)].service == id)
-                && incident.since.as_secs_f64() <= to
-                && until.as_secs_f64() >= from
-        });
-        own.map(|(_, incident)| incident).collect()
-    }
-
     /// What took replicas of a service away.
     fn outage(&self, id: ServiceId) -> Option<Finding> {
         let at = name(self.layout, Part::Service(id));
-        let causes = ranked(self.pod_failures(id).into_iter().map(|incident| (incident.cause, 1.0)));
+        let causes = self.incidents(id, &self.during);
         let terminated = causes.first().map(|(cause, _)| {
             let claim = format!("replicas of {at} terminated ({})", cause.label().replace('_', " "));
-            self.finding("terminated replica", Part::Service(id), claim)
+            self.found("terminated replica", Part::Service(id), claim)
         });
         let is_outage = |hits| matches!(hits, Hits::Pods | Hits::Nodes | Hits::Zones | Hits::Regions);
         terminated.or_else(|| self.network_fault(id)).or_else(|| {
-            let fault = self.active_fault(id, &is_outage)?;
+            let fault = self.active_fault(Part::Service(id), &is_outage)?;
             let claim = format!("replicas of {at} are unavailable or slow (fault {fault})");
-            Some(self.finding("unavailable replica", Part::Service(id), claim).certain_if(false))
+            Some(self.found("unavailable replica", Part::Service(id), claim).certain_if(false))
         })
     }
 
     /// A network fault that may have held up replication. Replication traffic is not traced, so it is only likely.
     fn network_fault(&self, id: ServiceId) -> Option<Finding> {
-        let fault = self.active_fault(id, &|hits| hits == Hits::Messages)?;
+        let fault = self.active_fault(Part::Service(id), &|hits| hits == Hits::Messages)?;
         let at = name(self.layout, Part::Service(id));
         let claim = format!("the network delays or cuts replication between replicas of {at} (fault {fault})");
-        Some(self.finding("network", Part::Service(id), claim).certain_if(false))
+        Some(self.found("network", Part::Service(id), claim).certain_if(false))
     }
 
-    /// The name of the last fault of such a kind that was active during the incident and can hit the service.
-    fn active_fault(&self, id: ServiceId, is_such: &dyn Fn(Hits) -> bool) -> Option<&str> {
+    /// The name of the last fault of such a kind that was active during the incident and can hit the part.
+    fn active_fault(&self, part: Part, is_such: &dyn Fn(Hits) -> bool) -> Option<&str> {
         let strikes: Vec<_> = self.layout.scenario.strikes().collect();
-        let (at, from) = (name(self.layout, Part::Service(id)), self.time(self.during.start));
+        let (at, from) = (name(self.layout, part), self.time(self.during.start));
         let until = self.time((self.onset + 1).min(self.during.end));
         let record = self.measure.chaos.injections.iter().rfind(|record| {
             let strike = &strikes[usize::from(record.fault.0)];

@@ -8,30 +8,40 @@ use models::requests::setback::{Part, Repeat};
 use models::requests::workload::WorkloadId;
 use sim_core::why::Evidence;
 
-use super::graph::{Graph, Node};
 use super::{Chain, RISEN};
 use crate::figures::mean;
+use crate::figures::troubles::paths::{Graph, Node};
 use crate::figures::why::{CERTAIN, Inquiry, name, ranked};
 
-/// How many seconds before a repeated operation completes its repeat may have been sent.
-const IN_FLIGHT: f64 = 10.0;
+/// How many seconds before a repeated operation completes its repeat may have been sent. The shortest that
+/// accounts for the operations is used.
+const IN_FLIGHT: [f64; 4] = [10.0, 60.0, 300.0, 1_800.0];
 
 impl Inquiry<'_> {
-    pub(super) fn why_repeated(&self, id: ComponentId) -> Chain {
-        let ((at, settings), recent) = (self.settings_of(id), self.looking_back(IN_FLIGHT));
-        let sites: Vec<SiteId> =
-            Graph::of(self.layout).above(Node::component(id)).iter().filter_map(|edge| edge.site).collect();
-        let resent = recent.steps().iter().flat_map(|step| &step.repeats).filter(|((site, _), _)| sites.contains(site));
+    /// The sources of extra attempts at `sites`, each with their number. `None` stands for redelivery.
+    fn repeat_sources(&self, sites: &[SiteId]) -> Vec<((SiteId, Option<Repeat>), f64)> {
+        let resent = self.steps().iter().flat_map(|step| &step.repeats).filter(|((site, _), _)| sites.contains(site));
         let resent = resent.map(|(&(site, how), count)| ((site, Some(how)), *count as f64));
         let redelivered = sites.iter().filter_map(|site| {
             let Caller::Component(queue) = self.layout.sites[usize::from(site.0)].caller else { return None };
-            // A stream does not count the retry of a failed record as a redelivery.
-            Some(((*site, None), recent.redeliveries(queue).0.max(recent.failed_attempts(&[*site]))))
+            Some(((*site, None), self.redeliveries(queue).0))
         });
-        let sources = ranked(resent.chain(redelivered));
+        ranked(resent.chain(redelivered))
+    }
+
+    pub(super) fn why_repeated(&self, id: ComponentId, size: f64) -> Chain {
+        let (at, settings) = self.settings_of(id);
+        let sites: Vec<SiteId> =
+            Graph::of(self.layout).above(Node::component(id)).iter().filter_map(|edge| edge.site).collect();
+        let is_enough = |recent: &Inquiry<'_>| {
+            recent.repeat_sources(&sites).iter().map(|(_, count)| count).sum::<f64>() >= size / 2.0
+        };
+        let mut periods = IN_FLIGHT.iter().map(|seconds| self.looking_back(*seconds));
+        let recent = periods.find(is_enough).unwrap_or_else(|| self.clone());
+        let sources = recent.repeat_sources(&sites);
         let no_keys = matches!(settings, Component::Ledger(ledger) if !ledger.once);
         let symptom = self
-            .finding("repeated operation", Part::Component(id), format!("{at} runs operations again"))
+            .found("repeated operation", Part::Component(id), format!("{at} runs operations again"))
             .with(no_keys.then(|| Evidence::Seen("it has no idempotency keys".to_owned())));
         let Some(&((site, how), count)) = sources.first() else { return symptom.because(Chain::default()) };
         let is_certain = count >= CERTAIN * sources.iter().map(|(_, count)| count).sum::<f64>();
@@ -41,12 +51,12 @@ impl Inquiry<'_> {
             (Caller::Component(queue), None) => recent.why_redelivered(queue),
             (_, Some(Repeat::Shadow)) => {
                 let claim = format!("shadow traffic to {to} repeats requests");
-                self.finding("shadow traffic", Part::Service(callee), claim).root()
+                self.found("shadow traffic", Part::Service(callee), claim).root()
             }
             (_, how) => {
                 let how = how.unwrap_or(Repeat::Retry);
                 let claim = format!("{} from {from} to {to} repeat requests that are not idempotent", how.label());
-                let mut source = self.finding(how.label(), Part::Service(callee), claim);
+                let mut source = self.found(how.label(), Part::Service(callee), claim);
                 source.cause.at = from.to_owned();
                 source.at = if let Caller::Service(id) = caller { Some(Part::Service(id)) } else { None };
                 // Hedges are sent at the normal latency too, so only a change of latency is a deeper cause.
@@ -87,7 +97,7 @@ impl Inquiry<'_> {
             same += if has_same_root(other) { *count } else { 0.0 };
         }
         let claim = format!("{from} falls back because its calls to {to} fail");
-        let fallback = self.finding("fallback", Part::Service(callee), claim).certain_if(same >= CERTAIN * all);
+        let fallback = self.found("fallback", Part::Service(callee), claim).certain_if(same >= CERTAIN * all);
         fallback.because(chain)
     }
 

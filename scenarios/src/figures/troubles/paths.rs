@@ -4,13 +4,12 @@ use std::collections::BTreeSet;
 
 use language::layout::{Caller, Layout};
 use language::schema::{Step, walk};
-use models::component::ComponentId;
+use models::component::{Component, ComponentId};
 use models::requests::plan::SiteId;
-use models::service::ServiceId;
 
 /// Something that runs on behalf of a request.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Node {
+pub(in crate::figures) enum Node {
     /// The indices of a service and of its endpoint.
     Endpoint(usize, usize),
     /// A workload or a component.
@@ -18,25 +17,25 @@ pub(super) enum Node {
 }
 
 impl Node {
-    pub(super) fn component(id: ComponentId) -> Node {
+    pub(in crate::figures) fn component(id: ComponentId) -> Node {
         Node::Other(Caller::Component(id))
     }
 }
 
 /// A call, the use of a component, or the replacement of an endpoint in a new version.
 #[derive(Clone, Copy)]
-pub(super) struct Edge {
-    pub(super) from: Node,
-    pub(super) to: Node,
-    pub(super) site: Option<SiteId>,
+pub(in crate::figures) struct Edge {
+    pub(in crate::figures) from: Node,
+    pub(in crate::figures) to: Node,
+    pub(in crate::figures) site: Option<SiteId>,
     /// Whether a fallback or a cache can respond if the call fails.
-    pub(super) is_optional: bool,
+    pub(in crate::figures) is_optional: bool,
 }
 
-pub(super) struct Graph(Vec<Edge>);
+pub(in crate::figures) struct Graph(Vec<Edge>);
 
 impl Graph {
-    pub(super) fn of(layout: &Layout<'_>) -> Graph {
+    pub(in crate::figures) fn of(layout: &Layout<'_>) -> Graph {
         let scenario = layout.scenario;
         let endpoint = |to: &str| scenario.resolve(to).map(|(service, endpoint)| Node::Endpoint(service, endpoint));
         let mut edges = Vec::new();
@@ -53,7 +52,7 @@ impl Graph {
                     if let Step::Use(usage) = step {
                         let to = Node::component(layout.component(&usage.of));
                         edges.push(Edge { from, to, site: None, is_optional: false });
-                        if matches!(scenario.components[&usage.of], models::component::Component::Cache(_)) {
+                        if matches!(scenario.components[&usage.of], Component::Cache(_)) {
                             cached.push(path.to_owned());
                         }
                     }
@@ -76,24 +75,13 @@ impl Graph {
     }
 
     /// The edges of all paths that end at `node`.
-    pub(super) fn above(&self, node: Node) -> Vec<Edge> {
+    pub(in crate::figures) fn above(&self, node: Node) -> Vec<Edge> {
         self.follow(node, |edge| (edge.to, edge.from))
     }
 
     /// The edges of all paths that start at `node`.
-    pub(super) fn below(&self, node: Node) -> Vec<Edge> {
+    pub(in crate::figures) fn below(&self, node: Node) -> Vec<Edge> {
         self.follow(node, |edge| (edge.from, edge.to))
-    }
-
-    /// The services that use a component.
-    pub(super) fn users(&self, id: ComponentId) -> Vec<ServiceId> {
-        let users = self.0.iter().filter_map(|edge| match edge.from {
-            Node::Endpoint(service, _) if edge.to == Node::component(id) => Some(ServiceId(service as u16)),
-            _ => None,
-        });
-        let mut users: Vec<ServiceId> = users.collect();
-        users.dedup();
-        users
     }
 
     fn follow(&self, start: Node, ends: fn(&Edge) -> (Node, Node)) -> Vec<Edge> {
