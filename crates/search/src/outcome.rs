@@ -44,7 +44,7 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// The position of the incident that explains the violation, among the `incidents` of a run of [`text`](Self::text).
+    /// The position of the violating incident among the `incidents` of a run of [`text`](Self::text).
     pub fn incident(&self, subject: &Subject, incidents: &[DegradedPeriod]) -> Option<usize> {
         let check = subject.check(&self.goal, &self.case)?;
         let (from, until) = subject.window(&self.case, check.during);
@@ -73,7 +73,7 @@ pub struct Outcome {
     pub known: u64,
     /// How many violated a goal, confirmed or not.
     pub doubtful: u64,
-    /// How many violations remain undecided: no run was left to confirm them, or they were lasting but on one seed only.
+    /// How many violations remain undecided: no run was left to confirm them, or they lasted on one seed only.
     pub open: u64,
     /// How many could not be evaluated: the run exceeded the size limit, or a goal's metric had no data.
     pub unjudged: u64,

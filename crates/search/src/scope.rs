@@ -52,7 +52,7 @@ pub struct Scope {
     pub baseline_incidents: Vec<Incident>,
     /// The number of faults that hit something in completed runs, by kind.
     pub injected: BTreeMap<String, u64>,
-    /// The number of faults that hit nothing, by kind: they found no victim, or their run was identical to the baseline.
+    /// The number of faults that hit nothing, by kind: they found no victim, or their run equalled the baseline.
     pub hit_nothing: BTreeMap<String, u64>,
     /// The number of schedules in which every fault hit nothing.
     pub without_effect: u64,

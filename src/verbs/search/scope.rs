@@ -41,7 +41,10 @@ pub(super) fn sentences(scope: &Scope) -> Vec<String> {
 }
 
 pub(super) fn data(scope: &Scope) -> Value {
-    let incident = |Incident { harm, subject, from_s, to_s, size, .. }: &Incident| json!({ "harm": harm.id(), "subject": subject, "from_s": from_s, "to_s": to_s, "size": size });
+    let incident = |one: &Incident| {
+        let Incident { harm, subject, from_s, to_s, size, .. } = one;
+        json!({ "harm": harm.id(), "subject": subject, "from_s": from_s, "to_s": to_s, "size": size })
+    };
     let faults = |schedule: &Vec<ScheduledFault>| schedule.iter().map(ScheduledFault::written).collect::<Vec<_>>();
     let untested = scope.untested.iter().map(|(reason, kinds)| (reason.id().to_owned(), json!(kinds)));
     let other_harm = scope.other_harm.iter().map(|(harm, count)| (harm.id().to_owned(), json!(count)));

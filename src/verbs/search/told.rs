@@ -170,8 +170,8 @@ impl SearchReport<'_> {
         }
         if let Some(first) = self.scope.oversized.first() {
             text += &say(format!(
-                "{} exceeded the simulation size limit and could not be evaluated. This usually means that a backlog or \
-                 retries grew without bound. The first was:",
+                "{} exceeded the simulation size limit and could not be evaluated. This usually means that a \
+                 backlog or retries grew without bound. The first was:",
                 counted(oversized, "schedule")
             ));
             text += &listed(first);

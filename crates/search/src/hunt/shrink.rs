@@ -1,7 +1,7 @@
 //! Shrinks a confirmed violation: first its faults, then the run, then the system.
 //!
-//! The faults come first, because a smaller system could fail under faults that the real one tolerates. A smaller system
-//! is accepted only if, without faults, it is as healthy as the original.
+//! The faults come first, because a smaller system could fail under faults that the real one tolerates. A smaller
+//! system is accepted only if, without faults, it is as healthy as the original.
 
 use sim_core::harm::Harm;
 use sim_core::search::shrink;
@@ -20,7 +20,7 @@ const BAD_SHARE_NOISE: f64 = 0.001;
 
 /// Whether a `smaller` system is as healthy as the `original`, both without faults.
 ///
-/// Incidents alone do not decide this: a pod that cannot be scheduled, or a service that is always slow, may raise none.
+/// Incidents alone do not decide this: an unschedulable pod, or a service that is always slow, may raise none.
 fn is_as_healthy(smaller: &Run, original: &Run) -> bool {
     let harm = |run: &Run, harm: Harm| {
         let of_kind = || run.incidents.iter().filter(|incident| incident.harm == harm);
