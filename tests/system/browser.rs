@@ -213,11 +213,11 @@ fn by_switches(browser: &Browser, _: &Scratch) {
         browser.click(Mouse, "#chart-overview .legend button");
         assert_eq!(curves("overview"), left);
     }
-    let (shop, stock) = (named("shop"), named("stock"));
+    let (shop, stock) = (named("shop"), named("* stock"));
     assert!(stock > 2);
     browser.click(Mouse, ".opener");
     browser.click(Mouse, "[aria-label=services] [value=stock]");
-    assert_eq!((named("shop"), named("stock"), curves("calls-by-service")), (shop, 0, 1));
+    assert_eq!((named("shop"), named("* stock"), curves("calls-by-service")), (shop, 0, 1));
     browser.click(Mouse, "[aria-label=replications] .all");
     browser.click(Mouse, "[aria-label=replications] [value='3']");
     assert_eq!(curves("replications"), 1);
