@@ -1,7 +1,7 @@
 //! Infers the event that triggered an incident: the one that best fits its root cause in place, mechanism and time.
 //!
-//! An event counts for more the closer it is to the root cause, if the symptoms that it produces were observed, if it is
-//! severe, and if it is recent. A mild event without its symptoms is never named, nor is a fault that was injected
+//! An event counts for more the closer it is to the root cause, if the symptoms that it produces were observed, if it
+//! is severe, and if it is recent. A mild event without its symptoms is never named, nor is a fault that was injected
 //! repeatedly without an incident. The result is a correlation, which [`crate::confirm`] can test.
 
 mod candidates;

@@ -21,7 +21,7 @@ use crate::measure::chaos::InjectionRecord;
 /// Harm to messages and data can surface this many seconds after its trigger has ended, as after a visibility timeout.
 const LINGERS: f64 = 900.0;
 
-/// What decides between events with equal scores. Operators often respond to a fault, and traffic follows their actions.
+/// Decides between events with equal scores. Operators often respond to a fault, and traffic follows their actions.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Precedence {
     Background,
@@ -141,7 +141,7 @@ impl Ranking<'_> {
         let (release, name) = (&layout.scenario.releases[index], &layout.releases[index]);
         let log = scope.replication.measure.releases.log.iter();
         let log = log.take_while(|(at, ..)| at.as_secs_f64() < scope.onset + scope.step);
-        // The start of its latest rollout, its last change of phase, whether that was final, and the end of its version.
+        // When its latest rollout began and last changed phase, whether that phase is final, and when it was replaced.
         let mut latest: Option<(Time, Time, bool, Option<Time>)> = None;
         for (at, id, entry) in log {
             let is_final = matches!(entry.phase, Phase::Promoted | Phase::RolledBack);

@@ -1,7 +1,7 @@
 //! Finds increases in traffic: those that a workload's settings define, and those that a run measured.
 //!
-//! A defined increase can be removed by holding the earlier rate until the profile falls back to it. Recorded and bursty
-//! arrivals define none.
+//! A defined increase can be removed by holding the earlier rate until the profile falls back to it. Recorded and
+//! bursty arrivals define none.
 
 use language::schema::{Scenario, Workload};
 use models::traffic::{Arrivals, Profile, Shape};
