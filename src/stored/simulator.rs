@@ -4,13 +4,6 @@ use scenarios::study::{Cell, Piece};
 use sim_core::format::{self, FormatError};
 use sim_core::rng::hash_name;
 
-/// Ids of earlier releases whose runs this build reproduces exactly, so that their sweeps can be resumed.
-///
-/// Empty this list when a model or a metric changes. `tests/system/upgrade.rs` fails if the library's results change.
-const EQUIVALENT: &[&str] = &[
-    "1b32e7103b4562b6", // eb311306
-];
-
 /// A hash of the sources and dependencies that affect results. It is the same for every build of the same sources.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Simulator(String);
@@ -32,7 +25,7 @@ impl Simulator {
     }
 
     pub(crate) fn from_id(id: &str) -> Simulator {
-        if EQUIVALENT.contains(&id) { Simulator::current() } else { Simulator(id.to_owned()) }
+        Simulator(id.to_owned())
     }
 
     pub(crate) fn id(&self) -> &str {

@@ -82,36 +82,13 @@ fn a_half_finished_sweep_resumes_and_compares_with_a_finished_one() {
     for format in 1..=CURRENT {
         let scratch = stored("resume", format);
         scratch.expect(0, "sweep study.ron --out fresh");
-        let before = scratch.files("shard-1/cells");
         let said = scratch.expect(0, "sweep study.ron --out shard-1");
         assert_eq!(scratch.read("shard-1/study.json"), scratch.read("fresh/study.json"));
-        match format {
-            1 => assert!(said.contains("simulated again"), "{said}"),
-            2 => {
-                let after = scratch.files("shard-1/cells");
-                let reused = before.iter().filter(|cell| after.contains(cell)).count();
-                assert_eq!((reused, after.len()), (2, 5), "two old runs, two new ones and the plan: {said}");
-            }
-            // Whether these runs are reused depends on the sources of this build.
-            _ => {}
-        }
+        assert!(said.contains("simulated again"), "the fixtures come from other simulators: {said}");
         let compared: Value = serde_json::from_str(&scratch.expect(0, "compare sweep fresh --format json")).unwrap();
         assert_eq!(compared["comparisons"].as_array().unwrap().len(), 6, "three metrics at two points");
         assert_eq!(compared["points"][1]["estimates"], json(&scratch, "sweep/study.json")["points"][1]["estimates"]);
     }
-}
-
-/// `EQUIVALENT` in src/stored/simulator.rs lets sweeps reuse the runs of eb311306. That is sound only while this holds.
-#[test]
-fn the_library_gives_the_results_of_the_equivalent_release() {
-    let folder = fixtures().join("../system/snapshots");
-    let mut hash = 0xcbf2_9ce4_8422_2325_u64;
-    for (name, _) in crate::support::GLIMPSES {
-        let snapshot = fs::read_to_string(folder.join(format!("library__{name}.snap"))).unwrap();
-        let body = snapshot.split_once("\n---\n").unwrap().1;
-        hash = body.bytes().fold(hash, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3));
-    }
-    assert_eq!(hash, 0xe031_da63_f247_c712, "if a model or a metric changed, empty EQUIVALENT and remove this test");
 }
 
 #[test]
