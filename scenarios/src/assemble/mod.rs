@@ -10,7 +10,7 @@ mod releases;
 
 use language::inputs::Inputs;
 use language::layout::Layout;
-use language::schema::{LIMIT_DEFAULT, Scenario, Service, Step, Workload, by_name};
+use language::schema::{Scenario, Service, Step, Workload, by_name};
 use models::balance::{Balance, BuildContext, Pool};
 use models::component::{self, Component, DataOwner, Guest};
 use models::network::{Network, Region};
@@ -26,6 +26,7 @@ use sim_core::rng::hash_name;
 use sim_core::{Draw, Ratio, Seed, SimDuration};
 
 use self::plan::Planned;
+use crate::measure::objective::Objective;
 
 /// Builds the world that `scenario` describes; panics if it has not been [validated](language::validate).
 pub fn assemble(scenario: &Scenario, inputs: &Inputs, seed: Seed) -> World {
@@ -186,7 +187,7 @@ impl Assembly<'_> {
         let origins = Shares::new(&origins).expect(weighted);
         let targets = Shares::new(entries).expect(weighted);
         let built = workload::Workload::new(source, requests, origins, targets);
-        let built = built.with_limit(self.scenario.limit(name).unwrap_or(LIMIT_DEFAULT));
+        let built = built.with_limit(Objective::of_workload(self.scenario, name).threshold);
         let (prompt, output) = (workload.prompt.unwrap_or(Tokens::PROMPT), workload.output.unwrap_or(Tokens::OUTPUT));
         let built = built.with_priority(workload.priority).with_works(works).with_lengths(Lengths::new(prompt, output));
         let built = match &workload.visit {

@@ -1,15 +1,21 @@
 //! The health timeline: whether each part of the system was up, degraded or down in each step, with the evidence.
 //!
-//! - The system is degraded if at least 1% of client requests fail or are slow, and down at 50%.
-//! - A service is judged in the same way by the calls to it. It is also down while no replica is ready. It is degraded
-//!   while fewer than 75% are ready (the default availability threshold of a Kubernetes Deployment), or while its p95
-//!   latency is over three times the baseline.
+//! - Each part is degraded during the [incidents](super::troubles) that concern it: the system and its workloads by
+//!   their requests, a component and its consumer by their messages or data, a service by a blocked drain or rollout.
+//! - A service is also judged by the calls to it, as a workload is by its requests. From 50% bad requests, either is
+//!   down.
+//! - A service is down while no replica is ready. It is degraded while fewer than 75% are ready (the default
+//!   availability threshold of a Kubernetes Deployment), or while its p95 latency is over three times the baseline.
 //! - A node pool is down while no node is ready, and degraded while any node is not ready.
 //! - A component is down while its consensus group has no leader or no replica of its data is intact. It is degraded if
 //!   it loses data, a replica is not intact, its hit ratio halves, or a lower-is-better reading rises tenfold.
 //!
-//! The baseline is the median over the run, or over its first tenth if that was worse. A state improves only after six
-//! consecutive better steps. A part that is always slow is not detected, because it has no healthy baseline.
+//! The baseline is the median over the run, or over its first tenth if that was worse. A percentile or a ratio of one
+//! step is noisy, so it counts only where it misses the baseline in significantly more steps than elsewhere. A state
+//! improves only after six consecutive better steps. A part that is always slow is not detected, because it has no
+//! healthy baseline.
+
+mod incidents;
 
 use language::layout::Layout;
 use models::component::ComponentId;
@@ -20,25 +26,32 @@ use sim_core::order::Order;
 use sim_core::results::Table;
 use sim_core::{SimDuration, Time};
 
+use self::incidents::Incidents;
+use super::troubles::requests::rates::{self, Count, Tolerance};
+use super::troubles::requests::{BAD, Stream};
 use super::{Replication, reading};
 use crate::measure::StepFigures;
 use crate::measure::cluster::LeaderMeter;
 use crate::measure::reading::ReadingMeter;
 
-/// The shares of requests that go badly from which on something is degraded, and down.
-const BADLY: [f64; 2] = [0.01, 0.5];
-/// The share of pods that are ready from which on a service is available.
+/// A part is down from this fraction of bad requests, or of time without a leader.
+const DOWN: f64 = 0.5;
+/// A service is available from this fraction of ready replicas.
 const AVAILABLE: f64 = 0.75;
-/// So many times as long as usual is slow.
+/// This multiple of the baseline latency is slow.
 const SLOW: f64 = 3.0;
-/// From so few answers no percentile says anything.
-const ANSWERS_MIN: u64 = 20;
-/// A part is better once it has been so for this many steps.
+/// The fewest events with which a single step is evidence.
+const EVENTS_MIN: u64 = 20;
+/// A noisy value counts where it misses its baseline in this fraction of the steps.
+const PERSISTENT: Tolerance = Tolerance { floor: 0.5, budget: 0.6 };
+/// It must do so in this many steps, because the queues behind consecutive steps are not independent.
+const STEPS_MIN: f64 = 4.0;
+/// A state improves after this many consecutive better steps.
 const SETTLED: usize = 6;
-/// So many times as much as usual is too much, if it is so much more as well.
+/// A lower-is-better reading is too high above this multiple of its baseline plus this margin.
 const MUCH: (f64, f64) = (10.0, 10.0);
 
-/// How something is.
+/// The health of a part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum State {
     Up,
@@ -56,52 +69,44 @@ impl State {
     }
 }
 
-/// How something was in a step: how bad that is among others of its state, and what shows it.
+/// An observation in a step: the state that it implies, its severity within that state, and its description.
 type Finding = (State, f64, String);
 
-/// All parts over time: each stretch in which one was the same, with what its worst step showed.
+/// One kind of observation in each step. It may be shorter than the run.
+type Track = Vec<Option<Finding>>;
+
+/// The periods in which each part had one state, with the evidence of their worst step.
 pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Table {
     let (scenario, measure) = (layout.scenario, &replication.measure);
-    let mut board = Board { steps: &measure.run.steps, rows: Vec::new() };
-    let is_timed = scenario.workloads.keys().all(|name| scenario.limit(name).is_some());
-    let usual = usual_of(&measure.run.steps.iter().filter_map(p95).collect::<Vec<_>>());
-    board.add("run", "", |at| {
-        // Where the file does not say how soon answers have to come, none is late.
-        let StepFigures { late, .. } = measure.run.steps[at];
-        let step = StepFigures { late: if is_timed { late } else { 0 }, ..measure.run.steps[at] };
-        badly("requests", &step).into_iter().chain(slow(&step, usual)).collect()
-    });
-    for (index, name) in scenario.services.keys().enumerate() {
-        let steps = &measure.services[index].calls.steps;
-        let usual = usual_of(&steps.iter().filter_map(p95).collect::<Vec<_>>());
+    let steps = &measure.run.steps;
+    let mut board = Board { steps, rows: Vec::new() };
+    let incidents = Incidents::of(layout, replication);
+    board.add("run", "", &[incidents.requests(), incidents.responses(None), slow(steps)]);
+    // A single workload would only repeat the rows of the run.
+    if scenario.workloads.len() > 1 {
+        for ((name, meter), log) in scenario.workloads.keys().zip(&measure.workloads).zip(&measure.slow) {
+            let requests = bad("requests", &Stream::new(meter, log.objective, 0.0));
+            board.add("workload", name, &[requests, incidents.responses(Some(name)), slow(&meter.steps)]);
+        }
+    }
+    for (index, (name, meter)) in scenario.services.keys().zip(&measure.services).enumerate() {
         let pods = super::cluster::pods_over_time(layout, index, &measure.cluster);
-        board.add("service", name, |at| {
-            let ready = counts_at(&pods, steps[at].end).and_then(|counts| missing("replicas", counts, AVAILABLE));
-            badly("calls", &steps[at]).into_iter().chain(ready).chain(slow(&steps[at], usual)).collect()
-        });
+        let ready = steps.iter().map(|step| missing("replicas", counts_at(&pods, step.end)?, AVAILABLE)).collect();
+        // Callers may retry, so a steady error rate of a service need not meet their SLO.
+        let calls = bad("calls", &Stream::new(&meter.calls, meter.slow.objective, BAD));
+        board.add("service", name, &[calls, ready, incidents.of_service(name), slow(&meter.calls.steps)]);
     }
     for (name, counts) in scenario.nodes.keys().zip(&measure.cluster.pools) {
-        board.add("pool", name, |at| {
-            let counts = counts_at(counts, measure.run.steps[at].end);
-            counts.and_then(|counts| missing("nodes", counts, 1.0)).into_iter().collect()
-        });
+        let ready = steps.iter().map(|step| missing("nodes", counts_at(counts, step.end)?, 1.0)).collect();
+        board.add("pool", name, &[ready]);
     }
     for (index, name) in scenario.components.keys().enumerate() {
-        let told: Vec<(&ReadingMeter, Vec<f64>, f64)> = measure.components[index]
-            .iter()
-            .map(|meter| {
-                let values = reading::over_time(meter, &measure.run.steps);
-                let known: Vec<f64> = values.iter().copied().filter(|value| value.is_finite()).collect();
-                let usual = if meter.reading.better == Better::Lower { usual_of(&known) } else { median(&known) };
-                (meter, values, usual)
-            })
-            .collect();
-        let leaders = measure.cluster.leaders.get(&ConsensusGroupId::Component(ComponentId(index as u16)));
-        board.add("component", name, |at| {
-            let step = &measure.run.steps[at];
-            let told = told.iter().filter_map(|(meter, values, usual)| unusual(meter, *values.get(at)?, *usual));
-            told.chain(leaders.and_then(|leaders| leaderless(leaders, step, replication.end))).collect()
-        });
+        let mut tracks = vec![incidents.of_component(name)];
+        tracks.extend(measure.components[index].iter().map(|meter| readings(meter, steps)));
+        if let Some(leaders) = measure.cluster.leaders.get(&ConsensusGroupId::Component(ComponentId(index as u16))) {
+            tracks.push(steps.iter().map(|step| leaderless(leaders, step, replication.end)).collect());
+        }
+        board.add("component", name, &tracks);
     }
     Table::new("health", "kind,subject,state,from_s,to_s,evidence", board.rows)
 }
@@ -112,9 +117,10 @@ struct Board<'a> {
 }
 
 impl Board<'_> {
-    /// Adds a part; `look` says what was found of it in a step.
-    fn add(&mut self, kind: &str, subject: &str, look: impl Fn(usize) -> Vec<Finding>) {
-        let found: Vec<Finding> = (0..self.steps.len()).map(|at| together(look(at))).collect();
+    /// Adds the rows of a part.
+    fn add(&mut self, kind: &str, subject: &str, tracks: &[Track]) {
+        let findings = |at: usize| tracks.iter().filter_map(|track| track.get(at)?.clone()).collect();
+        let found: Vec<Finding> = (0..self.steps.len()).map(|at| together(findings(at))).collect();
         let mut stretches: Vec<(State, Time, Time, &Finding)> = Vec::new();
         let mut state = State::Up;
         for (at, (step, one)) in self.steps.iter().zip(&found).enumerate() {
@@ -127,10 +133,7 @@ impl Board<'_> {
                         *worst = one;
                     }
                 }
-                None => {
-                    let from = Time::from_nanos(step.end.as_nanos() - step.length.as_nanos());
-                    stretches.push((state, from, step.end, one));
-                }
+                None => stretches.push((state, step.start(), step.end, one)),
             }
         }
         let row = |(state, from, to, (.., evidence)): (State, Time, Time, &Finding)| {
@@ -141,39 +144,97 @@ impl Board<'_> {
     }
 }
 
-/// All that was found in a step, the worst first.
+/// Combines the findings of a step, worst first.
 fn together(mut found: Vec<Finding>) -> Finding {
     found.order_by(|a, b| b.0.cmp(&a.0).then(b.1.total_cmp(&a.1)));
     let (state, weight) = found.first().map_or((State::Up, 0.0), |(state, weight, _)| (*state, *weight));
     (state, weight, found.into_iter().map(|(.., evidence)| evidence).collect::<Vec<_>>().join("; "))
 }
 
-/// Requests that failed, were answered too late or never.
-fn badly(what: &str, step: &StepFigures) -> Option<Finding> {
-    let (bad, all) = (step.failed + step.late + step.never, step.ok + step.failed + step.never);
-    let share = bad as f64 / all as f64;
-    let state = if share >= BADLY[1] { State::Down } else { State::Degraded };
-    // One alone is chance.
-    (bad > 1 && share >= BADLY[0])
-        .then(|| (state, share, format!("{}% of {what} failed or were slow", short(100.0 * share))))
+/// The periods in which many requests of a stream failed or were slow.
+fn bad(what: &str, stream: &Stream<'_>) -> Track {
+    let mut track = vec![None; stream.counts.len()];
+    for period in stream.periods() {
+        mark_bad(what, &stream.counts[period.clone()], &mut track[period]);
+    }
+    track
 }
 
-/// Answers that took much longer than usual.
-fn slow(step: &StepFigures, usual: f64) -> Option<Finding> {
-    let p95 = p95(step).filter(|p95| *p95 > SLOW * usual)?;
-    let evidence = format!("p95 latency {} ms (baseline {} ms)", short(p95 / 1e6), short(usual / 1e6));
-    // How many requests go badly, or pods are missing, says more.
-    Some((State::Degraded, 0.0, evidence))
+/// Marks the steps of an incident with their pooled fraction of bad requests.
+fn mark_bad(what: &str, counts: &[Count], track: &mut [Option<Finding>]) {
+    for segment in rates::segments(counts) {
+        let share = segment.count.rate();
+        let state = if share >= DOWN { State::Down } else { State::Degraded };
+        let evidence = format!("{}% of {what} failed or were slow", short(100.0 * share));
+        track[segment.steps].fill(Some((state, share, evidence)));
+    }
 }
 
-/// So many there shall be, and so many are ready: fewer than this share is too few.
+/// The steps in which successful requests took much longer than usual.
+fn slow(steps: &[StepFigures]) -> Track {
+    let p95 = |step: &StepFigures| step.quantiles.map(|[_, p95, _]| p95 as f64);
+    let usual = usual_of(&steps.iter().filter_map(p95).collect::<Vec<_>>());
+    let finding = |step: &StepFigures| {
+        let p95 = p95(step).filter(|p95| *p95 > SLOW * usual)?;
+        let evidence = format!("p95 latency {} ms (baseline {} ms)", short(p95 / 1e6), short(usual / 1e6));
+        // It has the least severity, because bad requests and missing replicas say more.
+        Some((State::Degraded, 0.0, evidence))
+    };
+    let is_certain = |at: usize| {
+        steps[at].ok >= EVENTS_MIN && steps[at].quantiles.is_some_and(|[median, ..]| median as f64 > SLOW * usual)
+    };
+    significant(steps.iter().map(finding).collect(), &|at| steps[at].ok > 0, &is_certain)
+}
+
+/// Keeps the findings that are certain by themselves, and those of periods in which they are significantly frequent.
+fn significant(track: Track, is_observed: &dyn Fn(usize) -> bool, is_certain: &dyn Fn(usize) -> bool) -> Track {
+    let count = |at: usize| Count { bad: f64::from(track[at].is_some()), all: f64::from(is_observed(at)) };
+    let counts: Vec<Count> = (0..track.len()).map(count).collect();
+    let mut kept: Track = (0..track.len()).map(|at| track[at].clone().filter(|_| is_certain(at))).collect();
+    for segment in rates::elevated(&counts, PERSISTENT).into_iter().filter(|segment| segment.count.bad >= STEPS_MIN) {
+        // Steps without events do not interrupt the period.
+        let last = segment.steps.clone().rfind(|at| track[*at].is_some()).unwrap_or(segment.steps.start);
+        let mut latest = None;
+        for at in segment.steps.start..=last {
+            latest = track[at].clone().or(latest);
+            kept[at].clone_from(&latest);
+        }
+    }
+    kept
+}
+
+/// The steps in which a reading of a component is far from its baseline.
+fn readings(meter: &ReadingMeter, steps: &[StepFigures]) -> Track {
+    let values = reading::over_time(meter, steps);
+    let known: Vec<f64> = values.iter().copied().filter(|value| value.is_finite()).collect();
+    let usual = if meter.reading.better == Better::Lower { usual_of(&known) } else { median(&known) };
+    let mut track: Track = values.iter().map(|value| unusual(meter, *value, usual)).collect();
+    let is_observed = |at: usize| values[at].is_finite();
+    let sum = |at: usize| meter.steps[at].1;
+    match meter.reading.kind {
+        Kind::Loss(_) | Kind::Level(_) => track,
+        Kind::Count(_) => significant(track, &is_observed, &|at| sum(at).sum >= u128::from(EVENTS_MIN)),
+        Kind::Span => significant(track, &is_observed, &|at| sum(at).weight >= u128::from(EVENTS_MIN)),
+        Kind::Share => {
+            // A cache is empty when the run starts, which is not a loss of health.
+            let filled = values.iter().position(|value| *value >= usual).unwrap_or(0);
+            if meter.reading.better == Better::Higher {
+                track[..filled].fill(None);
+            }
+            let is_certain = |at: usize| sum(at).weight as f64 * usual / 100.0 >= (5 * EVENTS_MIN) as f64;
+            significant(track, &is_observed, &is_certain)
+        }
+    }
+}
+
+/// A finding if less than the fraction `enough` of the wanted replicas or nodes is ready.
 fn missing(what: &str, (wanted, ready): (u32, u32), enough: f64) -> Option<Finding> {
     let share = f64::from(ready) / f64::from(wanted);
     let state = if ready == 0 { State::Down } else { State::Degraded };
     (wanted > 0 && share < enough).then(|| (state, 1.0 - share, format!("{ready} of {wanted} {what} ready")))
 }
 
-/// What a component tells of itself, if it is far from what it usually is.
+/// A finding if a reading of a component is far from its baseline.
 fn unusual(meter: &ReadingMeter, value: f64, usual: f64) -> Option<Finding> {
     let (name, kind, better) = (meter.reading.name, meter.reading.kind, meter.reading.better);
     let unit = match kind {
@@ -196,21 +257,17 @@ fn unusual(meter: &ReadingMeter, value: f64, usual: f64) -> Option<Finding> {
     is_odd.then(|| (state, weight, format!("{name} {}{unit} (baseline {}{unit})", short(value), short(usual))))
 }
 
-/// Members of a component that had no leader in a part of a step.
+/// A finding if a consensus group had no leader during part of a step.
 fn leaderless(leaders: &LeaderMeter, step: &StepFigures, end: Time) -> Option<Finding> {
-    let from = Time::from_nanos(step.end.as_nanos() - step.length.as_nanos());
+    let from = step.start();
     let ends = leaders.log.0.iter().skip(1).map(|(at, _)| *at).chain([end]);
     let without = leaders.log.0.iter().zip(ends).filter(|((_, leader), _)| leader.is_none());
     let in_step =
         without.map(|((since, _), until)| until.min(step.end).since((*since).max(from).min(until.min(step.end))));
     let missing = in_step.fold(SimDuration::ZERO, |sum, span| sum + span);
     let share = missing.as_secs_f64() / step.length.as_secs_f64();
-    let state = if share >= BADLY[1] { State::Down } else { State::Degraded };
+    let state = if share >= DOWN { State::Down } else { State::Degraded };
     (missing > SimDuration::ZERO).then(|| (state, share, format!("no leader for {} s", short(missing.as_secs_f64()))))
-}
-
-fn p95(step: &StepFigures) -> Option<f64> {
-    step.quantiles.filter(|_| step.ok >= ANSWERS_MIN).map(|[_, p95, _]| p95 as f64)
 }
 
 /// The last count at this time or before.
@@ -219,7 +276,7 @@ fn counts_at(counts: &[(Time, u32, u32)], time: Time) -> Option<(u32, u32)> {
     counts[..next].last().map(|&(_, wanted, ready)| (wanted, ready))
 }
 
-/// What is usual of something of which less is better: the median, or that of the first tenth if it began with more.
+/// The baseline of a lower-is-better value: its median, or that of the first tenth if that is higher.
 fn usual_of(values: &[f64]) -> f64 {
     median(values).max(median(&values[..values.len().div_ceil(10)]))
 }
@@ -231,7 +288,7 @@ fn median(values: &[f64]) -> f64 {
     values.get(values.len().saturating_sub(1) / 2).copied().unwrap_or(f64::INFINITY)
 }
 
-/// A number as people say it.
+/// Formats a number with one decimal below 100.
 fn short(value: f64) -> String {
     if value >= 100.0 || value == 0.0 { format!("{value:.0}") } else { format!("{value:.1}") }
 }

@@ -6,14 +6,18 @@
 //! Simulation, III.5). Latencies cover successful requests. Failures are counted by reason.
 //!
 //! A request is measured if it started after the warm-up, so successful, failed and unfinished requests add up to the
-//! total.
+//! total. Time series count a request in the step in which it ends. Incidents and their causes count a slow one in the
+//! step in which it passes its threshold (`slow`).
 
 pub(crate) mod chaos;
 pub(crate) mod cluster;
+mod finish;
+pub(crate) mod objective;
 pub(crate) mod pipeline;
 pub(crate) mod reading;
 pub(crate) mod release;
 pub(crate) mod setbacks;
+pub(crate) mod slow;
 pub(crate) mod windows;
 
 use std::collections::BTreeMap;
@@ -35,11 +39,13 @@ use sim_core::{SimDuration, Time};
 
 use self::chaos::ChaosMeter;
 use self::cluster::{ClusterMeter, Log, MemberLog, RecoveryEnd};
+use self::objective::Objective;
 use self::pipeline::Pushes;
 use self::reading::{PolicyMeter, ReadingMeter};
 use self::release::ReleasesMeter;
 use self::setbacks::{Attempts, SetbackStep};
-use self::windows::{Part, Stretches, Windows};
+use self::slow::{Ending, Outcomes, SlowLog};
+use self::windows::{Request, Stretches, Windows};
 
 /// Sections of a replication.
 const SECTIONS: u64 = 20;
@@ -51,8 +57,11 @@ const OUTCOMES: usize = Outcome::ALL.len();
 #[derive(Clone)]
 pub struct Measure {
     warm_up: Time,
-    /// By workload: how soon a good answer comes.
+    /// By workload: the latency threshold of `good_share`.
     limits: Vec<SimDuration>,
+    /// By workload: its objective, and the requests that passed that objective's threshold.
+    pub(crate) slow: Vec<SlowLog>,
+    step: SimDuration,
     section_length: SimDuration,
     /// When the current step began; `None` while warming up.
     measured_from: Option<Time>,
@@ -92,8 +101,12 @@ pub struct Measure {
 pub(crate) struct Meter {
     pub(crate) steps: Vec<StepFigures>,
     pub(crate) sections: Vec<Tally>,
-    /// By part of the run that a check looks at.
+    /// By window of a check. This and the following are set when the run has ended.
     pub(crate) windows: Vec<Stretches>,
+    /// By step.
+    pub(crate) outcomes: Vec<Outcomes>,
+    /// The latency threshold of `outcomes`; the longest one if the stream mixes workloads.
+    pub(crate) threshold: SimDuration,
 }
 
 /// Calls from one place.
@@ -112,7 +125,9 @@ pub(crate) struct Tally {
     pub(crate) latency: Histogram,
     /// Answers to customers that took longer than their workload's limit.
     pub(crate) late: u64,
-    /// How long customers who asked here have waited for an answer when the run ends.
+    /// In a window: successful requests that were hanging when the window ended.
+    hung: u64,
+    /// How long the requests that are in flight at the end of the run have waited.
     pub(crate) waiting: Histogram,
     /// Those of them who have waited for longer than the limit.
     pub(crate) overdue: u64,
@@ -126,11 +141,6 @@ pub(crate) struct StepFigures {
     pub(crate) begun: u64,
     pub(crate) ok: u64,
     pub(crate) failed: u64,
-    /// Of the answers, those that took too long.
-    pub(crate) late: u64,
-    /// Of those that began in it, those that were not answered until the end, though they waited for longer than the limit
-    /// and than any answer took.
-    pub(crate) never: u64,
     /// The successful requests that got a degraded response.
     pub(crate) degraded: u64,
     /// p50, p95 and p99 in nanoseconds, if any request was answered.
@@ -142,13 +152,13 @@ struct Step {
     end: Time,
     length: SimDuration,
     section: usize,
-    parts: Vec<Part>,
 }
 
 /// A service's stream of calls and its gauges.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub(crate) struct ServiceMeter {
     now: Tally,
+    pub(crate) slow: SlowLog,
     pub(crate) calls: Meter,
     pub(crate) attempts: u64,
     pub(crate) waits: Histogram,
@@ -166,6 +176,25 @@ pub(crate) struct Readings {
     last: Option<(Time, u64)>,
     /// The mean over each step.
     pub(crate) steps: Vec<(Time, f64)>,
+}
+
+impl ServiceMeter {
+    fn new(objective: Objective) -> ServiceMeter {
+        ServiceMeter {
+            now: Tally::default(),
+            slow: SlowLog::new(objective),
+            calls: Meter::default(),
+            attempts: 0,
+            waits: Histogram::default(),
+            gauges: Default::default(),
+        }
+    }
+}
+
+impl StepFigures {
+    pub(crate) fn start(&self) -> Time {
+        Time::from_nanos(self.end.as_nanos() - self.length.as_nanos())
+    }
 }
 
 impl Calls {
@@ -200,21 +229,25 @@ impl Tally {
             *mine += theirs;
         }
         self.late += other.late;
+        self.hung += other.hung;
         self.overdue += other.overdue;
         self.latency.merge(&other.latency);
         self.waiting.merge(&other.waiting);
     }
 
-    /// The share of requests that were answered well, and within a limit if there is one; `None` without requests.
+    /// The fraction of requests that succeeded, within a threshold if one is given; `None` without requests.
     ///
-    /// Who still waits counts as badly served once it has taken too long: longer than the limit, or else longer
-    /// than any answer took.
+    /// A request in flight counts as bad once it has waited longer than the threshold, or else longer than any
+    /// successful request took. So does one that hung until the end of its window.
     pub(crate) fn served(&self, within: Option<SimDuration>) -> Option<f64> {
-        let late = within.map_or(0.0, |within| self.latency.fraction_above(within.as_nanos()));
+        let late = match within {
+            Some(within) => self.ok() as f64 * self.latency.fraction_above(within.as_nanos()),
+            None => self.hung as f64,
+        };
         let patience = within.map_or_else(|| self.latency.max(), SimDuration::as_nanos);
         let in_vain = self.waiting.count() as f64 * self.waiting.fraction_above(patience);
         let all = self.ended() as f64 + in_vain;
-        (all > 0.0).then(|| self.ok() as f64 * (1.0 - late) / all)
+        (all > 0.0).then(|| (self.ok() as f64 - late) / all)
     }
 
     /// The share of customers' requests that were answered within their workload's limit, of those that were answered,
@@ -251,6 +284,12 @@ impl Tally {
         }
     }
 
+    /// Counts a request that is still in flight.
+    fn wait(&mut self, waited: SimDuration, limit: SimDuration) {
+        self.waiting.record(waited.as_nanos());
+        self.overdue += u64::from(waited > limit);
+    }
+
     /// Empties it, keeping its memory.
     fn clear(&mut self) {
         self.begun = 0;
@@ -262,15 +301,13 @@ impl Tally {
 
 impl Meter {
     fn close_step(&mut self, step: &Step, tally: &Tally) {
-        let &Step { end, length, section, ref parts } = step;
+        let &Step { end, length, section } = step;
         self.steps.push(StepFigures {
             end,
             length,
             begun: tally.begun,
             ok: tally.ok(),
             failed: tally.failed(),
-            late: tally.late,
-            never: 0,
             degraded: tally.of(Outcome::Degraded),
             quantiles: (tally.ok() > 0).then(|| tally.latency.quantiles([0.5, 0.95, 0.99])),
         });
@@ -278,23 +315,6 @@ impl Meter {
             self.sections.resize_with(section + 1, Tally::default);
         }
         self.sections[section].merge(tally);
-        self.windows.resize_with(parts.len(), Stretches::default);
-        for (stretches, part) in self.windows.iter_mut().zip(parts) {
-            stretches.end_step(*part, tally);
-        }
-    }
-
-    /// At the end of the run a customer has waited so long, who asked in this section and in these steps of parts.
-    fn wait(&mut self, waited: SimDuration, limit: SimDuration, section: usize, parts: &[(usize, usize)]) {
-        let mut wait = |tally: &mut Tally| {
-            tally.waiting.record(waited.as_nanos());
-            tally.overdue += u64::from(waited > limit);
-        };
-        self.sections.get_mut(section).into_iter().for_each(&mut wait);
-        for &(part, step) in parts {
-            let tally = self.windows.get_mut(part).and_then(|stretches| stretches.with_step(step));
-            tally.into_iter().for_each(&mut wait);
-        }
     }
 
     /// All sections together.
@@ -362,7 +382,10 @@ impl Measure {
         let scenario = layout.scenario;
         let Scenario { warm_up, duration, .. } = *scenario;
         let (workloads, regions) = (scenario.workloads.len(), scenario.regions.len().max(1));
+        let objectives: Vec<_> = scenario.workloads.keys().map(|name| Objective::of_workload(scenario, name)).collect();
         Measure {
+            slow: objectives.iter().copied().map(SlowLog::new).collect(),
+            step: scenario.step(),
             warm_up: Time::ZERO + warm_up,
             limits: scenario.workloads.keys().map(|name| scenario.limit(name).unwrap_or(LIMIT_DEFAULT)).collect(),
             section_length: (duration.saturating_sub(warm_up) / SECTIONS).max(scenario.step()),
@@ -373,10 +396,10 @@ impl Measure {
             run: Meter::default(),
             workloads: vec![Meter::default(); workloads],
             regions: vec![Meter::default(); regions],
-            services: vec![ServiceMeter::default(); scenario.services.len()],
+            services: Objective::of_services(layout, &objectives).into_iter().map(ServiceMeter::new).collect(),
             sites: vec![Calls::default(); layout.sites.len()],
             cluster: ClusterMeter { members: MemberLog::new(duration / 100), ..ClusterMeter::default() },
-            windows: Windows::of(scenario),
+            windows: Windows::of(scenario, workloads * regions + scenario.services.len()),
             releases: ReleasesMeter::default(),
             pushes: Pushes::default(),
             chaos: ChaosMeter::of(scenario),
@@ -418,28 +441,10 @@ impl Measure {
         for (workload, away) in world.clients_away(now) {
             self.clients[usize::from(workload.0)].iter_mut().for_each(|meter| meter.conclude(away));
         }
-        let patience = self.run.total().latency.max();
-        let open = world.open_requests().zip(world.open_setbacks(now));
-        for ((workload, region, began), setback) in open.filter(|((.., began), _)| *began >= self.counted_from) {
-            let customer = (workload, region);
-            let section = self.section(self.measured_from.unwrap_or(began), began);
-            let parts = self.windows.at(began);
-            let (workload, region) = (usize::from(workload.0), usize::from(region.0));
-            let limit = self.limits[workload];
-            let is_in_vain = now.since(began).as_nanos() > patience.max(limit.as_nanos());
-            if is_in_vain {
-                self.chaos.never_answered(began);
-                let step = self.run.steps.partition_point(|step| step.end < began);
-                self.setbacks.get_mut(step).into_iter().for_each(|step| step.count(customer, setback, false));
-            }
-            for meter in [&mut self.run, &mut self.workloads[workload], &mut self.regions[region]] {
-                meter.wait(now.since(began), limit, section, &parts);
-                let step = meter.steps.partition_point(|step| step.end < began);
-                if let Some(step) = meter.steps.get_mut(step).filter(|_| is_in_vain) {
-                    step.never += 1;
-                }
-            }
-        }
+        self.count_open_requests(world, now);
+        self.count_open_calls(world, now);
+        self.finish_windows();
+        self.finish_outcomes();
     }
 
     /// The number of the section that a time is in, of those that begin at `from`.
@@ -453,11 +458,10 @@ impl Measure {
     }
 
     fn end_step(&mut self, now: Time) {
-        let parts = self.windows.end_step(self.stepped, now, self.measured_from.is_some());
         match self.measured_from {
             Some(from) => {
                 let section = self.section(from, self.stepped);
-                self.close_step(&Step { end: now, length: now.since(self.stepped), section, parts });
+                self.close_step(&Step { end: now, length: now.since(self.stepped), section });
             }
             None => self.services.iter_mut().for_each(|service| {
                 service.attempts = 0;
@@ -533,9 +537,40 @@ impl Measure {
         now >= self.counted_from + latency
     }
 
+    /// The index of a cell, which is also its stream in the windows. The streams of services follow.
+    #[inline]
+    fn cell_index(&self, workload: WorkloadId, region: RegionId) -> usize {
+        usize::from(workload.0) * self.regions.len() + usize::from(region.0)
+    }
+
     #[inline]
     fn cell(&mut self, workload: WorkloadId, region: RegionId) -> &mut Tally {
-        &mut self.cells[usize::from(workload.0) * self.regions.len() + usize::from(region.0)]
+        let index = self.cell_index(workload, region);
+        &mut self.cells[index]
+    }
+
+    #[inline(never)]
+    fn begin_in_windows(&mut self, now: Time, service: ServiceId, customer: Option<(WorkloadId, RegionId)>) {
+        if let Some((workload, region)) = customer {
+            self.windows.begin(now, self.cell_index(workload, region));
+        }
+        self.windows.begin(now, self.cells.len() + usize::from(service.0));
+    }
+
+    #[inline(never)]
+    fn end_in_windows(
+        &mut self,
+        now: Time,
+        service: ServiceId,
+        customer: Option<(WorkloadId, RegionId)>,
+        (outcome, latency): (Outcome, SimDuration),
+    ) {
+        let (service, began) = (usize::from(service.0), Time::from_nanos(now.as_nanos() - latency.as_nanos()));
+        let request = |limit| Request { began, until: now, outcome: Some(outcome), limit };
+        if let Some((workload, region)) = customer {
+            self.windows.end(self.cell_index(workload, region), request(self.limits[usize::from(workload.0)]));
+        }
+        self.windows.end(self.cells.len() + service, request(self.services[service].slow.objective.threshold));
     }
 }
 
@@ -550,6 +585,9 @@ impl Observer<World> for Measure {
                     }
                     self.sites[usize::from(site.0)].begun += 1;
                     self.services[usize::from(service.0)].now.begun += 1;
+                    if self.windows.are_wanted() {
+                        self.begin_in_windows(now, service, customer);
+                    }
                 }
             }
             Fact::Sent { service, .. } => self.services[usize::from(service.0)].attempts += 1,
@@ -558,7 +596,10 @@ impl Observer<World> for Measure {
             }
             Fact::Returned { site, service, customer, outcome, latency, .. } => {
                 if let Some((workload, _)) = customer {
-                    self.chaos.answered(now, usize::from(workload.0), outcome.is_served(), latency);
+                    let workload = usize::from(workload.0);
+                    let overdue = latency.saturating_sub(self.limits[workload]);
+                    let decided = Time::from_nanos(now.as_nanos() - overdue.as_nanos());
+                    self.chaos.answered(decided, workload, outcome.is_served(), latency);
                 }
                 if self.counts(now, latency) {
                     if let Some((workload, region)) = customer {
@@ -567,7 +608,15 @@ impl Observer<World> for Measure {
                     let calls = &mut self.sites[usize::from(site.0)];
                     calls.ended += 1;
                     calls.failed += u64::from(!outcome.is_served());
-                    self.services[usize::from(service.0)].now.end(outcome, latency);
+                    let meter = &mut self.services[usize::from(service.0)];
+                    meter.now.end(outcome, latency);
+                    if latency > meter.slow.objective.threshold {
+                        let ending = if outcome.is_served() { Ending::Succeeded } else { Ending::Failed };
+                        self.slow_call(usize::from(service.0), now, latency, ending);
+                    }
+                    if self.windows.are_wanted() {
+                        self.end_in_windows(now, service, customer, (outcome, latency));
+                    }
                 }
             }
             _ => self.rarer(now, fact),
@@ -594,7 +643,13 @@ impl Measure {
                 }
             }
             Fact::ServedBadly { customer, failed, latency, setback } => {
-                if self.counts(now, latency) {
+                if !self.counts(now, latency) {
+                    return;
+                }
+                if latency > self.slow[usize::from(customer.0.0)].objective.threshold {
+                    let ending = if failed { Ending::Failed } else { Ending::Succeeded };
+                    self.slow_request(customer, setback, now, latency, ending);
+                } else if failed {
                     self.setbacks_now.count(customer, setback, failed);
                 }
             }
@@ -602,7 +657,7 @@ impl Measure {
             Fact::Holding { holder, count } => self.setbacks_now.holders.push((holder, count)),
             Fact::Lined { service, lines } => self.setbacks_now.lines.push((service, lines)),
             Fact::Injected { .. } | Fact::Reverted { .. } => {
-                self.windows.fact(fact);
+                self.windows.fact(now, fact);
                 self.chaos.fact(now, fact);
             }
             Fact::Turned { policy, turn } => self.turns.push(now, (policy, turn)),

@@ -1,185 +1,288 @@
 //! The time windows of checks: before, during or after faults, or between two times.
 //!
-//! A window consists of whole sampling steps. Injection times are known only as the run proceeds, so each step is
-//! classified when it ends. The time between two faults belongs to no fault window, because `AfterFaults` restarts
-//! after each fault.
+//! Windows have exact bounds, and a request stays in its window however late it ends:
+//!
+//! - `Faults` has every request that was in flight while a fault was active.
+//! - `BeforeFaults` is measured as if the run had ended at the first injection.
+//! - `AfterFaults` and `Recovered` have the requests that started in them. They restart with each injection, so the
+//!   time between two faults belongs to no window.
+//! - `Between` has the requests that ended, or passed their latency threshold, in it.
+//!
+//! Gauges are only known for whole sampling steps.
 
 use language::schema::{During, Scenario};
+use models::outcome::Outcome;
 use models::world::Fact;
 use sim_core::{SimDuration, Time};
 
-use super::Tally;
+use super::{StepFigures, Tally};
 
-/// Stretches of a part that are told apart, at most; from half of it on, they are joined in pairs.
-const STRETCHES_MAX: usize = 20;
+/// The most batches of a window. When they are full, they are joined in pairs.
+const BATCHES_MAX: usize = 20;
 
-/// Sorts steps into the parts that are wanted.
+/// Measures the windows that a scenario's checks refer to.
+///
+/// Streams are numbered by the caller.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Windows {
-    wanted: Vec<During>,
-    /// By fault: how often it is active.
+    windows: Vec<Window>,
+    /// The end of the warm-up.
+    start: Time,
+    step: SimDuration,
+    /// The number of active injections of each fault.
     active: Vec<u32>,
-    /// Whether any was active in the current step.
-    touched: bool,
-    struck: bool,
-    /// The end of the last step in which any was.
-    calm_from: Option<Time>,
-    covered: Vec<Covered>,
+    /// An instantaneous fault counts as active until this time.
+    active_until: Time,
+    saw_fault: bool,
 }
 
-/// The steps of a part.
+/// The extent of a window.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Covered {
-    /// When they ended, in order.
+    /// The ends of the steps that lie in it, in order. A fault window without a whole step has those that overlap it.
     pub(crate) ends: Vec<Time>,
-    /// How long they are together.
+    /// Its exact length.
     pub(crate) span: SimDuration,
 }
 
-/// What the end of a step means for a part.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Part {
-    /// It belongs to it.
-    Inside,
-    /// It does not.
-    Outside,
-    /// It does not, and the part begins anew.
-    Anew,
+/// The requests of one stream in a window.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Stretches {
+    /// Batches of equal length, whose variance gives the confidence interval.
+    pub(crate) tallies: Vec<Tally>,
+    /// The successful responses that arrived within the window, whenever their requests started.
+    pub(crate) responses: u64,
+}
+
+/// A request that has ended, or is in flight at the end of the run.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Request {
+    pub(super) began: Time,
+    pub(super) until: Time,
+    pub(super) outcome: Option<Outcome>,
+    /// The latency threshold of a good request.
+    pub(super) limit: SimDuration,
+}
+
+/// A continuous part of a window.
+#[derive(Clone, Copy, Debug)]
+struct Span {
+    from: Time,
+    /// Exclusive; [`Time::MAX`] until it is known.
+    to: Time,
+    /// The length of the window before this span.
+    offset: SimDuration,
+}
+
+#[derive(Clone, Debug)]
+struct Window {
+    during: During,
+    spans: Vec<Span>,
+    batch_length: SimDuration,
+    /// By stream.
+    streams: Vec<Stretches>,
+    /// By stream: the longest latency of a successful request that did not outlast a span.
+    slowest: Vec<SimDuration>,
+    covered: Covered,
 }
 
 impl Windows {
-    /// The parts that the checks of `scenario` look at, but for the whole.
-    pub(crate) fn of(scenario: &Scenario) -> Windows {
-        let mut wanted: Vec<During> = Vec::new();
+    /// The windows of the checks of `scenario`, for this number of streams.
+    pub(super) fn of(scenario: &Scenario, streams: usize) -> Windows {
+        let (start, step) = (crate::run::measured_from(scenario), scenario.step());
+        let mut windows: Vec<Window> = Vec::new();
         for expect in &scenario.expect {
-            if expect.during != During::Whole && !wanted.contains(&expect.during) {
-                wanted.push(expect.during);
+            if expect.during != During::Whole && windows.iter().all(|window| window.during != expect.during) {
+                windows.push(Window::new(expect.during, start, step, streams));
             }
         }
-        Windows {
-            active: vec![0; scenario.faults.len()],
-            covered: vec![Covered::default(); wanted.len()],
-            wanted,
-            ..Windows::default()
-        }
+        Windows { windows, start, step, active: vec![0; scenario.faults.len()], ..Windows::default() }
+    }
+
+    /// Whether any check has a window.
+    #[inline(always)]
+    pub(super) fn are_wanted(&self) -> bool {
+        !self.windows.is_empty()
     }
 
     /// Whether any fault has been injected.
     pub(crate) fn saw_fault(&self) -> bool {
-        self.struck
+        self.saw_fault
     }
 
-    /// Which of them `during` is, and its steps.
+    /// The index of the window `during`, and its extent.
     pub(crate) fn find(&self, during: During) -> Option<(usize, &Covered)> {
-        let at = self.wanted.iter().position(|wanted| *wanted == during)?;
-        Some((at, &self.covered[at]))
+        let at = self.windows.iter().position(|window| window.during == during)?;
+        Some((at, &self.windows[at].covered))
     }
 
-    /// The parts that `time` belongs to, each with the number of its step there.
-    pub(super) fn at(&self, time: Time) -> Vec<(usize, usize)> {
-        let step = |covered: &Covered| {
-            let step = covered.ends.partition_point(|end| *end < time);
-            // Steps are of one length, all but the last.
-            let length = covered.span / covered.ends.len().max(1) as u64;
-            covered.ends.get(step).filter(|end| end.since(time) <= length).map(|_| step)
-        };
-        self.covered.iter().map(step).enumerate().filter_map(|(part, step)| Some((part, step?))).collect()
-    }
-
-    pub(super) fn fact(&mut self, fact: &Fact) {
+    /// Moves the bounds of the windows when a fault is injected or ends.
+    pub(super) fn fact(&mut self, now: Time, fact: &Fact) {
+        let (Fact::Injected { fault, .. } | Fact::Reverted { fault, .. }) = *fact else { return };
+        // Operator actions are numbered after the faults.
+        let Some(active) = self.active.get_mut(usize::from(fault.0)) else { return };
         match *fact {
-            Fact::Injected { fault, at_once, .. } => {
-                // Behind the faults is what people do.
-                if let Some(active) = self.active.get_mut(usize::from(fault.0)) {
-                    (self.touched, self.struck) = (true, true);
-                    *active += u32::from(!at_once);
+            Fact::Injected { at_once: true, .. } => self.active_until = now + self.step,
+            Fact::Injected { .. } => *active += 1,
+            _ => *active = active.saturating_sub(1),
+        }
+        self.saw_fault = true;
+        let is_over = self.active.iter().all(|active| *active == 0);
+        let end = if is_over { self.active_until.max(now) } else { Time::MAX };
+        for window in &mut self.windows {
+            match window.during {
+                During::BeforeFaults => {
+                    window.spans.iter_mut().for_each(|span| span.to = span.to.min(now).max(span.from))
                 }
+                During::Faults => window.extend(now.max(self.start), end),
+                During::AfterFaults => window.restart(is_over.then(|| end.max(self.start)), self.step),
+                During::Recovered(after) => window.restart(is_over.then(|| (now + after).max(self.start)), self.step),
+                During::Whole | During::Between(..) => {}
             }
-            Fact::Reverted { fault, .. } => {
-                if let Some(active) = self.active.get_mut(usize::from(fault.0)) {
-                    *active = active.saturating_sub(1);
-                }
-            }
-            _ => {}
         }
     }
 
-    /// What the step that ends now means for each part; `measured` is whether the warm-up is over.
-    pub(super) fn end_step(&mut self, from: Time, to: Time, measured: bool) -> Vec<Part> {
-        let parts: Vec<Part> = self.wanted.iter().map(|wanted| self.part(*wanted, from, to)).collect();
-        for (covered, part) in self.covered.iter_mut().zip(&parts).filter(|_| measured) {
-            match part {
-                Part::Inside => {
-                    covered.ends.push(to);
-                    covered.span += to.since(from);
-                }
-                Part::Anew => *covered = Covered::default(),
-                Part::Outside => {}
+    /// Counts a request of `stream` that starts now.
+    #[inline(never)]
+    pub(super) fn begin(&mut self, now: Time, stream: usize) {
+        for window in &mut self.windows {
+            if let Some(span) = window.overlapping(now, now) {
+                window.batch(stream, span, now).begun += 1;
             }
         }
-        if self.touched {
-            self.calm_from = Some(to);
-        }
-        self.touched = self.active.iter().any(|active| *active > 0);
-        parts
     }
 
-    fn part(&self, during: During, from: Time, to: Time) -> Part {
-        let inside = match during {
-            During::Whole => true,
-            During::BeforeFaults => !self.struck,
-            During::Faults => self.touched,
-            During::AfterFaults | During::Recovered(_) if self.touched => return Part::Anew,
-            During::AfterFaults => self.struck,
-            During::Recovered(within) => self.calm_from.is_some_and(|calm| calm + within <= from),
-            During::Between(begin, end) => Time::ZERO + begin <= from && to <= Time::ZERO + end,
+    /// Counts the outcome of a request of `stream`.
+    #[inline(never)]
+    pub(super) fn end(&mut self, stream: usize, request: Request) {
+        self.windows.iter_mut().for_each(|window| window.end(stream, request));
+    }
+
+    /// Determines the extent of each window, when the run has ended after these steps.
+    pub(super) fn finish(&mut self, steps: &[StepFigures]) {
+        let end = steps.last().map_or(Time::ZERO, |step| step.end);
+        for window in &mut self.windows {
+            let ends = |is_inside: &dyn Fn(Time, Time, Span) -> bool| -> Vec<Time> {
+                let inside = steps.iter().filter(|step| {
+                    let last = Time::from_nanos(step.end.as_nanos() - 1);
+                    window.overlapping(step.start(), last).is_some_and(|span| is_inside(step.start(), step.end, span))
+                });
+                inside.map(|step| step.end).collect()
+            };
+            let whole = ends(&|from, to, span| span.from <= from && to <= span.to);
+            let ends = if whole.is_empty() && window.during.follows_faults() { ends(&|_, _, _| true) } else { whole };
+            let span = window.spans.iter().map(|span| span.to.min(end).since(span.from.min(end))).sum();
+            window.covered = Covered { ends, span };
+        }
+    }
+
+    /// The sum of the streams that `is_included` selects, in each window.
+    pub(super) fn sum(&self, is_included: &dyn Fn(usize) -> bool) -> Vec<Stretches> {
+        let sum = |window: &Window| {
+            let mut sum = Stretches::default();
+            for (_, stream) in window.streams.iter().enumerate().filter(|(index, _)| is_included(*index)) {
+                sum.tallies.resize_with(sum.tallies.len().max(stream.tallies.len()), Tally::default);
+                sum.tallies.iter_mut().zip(&stream.tallies).for_each(|(sum, batch)| sum.merge(batch));
+                sum.responses += stream.responses;
+            }
+            sum
         };
-        if inside { Part::Inside } else { Part::Outside }
+        self.windows.iter().map(sum).collect()
     }
 }
 
-/// What was counted in a part of the run, cut into stretches of equal length for its scatter.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Stretches {
-    pub(crate) tallies: Vec<Tally>,
-    /// Steps of each, in doublings.
-    doublings: u32,
-    /// Steps of the last.
-    filled: u32,
-}
-
-impl Stretches {
-    /// The stretch that the step of this number went into.
-    pub(super) fn with_step(&mut self, step: usize) -> Option<&mut Tally> {
-        self.tallies.get_mut(step >> self.doublings)
-    }
-
-    /// Takes in what was counted in a step.
-    pub(super) fn end_step(&mut self, part: Part, tally: &Tally) {
-        match part {
-            Part::Outside => return,
-            Part::Anew => return *self = Stretches::default(),
-            Part::Inside => {}
+impl Window {
+    fn new(during: During, start: Time, step: SimDuration, streams: usize) -> Window {
+        let mut window = Window {
+            during,
+            spans: Vec::new(),
+            batch_length: step,
+            streams: vec![Stretches::default(); streams],
+            slowest: vec![SimDuration::ZERO; streams],
+            covered: Covered::default(),
+        };
+        match during {
+            During::Whole | During::BeforeFaults => window.extend(start, Time::MAX),
+            During::Between(from, to) => window.extend((Time::ZERO + from).max(start), Time::ZERO + to),
+            During::Faults | During::AfterFaults | During::Recovered(_) => {}
         }
-        if self.tallies.is_empty() || self.filled == 1 << self.doublings {
-            if self.tallies.len() == STRETCHES_MAX {
-                self.join();
+        window
+    }
+
+    /// Sets the end of the span that reaches `from`, or starts a new one.
+    fn extend(&mut self, from: Time, to: Time) {
+        match self.spans.last_mut() {
+            Some(last) if last.to >= from => last.to = to.max(last.from),
+            last => {
+                let offset = last.map_or(SimDuration::ZERO, |last| last.offset + last.to.since(last.from));
+                self.spans.push(Span { from, to: to.max(from), offset });
             }
-            self.tallies.push(Tally::default());
-            self.filled = 0;
         }
-        self.tallies.last_mut().expect("just seen to").merge(tally);
-        self.filled += 1;
     }
 
-    fn join(&mut self) {
-        for pair in 0..STRETCHES_MAX / 2 {
-            let mut joined = std::mem::take(&mut self.tallies[2 * pair]);
-            joined.merge(&self.tallies[2 * pair + 1]);
-            self.tallies[pair] = joined;
+    /// Discards what was counted, and starts again at `from` if that is known.
+    fn restart(&mut self, from: Option<Time>, step: SimDuration) {
+        self.streams.fill_with(Stretches::default);
+        self.spans.clear();
+        self.batch_length = step;
+        from.into_iter().for_each(|from| self.extend(from, Time::MAX));
+    }
+
+    /// The first span that overlaps the time from `from` to `to`, both inclusive.
+    #[inline]
+    fn overlapping(&self, from: Time, to: Time) -> Option<Span> {
+        let span = self.spans.get(self.spans.partition_point(|span| span.to <= from))?;
+        (span.from <= to && span.from < span.to).then_some(*span)
+    }
+
+    fn end(&mut self, stream: usize, Request { began, until, outcome, limit }: Request) {
+        let (latency, is_served) = (until.since(began), outcome.is_some_and(Outcome::is_served));
+        if is_served && self.overlapping(until, until).is_some() {
+            self.streams[stream].responses += 1;
         }
-        self.tallies.truncate(STRETCHES_MAX / 2);
-        self.doublings += 1;
+        let (from, to) = match self.during {
+            During::Faults => (began, until),
+            During::Between(..) => (until.min(began + limit), until.min(began + limit)),
+            _ => (began, began),
+        };
+        let span = self.overlapping(from, to);
+        let outlasted = span.filter(|span| span.to <= until).map(|span| span.to.since(began));
+        if is_served && outlasted.is_none() {
+            self.slowest[stream] = self.slowest[stream].max(latency);
+        }
+        let Some(span) = span else { return };
+        let (patience, is_cut_off) = (self.slowest[stream].max(limit), self.during == During::BeforeFaults);
+        let batch = self.batch(stream, span, from.max(span.from));
+        match (outcome, outlasted) {
+            (_, Some(waited)) if is_cut_off => batch.wait(waited, limit),
+            (None, _) => batch.wait(latency, limit),
+            (Some(outcome), _) => {
+                batch.end(outcome, latency);
+                batch.late += u64::from(is_served && latency > limit);
+                batch.hung += u64::from(is_served && outlasted.is_some_and(|waited| waited > patience));
+            }
+        }
+    }
+
+    /// The batch of `stream` that contains `time`, which lies in `span`.
+    fn batch(&mut self, stream: usize, span: Span, time: Time) -> &mut Tally {
+        let position = (span.offset + time.since(span.from)).as_nanos();
+        while position / self.batch_length.as_nanos() >= BATCHES_MAX as u64 {
+            self.join();
+        }
+        let (index, tallies) = ((position / self.batch_length.as_nanos()) as usize, &mut self.streams[stream].tallies);
+        if tallies.len() <= index {
+            tallies.resize_with(index + 1, Tally::default);
+        }
+        &mut tallies[index]
+    }
+
+    #[cold]
+    fn join(&mut self) {
+        self.batch_length = self.batch_length * 2;
+        for stream in &mut self.streams {
+            stream.tallies = stream.tallies.chunks(2).map(Tally::total).collect();
+        }
     }
 }
 
@@ -189,50 +292,55 @@ mod tests {
 
     use super::*;
 
-    /// Which of steps of ten seconds are in each part, where facts come in the middle of some.
-    fn sorted(wanted: During, facts: &[(u64, Fact)]) -> String {
-        let mut windows =
-            Windows { wanted: vec![wanted], active: vec![0], covered: vec![Covered::default()], ..Windows::default() };
-        let time = |step: u64| Time::from_nanos(step * 10_000_000_000);
-        for step in 0..10 {
-            facts.iter().filter(|(at, _)| *at == step).for_each(|(_, fact)| windows.fact(fact));
-            windows.end_step(time(step), time(step + 1), true);
+    const STEP: SimDuration = SimDuration::from_secs(10);
+
+    fn time(seconds: u64) -> Time {
+        Time::ZERO + SimDuration::from_secs(seconds)
+    }
+
+    fn windows(during: During) -> Windows {
+        let windows = vec![Window::new(during, Time::ZERO, STEP, 1)];
+        Windows { windows, step: STEP, active: vec![0], ..Windows::default() }
+    }
+
+    /// The spans of a window in a run of 100 s with these facts, in seconds.
+    fn spans(during: During, facts: &[(u64, Fact)]) -> Vec<(f64, f64)> {
+        let mut windows = windows(during);
+        for (at, fact) in facts {
+            windows.fact(time(*at), fact);
         }
-        let ends = &windows.covered[0].ends;
-        (0..10).map(|step| if ends.contains(&time(step + 1)) { '#' } else { '.' }).collect()
+        let seconds = |span: &Span| (span.from.as_secs_f64(), span.to.min(time(100)).as_secs_f64());
+        windows.windows[0].spans.iter().map(seconds).collect()
     }
 
     #[test]
-    fn steps_are_sorted_by_what_struck_and_was_mended() {
+    fn windows_follow_injections_exactly() {
         let (fault, injection) = (FaultId(0), InjectionId(0));
-        let struck = Fact::Injected { fault, injection, victims: 1, at_once: false };
-        let mended = Fact::Reverted { fault, injection };
-        let momentary = [(2, Fact::Injected { fault, injection, victims: 1, at_once: true })];
-        let twice = [(2, struck), (4, mended), (6, struck), (7, mended)];
-        assert_eq!(sorted(During::BeforeFaults, &twice), "##........");
-        assert_eq!(sorted(During::Faults, &twice), "..###.##..");
-        assert_eq!(sorted(During::AfterFaults, &twice), "........##", "the calm between does not count");
-        assert_eq!(sorted(During::Faults, &twice[..1]), "..########", "what is never mended goes on");
-        assert_eq!(sorted(During::Faults, &momentary), "..#.......", "what only strikes is over");
-        assert_eq!(sorted(During::AfterFaults, &momentary), "...#######");
-        assert_eq!(sorted(During::Recovered(SimDuration::from_secs(30)), &momentary), "......####");
-        assert_eq!(sorted(During::BeforeFaults, &[]), "##########");
+        let injected = Fact::Injected { fault, injection, victims: 1, at_once: false };
+        let reverted = Fact::Reverted { fault, injection };
+        let instant = [(25, Fact::Injected { fault, injection, victims: 1, at_once: true })];
+        let twice = [(25, injected), (45, reverted), (65, injected), (67, reverted)];
+        assert_eq!(spans(During::BeforeFaults, &twice), [(0.0, 25.0)]);
+        assert_eq!(spans(During::Faults, &twice), [(25.0, 45.0), (65.0, 67.0)]);
+        assert_eq!(spans(During::AfterFaults, &twice), [(67.0, 100.0)], "the time between faults does not count");
+        assert_eq!(spans(During::Faults, &twice[..1]), [(25.0, 100.0)], "a fault without an end lasts");
+        assert_eq!(spans(During::Faults, &instant), [(25.0, 35.0)], "an instantaneous fault counts for one step");
+        assert_eq!(spans(During::AfterFaults, &instant), [(35.0, 100.0)]);
+        assert_eq!(spans(During::Recovered(SimDuration::from_secs(30)), &instant), [(55.0, 100.0)]);
+        assert_eq!(spans(During::BeforeFaults, &[]), [(0.0, 100.0)]);
         let between = During::Between(SimDuration::from_secs(15), SimDuration::from_secs(60));
-        assert_eq!(sorted(between, &[]), "..####....", "whole steps only");
+        assert_eq!(spans(between, &[]), [(15.0, 60.0)]);
     }
 
     #[test]
-    fn stretches_join_and_lose_nothing() {
-        let mut stretches = Stretches::default();
-        for step in 1..=100_u64 {
-            let tally = Tally { begun: step, ..Tally::default() };
-            stretches.end_step(Part::Inside, &tally);
-            stretches.end_step(Part::Outside, &tally);
-            assert!(stretches.tallies.len() <= STRETCHES_MAX);
+    fn batches_join_and_lose_nothing() {
+        let mut windows = windows(During::BeforeFaults);
+        for step in 0..100 {
+            (0..=step).for_each(|_| windows.begin(time(10 * step), 0));
+            assert!(windows.sum(&|_| true)[0].tallies.len() <= BATCHES_MAX);
         }
-        assert_eq!(stretches.tallies.iter().map(|tally| tally.begun).sum::<u64>(), 5_050);
-        assert_eq!(stretches.tallies[0].begun, (1..=8).sum::<u64>(), "100 steps in stretches of 8");
-        stretches.end_step(Part::Anew, &Tally::default());
-        assert!(stretches.tallies.is_empty());
+        let tallies = &windows.sum(&|_| true)[0].tallies;
+        assert_eq!(tallies.iter().map(|tally| tally.begun).sum::<u64>(), 5_050);
+        assert_eq!(tallies[0].begun, (1..=8).sum::<u64>(), "100 steps in batches of 8");
     }
 }

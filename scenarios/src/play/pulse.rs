@@ -1,19 +1,22 @@
 //! Live request metrics over a short sliding window. A run's series intervals are too long to watch a failure develop.
 //!
 //! Time is divided into fixed intervals (beats). The window is the last complete beat plus the current partial one, so
-//! it depends only on the simulation time and not on how the session reached it. Requests in flight count towards the
-//! request rate, but not towards errors or latency, however long they have waited.
+//! it depends only on the simulation time and not on how the session reached it. A call counts when it ends or when
+//! it passes its latency threshold, whichever comes first, so calls that hang show as late.
 
 use std::collections::BTreeMap;
 
-use language::layout::Layout;
-use models::requests::setback::{Kind, Part};
+use language::layout::{Caller, Layout, Site};
+use language::schema::Scenario;
+use models::requests::plan::SiteId;
+use models::requests::setback::{DegradationCause, Kind, Part};
+use models::requests::workload::WorkloadId;
 use models::world::{Fact, World};
 use sim_core::sim::Observer;
 use sim_core::stats::Histogram;
 use sim_core::{SimDuration, Time};
 
-use crate::measure::Calls;
+use crate::measure::{Calls, Measure};
 
 /// Beats in a step of the series, unless they would be shorter than a second.
 const BEATS_A_STEP: u64 = 5;
@@ -25,13 +28,21 @@ pub(super) struct Pulse {
     /// When the later of the beats ends.
     until: Time,
     beats: [Beat; 2],
+    /// The number of steps that had ended when the thresholds were last considered.
+    steps: usize,
+    /// The latency threshold of each workload.
+    pub(super) workloads: Vec<SimDuration>,
+    /// The threshold of each call site. Calls that no client waits for have none.
+    sites: Vec<Option<SimDuration>>,
 }
 
 /// What was counted in a short time.
 #[derive(Clone, Default)]
 pub(super) struct Beat {
-    /// By call site.
+    /// By call site: the calls that began, and those that ended within the threshold.
     pub(super) sites: Vec<Calls>,
+    /// By call site: the calls that passed the threshold, as those that have begun.
+    pub(super) late: Vec<Calls>,
     /// The same with retries and other attempts beyond the first as those that have begun, and nothing else.
     pub(super) repeats: Vec<Calls>,
     /// Of customers' answers.
@@ -42,26 +53,85 @@ pub(super) struct Beat {
 
 impl Beat {
     fn new(sites: usize) -> Beat {
-        Beat { sites: vec![Calls::default(); sites], repeats: vec![Calls::default(); sites], ..Beat::default() }
+        let calls = vec![Calls::default(); sites];
+        Beat { sites: calls.clone(), late: calls.clone(), repeats: calls, ..Beat::default() }
     }
 }
 
 impl Pulse {
-    pub(super) fn new(layout: &Layout<'_>) -> Pulse {
+    pub(super) fn new(layout: &Layout<'_>, measure: &Measure) -> Pulse {
         let length = (layout.scenario.step() / BEATS_A_STEP).max(SimDuration::from_secs(1));
-        Pulse { length, until: Time::ZERO + length, beats: [layout.sites.len(); 2].map(Beat::new) }
+        let beats = [layout.sites.len(); 2].map(Beat::new);
+        let mut pulse = Pulse { length, until: Time::ZERO + length, beats, steps: 0, workloads: vec![], sites: vec![] };
+        pulse.set_thresholds(layout, measure);
+        pulse
     }
 
-    /// What has happened just before `now`, and in how long.
-    pub(super) fn recent(&self, now: Time) -> (Beat, SimDuration) {
+    /// Follows the thresholds of incident detection, which rise for a system that is slow by design. They settle
+    /// quickly and are costly to compute, so they are updated whenever the number of steps has doubled.
+    pub(super) fn update_thresholds(&mut self, scenario: &Scenario, measure: &Measure) {
+        let steps = measure.run.steps.len();
+        if std::mem::replace(&mut self.steps, steps) != steps && steps.is_power_of_two() {
+            self.set_thresholds(&Layout::of(scenario), measure);
+        }
+    }
+
+    fn set_thresholds(&mut self, layout: &Layout<'_>, measure: &Measure) {
+        let workloads = measure.slow.iter().zip(&measure.workloads);
+        self.workloads = workloads.map(|(log, meter)| log.threshold(&meter.steps)).collect();
+        let services: Vec<_> = measure.services.iter().map(|one| one.slow.threshold(&one.calls.steps)).collect();
+        let threshold = |site: &Site| match site.caller {
+            Caller::Workload(id) => Some(self.workloads[usize::from(id.0)]),
+            Caller::Service(_) => Some(services[usize::from(site.callee.0)]),
+            Caller::Component(_) | Caller::Probes => None,
+        };
+        self.sites = layout.sites.iter().map(threshold).collect();
+    }
+
+    /// The counts of the window that ends at `now`, and its length.
+    pub(super) fn recent(&self, world: &World, now: Time) -> (Beat, SimDuration) {
         let mut pulse = self.clone();
         pulse.turn(now);
+        for (site, _, began) in world.open_calls() {
+            pulse.count_late_call(site, now, now.since(began));
+        }
+        for ((workload, _, began), cause) in world.open_requests().zip(world.open_setbacks(now)) {
+            pulse.count_late_request(workload, cause, now, now.since(began));
+        }
         let [mut all, later] = pulse.beats;
-        all.sites.iter_mut().zip(&later.sites).for_each(|(calls, more)| calls.merge(more));
-        all.repeats.iter_mut().zip(&later.repeats).for_each(|(calls, more)| calls.merge(more));
+        let pairs = [(&mut all.sites, &later.sites), (&mut all.late, &later.late), (&mut all.repeats, &later.repeats)];
+        for (sums, more) in pairs {
+            sums.iter_mut().zip(more).for_each(|(sum, more)| sum.merge(more));
+        }
         all.latency.merge(&later.latency);
         later.setbacks.into_iter().for_each(|(met, count)| *all.setbacks.entry(met).or_default() += count);
         (all, (now + self.length * 2).since(pulse.until).min(now.since(Time::ZERO)))
+    }
+
+    /// The beat in which a call passed its threshold, `overdue` before `now`, if that is still in the window.
+    fn beat_before(&mut self, now: Time, overdue: SimDuration) -> Option<&mut Beat> {
+        let age = ((self.until.since(now) + overdue).as_nanos() - 1) / self.length.as_nanos();
+        self.beats.iter_mut().rev().nth(age as usize)
+    }
+
+    /// Counts a call as late if it has waited longer than its threshold, and returns whether it has.
+    fn count_late_call(&mut self, site: SiteId, now: Time, waited: SimDuration) -> bool {
+        let site = usize::from(site.0);
+        let Some(threshold) = self.sites[site].filter(|threshold| waited > *threshold) else { return false };
+        self.beat_before(now, waited - threshold).into_iter().for_each(|beat| beat.late[site].begun += 1);
+        true
+    }
+
+    /// The same for a client request and its cause.
+    fn count_late_request(&mut self, of: WorkloadId, cause: DegradationCause, now: Time, waited: SimDuration) -> bool {
+        let threshold = self.workloads[usize::from(of.0)];
+        if waited <= threshold {
+            return false;
+        }
+        if let Some(beat) = self.beat_before(now, waited - threshold) {
+            *beat.setbacks.entry((cause.kind, cause.at, false)).or_default() += 1;
+        }
+        true
     }
 
     #[cold]
@@ -80,20 +150,24 @@ impl Observer<World> for Pulse {
         if now >= self.until {
             self.turn(now);
         }
-        let beat = &mut self.beats[1];
         match *fact {
-            Fact::Called { site, .. } => beat.sites[usize::from(site.0)].begun += 1,
-            Fact::Repeated { site, .. } => beat.repeats[usize::from(site.0)].begun += 1,
+            Fact::Called { site, .. } => self.beats[1].sites[usize::from(site.0)].begun += 1,
+            Fact::Repeated { site, .. } => self.beats[1].repeats[usize::from(site.0)].begun += 1,
             Fact::Returned { site, customer, outcome, latency, .. } => {
-                let calls = &mut beat.sites[usize::from(site.0)];
-                calls.ended += 1;
-                calls.failed += u64::from(!outcome.is_served());
+                if !self.count_late_call(site, now, latency) {
+                    let calls = &mut self.beats[1].sites[usize::from(site.0)];
+                    calls.ended += 1;
+                    calls.failed += u64::from(!outcome.is_served());
+                }
                 if customer.is_some() && outcome.is_served() {
-                    beat.latency.record(latency.as_nanos());
+                    self.beats[1].latency.record(latency.as_nanos());
                 }
             }
-            Fact::ServedBadly { failed, setback, .. } => {
-                *beat.setbacks.entry((setback.kind, setback.at, failed)).or_default() += 1;
+            Fact::ServedBadly { customer: (workload, _), failed, latency, setback } => {
+                let is_late = self.count_late_request(workload, setback, now, latency);
+                if failed && !is_late {
+                    *self.beats[1].setbacks.entry((setback.kind, setback.at, failed)).or_default() += 1;
+                }
             }
             _ => {}
         }

@@ -24,7 +24,7 @@ const CHECKPOINTS: u64 = 16;
 /// None is kept of a world with more calls or events than this: sixteen of a collapse would fill the memory.
 const CLONED_MAX: usize = 100_000;
 
-/// A step of the charts; requests are counted a second.
+/// A step of the charts, with rates per second. A request that passes its threshold is `late`, however it ends.
 #[derive(Clone, Copy, Serialize)]
 pub(super) struct Sample {
     time: f64,
@@ -48,7 +48,8 @@ impl Replay {
         let (seed, layout) = (Seed::new(scenario.seed).replication(0), Layout::of(scenario));
         // Who watches sees the warm-up too.
         let measure = Measure::new(&Layout::of(&Scenario { warm_up: SimDuration::ZERO, ..scenario.clone() }));
-        let observers = (measure, monitor(&layout, inputs, seed), Pulse::new(&layout));
+        let pulse = Pulse::new(&layout, &measure);
+        let observers = (measure, monitor(&layout, inputs, seed), pulse);
         let mut sim = Sim::new(assemble(scenario, inputs, seed), observers);
         sim.prime(World::start);
         Replay { future, checkpoints: vec![sim.clone()], sim }
@@ -68,8 +69,12 @@ impl Replay {
         }
         let (scenario, stop) = (&future.loaded.scenario, AtomicBool::new(false));
         let is_there = loop {
-            let next = to.min(self.now() + scenario.step());
-            if !self.advance(next, &stop, enough) {
+            // Stopping at the end of each step makes the samples and thresholds independent of earlier seeks.
+            let step_end = (self.now().as_nanos() + 1).next_multiple_of(scenario.step().as_nanos());
+            let next = to.min(Time::from_nanos(step_end));
+            let has_arrived = self.advance(next, &stop, enough);
+            self.follow_steps(scenario, &mut future.samples);
+            if !has_arrived {
                 break self.sim.is_halted();
             }
             let is_small = || self.sim.pending().max(self.sim.world().calls_in_flight()) <= CLONED_MAX;
@@ -83,7 +88,6 @@ impl Replay {
             }
         };
         future.reached = future.reached.max(self.now());
-        future.samples.extend((future.samples.len()..).map_while(|index| self.sample(index)));
         is_there
     }
 
@@ -93,18 +97,27 @@ impl Replay {
         run_watched(&mut self.sim, to, stop, &|_| stop.store(enough(), Ordering::Relaxed))
     }
 
-    fn sample(&self, index: usize) -> Option<Sample> {
+    /// Adds a sample for each step that has newly ended.
+    fn follow_steps(&mut self, scenario: &Scenario, samples: &mut Vec<Sample>) {
+        let (world, (measure, _, pulse)) = self.sim.look();
+        pulse.update_thresholds(scenario, measure);
+        let first = samples.len();
+        let bad = measure.bad_requests(world, &pulse.workloads, first);
+        samples.extend((first..).zip(bad).map(|(index, bad)| self.sample(index, bad)));
+    }
+
+    fn sample(&self, index: usize, (failed, late): (u64, u64)) -> Sample {
         let (measure, ..) = self.sim.observer();
-        let step = measure.run.steps.get(index)?;
+        let step = &measure.run.steps[index];
         let rate = |count: u64| count as f64 / step.length.as_secs_f64();
         let running = measure.services.iter().filter_map(|one| one.gauges[Gauge::Running as usize].steps.get(index));
-        Some(Sample {
+        Sample {
             time: step.end.as_secs_f64(),
             offered: rate(step.begun),
-            failed: rate(step.failed),
-            late: rate(step.late),
+            failed: rate(failed),
+            late: rate(late),
             p99: step.quantiles.map(|[.., p99]| SimDuration::from_nanos(p99).as_millis_f64()),
             running: running.map(|(_, mean)| mean).sum::<f64>().round(),
-        })
+        }
     }
 }

@@ -7,13 +7,13 @@
 use std::collections::BTreeMap;
 
 use language::layout::{Caller, Layout};
-use language::schema::{LIMIT_DEFAULT, Scenario, Service, Step, walk};
+use language::schema::{Scenario, Service, Step, walk};
 use language::text::{Outline, key};
 use models::requests::setback::Part;
 use models::world::World;
 use serde_json::{Value, json};
-use sim_core::Time;
 use sim_core::digest::Digest;
+use sim_core::{SimDuration, Time};
 
 use super::{Future, Session};
 use crate::measure::{Calls, Measure};
@@ -66,13 +66,15 @@ impl Session {
     fn moment_shown(&self, layout: &Layout<'_>) -> Value {
         let (sim, scenario) = (&self.shown.sim, layout.scenario);
         let (measure, monitor, pulse) = sim.observer();
-        let (recent, length) = pulse.recent(self.present);
+        let (recent, length) = pulse.recent(sim.world(), self.present);
         let rate = |count: u64| count as f64 / length.max(super::GRAIN).as_secs_f64();
-        let repeats = links(layout, &recent.repeats).into_values();
-        let links = links(layout, &recent.sites).into_iter().zip(repeats).map(|(((from, to), calls), repeats)| {
+        let [repeats, late] = [&recent.repeats, &recent.late].map(|calls| links(layout, calls).into_values());
+        let links = links(layout, &recent.sites).into_iter().zip(repeats.zip(late));
+        let links = links.map(|(((from, to), calls), (repeats, late))| {
             json!({
                 "from": from, "to": to, "rate": rate(calls.begun), "attempts": rate(calls.begun + repeats.begun),
-                "ended": rate(calls.ended), "failed": rate(calls.failed),
+                "ended": rate(calls.ended + late.begun), "failed": rate(calls.failed + late.begun),
+                "late": rate(late.begun),
             })
         });
         let setbacks = recent.setbacks.iter().map(|(&(kind, at, failed), &count)| {
@@ -84,7 +86,7 @@ impl Session {
             "now": self.present.as_secs_f64(),
             "links": links.collect::<Value>(),
             "setbacks": setbacks.collect::<Value>(),
-            "overdue": overdue(layout, sim.world(), self.present),
+            "overdue": overdue(layout, &pulse.workloads, sim.world(), self.present),
             "p99": (recent.latency.count() > 0).then(|| recent.latency.quantile(0.99) as f64 / 1e6),
             "loads": loads.collect::<BTreeMap<_, _>>(),
             "pods": pods(layout, sim.world()),
@@ -206,14 +208,12 @@ fn pods(layout: &Layout<'_>, world: &World) -> Value {
     rows.into_iter().map(row).collect()
 }
 
-/// Customers who still wait though their limit is over, by what they have met: without timeouts they are in no other figure.
+/// The requests in flight that have passed their threshold, by cause.
 #[inline]
-fn overdue(layout: &Layout<'_>, world: &World, now: Time) -> Value {
-    let scenario = layout.scenario;
-    let limits: Vec<_> = scenario.workloads.keys().map(|name| scenario.limit(name).unwrap_or(LIMIT_DEFAULT)).collect();
+fn overdue(layout: &Layout<'_>, thresholds: &[SimDuration], world: &World, now: Time) -> Value {
     let mut counts = BTreeMap::<_, u64>::new();
     for ((workload, _, began), met) in world.open_requests().zip(world.open_setbacks(now)) {
-        if now.since(began) > limits[usize::from(workload.0)] {
+        if now.since(began) > thresholds[usize::from(workload.0)] {
             *counts.entry((met.kind.label(), met.at)).or_default() += 1;
         }
     }

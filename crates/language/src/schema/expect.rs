@@ -54,7 +54,8 @@ impl Scenario {
     }
 }
 
-/// The part of the run that a check covers, in whole sampling intervals. The warm-up is always excluded.
+/// The part of the run that a check covers. A request stays in its window however late it ends. The warm-up is always
+/// excluded.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum During {
@@ -63,7 +64,8 @@ pub enum During {
     Whole,
     /// From the start until the first fault is injected.
     BeforeFaults,
-    /// While any fault is active. An instantaneous fault counts for the sampling interval in which it was injected.
+    /// While any fault is active, with all requests in flight then. An instantaneous fault counts for one sampling
+    /// interval.
     Faults,
     /// From the end of the last fault until the end of the run.
     AfterFaults,

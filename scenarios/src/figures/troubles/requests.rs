@@ -1,90 +1,106 @@
-//! Detects incidents: periods in which many requests failed or were slow, worst first.
+//! Detects incidents of failed, slow and hanging requests, worst first.
 //!
-//! An average over the run can hide an outage, so each sampling step is examined separately. A request is bad if it
-//! failed or, where the scenario sets a latency threshold, exceeded it. Bad steps that are close together form one
-//! incident. Incidents are ranked by the number and the percentage of bad requests. The thresholds were tuned on the
-//! time series of the scenario library.
+//! A request is bad if it fails or passes its latency threshold, and counts in the step in which that happens
+//! (`measure::slow`). An average over the run can hide an outage and a single step proves little, so the test is on
+//! segments of constant rate ([`rates`]). Bad steps that are close together form one incident. Incidents are ranked by
+//! the number and the percentage of bad requests. The constants were tuned on the scenario library.
 //!
 //! Each replication is analysed separately.
 
+pub(in crate::figures) mod rates;
+
+use std::ops::Range;
+
 use language::layout::Layout;
-use language::schema::LIMIT_DEFAULT;
-use sim_core::SimDuration;
 use sim_core::order::Order;
 use sim_core::results::{DegradedPeriod, Notice};
 
+use self::rates::{Count, Tolerance};
 use crate::figures::Replication;
+use crate::measure::objective::{Objective, SlowBudget};
+use crate::measure::slow::Outcomes;
 use crate::measure::{Meter, StepFigures};
 
-/// From this share of its requests on a step is bad.
+/// The fraction of bad requests that is harmful, unless an error budget is smaller.
 pub(in crate::figures) const BAD: f64 = 0.01;
-/// A stretch begins and ends with steps that are at least this share as bad as its worst.
+/// The same for slow requests if the scenario states no latency threshold.
+const SLOW: f64 = 0.05;
+/// An incident starts and ends with steps that are at least this fraction as bad as its worst.
 const OF_WORST: f64 = 0.1;
-/// A region is told of instead of all customers only where it is much worse off.
+/// The weight of a region's incident against a workload's, so that a region is named only if it is much worse off.
 const OF_REGION: f64 = 0.6;
-/// Pauses up to this share of the run, and so many seconds, do not end a stretch.
+/// A pause does not end an incident if it is within this fraction of the run and this many seconds.
 pub(in crate::figures) const PAUSE: (f64, f64) = (0.05, 60.0);
-/// Fewer bad requests than this are an accident.
+/// The fewest bad requests of an incident, unless it is an outage.
 const FEW: f64 = 10.0;
-/// A trouble holds this share of all requests of the run ...
+/// An outage has at least this fraction and this number of bad requests, and lasts this many seconds.
+const OUTAGE: (f64, f64, f64) = (0.5, 3.0, 30.0);
+/// An incident affects this fraction of all requests of the run ...
 const OF_ALL: f64 = 0.001;
-/// ... or this share of those who asked meanwhile, for so many seconds.
+/// ... or this fraction of the requests during it, for this many seconds.
 const OF_MEANWHILE: (f64, f64) = (0.1, 5.0);
-/// Where the file says nothing of time, late answers count from this share of a step's on.
-const LATE: f64 = 0.05;
+/// A period without bad requests shows health only if the incident would have put this many in it.
+const EXPECTED_MIN: f64 = 5.0;
 
-/// A step as customers met it; times in seconds.
+/// The requests of one step; times are in seconds.
 pub(in crate::figures) struct Served {
     pub(in crate::figures) from: f64,
     pub(in crate::figures) to: f64,
     pub(in crate::figures) begun: f64,
-    ok: f64,
-    failed: f64,
+    pub(in crate::figures) failed: f64,
     late: f64,
+    /// The requests whose outcome was decided in the step.
     pub(in crate::figures) ended: f64,
-    /// Whether people ask, nobody is answered, and that has gone on for longer than the limit.
-    in_vain: bool,
 }
 
 impl Served {
     pub(in crate::figures) fn bad(&self) -> f64 {
         self.failed + self.late
     }
+}
 
-    fn share(&self) -> f64 {
-        match self.ended > 0.0 {
-            true => self.bad() / self.ended,
-            false => f64::from(u8::from(self.in_vain)),
-        }
-    }
+/// The requests of each step of a stream.
+pub(in crate::figures) fn served(meter: &Meter) -> Vec<Served> {
+    let step = |(step, outcomes): (&StepFigures, &Outcomes)| Served {
+        from: step.start().as_secs_f64(),
+        to: step.end.as_secs_f64(),
+        begun: step.begun as f64,
+        failed: outcomes.failed as f64,
+        late: outcomes.late as f64,
+        ended: outcomes.all() as f64,
+    };
+    meter.steps.iter().zip(&meter.outcomes).map(step).collect()
 }
 
 /// The incidents of failed or slow requests in a replication, worst first.
 pub(super) fn incidents(layout: &Layout<'_>, replication: &Replication) -> Vec<DegradedPeriod> {
     let (scenario, measure) = (layout.scenario, &replication.measure);
     let mut found: Vec<(f64, DegradedPeriod)> = Vec::new();
-    for (name, meter) in scenario.workloads.keys().zip(&measure.workloads) {
-        found.extend(of_stream("workload", name, scenario.limit(name), meter));
+    let mut add = |kind: &str, subject: &str, weight: f64, stream: Stream<'_>| {
+        for steps in stream.periods() {
+            let count = Count::sum(&stream.counts[steps.clone()]);
+            found.push((weight * count.bad * count.rate() * count.rate(), stream.incident(kind, subject, steps)));
+        }
+    };
+    for ((name, meter), log) in scenario.workloads.keys().zip(&measure.workloads).zip(&measure.slow) {
+        add("workload", name, 1.0, Stream::new(meter, log.objective, 0.0));
     }
-    if scenario.regions.len() > 1 {
-        // Theirs is the limit of all workloads, if these have one.
-        let mut limits = scenario.workloads.keys().map(|name| scenario.limit(name));
-        let limit = limits.next().flatten().filter(|first| limits.all(|other| other == Some(*first)));
+    let of_all = measure.slow.iter().map(|log| log.objective).reduce(Objective::loosest);
+    if let Some(objective) = of_all.filter(|_| scenario.regions.len() > 1) {
         for (name, meter) in scenario.regions.keys().zip(&measure.regions) {
-            let troubles = of_stream("region", name, limit, meter).into_iter();
-            found.extend(troubles.map(|(weight, trouble)| (OF_REGION * weight, trouble)));
+            add("region", name, OF_REGION, Stream::new(meter, objective, 0.0));
         }
     }
-    // Stable: of equals a workload comes before a region.
+    // The sort is stable, so a workload comes before a region of equal weight.
     found.order_by(|a, b| b.0.total_cmp(&a.0));
-    let mut told: Vec<DegradedPeriod> = Vec::new();
-    for (_, trouble) in found {
-        // Customers belong to a workload and to a region: what met them is told once, of whom it says more.
-        if !told.iter().any(|known| known.kind != trouble.kind && overlap(known, &trouble)) {
-            told.push(trouble);
+    let mut reported: Vec<DegradedPeriod> = Vec::new();
+    for (_, incident) in found {
+        // Each request belongs to a workload and to a region, and only the more informative incident is kept.
+        if !reported.iter().any(|known| known.kind != incident.kind && overlap(known, &incident)) {
+            reported.push(incident);
         }
     }
-    told
+    reported
 }
 
 fn overlap(a: &DegradedPeriod, b: &DegradedPeriod) -> bool {
@@ -93,90 +109,172 @@ fn overlap(a: &DegradedPeriod, b: &DegradedPeriod) -> bool {
     begins_before_end(a, b) && begins_before_end(b, a)
 }
 
-/// The troubles of one stream of requests, each with its weight.
-fn of_stream(kind: &str, subject: &str, limit: Option<SimDuration>, meter: &Meter) -> Vec<(f64, DegradedPeriod)> {
-    let within = limit.unwrap_or(LIMIT_DEFAULT);
-    let stretches = |late_from: f64| stretches(kind, subject, within, &served(meter, within, late_from));
-    if limit.is_some() {
-        return stretches(0.0);
-    }
-    // Nobody said how soon answers are wanted: what is late from beginning to end is how the system is meant to be.
-    let found = stretches(LATE);
-    let is_meant = found.iter().any(|(_, trouble)| trouble.from_s.is_none() && trouble.to_s.is_none());
-    if is_meant { stretches(f64::INFINITY) } else { found }
+/// A stream of requests, judged by its objective.
+pub(in crate::figures) struct Stream<'a> {
+    meter: &'a Meter,
+    /// The bad requests of each step. A step in which all clients are blocked counts as if they had sent requests.
+    pub(in crate::figures) counts: Vec<Count>,
+    /// The late requests among them.
+    late: Vec<u64>,
+    /// For each step in which the rate is elevated, the first step of its segment.
+    segments: Vec<Option<usize>>,
+    /// The smallest harmful fraction of bad requests.
+    floor: f64,
 }
 
-/// Steps as customers met them; late answers count where they are at least `late_from` of a step's. Who is never
-/// answered is late where he asked.
-pub(in crate::figures) fn served(meter: &Meter, limit: SimDuration, late_from: f64) -> Vec<Served> {
-    let mut silent_from = None;
-    let step = |step: &StepFigures| {
-        let (from, to) = (step.end.as_secs_f64() - step.length.as_secs_f64(), step.end.as_secs_f64());
-        let [begun, ok, failed, late] = [step.begun, step.ok, step.failed, step.late].map(|count| count as f64);
-        let never = step.never as f64;
-        let late = never + if late >= late_from * ok { late } else { 0.0 };
-        let is_silent = begun > 0.0 && ok + failed == 0.0;
-        let in_vain = is_silent && to - *silent_from.get_or_insert(from) > limit.as_secs_f64();
-        silent_from = silent_from.filter(|_| is_silent);
-        Served { from, to, begun, ok, failed, late, ended: ok + failed + never, in_vain }
-    };
-    meter.steps.iter().map(step).collect()
-}
-
-fn stretches(kind: &str, subject: &str, limit: SimDuration, steps: &[Served]) -> Vec<(f64, DegradedPeriod)> {
-    let (Some(first), Some(last)) = (steps.first(), steps.last()) else { return Vec::new() };
-    let two_steps = 2.0 * (first.to - first.from) + 1e-9;
-    let pause = (PAUSE.0 * (last.to - first.from)).min(PAUSE.1).max(two_steps);
-    let all: f64 = steps.iter().map(|step| step.begun).sum();
-    let mut groups: Vec<Vec<usize>> = Vec::new();
-    for at in (0..steps.len()).filter(|at| steps[*at].share() >= BAD) {
-        match groups.last_mut() {
-            Some(group) if steps[at].from - steps[group[group.len() - 1]].to <= pause => group.push(at),
-            _ => groups.push(vec![at]),
+impl<'a> Stream<'a> {
+    /// A steady rate of bad requests up to `budget_min` is accepted even if the objective is stricter.
+    pub(in crate::figures) fn new(meter: &'a Meter, objective: Objective, budget_min: f64) -> Stream<'a> {
+        let tolerance = |budget: f64| Tolerance { floor: budget.min(BAD), budget: budget.max(budget_min) };
+        let blocked = blocked(&meter.outcomes);
+        let counts = |bad: &dyn Fn(usize, &Outcomes) -> u64| -> Vec<Count> {
+            let count = |(at, (step, blocked)): (usize, (&Outcomes, &f64))| Count {
+                bad: bad(at, step) as f64 + blocked,
+                all: step.all() as f64 + blocked,
+            };
+            meter.outcomes.iter().zip(&blocked).enumerate().map(count).collect()
+        };
+        let of_failures = tolerance(objective.failure_budget.unwrap_or(BAD));
+        let failing = rates::elevated(&counts(&|_, step| step.failed + step.severe), of_failures);
+        let (of_slow, slow) = match objective.slow_budget {
+            SlowBudget::Unstated => (Tolerance { floor: SLOW, budget: SLOW }, counts(&|_, step| step.late)),
+            SlowBudget::Percentile(budget) => (tolerance(budget), counts(&|_, step| step.late)),
+            SlowBudget::Slo(budget) => (tolerance(budget), counts(&|_, step| step.late + step.failed)),
+        };
+        let slow = rates::elevated(&slow, of_slow);
+        let is_stated = objective.slow_budget != SlowBudget::Unstated;
+        let mut late: Vec<u64> = meter.outcomes.iter().map(|of| if is_stated { of.late } else { of.severe }).collect();
+        for at in slow.iter().flat_map(|segment| segment.steps.clone()) {
+            late[at] = meter.outcomes[at].late;
         }
+        let mut segments = vec![None; late.len()];
+        for segment in failing.iter().chain(&slow) {
+            for start in &mut segments[segment.steps.clone()] {
+                *start = Some(start.unwrap_or(usize::MAX).min(segment.steps.start));
+            }
+        }
+        let counts = counts(&|at, step| step.failed + late[at]);
+        Stream { meter, counts, late, segments, floor: of_failures.floor.min(of_slow.floor) }
     }
-    let trouble = |bad: Vec<usize>| {
-        // A single step with few requests proves little.
-        let weight = |at: &usize| (steps[*at].bad() >= FEW, steps[*at].share());
-        let worst = *bad.iter().max_by(|a, b| weight(a).partial_cmp(&weight(b)).expect("shares are numbers"))?;
-        let least = BAD.max(OF_WORST * steps[worst].share());
-        let core: Vec<usize> = bad.iter().copied().filter(|at| steps[*at].share() >= least).collect();
-        let (mut from, to) = (*core.first()?, *core.last()?);
-        // Before the first request fails, people wait already.
-        while from > 0 && steps[from - 1].begun > 0.0 && steps[from - 1].ok < 0.5 * steps[from - 1].begun {
-            from -= 1;
+
+    /// The steps of each incident.
+    pub(in crate::figures) fn periods(&self) -> Vec<Range<usize>> {
+        let is_bad = |at: &usize| {
+            self.segments[*at].is_some() && self.counts[*at].bad > 0.0 && self.counts[*at].rate() >= self.floor
+        };
+        let bad: Vec<usize> = (0..self.counts.len()).filter(is_bad).collect();
+        let is_joined = |a: &usize, b: &usize| {
+            self.seconds(a + 1..*b) <= self.pause() || self.segments[*a..*b].iter().all(Option::is_some)
+        };
+        let mut groups: Vec<(&[usize], f64)> = bad.chunk_by(is_joined).map(|group| (group, 0.0)).collect();
+        let mut periods = Vec::new();
+        while let Some((group, lasts_min)) = groups.pop() {
+            let Some(worst) = self.worst(&mut group.iter().copied()) else { continue };
+            let is_core = self.core(group, worst);
+            let (Some(first), Some(last)) = (group.iter().position(&is_core), group.iter().rposition(&is_core)) else {
+                continue;
+            };
+            let steps = group[first]..group[last] + 1;
+            if self.seconds(steps.clone()) >= lasts_min && self.is_large(steps.clone()) {
+                periods.push(steps);
+            }
+            // A milder phase before or after is an incident of its own, unless it is only a short flank.
+            groups.extend([&group[..first], &group[last + 1..]].map(|rest| (rest, 2.0 * self.pause())));
         }
-        let inside = &steps[from..=to];
-        let sum = |of: &dyn Fn(&Served) -> f64| inside.iter().map(of).sum::<f64>();
-        let (failed, late, ended) = (sum(&|step| step.failed), sum(&|step| step.late), sum(&|step| step.ended));
-        let (count, share) = (failed + late, (failed + late) / ended);
-        let lasted = steps[to].to - steps[from].from;
-        if count < FEW || (count < OF_ALL * all && (share < OF_MEANWHILE.0 || lasted < OF_MEANWHILE.1)) {
-            return None;
+        periods
+    }
+
+    /// Selects the steps of `group` that are nearly as bad as `worst`. Where requests are few, a single step is a poor
+    /// estimate, so the comparison is with the pooled rate around `worst`.
+    fn core(&self, group: &[usize], worst: usize) -> impl Fn(&usize) -> bool + '_ {
+        let mut count = self.counts[worst];
+        if count.bad < FEW {
+            let same = group.iter().filter(|at| self.segments[**at] == self.segments[worst]);
+            let (from, to) = same.fold((worst, worst), |(from, to), at| (from.min(*at), to.max(*at)));
+            count = Count::sum(&self.counts[from..=to]);
         }
-        // It was so before, or is so after, if it was better there for no longer than within.
-        let pauses = core.windows(2).map(|pair| steps[pair[1]].from - steps[pair[0]].to);
-        let quiet = pauses.fold(two_steps, |most, pause| most.max(pause + 1e-9));
-        let (begins, ends) = (steps[from].from, steps[to].to);
-        // The first answer that is late comes after the limit.
-        let unknown = if late > failed { limit.as_secs_f64() } else { 0.0 };
-        let trouble = DegradedPeriod {
+        move |at| self.counts[*at].rate() >= OF_WORST * count.rate()
+    }
+
+    /// The step with the highest rate, preferring those with enough bad requests to prove it.
+    fn worst(&self, steps: &mut dyn Iterator<Item = usize>) -> Option<usize> {
+        let weight = |at: &usize| (self.counts[*at].bad >= FEW, self.counts[*at].rate());
+        steps.max_by(|a, b| weight(a).partial_cmp(&weight(b)).expect("rates are numbers"))
+    }
+
+    fn is_large(&self, steps: Range<usize>) -> bool {
+        let (count, lasted) = (Count::sum(&self.counts[steps.clone()]), self.seconds(steps));
+        let all = self.meter.steps.iter().map(|step| step.begun).sum::<u64>() as f64;
+        let is_wide = count.bad >= OF_ALL.min(self.floor) * all;
+        let is_deep = count.rate() >= OF_MEANWHILE.0 && lasted >= OF_MEANWHILE.1;
+        let is_outage = count.rate() >= OUTAGE.0 && count.bad >= OUTAGE.1 && lasted >= OUTAGE.2;
+        is_outage || (count.bad >= FEW && (is_wide || is_deep))
+    }
+
+    fn seconds(&self, steps: Range<usize>) -> f64 {
+        let steps = &self.meter.steps[steps];
+        steps.first().zip(steps.last()).map_or(0.0, |(first, last)| last.end.since(first.start()).as_secs_f64())
+    }
+
+    fn two_steps(&self) -> f64 {
+        2.0 * self.seconds(0..1) + 1e-9
+    }
+
+    fn pause(&self) -> f64 {
+        (PAUSE.0 * self.seconds(0..self.counts.len())).min(PAUSE.1).max(self.two_steps())
+    }
+
+    fn incident(&self, kind: &str, subject: &str, steps: Range<usize>) -> DegradedPeriod {
+        let outcomes = &self.meter.outcomes[steps.clone()];
+        let failed: u64 = outcomes.iter().map(|step| step.failed).sum();
+        let late: u64 = self.late[steps.clone()].iter().sum();
+        let (count, limit_s) = (Count::sum(&self.counts[steps.clone()]), self.meter.threshold.as_secs_f64());
+        let worst = self.worst(&mut steps.clone()).unwrap_or(steps.start);
+        let is_bad = |at: &usize| self.counts[*at].bad > 0.0 && self.counts[*at].rate() >= self.floor;
+        let bad: Vec<usize> = steps.clone().filter(is_bad).collect();
+        // The time before or after is healthy if it is longer than the pauses within, and too clean to be chance.
+        let pauses = bad.windows(2).map(|pair| self.seconds(pair[0] + 1..pair[1]) + 1e-9);
+        let quiet = pauses.fold(self.two_steps(), f64::max);
+        let is_healthy = |outside: Range<usize>, unknown: f64| {
+            let (seconds, requests) = (self.seconds(outside.clone()), Count::sum(&self.counts[outside]));
+            let by_requests = (requests.all - requests.bad) * -libm::log1p(-count.rate().min(0.999));
+            let by_time = seconds * count.bad / self.seconds(steps.clone());
+            seconds > quiet + unknown && by_requests.max(by_time) >= EXPECTED_MIN
+        };
+        // No request can be late before the threshold has passed once.
+        let unknown = if late > failed { limit_s } else { 0.0 };
+        let start = |at: usize| self.meter.steps[at].start().as_secs_f64();
+        let end = self.meter.steps[steps.end - 1].end.as_secs_f64();
+        let with_requests = self.counts[steps.clone()].iter().filter(|count| count.all > 0.0).count();
+        DegradedPeriod {
             kind: kind.to_owned(),
             subject: subject.to_owned(),
-            from_s: (begins - first.from > quiet + unknown).then_some(steps[from].from),
-            to_s: (last.to - ends > quiet).then_some(steps[to].to),
-            failed: failed as u64,
-            late: late as u64,
-            ended: ended as u64,
-            limit_s: limit.as_secs_f64(),
-            worst: (steps[worst].share(), steps[worst].from),
-            in_bursts: 2 * inside.iter().filter(|step| step.share() >= BAD).count() < inside.len(),
+            from_s: is_healthy(0..steps.start, unknown).then(|| start(steps.start)),
+            to_s: is_healthy(steps.end..self.counts.len(), 0.0).then_some(end),
+            failed,
+            late,
+            ended: outcomes.iter().map(Outcomes::all).sum(),
+            limit_s,
+            worst: (self.counts[worst].rate(), start(worst)),
+            in_bursts: 2 * bad.len() < with_requests && count.bad >= 2.0 * bad.len() as f64,
             trigger: None,
             why: Default::default(),
             in_force: Vec::new(),
             notice: Notice::default(),
-        };
-        Some((count * share * share, trouble))
+        }
+    }
+}
+
+/// For each step, the requests that were not sent because all clients were blocked, up to one.
+///
+/// Clients that wait for each response send nothing while their requests hang, so an outage of any length leaves only
+/// a few bad requests behind.
+fn blocked(outcomes: &[Outcomes]) -> Vec<f64> {
+    let (mut is_blocked, mut requests) = (false, 0);
+    let blocked = |(at, step): (usize, &Outcomes)| {
+        requests += step.all();
+        is_blocked = step.overdue > 0 && if step.all() > 0 { step.late + step.failed > 0 } else { is_blocked };
+        if is_blocked && step.all() == 0 { (requests as f64 / (at + 1) as f64).min(1.0) } else { 0.0 }
     };
-    groups.into_iter().filter_map(trouble).collect()
+    outcomes.iter().enumerate().map(blocked).collect()
 }
