@@ -25,7 +25,9 @@ pub(super) fn figures(layout: &Layout<'_>, replication: &Replication, during: Du
     let requests = |kind: &str, subject: &str, meter: &Meter| {
         let batches = tallies(meter, &measure.windows, during);
         let total = Tally::total(batches);
-        let ok = total.ok();
+        // A request of a window may get its response long after the window has ended.
+        let in_window = measure.windows.find(during).and_then(|(at, _)| meter.windows.get(at));
+        let ok = in_window.map_or(total.ok(), |window| window.responses);
         let percent = |tally: &Tally| tally.served(None).map(|share| 100.0 - 100.0 * share);
         let error_rate = MetricValue {
             sections: batches.iter().filter_map(percent).collect(),

@@ -1,7 +1,7 @@
 //! Lists the events that may have triggered an incident, and ranks them.
 
 use language::layout::Caller;
-use language::schema::{InjectionSpec, LIMIT_DEFAULT, Release};
+use language::schema::{InjectionSpec, Release};
 use language::text::key;
 use models::chaos::{FaultId, Hits, Named};
 use models::incident::Affected;
@@ -253,7 +253,7 @@ impl Ranking<'_> {
             let place = if fit.explains { place } else { place.min(Place::Near) };
             Candidate { precedence: Precedence::Background, begun, ended, place, fit }
         };
-        let steps = served(&scope.replication.measure.workloads[index], LIMIT_DEFAULT, 0.0);
+        let steps = served(&scope.replication.measure.workloads[index]);
         if let Some((by, rates)) = surges::measured(&steps, scope.since, scope.onset) {
             let event = || surges::event(scenario, index, surges::describe(rates), by);
             return self.add(candidate((by - scope.step).min(scope.onset), None, rates), &event);

@@ -1,7 +1,6 @@
 //! Measures how much of an incident also occurs in another run, for counterfactual comparisons.
 
 use language::layout::Layout;
-use sim_core::SimDuration;
 use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;
 
@@ -57,11 +56,11 @@ pub(crate) fn of(layout: &Layout<'_>, replication: &Replication, incidents: &[De
         };
         // The detector reports the same requests under either their workload or their region, so they are counted here.
         let is_incident = alike().any(|other| other.kind != incident.kind || other.subject == incident.subject);
-        let late_from = if incident.late > 0 { 0.0 } else { f64::INFINITY };
-        let steps = served(meter, SimDuration::from_secs_f64(incident.limit_s), late_from);
+        let steps = served(meter);
         let inside = || steps.iter().filter(|step| step.to > from && step.from < to);
         let sent = inside().map(|step| step.begun).sum();
-        Extent { size: inside().map(|step| step.bad()).sum(), is_incident, sent: Some(sent) }
+        let size = inside().map(|step| if incident.late > 0 { step.bad() } else { step.failed }).sum();
+        Extent { size, is_incident, sent: Some(sent) }
     };
     incidents.iter().map(extent).collect()
 }

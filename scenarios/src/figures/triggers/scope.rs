@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use language::layout::{Caller, Layout};
-use language::schema::{LIMIT_DEFAULT, Service, Step, walk};
+use language::schema::{Service, Step, walk};
 use models::component::ComponentId;
 use models::requests::plan::SiteId;
 use models::requests::setback::{Held, Kind, Part};
@@ -102,7 +102,7 @@ impl<'a> Scope<'a> {
         let (scenario, measure) = (self.layout.scenario, &self.replication.measure);
         let (from, to) = (self.onset, self.incident.to_s.unwrap_or(f64::INFINITY));
         let is_affected = |id: &ServiceId| {
-            let steps = served(&measure.services[usize::from(id.0)].calls, LIMIT_DEFAULT, 0.0);
+            let steps = served(&measure.services[usize::from(id.0)].calls);
             let inside = steps.iter().filter(|step| step.from >= from && step.to <= to);
             let (bad, ended) = inside.fold((0.0, 0.0), |sum, step| (sum.0 + step.bad(), sum.1 + step.ended));
             bad > 0.0 && bad >= BAD * ended
