@@ -66,23 +66,32 @@ const KNOWN: &[(&str, &str)] = &[
     ("", ""),
     (r#"Slow(50.0) @ service: "mail""#, ""),
     // Too much is asked.
-    ("crowd=500", "overload at stock"),
-    ("crowd=500 | services.stock.queue=5", "overload at stock"),
-    ("crowd=500 | services.stock.shedding=CoDel()", "overload at stock"),
-    (r#"crowd=500 | call.policies=[Deadline("100ms")]"#, "overload at stock"),
-    (r#"crowd=500 | services.stock.proxy=(maxconn: 1, queue_timeout: "100ms")"#, "overload at stock"),
-    ("crowd=500 | services.stock.workers=None | services.stock.discipline=Sharing(cores: 1)", "overload at stock"),
-    ("crowd=500 | call.policies=[]", "overload at shop < overload at stock"),
-    ("crowd=250 | services.shop.workers=1", "overload at shop"),
+    ("crowd=500", "overload at stock < traffic at buyers"),
+    ("crowd=500 | services.stock.queue=5", "overload at stock < traffic at buyers"),
+    ("crowd=500 | services.stock.shedding=CoDel()", "overload at stock < traffic at buyers"),
+    (r#"crowd=500 | call.policies=[Deadline("100ms")]"#, "overload at stock < traffic at buyers"),
+    (
+        r#"crowd=500 | services.stock.proxy=(maxconn: 1, queue_timeout: "100ms")"#,
+        "overload at stock < traffic at buyers",
+    ),
+    (
+        "crowd=500 | services.stock.workers=None | services.stock.discipline=Sharing(cores: 1)",
+        "overload at stock < traffic at buyers",
+    ),
+    ("crowd=500 | call.policies=[]", "overload at shop < overload at stock < traffic at buyers"),
+    ("crowd=250 | services.shop.workers=1", "overload at shop < traffic at buyers"),
     (
         r#"workloads.batch.to=stock/reserve | workloads.batch.rate=Steps([("0s", "1/s"), ("1min", "400/s")])"#,
-        "overload at stock",
+        "overload at stock < traffic at batch",
     ),
     (
         r#"actions=[(do: Scale(service: "stock", to: 1), when: At("1min"))] | workloads.buyers.rate=150/s"#,
-        "overload at stock",
+        "overload at stock < scale-in at stock",
     ),
-    (r#"crowd=300 | call.policies=[RateLimit(by: TokenBucket(rate: "75/s", size: 50))]"#, "throttled at stock"),
+    (
+        r#"crowd=300 | call.policies=[RateLimit(by: TokenBucket(rate: "75/s", size: 50))]"#,
+        "throttled at stock < traffic at buyers",
+    ),
     (r#"actions=[(do: Throttle(workload: "buyers", to: "10/s"), when: At("1min"))]"#, "throttled at shop"),
     ("services.stock.connections=1 | services.stock.balancer=Random", "connection limit at stock"),
     // Servers.
@@ -105,9 +114,12 @@ const KNOWN: &[(&str, &str)] = &[
     (r#"LoseNodes @ service: "stock", count: 1"#, "lost node at stock"),
     (
         r#"Crash @ service: "stock" | services.stock.pod.startup=30s | services.stock.probes.readiness=()"#,
-        "no backend at stock",
+        "no backend at stock < killed at stock",
     ),
-    (r#"Crash @ service: "stock", count: 1 | services.stock.pod.startup=30s"#, "connection refused at stock"),
+    (
+        r#"Crash @ service: "stock", count: 1 | services.stock.pod.startup=30s"#,
+        "connection refused at stock < killed at stock",
+    ),
     (r#"releases=[(service: "stock", when: At("1min"), version: (name: "v2", error_rate: "30%"))]"#, "error at stock"),
     // The way there.
     (r#"Latency(delay: "600ms") @ service: "stock""#, "network at stock"),
@@ -141,7 +153,10 @@ const KNOWN: &[(&str, &str)] = &[
         "overload at database < cold cache at pages",
     ),
     // What takes the most time, or is broken too, need not be what made the difference.
-    (r#"crowd=900 | Slow(1.4) @ service: "stock" | services.shop.workers=None"#, "overload at stock"),
+    (
+        r#"crowd=900 | Slow(1.4) @ service: "stock" | services.shop.workers=None"#,
+        "overload at stock < traffic at buyers",
+    ),
     (
         r#"Slow(100.0) @ service: "mail" | services.mail.workers=None | services.shop.endpoints.buy=[Sleep("950ms"), Call(to: "mail/send")]"#,
         "slower at mail",

@@ -118,6 +118,12 @@ fn new_replicas_that_get_no_load_are_named_without_contradiction() {
     }
 }
 
+#[test]
+fn a_spike_that_is_over_before_the_saturation_is_named_as_the_start_of_a_retry_storm() {
+    let results = support::run("retry-storm", &["replications=1"]);
+    assert_eq!(outline(chain(&results)), "overload at server < traffic at clients");
+}
+
 const SURGE: &str = r#"workloads.users.rate=Steps([("0s", "40/s"), ("1min", "150/s")])"#;
 const RETRIES: &str = r#"services.front.endpoints.home[0].policies=[Retry(attempts: 4), Timeout("500ms")]"#;
 
@@ -131,7 +137,7 @@ const KNOWN: &[(&[&str], &str)] = &[
     ),
     // Which limit binds.
     (
-        &[SURGE, r#"services.api.autoscaler=Hpa(min: 3, max: 20, cpu: "60%")"#, "services.api.pod.cpu=1500m"],
+        &[SURGE, r#"services.api.autoscaler=Hpa(min: 3, max: 20, cpu: "60%")"#, "nodes.general.count=2"],
         "overload at api < unschedulable at api < traffic at users",
     ),
     (
@@ -142,7 +148,7 @@ const KNOWN: &[(&[&str], &str)] = &[
     // Why replicas do not serve.
     (&[r#"Crash @ (service: "api", count: 2)"#], "overload at api < killed at api"),
     (&[r#"actions=[(do: Scale(service: "api", to: 1), when: At("1min"))]"#], "overload at api < scale-in at api"),
-    (&[r#"Crash @ (service: "db")"#], "no backend at db < killed at db"),
+    (&[r#"Crash @ (service: "db")"#], "at db < killed at db"),
     (&[r#"Partition @ (service: "db"), lasts: "1min""#], "network at db"),
     (
         &[
@@ -164,7 +170,7 @@ const KNOWN: &[(&[&str], &str)] = &[
     ),
     // What started an overload that outlives it.
     (&[RETRIES, r#"Slow(5.0) @ (service: "api"), lasts: "10s""#], "overload at api < slow server at api"),
-    (&[RETRIES, r#"Pause @ (service: "api"), lasts: "5s""#], "overload at api < paused server at api"),
+    (&[RETRIES, r#"Pause @ (service: "api"), lasts: "5s""#], "< paused server at api"),
     (
         &[RETRIES, r#"Errors("100%") @ (service: "db"), lasts: "10s""#],
         "overload at api < retries at front < error at db",

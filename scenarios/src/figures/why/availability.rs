@@ -9,6 +9,7 @@ use language::layout::Caller;
 use models::component::Component;
 use models::component::database::replication::Replication;
 use models::incident::{self, Affected, Incident};
+use models::requests::plan::SiteId;
 use models::requests::setback::{Kind, Part};
 use models::rollout::Rollout;
 use models::service::ServiceId;
@@ -38,6 +39,14 @@ impl Inquiry<'_> {
             || self.explain_scale_in(chain, id)
             || !is_pending && self.explain_rollout(chain, id);
         is_pending || is_explained
+    }
+
+    /// The mean number of a service's replicas that can serve requests.
+    pub(super) fn serving(&self, id: ServiceId, steps: &Range<usize>) -> f64 {
+        let (running, (desired, ready)) = (self.gauge(id, Gauge::Running, steps), self.desired_and_ready(id, steps));
+        // A container runs while its process is still starting.
+        let ready = if desired > 0.0 { ready.min(running) } else { running };
+        (ready - self.over(steps.clone()).replicas(id, |states| states.ejected + states.paused)).max(0.0)
     }
 
     /// Adds that a single-leader database has no primary, if that is so.
@@ -89,7 +98,10 @@ impl Inquiry<'_> {
         let claim = format!("the readiness probe of {} fails", name(self.layout, at));
         let evidence = vec![self.count(id, self.replicas(id, |states| states.unready), "unready")];
         let is_new = chain.push(self.finding("readiness probe", at, claim, evidence), at);
-        is_new.then(|| self.explain_probes(chain, id, first)).is_some()
+        if is_new {
+            self.explain_probes(chain, id, first);
+        }
+        is_new
     }
 
     /// Adds what failed a service's probes, which took effect in step `first`.
@@ -101,7 +113,7 @@ impl Inquiry<'_> {
         });
     }
 
-    fn probes_of(&self, id: ServiceId) -> Vec<models::requests::plan::SiteId> {
+    fn probes_of(&self, id: ServiceId) -> Vec<SiteId> {
         self.sites(&|caller, callee| caller == Caller::Probes && callee == id)
     }
 

@@ -81,7 +81,7 @@ impl Inquiry<'_> {
             return true;
         }
         let running = self.gauge(to, Gauge::Running, &self.during);
-        if running - self.replicas(to, |states| states.unready + states.ejected) < 0.5 {
+        if self.serving(to, &self.during) + self.replicas(to, |states| states.paused) < 0.5 {
             return self.extend_at(chain, Kind::NoBackend, server);
         }
         let open = |id: ComponentId, steps: &Range<usize>| {

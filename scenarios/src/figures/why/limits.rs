@@ -2,7 +2,8 @@
 //!
 //! A limit is named only if the measurements show that it was reached.
 
-use language::schema::Service;
+use language::schema::{Group, Service};
+use models::cluster::ReplicaSetId;
 use models::component::{Component, ComponentId};
 use models::requests::plan::SiteId;
 use models::requests::setback::{Held, Kind, Part};
@@ -65,7 +66,7 @@ impl<'a> Inquiry<'a> {
     fn autoscaler_maximum(&self, id: ServiceId) -> Option<Cause> {
         let (service, at) = (self.service(id), Part::Service(id));
         let within = self.time(self.during.start)..=self.time(self.during.end);
-        let at_maximum = |(group, set): (language::schema::Group, models::cluster::ReplicaSetId)| {
+        let at_maximum = |(group, set): (Group, ReplicaSetId)| {
             let Limits { max, .. } = group.autoscaler.as_ref().unwrap_or(&service.autoscaler).limits()?;
             let counts = self.measure.cluster.replica_sets.get(usize::from(set.0))?.counts.iter();
             let counts = counts.filter(|(time, ..)| within.contains(&time.as_secs_f64()));

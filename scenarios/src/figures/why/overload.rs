@@ -30,7 +30,6 @@ impl Inquiry<'_> {
     /// Adds what has overloaded a service, or else the limit that has been too low all along.
     pub(super) fn explain_overload(&self, chain: &mut Chain, id: ServiceId) {
         let steps = self.overloaded(id).unwrap_or_else(|| self.during.clone());
-        let parts = self.earliest_first(&steps);
         let sites = self.sites_to(id);
         let explain = |chain: &mut Chain, part: &Inquiry<'_>, factor: Factor| match factor {
             Factor::Load => {
@@ -40,11 +39,14 @@ impl Inquiry<'_> {
             Factor::ServiceTime => part.explain_service_time(chain, id),
             Factor::Replicas => part.explain_missing(chain, id),
         };
-        let is_explained = parts.iter().any(|part| {
-            part.factors(id).into_iter().any(|(factor, _)| explain(chain, part, factor))
-                || part.explain_load(chain, &sites)
-        });
-        if is_explained
+        let explain_from_start = |chain: &mut Chain, steps: &Range<usize>| {
+            self.earliest_first(steps).iter().any(|part| {
+                part.factors(id).into_iter().any(|(factor, _)| explain(chain, part, factor))
+                    || part.explain_load(chain, &sites)
+            })
+        };
+        if explain_from_start(chain, &steps)
+            || self.build_up(id, steps.start).is_some_and(|earlier| explain_from_start(chain, &earlier))
             || self.explain_imbalance(chain, id)
             || self.explain_misses(chain, id)
             || self.explain_limit(chain, id)
@@ -57,9 +59,20 @@ impl Inquiry<'_> {
         }
     }
 
-    /// Whether a service is not saturated and, on average, less than one request waits for it.
+    /// The steps before `onset` in which a service already held more requests than usual. A short trigger can be over
+    /// before the service is saturated.
+    fn build_up(&self, id: ServiceId, onset: usize) -> Option<Range<usize>> {
+        let held = |steps: &Range<usize>| self.gauge(id, Gauge::Busy, steps) + self.gauge(id, Gauge::Waiting, steps);
+        let usual = self.before(held);
+        let first = (0..onset).rev().take_while(|step| held(&(*step..step + 1)) > CHANGED * usual).last()?;
+        Some(first..onset)
+    }
+
+    /// Whether a service has a capacity that it does not reach and, on average, less than one request waits for it.
     pub(super) fn has_headroom(&self, id: ServiceId) -> bool {
-        self.overloaded(id).is_none() && self.gauge(id, Gauge::Waiting, &self.during) < 1.0
+        self.utilisation(id, &self.during).is_finite()
+            && self.overloaded(id).is_none()
+            && self.gauge(id, Gauge::Waiting, &self.during) < 1.0
     }
 
     /// The factors that have clearly changed for the worse, and by how many times. The largest comes first.
@@ -69,9 +82,7 @@ impl Inquiry<'_> {
             Some(Evidence::Changed { before, during, .. }) => Some(during / before),
             _ => None,
         };
-        let running = |steps: &Range<usize>| self.gauge(id, Gauge::Running, steps);
-        let unused = self.replicas(id, |states| states.unready + states.ejected + states.paused);
-        let replicas = Some(self.before(running) / (running(&self.during) - unused).max(0.0));
+        let replicas = Some(self.before(|steps| self.serving(id, steps)) / self.serving(id, &self.during));
         let all = [
             (Factor::Load, load),
             (Factor::ServiceTime, time),

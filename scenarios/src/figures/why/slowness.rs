@@ -11,6 +11,7 @@ use models::service::ServiceId;
 use models::world::Gauge;
 use sim_core::why::Cause;
 
+use super::baseline::CHANGED;
 use super::chain::Chain;
 use super::{Inquiry, MENTIONED, ranked, versioned};
 
@@ -21,7 +22,8 @@ impl Inquiry<'_> {
             return;
         }
         let is_hampered = self.replicas(id, |states| states.slow) > 0.0;
-        let may_be_normal = last.kind != Kind::SlowServer || self.time_each(id, &self.during).is_none();
+        let may_be_normal = last.kind != Kind::SlowServer
+            || self.earliest_first(&self.during).iter().all(|part| part.time_each(id, &part.during).is_none());
         let distant = (last.kind == Kind::Distance).then_some(id);
         let slower = may_be_normal.then(|| self.slower(&chain.reached, distant)).flatten();
         match slower {
@@ -41,7 +43,8 @@ impl Inquiry<'_> {
     pub(super) fn slower(&self, reached: &[bool], distant: Option<ServiceId>) -> Option<(ServiceId, Cause)> {
         let rise = |id: ServiceId| {
             let each = |steps: &Range<usize>| self.ms_each(id, Gauge::Busy, steps);
-            self.time_each(id, &self.during).map_or(0.0, |_| each(&self.during) - self.before(each))
+            let (before, during) = (self.before(each), each(&self.during));
+            if during.is_finite() && during > CHANGED * before { during - before } else { 0.0 }
         };
         let all = (0..).map(ServiceId).zip(reached).filter(|(_, is_reached)| **is_reached);
         let rises = ranked(all.map(|(id, _)| (id, rise(id))));
@@ -50,7 +53,8 @@ impl Inquiry<'_> {
         let calls_such = |id: &ServiceId| {
             self.layout.sites.iter().any(|site| site.caller == Caller::Service(*id) && explains(site.callee))
         };
-        let id = most().find(|id| !calls_such(id))?;
+        // Requests on shared cores also take longer when there are more of them, which is not slowness.
+        let id = most().find(|id| !calls_such(id) && self.time_each(*id, &self.during).is_some())?;
         let at = Part::Service(id);
         let claim = format!("{} is slower than before", versioned(self.layout, at, self.new_version(id)));
         let evidence = self.time_each(id, &self.during).into_iter().collect();
