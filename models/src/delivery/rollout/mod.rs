@@ -136,13 +136,12 @@ impl Default for Rollout {
 fn careful_ways() -> Vec<CandidateChange> {
     let canary =
         r#"Canary(steps: [SetWeight(1), Analysis(checks: [ErrorRate(max: "2%")], interval: "30s", count: 2)])"#;
-    // A small canary gets too few requests for an analysis unless traffic is high, so larger ones are offered too.
-    let compared = |weight: u32, interval: &str| {
-        let checks = r#"[ErrorRate(above_stable: "2%"), Latency(percentile: "50%", times_stable: 1.5)]"#;
-        let analysis = format!("Analysis(checks: {checks}, interval: \"{interval}\", count: 2)");
-        let about = format!("use a {weight}% canary that checks errors and latency");
-        CandidateChange::new("", format!("Canary(steps: [SetWeight({weight}), {analysis}])"), about)
-    };
+    // A 1% canary gets too few requests for its analysis unless traffic is high, so larger ones are offered too.
+    let checks = r#"[ErrorRate(above_stable: "2%"), Latency(percentile: "50%", times_stable: 2.0)]"#;
+    let larger = format!(r#"Canary(steps: [SetWeight(20), Analysis(checks: {checks}, interval: "20s", count: 2)])"#);
+    let stepped = format!(
+        r#"Progressive(interval: "20s", step_weights: [5, 10, 15, 20], progress_deadline: "1min", checks: {checks})"#
+    );
     vec![
         CandidateChange::new(
             "",
@@ -150,9 +149,8 @@ fn careful_ways() -> Vec<CandidateChange> {
             "use a rolling update with max_surge 1 and max_unavailable 0",
         ),
         CandidateChange::new("", canary, "use a 1% canary with automatic rollback"),
-        compared(5, "30s"),
-        compared(20, "20s"),
-        compared(30, "45s"),
+        CandidateChange::new("", stepped, "use a progressive canary that checks errors and latency"),
+        CandidateChange::new("", larger, "use a 20% canary that checks errors and latency"),
     ]
 }
 

@@ -10,8 +10,9 @@ use models::scale::Autoscaler;
 use sim_core::strategy::CandidateChange;
 use sim_core::{Bytes, Cores, SimDuration};
 
-use crate::schema::{Scenario, Service, Step, split_reference, walk};
+use crate::schema::{Scenario, Service, split_reference, walk};
 use crate::text::{inline, key};
+use crate::validate::nested_use;
 
 /// The factor by which most limits are raised.
 const FACTOR: u32 = 4;
@@ -141,7 +142,7 @@ impl Scenario {
         let raise = |field, what, limit: u32| change(field, limit.saturating_mul(FACTOR).to_string(), "raise", what);
         let lengthen = |field, what, limit: SimDuration| change(field, (limit * 10).to_string(), "raise", what);
         let safe_size = || {
-            let size = self.deadlock_free_size(name)?;
+            let size = nested_use(self, name).and_then(|nested| nested.safe_size.filter(|safe| *safe > nested.size))?;
             Some(change("max", size.to_string(), "raise", "pool size"))
         };
         let consumer = |to: &str| self.services.get_key_value(split_reference(to).0);
@@ -153,7 +154,6 @@ impl Scenario {
                 Some(raise("max", "pool size", pool.max)),
                 Some(raise("clients", "client limit", pool.clients)),
             ],
-            Component::Cache(cache) => vec![cache.ttl.map(|ttl| lengthen("ttl", "TTL", ttl))],
             Component::Lock(lock) => vec![lock.timeout.map(|timeout| lengthen("timeout", "timeout", timeout))],
             Component::Queue(queue) => vec![
                 queue.visibility_timeout.map(|timeout| lengthen("visibility_timeout", "visibility timeout", timeout)),
@@ -178,24 +178,6 @@ impl Scenario {
             _ => Vec::new(),
         };
         alone.into_iter().flatten().map(|change| vec![change]).chain(together).collect()
-    }
-
-    /// The smallest size at which the pool `name` cannot deadlock, if a request holds several of its connections.
-    ///
-    /// The formula is from HikariCP's "About Pool Sizing": threads × (connections per thread − 1) + 1.
-    fn deadlock_free_size(&self, name: &str) -> Option<u32> {
-        let is_shared = match self.components.get(name)? {
-            Component::Pool(pool) => pool.shared,
-            Component::PgBouncer(pool) => pool.shared,
-            _ => return None,
-        };
-        let held = self.services.values().filter_map(|service| {
-            let depth =
-                service.endpoints.values().map(|steps| nesting(steps, name)).max().filter(|depth| *depth > 1)?;
-            let replicas = if is_shared { service.replica_count() } else { 1 };
-            Some(service.workers?.saturating_mul(replicas).saturating_mul(depth - 1))
-        });
-        held.reduce(if is_shared { u32::saturating_add } else { u32::max }).map(|held| held.saturating_add(1))
     }
 
     /// Doubles each node pool that has no autoscaler.
@@ -265,13 +247,4 @@ fn policy_limits(policies: &[CallPolicy], path: &str, scope: &str) -> Vec<Change
         Some(vec![change.below(&format!("{path}[{at}]"))])
     };
     policies.iter().enumerate().filter_map(raised).collect()
-}
-
-/// The largest number of nested uses of `component` in `steps`.
-fn nesting(steps: &[Step], component: &str) -> u32 {
-    let depth = |step: &Step| {
-        let inside = step.inside("").into_iter().map(|(_, steps)| nesting(steps, component)).max().unwrap_or(0);
-        inside + u32::from(matches!(step, Step::Use(usage) if usage.of == component))
-    };
-    steps.iter().map(depth).max().unwrap_or(0)
 }
