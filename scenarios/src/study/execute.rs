@@ -5,11 +5,13 @@
 
 use std::collections::BTreeSet;
 use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::AtomicBool;
 
 use sim_core::order::Order;
 use sim_core::rng::{hash_name, mix};
 
+use super::advise::{CHECK, check_values};
 use super::cell::{Cell, CellName, Fingerprint, sealed, unsealed};
 use super::plan::{Plan, Repeat};
 use super::store::{ClaimResult, Piece, Store, gather, once};
@@ -198,8 +200,17 @@ impl Work<'_> {
         once(shared, CellName { point: Fingerprint(all), replication: cells[0].1 }, reused, is_mine.then_some(run))
     }
 
-    /// Runs a cell; none if it was stopped.
-    fn cell(&self, (point, replication): (usize, u32)) -> Option<Cell> {
+    /// Runs a cell. Returns `None` if it was stopped.
+    fn cell(&self, cell: (usize, u32)) -> Option<Cell> {
+        if self.plan.metrics.iter().all(|metric| metric.kind != CHECK) {
+            return self.simulate(cell, false);
+        }
+        // `advise` chooses its own candidates, so one that panics must not end it. That cell has no metrics or events.
+        let panicked = |_| Some(Cell { figures: Vec::new(), digest: 0, events: 0, requests: 0, timeline: Vec::new() });
+        catch_unwind(AssertUnwindSafe(|| self.simulate(cell, true))).unwrap_or_else(panicked)
+    }
+
+    fn simulate(&self, (point, replication): (usize, u32), with_checks: bool) -> Option<Cell> {
         let loaded = &self.scenarios[point];
         let before = std::cell::Cell::new((0.0, 0));
         let advanced = |share: f64, events: u64| {
@@ -208,6 +219,9 @@ impl Work<'_> {
         };
         let (figures, run) = run::single(&loaded.scenario, &loaded.inputs, replication, self.stop, &advanced)?;
         let mut cell = Cell::of(figures, &run, replication);
+        if with_checks && !cell.figures.is_empty() {
+            cell.figures.extend(check_values(&loaded.scenario, &run.replication));
+        }
         self.add_fixed_replicas(point, &mut cell);
         Some(cell)
     }

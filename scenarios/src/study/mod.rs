@@ -29,7 +29,10 @@ mod summary;
 mod tune;
 mod variants;
 
-pub use advise::{Advice, INDIFFERENCE, Mitigation, Standing};
+pub use advise::{
+    Advice, Candidates, CheckResult, ExtraCost, INDIFFERENCE, Mitigation, Outcome, Reason, Recommendation, Rejection,
+    Shift, Standing,
+};
 pub use aims::{Goal, Limit};
 pub use analyse::{across, across_metrics, analyse, analyse_with_summaries};
 pub use cell::{Cell, CellName, Fingerprint};

@@ -1,1 +1,225 @@
-//! Tests of advice.
+//! `gameday advise` aims at every kind of harm, finds the limit that binds, and recommends nothing unsafe.
+
+mod generated;
+mod robustness;
+
+use serde_json::Value;
+
+use crate::support::scratch::Scratch;
+
+/// A scenario in a folder of its own.
+struct Subject(Scratch);
+
+impl Subject {
+    fn new(test: &str, text: &str) -> Subject {
+        Subject(Scratch::new(&format!("advice-{test}"), "system.ron", text))
+    }
+
+    /// A file in `tests/incidents/`.
+    fn incident(name: &str) -> Subject {
+        Subject::new(name, &std::fs::read_to_string(super::path(&format!("{name}.ron"))).unwrap())
+    }
+
+    fn output(&self, runs: u32, arguments: &[&str]) -> String {
+        let output = self.0.run(&[&["advise", "system.ron", "-q", "--runs", &runs.to_string()], arguments].concat());
+        assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stderr));
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    /// The text for people, without its line breaks.
+    fn text(&self, runs: u32, arguments: &[&str]) -> String {
+        self.output(runs, arguments).split_whitespace().collect::<Vec<_>>().join(" ")
+    }
+
+    fn json(&self, runs: u32, arguments: &[&str]) -> Value {
+        serde_json::from_str(&self.output(runs, &[arguments, &["--format", "json"]].concat())).unwrap()
+    }
+}
+
+fn overrides(change: &Value) -> Vec<&str> {
+    change["set"].as_array().map_or(Vec::new(), |set| set.iter().map(|one| one.as_str().unwrap()).collect())
+}
+
+fn is_recommended(advice: &Value, part: &str) -> bool {
+    advice["cures"].as_array().unwrap().iter().flat_map(overrides).any(|set| set.contains(part))
+}
+
+/// The kinds of the reasons for rejecting the first candidate whose only override contains `part`.
+fn reasons<'a>(advice: &'a Value, part: &str) -> Vec<&'a str> {
+    let mut rejected = advice["rejected"].as_array().unwrap().iter();
+    let found = rejected.find(|one| matches!(overrides(one)[..], [set] if set.contains(part)));
+    let reasons = found.unwrap_or_else(|| panic!("{part} is not rejected: {advice:#}"))["reasons"].as_array().unwrap();
+    reasons.iter().map(|reason| reason["kind"].as_str().unwrap()).collect()
+}
+
+#[test]
+fn the_known_fix_comes_first_and_removes_the_harm() {
+    for (name, metric, fix) in [
+        ("poll-interval", "harm.backlog", "components.changes.max_poll_records=50"),
+        ("blocked-drain", "harm.blocked_drain", "services.db.replicas=2"),
+        ("visibility", "harm.redelivery", "components.jobs.visibility_timeout=5min"),
+        ("pool-deadlock", "good_share", "components.pool.max=51"),
+        ("alb-rollout", "good_share", "services.web.pod.termination.pre_stop=25s"),
+    ] {
+        let advice = Subject::incident(name).json(40, &[]);
+        assert_eq!((advice["metric"].as_str(), advice["is_well"].as_bool()), (Some(metric), Some(false)), "{name}");
+        assert_eq!(overrides(&advice["cures"][0]), [fix], "{name}");
+        assert_eq!(advice["incidents"][0]["trigger"]["status"], "confirmed", "{name}");
+        assert_eq!(super::run(name, &[fix]).troubles, [], "{name}");
+    }
+}
+
+/// Each system has one limit that is too low, behind ten idle services that would exhaust the budget.
+#[test]
+fn the_limit_that_binds_is_found_with_few_runs() {
+    let idle: String = (0..10).map(|at| format!(r#""idle{at}": (endpoints: {{ "x": [Work("1ms")] }}),"#)).collect();
+    let errors = r#"(what: Errors("100%"), target: (service: "api"), when: At("20s"), lasts: "2s")"#;
+    let hpa = r#"discipline: Sharing(cores: 1), pod: (cpu: "1"), autoscaler: Hpa(min: 1, max: 1, cpu: "50%")"#;
+    let memory = r#"workers: 50, memory: (base: "100MiB", per_request: "100MiB", limit: "500MiB")"#;
+    let ejection = r#"replicas: 3, outliers: (in_a_row: 2, ejection: "1min", share_max: "100%")"#;
+    for (settings, step, policy, fault, fix) in [
+        (hpa, r#"Work("130ms")"#, r#"Timeout("2s")"#, "", "services.api.autoscaler.max="),
+        ("workers: 50, connections: 2", r#"Sleep("200ms")"#, "", "", "services.api.connections="),
+        (r#"workers: 1, pod: (cpu_limit: "100m")"#, r#"Work("20ms")"#, "", "", "services.api.pod.cpu_limit="),
+        (memory, r#"Sleep("400ms")"#, "", "", "services.api.memory.limit="),
+        ("workers: 1", r#"Sleep("200ms")"#, "", "", "services.api.workers="),
+        (ejection, r#"Work("5ms")"#, "", errors, "services.api.outliers=None"),
+        ("workers: 50", r#"Sleep("200ms")"#, r#"Timeout("50ms")"#, "", r#"Timeout("500ms")"#),
+        ("workers: 50", r#"Work("5ms")"#, r#"RateLimit(by: TokenBucket(rate: "2/s"))"#, "", "get[0].policies"),
+    ] {
+        let text = format!(
+            r#"Scenario(
+                name: "limit", duration: "3min",
+                services: {{
+                    {idle}
+                    "web": (workers: None, endpoints: {{ "get": [Call(to: "api/get", policies: [{policy}])] }}),
+                    "api": ({settings}, endpoints: {{ "get": [{step}] }}),
+                }},
+                workloads: {{ "users": (to: "web/get", rate: "10/s") }},
+                faults: [{fault}],
+                expect: [(slo: "users", good: "75%", within: "1s")],
+            )"#
+        );
+        let advice = Subject::new("limit", &text).json(45, &[]);
+        assert!(is_recommended(&advice, fix), "{fix}: {advice:#}");
+        assert_eq!(advice["cures"][0]["meets_slo"], true, "{fix}");
+    }
+}
+
+#[test]
+fn a_change_that_repeats_charges_is_rejected() {
+    let subject = Subject::incident("hedged-payment");
+    let advice = subject.json(70, &[]);
+    assert_eq!(reasons(&advice, "Hedge()")[0], "breaks_check");
+    // The invariant holds without the check too.
+    let unchecked = subject.json(70, &["--set", "expect=[]"]);
+    assert_eq!(reasons(&unchecked, "Hedge()")[0], "increases_harm");
+    assert!(!is_recommended(&advice, "Hedge()") && !is_recommended(&unchecked, "Hedge()"));
+    assert!(subject.text(70, &[]).contains("it breaks the check card.done_again, from 0 to "));
+}
+
+#[test]
+fn a_retry_is_recommended_only_with_idempotency_keys() {
+    let text = r#"Scenario(
+        name: "lost responses", duration: "1min",
+        components: { "card": Ledger(once: false) },
+        services: { "pay": (error_rate: "20%", endpoints: { "charge": [Use(of: "card", steps: [Work("5ms")])] }) },
+        workloads: { "users": (to: "pay/charge", rate: "20/s") },
+    )"#;
+    let advice = Subject::new("keys", text).json(60, &[]);
+    assert_eq!(reasons(&advice, "Retry")[0], "increases_harm");
+    let expected = ["workloads.users.policies=[Retry(attempts: 2)]", "components.card.once=true"];
+    assert_eq!(overrides(&advice["cures"][0]), expected);
+}
+
+#[test]
+fn a_rollout_must_stop_the_bad_version_and_promote_a_healthy_one() {
+    if crate::support::skip_long() {
+        return;
+    }
+    let advice = Subject::incident("slow-release").json(45, &[]);
+    assert_eq!(reasons(&advice, "SetWeight(1)"), ["stalls_release"]);
+    let fix = overrides(&advice["cures"][0]);
+    let outcome = |name: &str, more: &[&str]| {
+        let results = super::run("slow-release", &[&fix[..], more].concat());
+        results.figures.iter().find(|one| one.metric.name == name).map(|one| one.value)
+    };
+    assert_eq!(outcome("rolled_back", &[]), Some(1.0), "{fix:?}");
+    assert_eq!(outcome("promoted", &["releases[0].version.latency=1.0"]), Some(1.0), "{fix:?}");
+}
+
+#[test]
+fn a_rollout_that_blocks_healthy_versions_is_rejected() {
+    let text = r#"Scenario(
+        name: "bad release", duration: "4min",
+        services: { "web": (replicas: 4, endpoints: { "get": [Work(Exponential(mean: "20ms"))] }) },
+        workloads: { "users": (to: "web/get", rate: "20/s") },
+        releases: [(service: "web", when: At("20s"), version: (name: "v2", error_rate: "50%"))],
+    )"#;
+    let strict = r#"services.web.rollout=Progressive(interval: "10s", checks: [Latency(max: "1ms")])"#;
+    let blind = r#"services.web.rollout=Canary(steps: [SetWeight(1), Pause("2min")])"#;
+    let advice = Subject::new("strict", text).json(60, &["--vary", strict, "--vary", blind]);
+    assert_eq!(reasons(&advice, r#"max: "1ms""#), ["blocks_healthy_release"]);
+    assert_eq!(reasons(&advice, "Pause"), ["promotes_harmful_release"]);
+    assert!(overrides(&advice["cures"][0])[0].contains("ErrorRate"), "{advice:#}");
+}
+
+#[test]
+fn the_autoscaler_maximum_is_raised() {
+    if crate::support::skip_long() {
+        return;
+    }
+    let advice = Subject::incident("hpa-at-max").json(30, &[]);
+    assert!(overrides(&advice["cures"][0]).iter().any(|set| set.starts_with("services.web.autoscaler.max=")));
+}
+
+/// A service that is overloaded for ten seconds.
+const SPIKE: &str = r#"Scenario(
+    name: "spike", duration: "1min",
+    services: { "web": (replicas: 2, workers: 1, endpoints: { "get": [Work(Exponential(mean: "20ms"))] }) },
+    workloads: { "users": (to: "web/get", rate: Steps([("0s", "40/s"), ("10s", "130/s"), ("20s", "40/s")])) },
+    expect: [(slo: "users", good: "99.9%", within: "1s")],
+)"#;
+
+#[test]
+fn a_change_that_meets_the_slo_ranks_above_cheaper_ones() {
+    let subject = Subject::new("slo", SPIKE);
+    let advice = subject.json(80, &[]);
+    let meets: Vec<bool> = advice["cures"].as_array().unwrap().iter().map(|cure| cure["meets_slo"] == true).collect();
+    assert!(meets[0] && meets.contains(&false) && meets.is_sorted_by(|a, b| a >= b), "{advice:#}");
+    assert_eq!(advice["baseline"]["meets_slo"], false);
+    assert!(subject.text(80, &[]).contains("The top change meets the SLO and all checks."));
+}
+
+#[test]
+fn checks_that_still_fail_are_reported_first() {
+    let checks = r#"expect=[(slo: "users", good: "99.9%", within: "1s"), (metric: "users.latency.p50", below: "1ms")]"#;
+    let text = Subject::new("not-enough", SPIKE).text(60, &["--set", checks]);
+    assert!(text.starts_with("NOT ENOUGH: even with the top change, 1 of 2 checks is not met. users.latency.p50: "));
+    assert!(text.contains("The top change meets the SLO, but not all checks."), "{text}");
+}
+
+#[test]
+fn a_failed_check_without_an_incident_is_the_goal() {
+    let check = r#"expect=[(metric: "users.latency.p95", below: "90ms", during: Between("10s", "1min"))]"#;
+    let advice = Subject::new("check", SPIKE).json(60, &["--set", "workloads.users.rate=60/s", "--set", check]);
+    assert_eq!((&advice["is_well"], &advice["incidents"][0]), (&Value::Bool(false), &Value::Null));
+    assert!(advice["metric"].as_str().unwrap().starts_with("users.latency.p95 ("), "{advice:#}");
+    assert_eq!(advice["cures"][0]["meets_checks"], true);
+}
+
+#[test]
+fn postponed_dead_letters_are_no_fix() {
+    let text = r#"Scenario(
+        name: "poison", duration: "2min",
+        components: { "jobs": Queue(to: "worker/do", max_deliveries: 3, redelivery_delay: "10s") },
+        services: {
+            "api": (endpoints: { "add": [Use(of: "jobs")] }),
+            "worker": (endpoints: { "do": [Work("5ms"), Answer(Error)] }),
+        },
+        workloads: { "users": (to: "api/add", rate: "2/s") },
+    )"#;
+    let advice = Subject::new("postponed", text).json(40, &[]);
+    assert!(reasons(&advice, "redelivery_delay").contains(&"postpones_harm"));
+    assert!(!is_recommended(&advice, "redelivery_delay"));
+}

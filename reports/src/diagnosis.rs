@@ -1,0 +1,22 @@
+//! Describes the worst incident of a run briefly, for commands whose main result is something else.
+
+use sim_core::results::Results;
+
+use crate::story::incident::incidents;
+
+/// Sentences on the period, impact, trigger and root cause of the worst incident. Empty if there was no incident.
+pub fn describe_worst_incident(results: &Results) -> Vec<String> {
+    let Some((incident, worst)) = incidents(results).into_iter().zip(&results.troubles).next() else {
+        return Vec::new();
+    };
+    let cause = match worst.why.chain.last() {
+        Some(root) if worst.why.chain.iter().all(|cause| cause.is_certain) => format!("Root cause: {}.", root.claim),
+        Some(root) => format!("Likely root cause: {}.", root.claim),
+        None => "Root cause: not identified.".to_owned(),
+    };
+    let context = incident.context.iter().map(|(label, text)| format!("{label}: {text}."));
+    let heading = format!("Worst incident: {}; {}.", incident.impact, incident.period);
+    let effects: Vec<&str> = worst.why.chain.iter().rev().skip(1).map(|cause| cause.claim.as_str()).collect();
+    let effects = (!effects.is_empty()).then(|| format!("As a result: {}.", effects.join("; ")));
+    [heading].into_iter().chain(context).chain([cause]).chain(effects).collect()
+}

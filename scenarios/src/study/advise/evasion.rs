@@ -1,0 +1,47 @@
+//! Detects candidates that avoid the harm only within the simulation: the fault misses, or the harm comes after the run.
+
+use sim_core::figure::Metric;
+use sim_core::metric::{DEAD_LETTERS, STRIKES, VICTIMS};
+
+use super::bench::{Bench, mean};
+use super::report::{Reason, Shift};
+
+/// The metric of a queue that counts the messages which were processed successfully.
+const DELIVERED: &str = "delivered";
+
+/// Whether [`reasons`] needs `metric`.
+#[inline]
+pub(super) fn is_needed(metric: &Metric) -> bool {
+    matches!(
+        (metric.kind.as_str(), metric.name.as_str()),
+        ("fault", STRIKES | VICTIMS) | ("component", DEAD_LETTERS | DELIVERED)
+    )
+}
+
+/// Why the candidate at `point` evades the test instead of passing it.
+#[inline]
+pub(super) fn reasons(bench: &Bench<'_>, point: usize) -> Vec<Reason> {
+    let metrics = &bench.prepared.plan.metrics;
+    let shift = |of: &Metric, name: &str| {
+        let index =
+            metrics.iter().position(|one| one.kind == of.kind && one.subject == of.subject && one.name == name)?;
+        let (before, after) = bench.paired(point, index);
+        let (name, unit) = (metrics[index].label(), metrics[index].unit.clone());
+        Some(Shift { name, unit, before: mean(&before), after: mean(&after) })
+    };
+    let reason = |metric: &Metric| match metric.name.as_str() {
+        VICTIMS => {
+            let (injections, victims) = (shift(metric, STRIKES)?, shift(metric, VICTIMS)?);
+            let misses = injections.after > 0.0 && victims.before > 0.0 && victims.after == 0.0;
+            misses.then_some(Reason::ChangesTest("faults"))
+        }
+        DEAD_LETTERS => {
+            let (lost, delivered) = (shift(metric, DEAD_LETTERS)?, shift(metric, DELIVERED)?);
+            let saved = lost.before - lost.after;
+            let is_postponed = saved > lost.before / 2.0 && delivered.after - delivered.before < saved / 2.0;
+            is_postponed.then_some(Reason::PostponesHarm(delivered))
+        }
+        _ => None,
+    };
+    metrics.iter().filter(|metric| is_needed(metric)).filter_map(reason).collect()
+}

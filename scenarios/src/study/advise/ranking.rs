@@ -1,0 +1,227 @@
+//! Ranks the safe candidates: by what they leave unfixed, then by their effect on the goal, then by cost.
+
+use std::io;
+
+use language::schema::{Scenario, Service};
+use sim_core::figure::{Metric, MetricValue};
+use sim_core::harm::Harm;
+use sim_core::metric;
+use sim_core::order::Order;
+use sim_core::results::Results;
+use sim_core::study::{Comparison, StudyResults};
+
+use super::INDIFFERENCE;
+use super::bench::same_paths;
+use super::criteria::Score;
+use super::report::{ExtraCost, Mitigation, Outcome};
+use super::trial::Trial;
+use crate::study::analyse::{against, analyse};
+use crate::study::tune::FIRST_STAGE;
+use crate::study::{Plan, Sample};
+
+/// The number of changes that are recommended at most.
+pub(super) const LISTED: usize = 5;
+/// The replications that each listed change should have, even if fewer changes can then be listed.
+const REPLICATIONS_MIN: u32 = 3;
+/// How often the list is refilled, if further replications show that a change is unsafe or ineffective.
+const PASSES: usize = 3;
+
+/// The recommended changes and their measurements.
+pub(super) struct Ranking {
+    pub(super) results: StudyResults,
+    /// The index of the goal's metric in `results`.
+    pub(super) metric: usize,
+    pub(super) mitigations: Vec<Mitigation>,
+    pub(super) outcomes: Vec<Outcome>,
+    pub(super) without_change: Outcome,
+}
+
+/// A change that is safe and helps.
+#[derive(Clone)]
+struct Entry {
+    mitigation: Mitigation,
+    score: Score,
+    gain: f64,
+    has_extra_costs: bool,
+    has_incidents: bool,
+    /// Its position in the order of relevance to the root cause.
+    position: usize,
+}
+
+/// The metric that records the size of a service whose replica count varies.
+#[inline]
+pub(super) fn replica_hours(service: &str) -> Metric {
+    MetricValue::new("service", service, metric::REPLICA_HOURS, "h", 0.0).lower().metric
+}
+
+impl Trial<'_> {
+    /// Gives the best changes further replications, and ranks them on those that they all have had.
+    ///
+    /// The results have the first `reported` metrics of the plan, and that of the goal.
+    #[inline]
+    pub(super) fn rank(&mut self, baseline: &Results, reported: usize) -> io::Result<Ranking> {
+        let mut verified: Vec<usize> = Vec::new();
+        for _ in 0..PASSES {
+            let (_, _, best) = self.compare(&self.tested(), None, baseline, reported);
+            let mut listed: Vec<usize> = best.iter().map(|mitigation| mitigation.point).collect();
+            let needed = |points: &[usize], each: u32| self.bench.missing(&[&[0], points].concat(), each);
+            // A latecomer with fewer replications would shorten the comparison of all the others.
+            let has_fix = verified.iter().any(|point| listed.contains(point));
+            let least = if has_fix { self.most(&verified) } else { REPLICATIONS_MIN };
+            while listed.len() > usize::from(!has_fix) && needed(&listed, least) > self.left() {
+                listed.pop();
+            }
+            if listed.iter().all(|point| verified.contains(point)) {
+                break;
+            }
+            self.control(&listed, 1)?;
+            listed.retain(|point| self.score(*point).helps());
+            self.extend(&listed, REPLICATIONS_MIN)?;
+            self.control(&listed, REPLICATIONS_MIN)?;
+            self.extend(&listed, self.most(&listed).max(if has_fix { least } else { FIRST_STAGE }))?;
+            verified.retain(|point| has_fix && !listed.contains(point));
+            verified.extend(listed);
+        }
+        // A single run decides nothing.
+        verified.retain(|point| self.bench.samples[*point].len() > 1 && self.score(*point).helps());
+        let counts = verified.iter().chain([&0]).map(|point| self.bench.samples[*point].len());
+        let (results, metric, mitigations) = self.compare(&verified, counts.min(), baseline, reported);
+        let outcomes = mitigations.iter().map(|mitigation| self.outcome(mitigation.point, baseline)).collect();
+        Ok(Ranking { results, metric, mitigations, outcomes, without_change: self.outcome(0, baseline) })
+    }
+
+    /// The metrics of the first `replications`, the index of the goal among them, and the best of `points`.
+    ///
+    /// With `None`, it uses all replications for a shortlist, on which a large effect need not be significant.
+    #[inline]
+    fn compare(
+        &self,
+        points: &[usize],
+        replications: Option<usize>,
+        baseline: &Results,
+        reported: usize,
+    ) -> (StudyResults, usize, Vec<Mitigation>) {
+        let whole = &self.bench.prepared.plan;
+        let goal = whole.goal.as_ref().expect("the goal is set");
+        let target = whole.index_of(&goal.metric);
+        let kept: Vec<usize> = (0..reported).chain((target >= reported).then_some(target)).collect();
+        let metrics = kept.iter().map(|index| whole.metrics[*index].clone()).collect();
+        let plan = Plan { metrics, groups: Vec::new(), ..whole.clone() };
+        let project = |one: &Sample| Sample { values: kept.iter().map(|index| one.values[*index]).collect(), ..*one };
+        let (is_final, count) = (replications.is_some(), replications.unwrap_or(usize::MAX));
+        let first = |samples: &Vec<Sample>| samples.iter().take(count).map(project).collect();
+        let results = analyse(&plan, &self.bench.samples.iter().map(first).collect::<Vec<_>>());
+        let metric = plan.index_of(&goal.metric);
+
+        let compared = |base: usize, others: &[usize]| against(&plan, &results, metric, base, others).comparisons;
+        let helpful: Vec<usize> = points.iter().copied().filter(|point| self.score(*point).helps()).collect();
+        let large = INDIFFERENCE * helpful.iter().map(|point| self.score(*point).gain).fold(0.0, f64::max);
+        let entry = |effect: Comparison| {
+            let point = effect.other;
+            let (score, gain) = (self.score(point), goal.worth(effect.difference));
+            let has_effect = (gain > 0.0 && is_significant(&effect)) || (!is_final && gain > large);
+            (score.repairs || has_effect).then(|| Entry {
+                mitigation: Mitigation {
+                    point,
+                    set: self.bench.change(point).settings.clone(),
+                    server_hours: self.server_hours(point) - self.server_hours(0),
+                    effect,
+                },
+                score,
+                gain,
+                has_extra_costs: !self.extra_costs(point, baseline).is_empty(),
+                has_incidents: self.criteria.has_incidents(&self.bench, point),
+                position: self.order.iter().position(|other| *other == point).unwrap_or(point),
+            })
+        };
+        let all: Vec<Entry> = compared(0, &helpful).into_iter().filter_map(entry).collect();
+        let margin = INDIFFERENCE * all.iter().map(|entry| entry.gain).fold(0.0, f64::max);
+        // A combination is worth its further changes only if it does better than each of its parts.
+        let is_as_good = |part: &Entry, whole: &Entry| {
+            let (few, many) = (&part.mitigation, &whole.mitigation);
+            let is_close =
+                |gap: &Comparison| (is_final && !is_significant(gap)) || goal.worth(gap.difference) >= -margin;
+            few.set.len() < many.set.len()
+                && few.set.iter().all(|set| many.set.contains(set))
+                && part.score.tier <= whole.score.tier
+                && compared(many.point, &[few.point]).iter().all(is_close)
+        };
+        let needed = all.iter().filter(|whole| !all.iter().any(|part| is_as_good(part, whole))).cloned().collect();
+        let best = cheapest_first(needed, margin);
+        (results, metric, best)
+    }
+
+    #[inline]
+    fn outcome(&self, point: usize, baseline: &Results) -> Outcome {
+        let sizes = Harm::ALL.iter().map(|harm| (*harm, self.bench.mean(point, self.criteria.metric_of(*harm))));
+        Outcome {
+            checks: self.criteria.check_results(&self.bench, point),
+            harm: sizes.filter(|(_, size)| *size > 0.0).collect(),
+            extra_costs: self.extra_costs(point, baseline),
+            replications: self.bench.samples[point].len() as u32,
+        }
+    }
+
+    /// The replica-hours of a run: measured for autoscaled services, and as configured for the others.
+    #[inline]
+    fn server_hours(&self, point: usize) -> f64 {
+        let (plan, scenario) = (&self.bench.prepared.plan, &self.bench.prepared.scenarios[point].scenario);
+        let hours = scenario.duration.saturating_sub(scenario.warm_up).as_secs_f64() / 3_600.0;
+        let of = |(name, service): (&String, &Service)| match scenario.is_scaled(service) {
+            true => {
+                let metric = plan.metrics.iter().position(|known| known.measures_same(&replica_hours(name)));
+                metric.map_or(0.0, |metric| self.bench.mean(point, metric))
+            }
+            false => hours * f64::from(service.replica_count()),
+        };
+        scenario.services.iter().map(of).sum()
+    }
+
+    #[inline]
+    fn extra_costs(&self, point: usize, baseline: &Results) -> Vec<ExtraCost> {
+        let [base, changed] = [0, point].map(|point| &self.bench.prepared.scenarios[point].scenario);
+        let services = || base.services.iter().filter_map(|(name, old)| Some((name, old, changed.services.get(name)?)));
+        let cores = |service: &Service| service.cores().map_or(f64::INFINITY, |cores| cores * service.cpu_share());
+        let memory = |service: &Service| service.memory.as_ref().map(|memory| memory.limit);
+        let nodes = |scenario: &Scenario| -> u64 {
+            scenario.nodes.values().map(|pool| u64::from(pool.scale.map_or(pool.count, |scale| scale.max))).sum()
+        };
+        // Each worker has a core, but workers that mostly wait for other services do not use it.
+        let computes = |name: &str| {
+            let of_service = || baseline.figures.iter().filter(|one| one.metric.kind == "service");
+            let value = |metric: &str| of_service().find(|one| one.metric.subject == name && one.metric.name == metric);
+            value(metric::CPU).zip(value(metric::UTILISATION)).is_none_or(|(cpu, busy)| 2.0 * cpu.value >= busy.value)
+        };
+        let costs = [
+            (ExtraCost::Cpu, services().any(|(name, old, new)| cores(new) > 1.001 * cores(old) && computes(name))),
+            (ExtraCost::Memory, services().any(|(_, old, new)| memory(new) > memory(old))),
+            (ExtraCost::Nodes, nodes(changed) > nodes(base)),
+        ];
+        costs.into_iter().filter_map(|(cost, applies)| applies.then_some(cost)).collect()
+    }
+}
+
+#[inline]
+fn is_significant(comparison: &Comparison) -> bool {
+    comparison.interval.is_none_or(|(low, high)| low > 0.0 || high < 0.0)
+}
+
+/// The best entries. Of those in one tier whose gains are within `margin`, the cheapest and simplest comes first.
+#[inline]
+fn cheapest_first(mut entries: Vec<Entry>, margin: f64) -> Vec<Mitigation> {
+    entries.order_by(|a, b| a.score.tier.cmp(&b.score.tier).then(b.gain.total_cmp(&a.gain)));
+    let mut listed: Vec<Mitigation> = Vec::new();
+    while let Some(best) = entries.first().filter(|_| listed.len() < LISTED) {
+        let alike = entries.iter().filter(|one| one.score.tier == best.score.tier && one.gain >= best.gain - margin);
+        let cheaper = |a: &&Entry, b: &&Entry| {
+            let hours = |entry: &Entry| entry.mitigation.server_hours.max(0.0);
+            let rest = |entry: &Entry| (entry.mitigation.set.len(), entry.has_incidents, entry.position);
+            a.has_extra_costs.cmp(&b.has_extra_costs).then(hours(a).total_cmp(&hours(b))).then(rest(a).cmp(&rest(b)))
+        };
+        let next = alike.min_by(cheaper).unwrap_or(best).mitigation.clone();
+        // One value of each setting is enough.
+        entries.retain(|entry| !same_paths(&entry.mitigation.set, &next.set));
+        listed.push(next);
+    }
+    listed
+}

@@ -1,0 +1,297 @@
+//! Spends the budget of runs on the candidates.
+//!
+//! Each candidate is screened alone, and successive halving drops the worse half until a few remain. The best are then
+//! tested with larger steps and in combination. Ranking and selection picks the winner, as in
+//! [tuning](crate::study::tune).
+
+use std::io;
+
+use models::component::Component;
+use sim_core::harm::Harm;
+use sim_core::order::Order;
+
+use super::INDIFFERENCE;
+use super::bench::{Bench, path, same_paths};
+use super::candidates::offered;
+use super::criteria::{Criteria, Score};
+use super::order::Ordered;
+use super::ranking::LISTED;
+use super::report::{Reason, Rejection};
+use super::rollouts::Controls;
+use crate::study::tune::FIRST_STAGE;
+use crate::study::{Request, Search};
+
+/// The number of candidates that are combined with each other.
+const PAIRED: usize = 4;
+/// The number of candidates that are left to the selection.
+const FINALISTS: usize = 8;
+/// How often a change that helps, but not enough, is enlarged.
+const ENLARGEMENTS: usize = 2;
+/// The most runs that the search leaves for verifying the changes that are listed.
+const RESERVE_MAX: u64 = 20;
+
+/// The candidates, their criteria and the budget. Point 0 is the baseline.
+pub(super) struct Trial<'a> {
+    request: &'a Request,
+    pub(super) bench: Bench<'a>,
+    pub(super) criteria: Criteria,
+    controls: Controls<'a>,
+    runs: u64,
+    /// The candidates by their relevance to the root cause, which breaks ties.
+    pub(super) order: Vec<usize>,
+}
+
+impl<'a> Trial<'a> {
+    #[inline]
+    pub(super) fn new(request: &'a Request, bench: Bench<'a>, criteria: Criteria, runs: u64) -> Trial<'a> {
+        Trial { request, controls: Controls::new(&bench), bench, criteria, runs, order: Vec::new() }
+    }
+
+    #[inline]
+    pub(super) fn spent(&self) -> u64 {
+        self.bench.runs() + self.controls.bench.runs()
+    }
+
+    #[inline]
+    pub(super) fn left(&self) -> u64 {
+        self.runs.saturating_sub(self.spent())
+    }
+
+    /// The runs that the search may still spend.
+    #[inline]
+    fn spare(&self) -> u64 {
+        self.left().saturating_sub((self.runs / 6).min(RESERVE_MAX))
+    }
+
+    /// The candidates that have been run.
+    #[inline]
+    pub(super) fn tested(&self) -> Vec<usize> {
+        (1..self.bench.samples.len()).filter(|point| !self.bench.samples[*point].is_empty()).collect()
+    }
+
+    /// The most replications that any of `points` has had.
+    #[inline]
+    pub(super) fn most(&self, points: &[usize]) -> u32 {
+        points.iter().map(|point| self.bench.samples[*point].len() as u32).max().unwrap_or(0)
+    }
+
+    #[inline]
+    pub(super) fn score(&self, point: usize) -> Score {
+        let mut score = self.criteria.score(&self.bench, point);
+        if self.criteria.failure(&self.bench, point).is_none() {
+            score.reasons.splice(0..0, self.controls.reasons(&self.bench, &self.criteria, point));
+        }
+        score
+    }
+
+    /// Runs `points` and the baseline up to `replications`, or as far as the budget allows. Returns whether it did all.
+    #[inline]
+    pub(super) fn extend(&mut self, points: &[usize], replications: u32) -> io::Result<bool> {
+        let all = [&[0], points].concat();
+        let each = (0..=replications).rev().find(|each| self.bench.missing(&all, *each) <= self.left()).unwrap_or(0);
+        let is_complete = self.bench.extend(&all, each)? && each == replications;
+        for point in self.sorted(points) {
+            if self.spare() > 0 {
+                self.control(&[point], 1)?;
+            }
+        }
+        Ok(is_complete)
+    }
+
+    /// Tests those of `points` that help with healthy releases, where that is needed.
+    #[inline]
+    pub(super) fn control(&mut self, points: &[usize], replications: u32) -> io::Result<()> {
+        for &point in points {
+            if !self.bench.samples[point].is_empty() && self.criteria.score(&self.bench, point).helps() {
+                let budget = self.left();
+                self.controls.test(self.request, (&self.bench, point), replications, budget)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Those of `points` that have been run and are safe, best first.
+    #[inline]
+    fn sorted(&self, points: &[usize]) -> Vec<usize> {
+        let run = points.iter().filter(|point| !self.bench.samples[**point].is_empty());
+        let mut safe: Vec<(usize, Score)> = run.map(|point| (*point, self.score(*point))).collect();
+        safe.retain(|(_, score)| score.reasons.is_empty());
+        safe.order_by(|(_, a), (_, b)| {
+            b.is_within_limits.cmp(&a.is_within_limits).then(a.tier.cmp(&b.tier)).then(b.gain.total_cmp(&a.gain))
+        });
+        safe.into_iter().map(|(point, _)| point).collect()
+    }
+
+    /// Up to `count` of the candidates that help, best first. No two of them set the same paths.
+    #[inline]
+    fn best(&self, points: &[usize], count: usize) -> Vec<usize> {
+        let mut best: Vec<usize> = Vec::new();
+        for point in self.sorted(points) {
+            let set = &self.bench.change(point).settings;
+            let is_new = !best.iter().any(|other| same_paths(set, &self.bench.change(*other).settings));
+            if best.len() < count && is_new && self.score(point).helps() {
+                best.push(point);
+            }
+        }
+        best
+    }
+
+    #[inline]
+    fn has_complete_fix(&self) -> bool {
+        self.tested().into_iter().map(|point| self.score(point)).any(|score| score.helps() && score.is_complete)
+    }
+
+    /// Tests the candidates, `each` times at first. Returns the probability that the best was found, if it is known.
+    #[inline]
+    pub(super) fn search(&mut self, ordered: Ordered, each: u32) -> io::Result<Option<f64>> {
+        self.order = [&ordered.related[..], &ordered.unrelated].concat();
+        let screened = self.screen(ordered, each)?;
+        let (mut field, each) = self.halve(screened, each)?;
+        for _ in 0..ENLARGEMENTS {
+            if !self.has_complete_fix() {
+                let larger = self.enlarge(&self.best(&field, 2));
+                field.extend(self.admit(larger, each)?);
+            }
+        }
+        let singles = self.best(&field, PAIRED);
+        let pairs = singles.iter().enumerate().flat_map(|(at, a)| singles[..at].iter().map(move |b| (*b, *a)));
+        let pairs: Vec<(usize, usize)> = self.remedied().into_iter().chain(pairs).collect();
+        field.extend(self.admit(self.combine(&pairs), each)?);
+        if let Some(&first) = self.best(&field, 1).first().filter(|_| !self.has_complete_fix()) {
+            let triples: Vec<(usize, usize)> = singles.iter().map(|single| (first, *single)).collect();
+            field.extend(self.admit(self.combine(&triples), each)?);
+        }
+        self.select(&self.best(&field, FINALISTS))
+    }
+
+    /// Runs each candidate alone, with two thirds of the budget at most, and returns those that were run.
+    #[inline]
+    fn screen(&mut self, Ordered { mut related, mut unrelated }: Ordered, each: u32) -> io::Result<Vec<usize>> {
+        let room = (2 * self.left() / 3) as usize;
+        let is_short = related.len() + unrelated.len() > room;
+        related.truncate(room);
+        unrelated.truncate(room - related.len());
+        self.extend(&related, each)?;
+        // If the budget cannot cover everything, it is better spent on a fix that is known to work.
+        if !(is_short && self.has_complete_fix()) {
+            self.extend(&unrelated, each)?;
+            related.extend(unrelated);
+        }
+        Ok(related)
+    }
+
+    /// Drops the worse half repeatedly, until half of the budget is spent. Returns the rest and their replications.
+    #[inline]
+    fn halve(&mut self, screened: Vec<usize>, mut each: u32) -> io::Result<(Vec<usize>, u32)> {
+        let mut field = self.sorted(&screened);
+        while field.len() > FINALISTS {
+            let half = &field[..field.len().div_ceil(2).max(FINALISTS)];
+            if self.left() < self.runs / 2 + self.bench.missing(half, 2 * each) || !self.extend(half, 2 * each)? {
+                break;
+            }
+            (field, each) = (self.sorted(half), 2 * each);
+        }
+        Ok((field, each))
+    }
+
+    /// Adds and runs those of the `changes` that are valid and new, with a third of the remaining budget at most.
+    #[inline]
+    fn admit(&mut self, changes: Vec<(String, Vec<String>)>, each: u32) -> io::Result<Vec<usize>> {
+        let (mut added, room) = (Vec::new(), (self.left() / 3).min(self.spare()) / u64::from(each));
+        for (label, set) in changes {
+            if (added.len() as u64) < room
+                && let Ok(loaded) = self.request.load_with(&set)
+            {
+                let count = self.bench.samples.len();
+                added.extend(Some(self.bench.add(label, set, loaded)).filter(|point| *point == count));
+            }
+        }
+        self.extend(&added, each)?;
+        Ok(added)
+    }
+
+    /// The further steps that the scenario of each of `points` offers for the settings that it changes.
+    #[inline]
+    fn enlarge(&self, points: &[usize]) -> Vec<(String, Vec<String>)> {
+        let steps = |point: &usize| {
+            let mut steps = offered(&self.bench.prepared.scenarios[*point].scenario);
+            steps.retain(|(_, set)| same_paths(set, &self.bench.change(*point).settings));
+            // The largest step is offered last.
+            steps.pop()
+        };
+        points.iter().filter_map(steps).collect()
+    }
+
+    /// The pairs whose changes set different paths, each as one change.
+    #[inline]
+    fn combine(&self, pairs: &[(usize, usize)]) -> Vec<(String, Vec<String>)> {
+        let overlap = |a: &String, b: &String| path(a).starts_with(path(b)) || path(b).starts_with(path(a));
+        let combined = |&(a, b): &(usize, usize)| {
+            let (a, b) = (self.bench.change(a), self.bench.change(b));
+            let are_apart = !a.settings.iter().any(|one| b.settings.iter().any(|other| overlap(one, other)));
+            are_apart.then(|| (format!("{}, and {}", a.label, b.label), [&a.settings[..], &b.settings].concat()))
+        };
+        pairs.iter().filter_map(combined).collect()
+    }
+
+    /// Pairs the most effective candidate that repeats operations, such as a retry, with idempotency keys.
+    #[inline]
+    fn remedied(&self) -> Vec<(usize, usize)> {
+        let scenarios = &self.bench.prepared.scenarios;
+        let protected = |point: usize| {
+            let components = scenarios[point].scenario.components.values();
+            components.filter(|component| matches!(component, Component::Ledger(ledger) if ledger.once)).count()
+        };
+        let metric = self.criteria.metric_of(Harm::RepeatedOperations);
+        let repeats = |point: &usize| self.bench.mean(*point, metric) > self.bench.mean(0, metric);
+        let gains = self.tested().into_iter().filter(repeats).map(|point| (point, self.score(point).gain));
+        let Some((best, _)) = gains.filter(|(_, gain)| *gain > 0.0).max_by(|a, b| a.1.total_cmp(&b.1)) else {
+            return Vec::new();
+        };
+        (1..scenarios.len()).filter(|point| protected(*point) > protected(0)).map(|keys| (best, keys)).collect()
+    }
+
+    /// Selects the best of the `finalists` in the top tier, if the budget allows. Returns the probability of success.
+    #[inline]
+    fn select(&mut self, finalists: &[usize]) -> io::Result<Option<f64>> {
+        // The listed changes and the baseline must be run as often as the winner afterwards.
+        let all = (finalists.len() + LISTED + 1) as u64;
+        if self.left() < all * u64::from(FIRST_STAGE) || !self.extend(finalists, FIRST_STAGE)? {
+            return Ok(None);
+        }
+        let mut finalists = self.best(finalists, FINALISTS);
+        let Some(top) = finalists.first().map(|first| self.score(*first).tier) else { return Ok(None) };
+        finalists.retain(|point| self.score(*point).tier == top);
+        let search = Search::default();
+        let affordable = u64::from(self.most(&finalists)) + self.left() / all;
+        let search = Search { cap: affordable.min(search.cap.into()) as u32, ..search };
+        let selected = self.bench.race(|race| race.select(&finalists, &search))?;
+        self.extend(&[], self.most(&finalists))?;
+        let is_upheld = |best: &usize| self.score(*best).helps() && self.score(*best).tier == top;
+        let is_sure = selected.is_some_and(|(best, rivals)| rivals.is_empty() && best.as_ref().is_some_and(is_upheld));
+        Ok(is_sure.then_some(search.probability))
+    }
+
+    /// The tested candidates that are unsafe or failed to run. Those that improve the goal most come first.
+    #[inline]
+    pub(super) fn rejections(&self) -> Vec<Rejection> {
+        let mut all: Vec<(usize, Score)> = self.tested().into_iter().map(|point| (point, self.score(point))).collect();
+        all.retain(|(_, score)| !score.reasons.is_empty());
+        all.order_by(|(_, a), (_, b)| b.gain.total_cmp(&a.gain));
+        let scores = self.tested().into_iter().map(|point| self.score(point));
+        let noise = INDIFFERENCE * scores.map(|score| score.gain).fold(0.0, f64::max);
+        let plan = &self.bench.prepared.plan;
+        let goal = plan.index_of(&plan.goal.as_ref().expect("the goal is set").metric);
+        let rejection = |(point, score): (usize, Score)| {
+            let has_failed = matches!(score.reasons[..], [Reason::Panicked | Reason::TooLarge]);
+            Rejection {
+                change: self.bench.change(point).label.clone(),
+                set: self.bench.change(point).settings.clone(),
+                value: Some(self.bench.mean(point, goal)).filter(|value| !has_failed && !value.is_nan()),
+                helps: score.improves() && (score.repairs || score.gain > noise),
+                reasons: score.reasons,
+            }
+        };
+        all.into_iter().map(rejection).collect()
+    }
+}

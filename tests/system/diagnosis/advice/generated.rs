@@ -1,0 +1,84 @@
+//! On generated systems, the first recommendation is safe, and restores the SLO if a candidate can.
+//!
+//! Each recommendation is applied and simulated independently. To choose the seeds, run
+//! `GAMEDAY_SEEDS=0..30 cargo test --release --features full --test system advice::generated -- --nocapture`.
+
+use std::path::Path;
+
+use scenarios::text::Source;
+use sim_core::harm::Harm;
+use sim_core::results::{DegradedPeriod, Results, Verdict};
+
+use super::super::generated::{Case, seeds};
+use super::{Subject, overrides};
+
+/// The budget of `advise`. A generated system offers 200 to 1,500 candidates, so the order matters.
+const RUNS: u32 = 60;
+
+/// The results of the harmed system with these overrides. `None` if they make it invalid.
+fn simulate(case: &Case, set: &[&str]) -> Option<Results> {
+    let source = set.iter().try_fold(Source::new("system.ron", &case.harmed), |source, set| source.set(set)).ok()?;
+    Some(crate::support::simulate(&scenarios::parse(&source, Path::new("")).ok()?))
+}
+
+/// The checks that `after` breaks, the kinds of harm that it introduces, and the permanent harm that it increases.
+fn damage(before: &Results, after: &Results) -> Vec<String> {
+    let checks = before.checks.iter().zip(&after.checks);
+    let broken = checks.filter(|(old, new)| old.verdict != Verdict::Fail && new.verdict == Verdict::Fail);
+    let grew = |harm: &&Harm| {
+        let [old, new] = [before, after].map(|results| {
+            results.troubles.iter().filter(|one| one.harm() == **harm).map(DegradedPeriod::size).sum::<u64>()
+        });
+        // Counts differ a little between configurations, even on identical traffic.
+        (old == 0 || harm.is_permanent()) && 20 * new > 21 * old
+    };
+    broken
+        .map(|(check, _)| check.figure.clone())
+        .chain(Harm::ALL.iter().filter(grew).map(|harm| harm.label()))
+        .collect()
+}
+
+fn meets_slo(results: &Results) -> bool {
+    results.checks.iter().all(|check| check.slo().is_none() || check.verdict != Verdict::Fail)
+}
+
+/// A safe candidate at the true root cause that restores the SLO, found by trying them all.
+fn missed_fix(case: &Case, baseline: &Results, rejected: &[Vec<&str>]) -> Option<Vec<String>> {
+    let scenario = case.load(&case.harmed).scenario;
+    let all = scenario.levers().into_iter().map(|change| vec![change]).chain(scenario.raised_limits());
+    let at_root = all.filter(|changes| case.places.iter().any(|place| changes[0].about.contains(place)));
+    let mut sets = at_root.map(|changes| changes.iter().map(|one| format!("{}={}", one.path, one.value)).collect());
+    sets.find(|set: &Vec<String>| {
+        let set: Vec<&str> = set.iter().map(String::as_str).collect();
+        let fixes = |after: Results| meets_slo(&after) && damage(baseline, &after).is_empty();
+        // A fix must not depend on the luck of one replication.
+        let holds = || simulate(case, &[&set[..], &["replications=3"]].concat()).is_some_and(|all| meets_slo(&all));
+        !rejected.contains(&set) && simulate(case, &set).is_some_and(fixes) && holds()
+    })
+}
+
+/// What is wrong with the advice for one system, if anything.
+fn fault(seed: u64) -> Option<String> {
+    let case = Case::generate(seed);
+    let advice = Subject::new(&format!("generated-{seed}"), &case.harmed).json(RUNS, &[]);
+    let first = overrides(&advice["cures"][0]);
+    let [baseline, changed] = [&[][..], &first].map(|set| simulate(&case, set).expect("the advice is valid"));
+    let (before, after) = (meets_slo(&baseline), meets_slo(&changed));
+    eprintln!("seed {seed}: {} at {:?}: {first:?}; meets the SLO: {before}, then {after}", case.change, case.places);
+    let damage = damage(&baseline, &changed);
+    let rejected: Vec<Vec<&str>> = advice["rejected"].as_array().unwrap().iter().map(overrides).collect();
+    let fault = match after {
+        _ if advice["is_well"] == true && !baseline.troubles.is_empty() => "it reports no harm".to_owned(),
+        _ if !damage.is_empty() => format!("it damages {damage:?}"),
+        true => return None,
+        false if advice["cures"][0]["meets_slo"] == true => "it claims to meet the SLO".to_owned(),
+        false => format!("it misses the fix {:?}", missed_fix(&case, &baseline, &rejected)?),
+    };
+    Some(format!("seed {seed}: {fault}"))
+}
+
+#[test]
+fn the_first_recommendation_is_safe_and_restores_the_slo() {
+    let faults: Vec<String> = seeds(0..30).into_iter().filter_map(fault).collect();
+    assert!(faults.is_empty(), "{}", faults.join("\n"));
+}

@@ -1,0 +1,78 @@
+//! A candidate that cannot be evaluated, or that evades the test, is reported and does not end the command.
+
+use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use scenarios::study::{CellName, Claim, Fingerprint, Piece, Progress, Reason, Request, Share, Store, Work};
+
+use super::{SPIKE, Subject, is_recommended, reasons};
+
+#[test]
+fn a_change_to_the_test_is_no_fix() {
+    let fault = r#"faults=[(what: Slow(3.0), target: (service: "web"), when: At("30s"), lasts: "10s")]"#;
+    let changes = ["workloads.users.rate=10/s", "faults[0].lasts=1s", "duration=45s", "expect[0].good=1%"];
+    let arguments: Vec<&str> = changes.iter().flat_map(|change| ["--vary", change]).chain(["--set", fault]).collect();
+    let advice = Subject::new("evasion", SPIKE).json(30, &arguments);
+    for change in changes {
+        let path = change.split('=').next().unwrap();
+        assert_eq!(reasons(&advice, path), ["changes_test"]);
+        assert!(!is_recommended(&advice, path));
+    }
+}
+
+#[test]
+fn invalid_and_oversized_candidates_are_reported() {
+    let text = r#"Scenario(
+        name: "failing", duration: "10s",
+        services: { "web": (endpoints: { "get": [Answer(Error)] }) },
+        workloads: { "users": (to: "web/get", rate: "10/s") },
+    )"#;
+    let retries = [r#"Retry(attempts: 200, first: "0s", max: "0s")"#; 3].join(", ");
+    let endless = format!("workloads.users.policies=[{retries}]");
+    let advice = Subject::new("oversized", text).json(20, &["--vary", &endless, "--vary", "services.web.workers=0,8"]);
+    assert_eq!(reasons(&advice, "attempts: 200"), ["too_large"]);
+    assert_eq!(reasons(&advice, "workers=0"), ["invalid"]);
+}
+
+/// Panics during the simulation of one candidate. It needs a single thread.
+struct Saboteur {
+    target: Fingerprint,
+    is_armed: AtomicBool,
+}
+
+impl Store for Saboteur {
+    fn load(&self, _: CellName) -> Option<String> {
+        None
+    }
+
+    fn claim(&self, name: CellName) -> io::Result<Option<Claim>> {
+        self.is_armed.store(name.point == self.target, Ordering::Relaxed);
+        Ok(Some(Box::new(())))
+    }
+
+    fn save(&self, _: CellName, _: &dyn Piece) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl Progress for Saboteur {
+    fn advanced(&self, _: f64, _: u64) {
+        assert!(!self.is_armed.load(Ordering::Relaxed), "this candidate is meant to panic");
+    }
+}
+
+#[test]
+fn a_candidate_that_panics_is_reported() {
+    let (mut request, stop) = (Request::of_scenario(&super::super::path("pool-deadlock.ron")), AtomicBool::new(false));
+    let candidates = request.candidates(&[], &stop).unwrap();
+    let (plan, best) = (candidates.prepared.plan.clone(), ["components.pool.max=51"]);
+    let target = plan.points[1..].iter().find(|point| point.levels[0].settings == best).unwrap().fingerprint;
+    let saboteur = Saboteur { target, is_armed: AtomicBool::new(false) };
+    let work =
+        Work { plan: &plan, scenarios: &[], store: &saboteur, progress: &saboteur, stop: &stop, share: Share::ALL };
+    let thread = rayon::ThreadPoolBuilder::new().num_threads(1).build().unwrap();
+    let found = thread.install(|| request.recommend(candidates, &work, &|_| 30)).unwrap().unwrap();
+    let rejection = found.rejected.iter().find(|rejection| rejection.set == best).unwrap();
+    assert_eq!(rejection.reasons, [Reason::Panicked]);
+    assert!(!found.advice.cures.is_empty());
+}
