@@ -61,6 +61,7 @@ pub mod access_log;
 mod checks;
 mod cluster;
 pub mod csv;
+mod diagnosis;
 pub mod exposition;
 mod figures;
 pub mod finding;
@@ -86,6 +87,7 @@ mod sample;
 #[cfg(test)]
 mod sample_study;
 
+pub use diagnosis::describe_worst_incident;
 pub use plot::{Plot, plots, png, study_plots};
 pub use story::trigger::describe_trigger;
 pub use study::{Constraint, describe_regression};
