@@ -305,12 +305,12 @@ fn causes_among_many_faults_are_found_within_the_budget() {
 
 #[test]
 fn a_harmless_fault_is_not_confirmed_for_incidents_that_arise_by_chance() {
-    // At 85% load, the store's short queues overflow now and then. The fault only reorders its requests.
+    // At 88% load, the store's short queues overflow now and then. The fault only reorders its requests.
     let jitter =
         r#"faults: [(what: Latency(delay: Exponential(mean: "5ms")), target: (service: "store"), when: At("1s"))],"#;
     let mut incidents = 0;
     for seed in 1..=10 {
-        let system = text("\"85/s\"", &format!("{jitter} seed: {seed},")).replace("queue: 10", "queue: 16");
+        let system = text("\"88/s\"", &format!("{jitter} seed: {seed},")).replace("queue: 10", "queue: 16");
         for found in
             confirmed(&parse(&system.replace("Work(\"20ms\")", "Work(Exponential(mean: \"20ms\"))"))).triggers()
         {

@@ -62,7 +62,8 @@ fn the_default_goals_find_a_rebalance_loop() {
     let search = Search::of("loop", "rebalance-loop", &[]);
     search.assert_says(99, &["Goal violated: recovers within 4min (backlog)", "no recovery in", "backlog of orders"]);
     assert_eq!(search.data["finding"]["unrecovered"], true);
-    search.assert_reproduces(Harm::Backlog, &["orders"]);
+    search.assert_reproduces(Harm::Backlog, &["worker"]);
+    search.assert_says(99, &["a poll of orders takes longer than its max_poll_interval"]);
     let fixed = search.finding(&["components.orders.max_poll_interval=10min"]);
     assert_eq!(fixed.checked(Verdict::Fail), 0);
 }

@@ -47,7 +47,11 @@ impl Inquiry<'_> {
             }
             _ if failed > 0.0 => {
                 let claim = format!("deliveries from {at} to {consumer} fail, so they are repeated");
-                of_service("failed delivery", claim).because(self.explain_calls(&sites))
+                // A single failure can dead-letter a message, so the failures count however few they are.
+                let period = if self.failed_attempts(&sites) > 0.0 { self } else { &recent };
+                let failures = period.failures(&sites, &|_| true);
+                let cause = period.explain_links(failures, None, &period.reached_from(&[service]));
+                of_service("failed delivery", claim).because(cause)
             }
             _ => {
                 let claim = format!("replicas of {consumer} lose partitions of {at} before they commit their offsets");
