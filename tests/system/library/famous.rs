@@ -93,8 +93,8 @@ fn the_run_tells_why() {
         ("github-2018", "distance at mysql"),
         ("slack-2022", "overload at vitess < cold cache at channels"),
         ("openai-2024", "name not resolved at models"),
-        ("spotify-2025", "no backend at edge-america"),
-        ("google-2025", "overload at control-large < overload at spanner-large"),
+        ("spotify-2025", "no backend at edge-america < out of memory at edge-america"),
+        ("google-2025", "overload at control-large < overload at spanner-large < more calls at control-large"),
     ] {
         let results = run(name, &[]);
         let chain = results.troubles[0].why.chain.iter().map(|cause| format!("{} at {}", cause.kind, cause.at));

@@ -7,6 +7,7 @@ use models::requests::setback::Part;
 use models::service::ServiceId;
 use sim_core::why::{Cause, Evidence};
 
+use super::baseline::{CHANGED, change};
 use super::chain::Chain;
 use super::{CERTAIN, Inquiry, name, ranked};
 use crate::measure::reading::ReadingMeter;
@@ -18,11 +19,28 @@ impl Inquiry<'_> {
     /// Adds a cache in front of `sites` whose hit ratio has fallen.
     pub(super) fn explain_cold_cache(&self, chain: &mut Chain, sites: &[SiteId]) -> bool {
         self.caches(sites).into_iter().any(|(id, share)| {
-            let Some(fallen) = self.hit_ratio(id).and_then(|meter| self.of_reading(meter)) else { return false };
-            let at = Part::Component(id);
-            let cause = self.finding("cold cache", at, format!("{} is cold", name(self.layout, at)), vec![fallen]);
-            chain.push(Cause { is_certain: share >= CERTAIN, ..cause }, at)
+            let fallen = self.hit_ratio(id).and_then(|meter| self.of_reading(meter));
+            fallen.is_some_and(|fallen| self.blame_cold_cache(chain, id, share, fallen))
         })
+    }
+
+    /// Adds a cache in front of `sites` whose miss ratio has just jumped, by more than the calls through `inbound` did.
+    /// The comparison is with the last steps, because traffic that has grown for hours is far above its baseline.
+    pub(super) fn explain_sudden_misses(&self, chain: &mut Chain, sites: &[SiteId], inbound: &[SiteId]) -> bool {
+        let recent = self.over(self.lead_up(self.during.start).start..self.during.start);
+        let load = (self.calls(inbound, &self.during) / self.calls(inbound, &recent.during)).max(1.0);
+        self.caches(sites).into_iter().any(|(id, share)| {
+            let Some(meter) = self.hit_ratio(id) else { return false };
+            let (before, during) = (recent.mean_of(meter), self.mean_of(meter));
+            let has_jumped = 100.0 - during > CHANGED * load * (100.0 - before) && before - during >= 1.0;
+            has_jumped && self.blame_cold_cache(chain, id, share, change("hit ratio", "%", (before, during)))
+        })
+    }
+
+    fn blame_cold_cache(&self, chain: &mut Chain, id: ComponentId, share: f64, fallen: Evidence) -> bool {
+        let at = Part::Component(id);
+        let cause = self.finding("cold cache", at, format!("{} is cold", name(self.layout, at)), vec![fallen]);
+        chain.push(Cause { is_certain: share >= CERTAIN, ..cause }, at)
     }
 
     /// Adds the cache whose misses are most of a service's load, if its hit ratio is low. That is only likely, because

@@ -52,6 +52,9 @@ impl Inquiry<'_> {
             Caller::Service(id) => {
                 // An endpoint that only a new version uses has no callers of its own.
                 let inbound = if inbound.is_empty() { self.sites_to(id) } else { inbound };
+                if self.explain_sudden_misses(chain, &theirs, &inbound) {
+                    return true;
+                }
                 let received = self.risen(&|steps| self.attempts(&inbound, steps));
                 // It passes the load on if its own load rose by more than its calls per request did.
                 let passes_on = received.is_some_and(|(before, during)| {
