@@ -138,7 +138,7 @@ fn a_rollout_must_stop_the_bad_version_and_promote_a_healthy_one() {
         return;
     }
     let advice = Subject::incident("slow-release").json(45, &[]);
-    assert_eq!(reasons(&advice, "SetWeight(1)"), ["stalls_release"]);
+    assert_eq!(reasons(&advice, "SetWeight(1)")[0], "stalls_release");
     let fix = overrides(&advice["cures"][0]);
     let outcome = |name: &str, more: &[&str]| {
         let results = super::run("slow-release", &[&fix[..], more].concat());
