@@ -19,6 +19,8 @@ pub(crate) struct ReadingMeter {
     level: (u64, Time),
     /// The sum of each step, by its end.
     pub(crate) steps: Vec<(Time, Sum)>,
+    /// The sum of each step of the warm-up, for durations only. It shows what was normal before an early incident.
+    pub(crate) warm_up: Vec<Sum>,
 }
 
 /// Values added up, and what to divide by for their mean: how many there were, or how long they lasted.
@@ -69,7 +71,7 @@ impl PolicyMeter {
 impl ReadingMeter {
     pub(crate) fn new(reading: &'static Reading) -> ReadingMeter {
         let (now, all, level) = Default::default();
-        ReadingMeter { reading, now, all, spans: Histogram::default(), level, steps: Vec::new() }
+        ReadingMeter { reading, now, all, spans: Histogram::default(), level, steps: Vec::new(), warm_up: Vec::new() }
     }
 
     /// A value is told.
@@ -105,7 +107,7 @@ impl ReadingMeter {
         }
     }
 
-    /// A step ends, of the measured part or of the warm-up.
+    /// Closes a step, which is measured or part of the warm-up.
     pub(super) fn end_step(&mut self, now: Time, is_measured: bool) {
         self.settle(now);
         let step = std::mem::take(&mut self.now);
@@ -115,6 +117,7 @@ impl ReadingMeter {
             self.steps.push((now, step));
         } else {
             self.spans.clear();
+            self.warm_up.extend((self.reading.kind == Kind::Span).then_some(step));
         }
     }
 }

@@ -57,6 +57,13 @@ fn a_backlog_leads_to_a_surge_or_to_the_limit_that_binds() {
 }
 
 #[test]
+fn a_backlog_that_began_in_the_warm_up_is_reported() {
+    let backlog = incident("jobs", &["warm_up=3min", "workloads.users.rate=25/s"], Harm::Backlog);
+    assert_eq!((backlog.from_s, backlog.to_s), (None, None));
+    assert_quiet("jobs", &["warm_up=3min", "components.jobs.delivery_delay=2min"]);
+}
+
+#[test]
 fn busy_queues_batches_and_long_jobs_are_healthy() {
     assert_quiet("jobs", &[]);
     assert_quiet("jobs", &["workloads.users.rate=18.5/s"]);

@@ -30,6 +30,8 @@ pub(super) struct Backlog<'a> {
     pub(super) arrivals: &'a [f64],
     /// The number of messages that were processed, and the sum of their delays in seconds.
     pub(super) delays: &'a [(f64, f64)],
+    /// The same for the steps of the warm-up, in which a backlog may have begun.
+    pub(super) warm_up: &'a [(f64, f64)],
 }
 
 impl Backlog<'_> {
@@ -103,7 +105,7 @@ impl Backlog<'_> {
     /// The delay of a message in the best part of the run, in seconds.
     fn normal_delay(&self) -> f64 {
         let (mut lowest, mut count, mut seconds) = (f64::INFINITY, 0.0, 0.0);
-        for step in self.delays {
+        for step in self.warm_up.iter().chain(self.delays) {
             (count, seconds) = (count + step.0, seconds + step.1);
             if count >= SAMPLES_MIN {
                 (lowest, count, seconds) = (lowest.min(seconds / count), 0.0, 0.0);
@@ -122,6 +124,7 @@ impl Backlog<'_> {
             total
         };
         let arrived: Vec<f64> = self.arrivals.iter().map(&mut add).collect();
+        let rate = total / (self.times[self.times.len() - 1].1 - self.times[0].0);
         let wait = |at: usize| {
             // The half message keeps rounding from dating the oldest back to the arrivals before an idle period.
             let oldest = (arrived[at] - self.arrivals[at] / 2.0 - self.waiting[at] + 0.5).min(arrived[at]);
@@ -130,7 +133,10 @@ impl Backlog<'_> {
             let step = if was_empty { at } else { arrived[..at].partition_point(|count| *count < oldest) };
             let (start, end) = self.times[step];
             let later = ((arrived[step] - oldest) / self.arrivals[step].max(1.0)).clamp(0.0, 1.0);
-            (self.middle(at) - (end - later * (end - start))).max(0.0)
+            // Messages from the warm-up are taken to have arrived at the mean rate.
+            let is_earlier = !self.warm_up.is_empty() && !was_empty && oldest < 0.0 && rate > 0.0;
+            let earlier = if is_earlier { -oldest / rate } else { 0.0 };
+            (self.middle(at) - (end - later * (end - start))).max(0.0) + earlier
         };
         (0..self.times.len()).map(wait).collect()
     }

@@ -96,7 +96,15 @@ pub(super) fn incidents(layout: &Layout<'_>, measure: &Measure) -> Vec<DegradedP
                         }
                     }
                     let (arrivals, delays) = (readings.series(arrivals), readings.durations(delay));
-                    let backlog = Backlog { times: &times, waiting: &waiting, arrivals: &arrivals, delays: &delays };
+                    let earlier = readings.meters(delay).into_iter().flat_map(|meter| &meter.warm_up);
+                    let warm_up: Vec<_> = earlier.map(|step| (step.weight as f64, step.sum as f64 / 1e9)).collect();
+                    let backlog = Backlog {
+                        times: &times,
+                        waiting: &waiting,
+                        arrivals: &arrivals,
+                        delays: &delays,
+                        warm_up: &warm_up,
+                    };
                     found.extend(backlog.incidents(name));
                 }
                 HarmSignal::DegradedByDesign { events, .. } => by_design.push(readings.series(events)),

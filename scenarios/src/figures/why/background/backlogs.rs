@@ -76,12 +76,26 @@ impl<'a> Inquiry<'a> {
         if let Some(chain) = self.rebalance_after_failure(id, service) {
             return symptom.because(chain);
         }
-        let fault = self.consumer_fault(id, service);
+        let surge = rise("publish rate", "1/s", arrived).filter(|_| processed.1 >= processed.0);
+        let mut fault = self.consumer_fault(id, service);
+        // Consumers that work off this backlog can saturate a dependency, but that cannot be what started it.
+        let is_own = fault.1 == Some(Part::Service(service));
+        if fault.0.chain.pop_if(|root| is_own && root.kind == "backlog").is_some() {
+            let (source, root) =
+                surge.clone().map(|more| self.why_more_traffic(id, "messages", more)).unwrap_or_default();
+            if let Some(last) = fault.0.chain.last_mut() {
+                last.is_certain &= !source.chain.is_empty();
+            }
+            fault.0.chain.extend(source.chain);
+            fault.1 = root;
+        }
         if !fault.0.chain.is_empty() {
             return symptom.because(fault);
         }
         let limit = self.consumer_limit(id, service);
-        let surge = rise("publish rate", "1/s", arrived).filter(|_| processed.1 >= processed.0);
+        if let Some(dependency) = self.saturated_dependency(service).filter(|_| surge.is_none()) {
+            return symptom.because(limit.or_deeper(self.explain_service(dependency)));
+        }
         symptom.because(match surge {
             Some(evidence) => limit.or_deeper(self.why_more_traffic(id, "messages", evidence)),
             // A saturated consumer may have reached a limit, such as the maximum of its autoscaler.
@@ -89,6 +103,15 @@ impl<'a> Inquiry<'a> {
                 .filter(|(why, root)| !why.chain.is_empty() && *root == limit.at)
                 .unwrap_or_else(|| limit.root()),
         })
+    }
+
+    /// The dependency in whose queue most of a service's requests wait, if there is one.
+    fn saturated_dependency(&self, service: ServiceId) -> Option<ServiceId> {
+        let reached = (0..).map(ServiceId).zip(self.reached_from(&[service]));
+        let full = reached.filter(|(id, is_reached)| *is_reached && *id != service && self.is_full(*id, &self.during));
+        let queues = ranked(full.map(|(id, _)| (id, self.gauge(id, Gauge::Waiting, &self.during))));
+        let &(id, waiting) = queues.first()?;
+        (waiting >= 0.5 * self.gauge(service, Gauge::Busy, &self.during)).then_some(id)
     }
 
     /// The wait of a consumer group for a member that has terminated, if that stopped its partitions.
