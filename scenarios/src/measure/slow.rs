@@ -26,6 +26,8 @@ const EXPECTED_MIN: f64 = 7.0;
 const QUIET_STEPS_MIN: usize = 3;
 /// A backlog grows without limit if its delay rises by this factor whenever the elapsed time doubles.
 const GROWTH_MIN: f64 = 1.3;
+/// A stable queue fluctuates by about the square root of its arrivals. Growth must be this many times as large.
+const SIGNIFICANT: f64 = 4.0;
 /// From this fraction of failed requests, a queue may be steady only because it is full.
 const OVERFLOWING: f64 = 0.05;
 /// A smaller backlog, in requests, shows no trend.
@@ -211,9 +213,13 @@ fn backlog_grows(steps: &[StepFigures], threshold: SimDuration) -> bool {
         backlog(until) as f64 * seconds / recent.iter().map(|step| step.begun).sum::<u64>() as f64
     };
     let delays = [8, 4, 2, 1].map(|fraction| delay(steps.len() / fraction));
+    let grows_by = |factor: f64| delays.windows(2).all(|pair| pair[1] > factor * pair[0]);
+    // After a warm-up the delay starts high, so its growth is compared with the fluctuation of a stable queue.
+    let added = backlog(steps.len()).saturating_sub(backlog(steps.len() / 8)) as f64;
+    let is_significant = added >= SIGNIFICANT * (steps.iter().map(|step| step.begun).sum::<u64>() as f64).sqrt();
     backlog(steps.len()) >= BACKLOG_MIN
         && delays[3] > threshold.as_secs_f64()
-        && delays.windows(2).all(|pair| pair[1] > GROWTH_MIN * pair[0])
+        && (grows_by(GROWTH_MIN) || (grows_by(1.0) && is_significant))
 }
 
 /// The outcomes of each step of a stream whose slow requests are `placed`.

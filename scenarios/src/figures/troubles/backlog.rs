@@ -1,7 +1,8 @@
 //! Detects backlogs: periods in which messages waited much longer than normal, or in which the backlog kept growing.
 //!
 //! The wait is the time in which the waiting messages arrived: the age of the oldest, if they are processed in order.
-//! Unlike the delay of processed messages, it also grows while nothing is processed.
+//! Unlike the delay of processed messages, it also grows while nothing is processed. If the processed messages have
+//! waited much less, they bypass the backlog, as the other partitions of a stream do when one is stuck.
 
 use std::ops::Range;
 
@@ -18,6 +19,8 @@ const WAIT: f64 = 30.0;
 const WAIT_GROWING: f64 = 5.0;
 /// A stable queue fluctuates by about the square root of its arrivals. A backlog must be this many times as large.
 const SIGNIFICANT: f64 = 4.0;
+/// Messages bypass a backlog whose wait is this many times their delay. By Little's law, the two are normally equal.
+const BYPASSED: f64 = 4.0;
 /// A batch arrives within this fraction of the time that it takes to drain, and drains within this many seconds.
 const BATCH: (f64, f64) = (0.2, 1_800.0);
 
@@ -34,11 +37,36 @@ pub(super) struct Backlog<'a> {
     pub(super) warm_up: &'a [(f64, f64)],
 }
 
+/// Of the `unprocessed` messages in each step, those that wait or hang.
+///
+/// A message that one of the `busy` workers is processing does not count, unless it has taken much longer than any
+/// before it.
+pub(super) fn waiting(unprocessed: &Backlog<'_>, busy: &[f64]) -> Vec<f64> {
+    let Backlog { times, waiting: level, delays, .. } = unprocessed;
+    let (arrived, delay) = (unprocessed.arrived(), |(count, seconds): &(f64, f64)| seconds / count.max(1.0));
+    let mut longest = delays.iter().find(|(count, _)| *count > 0.0).map_or(0.0, delay);
+    let step = |at: usize| {
+        let since = times[at].0 - 2.0 * longest - WAIT;
+        let earlier = times.partition_point(|(_, end)| *end <= since).checked_sub(1);
+        let busy = busy.get(at).copied().unwrap_or(0.0);
+        let recent = earlier.map_or(busy, |earlier| arrived[at] - arrived[earlier]);
+        if busy - recent < MESSAGES_MIN {
+            longest = longest.max(delay(&delays[at]));
+        }
+        (level[at] - busy.min(recent)).max(0.0)
+    };
+    (0..times.len()).map(step).collect()
+}
+
 impl Backlog<'_> {
     pub(super) fn incidents(&self, subject: &str) -> Vec<DegradedPeriod> {
         let (normal, waits) = (self.normal_delay(), self.waits());
         let mut periods: Vec<Range<usize>> = Vec::new();
-        for at in (0..waits.len()).filter(|at| self.waiting[*at] >= 1.0 && waits[*at] > normal + 1.0) {
+        let is_held_up = |at: &usize| {
+            let is_bypassed = self.waiting[*at] >= MESSAGES_MIN && self.is_bypassed(*at..at + 1, &waits);
+            (self.waiting[*at] >= 1.0 && waits[*at] > normal + 1.0) || is_bypassed
+        };
+        for at in (0..waits.len()).filter(is_held_up) {
             match periods.last_mut() {
                 Some(period) if at <= period.end + 1 => period.end = at + 1,
                 _ => periods.push(at..at + 1),
@@ -57,10 +85,12 @@ impl Backlog<'_> {
         // A backlog may stay at a limit, so its growth is measured until it is close to its peak.
         let grown = steps.clone().find(|at| self.waiting[*at] >= 0.9 * size)?;
         let arrived: f64 = self.arrivals[first..=grown].iter().sum();
-        let is_significant = size >= SIGNIFICANT * arrived.sqrt() || (is_open && size >= 0.8 * arrived);
+        let is_bypassed = self.is_bypassed(steps.start..grown + 1, waits);
+        let is_significant = size >= SIGNIFICANT * arrived.sqrt() || (is_open && size >= 0.8 * arrived) || is_bypassed;
 
         let delays = self.delays[steps.clone()].iter().map(|(count, seconds)| seconds / count.max(1.0));
-        let longest = waits[steps.clone()].iter().copied().chain(delays).fold(0.0, f64::max);
+        let stuck = if is_bypassed { self.times[grown].1 - began } else { 0.0 };
+        let longest = waits[steps.clone()].iter().copied().chain(delays).fold(stuck, f64::max);
         let limit = 2.0 * normal + WAIT;
         let is_growing = is_open
             && self.waiting[last] >= 0.9 * size
@@ -78,6 +108,14 @@ impl Backlog<'_> {
             worst: (size / total, self.times[peak].0),
             ..super::incident(Harm::Backlog, subject, size.round() as u64, total as u64)
         })
+    }
+
+    /// Whether most arrivals in `steps` were processed, and much sooner than the backlog's wait.
+    fn is_bypassed(&self, steps: Range<usize>, waits: &[f64]) -> bool {
+        let add = |sum: (f64, f64), step: &(f64, f64)| (sum.0 + step.0, sum.1 + step.1);
+        let (processed, seconds) = self.delays[steps.clone()].iter().fold((0.0, 0.0), add);
+        let wait = waits[steps.clone()].iter().sum::<f64>() / steps.len() as f64;
+        processed > self.arrivals[steps].iter().sum::<f64>() / 2.0 && wait > BYPASSED * seconds / processed
     }
 
     /// Whether the backlog arrived almost at once and then drained without a stall, which is what a queue is for.
@@ -116,15 +154,19 @@ impl Backlog<'_> {
         if lowest.is_finite() { lowest } else { steps.reduce(f64::min).unwrap_or(0.0) }
     }
 
+    /// The arrivals until the end of each step.
+    fn arrived(&self) -> Vec<f64> {
+        let add = |total: &mut f64, count: &f64| {
+            *total += count;
+            Some(*total)
+        };
+        self.arrivals.iter().scan(0.0, add).collect()
+    }
+
     /// The wait in the middle of each step, in seconds.
     fn waits(&self) -> Vec<f64> {
-        let mut total = 0.0;
-        let mut add = |count: &f64| {
-            total += count;
-            total
-        };
-        let arrived: Vec<f64> = self.arrivals.iter().map(&mut add).collect();
-        let rate = total / (self.times[self.times.len() - 1].1 - self.times[0].0);
+        let arrived = self.arrived();
+        let rate = arrived[arrived.len() - 1] / (self.times[self.times.len() - 1].1 - self.times[0].0);
         let wait = |at: usize| {
             // The half message keeps rounding from dating the oldest back to the arrivals before an idle period.
             let oldest = (arrived[at] - self.arrivals[at] / 2.0 - self.waiting[at] + 0.5).min(arrived[at]);

@@ -8,7 +8,7 @@ use models::service::ServiceId;
 use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;
 
-use super::backlog::Backlog;
+use super::backlog::{self, Backlog};
 use super::counts::Counts;
 use super::paths::{Graph, Node};
 use crate::measure::reading::ReadingMeter;
@@ -87,25 +87,21 @@ pub(super) fn incidents(layout: &Layout<'_>, measure: &Measure) -> Vec<DegradedP
                     found.extend(Counts { times: &times, events: &events, total: &total }.rate(harm, name, &failures));
                 }
                 HarmSignal::Backlog { level, arrivals, delay, .. } => {
-                    let mut waiting = readings.series(level);
-                    // A message that a worker is processing is not waiting, however long its job takes.
-                    if let Some(consumer) = consumer(layout, id) {
-                        let [busy, ..] = &measure.services[usize::from(consumer.0)].gauges;
-                        for (level, (_, busy)) in waiting.iter_mut().zip(&busy.steps) {
-                            *level = (*level - busy).max(0.0);
-                        }
-                    }
-                    let (arrivals, delays) = (readings.series(arrivals), readings.durations(delay));
+                    let (level, arrivals) = (readings.series(level), readings.series(arrivals));
+                    let delays = readings.durations(delay);
+                    let gauges = consumer(layout, id).map(|consumer| &measure.services[usize::from(consumer.0)].gauges);
+                    let busy: Vec<f64> = gauges.iter().flat_map(|[busy, ..]| &busy.steps).map(|step| step.1).collect();
                     let earlier = readings.meters(delay).into_iter().flat_map(|meter| &meter.warm_up);
                     let warm_up: Vec<_> = earlier.map(|step| (step.weight as f64, step.sum as f64 / 1e9)).collect();
-                    let backlog = Backlog {
+                    let unprocessed = Backlog {
                         times: &times,
-                        waiting: &waiting,
+                        waiting: &level,
                         arrivals: &arrivals,
                         delays: &delays,
                         warm_up: &warm_up,
                     };
-                    found.extend(backlog.incidents(name));
+                    let waiting = backlog::waiting(&unprocessed, &busy);
+                    found.extend(Backlog { waiting: &waiting, ..unprocessed }.incidents(name));
                 }
                 HarmSignal::DegradedByDesign { events, .. } => by_design.push(readings.series(events)),
                 _ => {}
