@@ -189,7 +189,7 @@ mod tests {
     #[test]
     fn an_outage_in_words() {
         insta::assert_snapshot!(told(&sample::outage()), @"
-        Incident from 0:10:00 to 0:15:00 (5 min), recovered: 30% error rate in workload crowd. Replications: 5 of 5 had an incident; the first of them is described. Preceded by: the fault Crash stock.
+        Incident from 0:10:00 to 0:15:00 (5 min), recovered: 30% error rate in workload crowd. Replications: 5 of 5 had an incident; one of them is described. Preceded by: the fault Crash stock.
         2.70% of 10,267,055 requests in 5 replications of 29 min failed (81% timeout, 19% queue full).
         Metrics exclude a warm-up of 1 min.
         ");

@@ -5,6 +5,7 @@
 //! exceed the simulator's size limit. That limit counts objects rather than memory, so it is reached at the same point
 //! on every machine.
 
+use std::cmp::Reverse;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use language::inputs::Inputs;
@@ -15,6 +16,7 @@ use models::world::World;
 use rayon::iter::{IntoParallelIterator, ParallelIterator};
 use sim_core::digest::Digest;
 use sim_core::figure::MetricValue;
+use sim_core::harm::Harm;
 use sim_core::results::{Check, DegradedPeriod, Results};
 use sim_core::sim::{Observer, Sim};
 use sim_core::{Seed, SimDuration, Time};
@@ -351,12 +353,16 @@ fn results(scenario: &Scenario, finished: Vec<(u32, Finished)>) -> Results {
     let replications: Vec<Replication> = finished.into_iter().map(|one| one.replication).collect();
     let first = replications.first();
     let detected = indices.into_iter().zip(&replications).map(|one| (one, figures::troubles(&layout, one.1)));
-    let mut affected = detected.filter(|(_, found)| !found.is_empty());
-    let described = affected.next().map(|(one, found)| {
+    let affected: Vec<_> = detected.filter(|(_, found)| !found.is_empty()).collect();
+    let troubled = affected.len() as u32;
+    // Harm that cannot be undone must not be hidden behind an earlier replication that has none.
+    let permanent = |found: &[DegradedPeriod]| {
+        Harm::ALL.iter().filter(|harm| harm.is_permanent() && found.iter().any(|one| one.harm() == **harm)).count()
+    };
+    let described = affected.into_iter().min_by_key(|(_, found)| Reverse(permanent(found))).map(|(one, found)| {
         let incidents = figures::explain(&layout, one.1, found);
         (figures::triggers::attributions(&layout, one, &incidents), incidents)
     });
-    let troubled = u32::from(described.is_some()) + affected.count() as u32;
     let (attributions, troubles) = described.unwrap_or_default();
     let mut results = Results {
         scenario: scenario.name.clone(),

@@ -27,6 +27,8 @@ pub(crate) struct RecordedRun {
     /// The simulator and the scenario that produced the cells.
     origin: Option<(Simulator, Fingerprint)>,
     pub(crate) is_format1: bool,
+    /// Whether `summary.csv` pools the latency of the replications, and so cannot stand in for their means.
+    pub(crate) has_pooled_latency: bool,
     digest: u64,
 }
 
@@ -44,6 +46,7 @@ impl RecordedRun {
             cells: Vec::new(),
             origin: None,
             is_format1: manifest.get("files").is_none(),
+            has_pooled_latency: manifest["pooled_latency"] == true,
             digest,
         };
         for (CellName { point, .. }, path) in cell_files(folder)? {

@@ -293,6 +293,7 @@ fn write_results(
         "replications": results.replications,
         "digest": format!("{:016x}", results.digest),
         "interrupted": run.interrupted,
+        "pooled_latency": results.replications > 1,
     });
     let place = folder.place().to_owned();
     Ok((place, folder.finish(manifest)?))

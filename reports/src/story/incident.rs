@@ -23,7 +23,7 @@ pub(crate) struct Incident {
     pub(crate) alerts: Option<Fact>,
 }
 
-/// The worst incidents of the first replication that had any.
+/// The worst incidents of the described replication.
 pub(crate) fn incidents(results: &Results) -> Vec<Incident> {
     let describe = |(at, incident): (usize, &DegradedPeriod)| {
         let mut context = Vec::from_iter(replications(results).filter(|_| at == 0).map(|text| ("Replications", text)));
@@ -70,7 +70,7 @@ pub(super) fn sentences(results: &Results) -> Vec<String> {
 /// How many replications had an incident, if there were several.
 fn replications(results: &Results) -> Option<String> {
     let (affected, all) = (results.troubled, results.replications);
-    (all > 1).then(|| format!("{affected} of {all} had an incident; the first of them is described"))
+    (all > 1).then(|| format!("{affected} of {all} had an incident; one of them is described"))
 }
 
 fn period(results: &Results, incident: &DegradedPeriod) -> String {

@@ -7,6 +7,8 @@
 //! A fault or an incident widens the range, but that is not sampling noise. In such a run, a check whose observed
 //! value misses the limit fails. The exception is a latency check on a steady queue, whose busy periods are that noise.
 //!
+//! A count that must be below 1 must be zero in every replication, not only on average.
+//!
 //! A violated consistency guarantee of a store is always reported as a failed check.
 
 use std::collections::BTreeMap;
@@ -86,7 +88,7 @@ fn check(
     replications: &[Replication],
 ) -> Option<Check> {
     let (scenario, during) = (layout.scenario, expect.during);
-    let (mut figure, mut is_latency) = (name(expect), false);
+    let (mut figure, mut is_latency, mut occurrences) = (name(expect), false, 0);
     // Nothing fails in an empty window, but that must not pass a check.
     let measured = |values: &mut dyn Iterator<Item = f64>| -> Vec<f64> {
         let values = values.zip(replications).filter(|(value, one)| !value.is_nan() && !is_empty(one, during));
@@ -107,7 +109,11 @@ fn check(
                 figure = format!("{text} ({})", found.metric.name);
             }
             let values = measured(&mut figures.iter().map(|list| observed(list, at)));
-            (Bounds::of(expect, &found.metric.unit)?, intervals::estimate(layout, replications, during, found, &values))
+            let bounds = Bounds::of(expect, &found.metric.unit)?;
+            if found.metric.counted && bounds.below == Some(1.0) && replications.len() > 1 {
+                occurrences = values.iter().filter(|count| **count >= 1.0).count();
+            }
+            (bounds, intervals::estimate(layout, replications, during, found, &values))
         }
     };
     let is_disrupted = || replications.iter().any(|one| is_disrupted(layout, one, during));
@@ -117,6 +123,9 @@ fn check(
             (Verdict::Inconclusive, format!("the window ({during}) contains no measured sampling interval"))
         }
         None => (Verdict::Inconclusive, "the metric has no observations".to_owned()),
+        Some(_) if occurrences > 0 => {
+            (Verdict::Fail, format!("the count is not zero in {occurrences} of {} replications", replications.len()))
+        }
         Some(estimate) => match bounds.judge(estimate.range.0, estimate.range.1) {
             Verdict::Inconclusive
                 if bounds.judge(estimate.value, estimate.value) == Verdict::Fail

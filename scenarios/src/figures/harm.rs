@@ -1,11 +1,17 @@
 //! Metrics that summarise the incidents of a replication, so that checks and studies can refer to harm.
 
+use std::collections::BTreeSet;
+
+use language::schema::Scenario;
 use sim_core::figure::MetricValue;
 use sim_core::harm::Harm;
 use sim_core::metric;
 use sim_core::results::DegradedPeriod;
 
-/// The number of incidents, the number that did not end, and the total size of each kind of harm.
+/// The kind of the metrics of [`by_subject`].
+pub(crate) const SUBJECT_KIND: &str = "incident";
+
+/// The number of incidents, the number that did not end, and the size of each kind of harm in total.
 pub(super) fn figures(incidents: &[DegradedPeriod]) -> Vec<MetricValue> {
     let count = |name, unit, value: u64| MetricValue::new("run", "", name, unit, value as f64).counted().lower().rare();
     let size = |harm: &Harm| {
@@ -18,4 +24,24 @@ pub(super) fn figures(incidents: &[DegradedPeriod]) -> Vec<MetricValue> {
         count(metric::INCIDENTS_UNRECOVERED, "incidents", unrecovered as u64),
     ];
     totals.into_iter().chain(Harm::ALL.iter().map(size)).collect()
+}
+
+/// The size of each kind of harm that a component or workload can suffer, so that harm to one cannot hide another's.
+pub(super) fn by_subject(scenario: &Scenario, incidents: &[DegradedPeriod]) -> Vec<MetricValue> {
+    let mut subjects = BTreeSet::new();
+    for (name, component) in &scenario.components {
+        let harms = component.harms().into_iter().map(|signal| signal.harm());
+        subjects.extend(harms.filter(|harm| *harm != Harm::DegradedResponses).map(|harm| (name, harm)));
+    }
+    for name in scenario.workloads.keys() {
+        subjects.insert((name, Harm::DegradedResponses));
+        // With several regions, an incident of requests may be reported for a region instead.
+        subjects.extend((scenario.regions.len() <= 1).then_some((name, Harm::Requests)));
+    }
+    let size = |(name, harm): (&String, Harm)| {
+        let own = incidents.iter().filter(|incident| incident.harm() == harm && incident.subject == *name);
+        let size: u64 = own.map(DegradedPeriod::size).sum();
+        MetricValue::new(SUBJECT_KIND, name, harm.metric(), harm.unit(), size as f64).counted().lower().rare()
+    };
+    subjects.into_iter().map(size).collect()
 }

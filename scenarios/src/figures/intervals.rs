@@ -85,6 +85,11 @@ pub(super) fn of_values(values: &[f64], batches: &[f64], replications: usize, un
             if unit == CHANCE { (interval.low, interval.high) } else { possible(unit, value, interval.half_width()) };
         return Some(Estimate { value, range, support: Support::Interval });
     }
+    // The value can include what no batch has, such as messages that were still waiting at the end.
+    let slack = 1e-6 * value.abs();
+    if batches.iter().all(|batch| *batch < value - slack) || batches.iter().all(|batch| *batch > value + slack) {
+        return Some(Estimate::alone(value));
+    }
     let residuals = [batches.iter().map(|batch| batch - interval.value).collect()];
     // Rounding errors of a constant metric are perfectly correlated.
     let is_constant = interval.half_width() <= 1e-9 * value.abs();

@@ -9,7 +9,7 @@ mod cluster;
 mod derived;
 mod expectations;
 mod graph;
-mod harm;
+pub(crate) mod harm;
 mod health;
 mod intervals;
 mod misses;
@@ -167,6 +167,7 @@ pub(crate) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
     }
     list.extend(telemetry::figures(layout, replication));
     list.extend(harm::figures(&incidents));
+    list.extend(harm::by_subject(scenario, &incidents));
     list
 }
 

@@ -20,6 +20,7 @@ use super::cell::{Cell, CellName, Fingerprint};
 use super::execute::Progress;
 use super::store::{Piece, Store};
 use super::summary::LEVEL;
+use crate::figures::harm::SUBJECT_KIND;
 use crate::{Loaded, figures, run};
 
 /// The most replications from which checks and harm are judged. They are all in memory at once.
@@ -125,13 +126,17 @@ impl Observed {
 
     /// Whether the release that produced the cells measured harm.
     pub fn has_harm(&self) -> bool {
-        self.values(metric::INCIDENTS).iter().any(Option::is_some)
+        self.values(["run", "", metric::INCIDENTS]).iter().any(Option::is_some)
     }
 
-    /// A metric of the run in each replication.
-    fn values(&self, name: &str) -> Vec<Option<f64>> {
-        let value =
-            |cell: &Cell| cell.figures.iter().find(|(key, _)| *key == ["run", "", name]).map(|(_, value)| *value);
+    /// Whether any replication had an incident.
+    pub fn has_incidents(&self) -> bool {
+        self.values(["run", "", metric::INCIDENTS]).iter().flatten().any(|count| *count > 0.0)
+    }
+
+    /// The metric of this kind, subject and name in each replication.
+    fn values(&self, wanted: [&str; 3]) -> Vec<Option<f64>> {
+        let value = |cell: &Cell| cell.figures.iter().find(|(key, _)| *key == wanted).map(|(_, value)| *value);
         self.cells.iter().map(value).collect()
     }
 
@@ -174,6 +179,9 @@ pub struct CheckChange {
 pub struct HarmChange {
     /// The metric: a [`Harm::metric`], or the number of unrecovered incidents.
     pub metric: &'static str,
+    /// The harmed component or workload. `None` for the total of the run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub subject: Option<String>,
     /// The size in the baseline.
     pub baseline: f64,
     /// The size in the variant.
@@ -212,10 +220,11 @@ pub fn checks(baseline: &Observed, other: &Observed) -> Vec<CheckChange> {
 }
 
 /// Compares each kind of harm that either side has, in the replications in which both measured it. A relative change of
-/// at most `margin` does not count.
+/// at most `margin` does not count. A regression of one subject is listed too if the total hides it.
 pub fn harm(baseline: &Observed, other: &Observed, margin: f64) -> Vec<HarmChange> {
-    let compare = |metric: &'static str| {
-        let pairs = baseline.values(metric).into_iter().zip(other.values(metric)).filter_map(|(a, b)| a.zip(b));
+    let compare = |metric: &'static str, subject: Option<&str>| {
+        let key = subject.map_or(["run", "", metric], |subject| [SUBJECT_KIND, subject, metric]);
+        let pairs = baseline.values(key).into_iter().zip(other.values(key)).filter_map(|(a, b)| a.zip(b));
         let (a, b): (Vec<f64>, Vec<f64>) = pairs.unzip();
         let [before, after] = [&a, &b].map(|values| values.iter().sum::<f64>() / values.len().max(1) as f64);
         let interval = Interval::paired(&b, &a, LEVEL);
@@ -231,7 +240,18 @@ pub fn harm(baseline: &Observed, other: &Observed, margin: f64) -> Vec<HarmChang
         } else {
             Change::Unchanged
         };
-        (before + after > 0.0).then_some(HarmChange { metric, baseline: before, other: after, change })
+        let subject = subject.map(str::to_owned);
+        (before + after > 0.0).then_some(HarmChange { metric, subject, baseline: before, other: after, change })
     };
-    Harm::ALL.iter().map(|harm| harm.metric()).chain([metric::INCIDENTS_UNRECOVERED]).filter_map(compare).collect()
+    let mut changes = Vec::new();
+    for metric in Harm::ALL.iter().map(|harm| harm.metric()).chain([metric::INCIDENTS_UNRECOVERED]) {
+        let Some(total) = compare(metric, None) else { continue };
+        let is_hidden = total.change != Change::Regression;
+        changes.push(total);
+        let keys = other.cells.iter().take(1).flat_map(|cell| &cell.figures).map(|(key, _)| key);
+        let subjects = keys.filter(|[kind, _, name]| is_hidden && kind == SUBJECT_KIND && name == metric);
+        let each = subjects.filter_map(|[_, subject, _]| compare(metric, Some(subject)));
+        changes.extend(each.filter(|one| one.change == Change::Regression));
+    }
+    changes
 }

@@ -5,6 +5,7 @@ use scenarios::schema::Scenario;
 use scenarios::study::gate::{self, Change, CheckChange, HarmChange, Observed};
 use serde_json::{Value, json};
 use sim_core::harm::Harm;
+use sim_core::metric::INCIDENTS;
 use sim_core::results::Check;
 
 /// What a comparison found, apart from the differences of its metrics.
@@ -53,8 +54,14 @@ impl Gate {
             let HarmChange { metric, baseline, other, change, .. } = one;
             let kind = Harm::ALL.iter().find(|harm| harm.metric() == metric);
             let what = kind.map_or_else(|| "unrecovered incidents".to_owned(), |harm| harm.label());
+            let what = one.subject.as_ref().map_or(what.clone(), |subject| format!("{what} of {subject}"));
             let size = |size: f64| if size == 0.0 { "none".to_owned() } else { reports::terminal::quantity(size, "") };
             self.harm.push(finding(change, format!("{what} per run"), [baseline, other].map(size), json!(one)));
+        }
+        if other.has_incidents() && !baseline.has_harm() && !baseline.is_overloaded() {
+            let results = ["not recorded", "some"].map(str::to_owned);
+            let json = json!({ "metric": INCIDENTS, "change": Change::Inconclusive });
+            self.harm.push(finding(Change::Inconclusive, "incidents".to_owned(), results, json));
         }
         self.has_harm |= baseline.has_harm() && other.has_harm();
         for (label, side) in [(base, baseline), (label, other)] {

@@ -244,3 +244,30 @@ fn the_starter_scenarios_pass_the_gate_of_the_ci_template() {
         }
     }
 }
+
+#[test]
+fn a_count_below_one_fails_if_any_replication_has_it() {
+    let rare =
+        r#"faults=[(what: Errors("100%"), target: (service: "payer"), when: Random(mean: "10min"), lasts: "20s")]"#;
+    let expect = r#"expect=[(metric: "incidents", below: 1), (metric: "payments.harm.dead_letters", below: 1000)]"#;
+    let results = run("two-queues", &["services.logger.error_rate=0%", "replications=10", rare, expect]);
+    assert!((1..5).contains(&results.troubled), "{}", results.troubled);
+    assert_eq!(results.checks.iter().map(|check| check.verdict.label()).collect::<Vec<_>>(), ["fail", "pass"]);
+}
+
+#[test]
+fn harm_to_one_queue_does_not_hide_new_harm_to_another() {
+    let scratch = pull_request("subjects", &[]);
+    let compare = format!("compare {} --set services.payer.error_rate=20% {GATE}", path("two-queues.ron"));
+    let said = unwrapped(&scratch.expect(4, &compare));
+    assert!(said.contains("REGRESSION: dead letters of payments per run: none in"), "{said}");
+}
+
+#[test]
+fn a_folder_without_its_replications_is_simulated_again() {
+    let scratch = pull_request("no-cells", &[("Work(\"5ms\")", "Work(\"15ms\")")]);
+    scratch.expect(0, "run base.ron --out base");
+    std::fs::remove_dir_all(scratch.0.join("base/cells")).unwrap();
+    let said = unwrapped(&scratch.expect(4, &format!("compare base pr.ron --metric latency_all.p99 {GATE}")));
+    assert!(said.contains("simulating base again, because cells/ is incomplete"), "{said}");
+}

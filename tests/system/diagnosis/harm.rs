@@ -218,3 +218,43 @@ fn the_summary_states_the_harm_and_json_counts_no_failed_request() {
     let values = ["harm", "service", "size", "unit", "failed", "requests"].map(|key| entry[key].to_string());
     assert_eq!(values.join(" "), r#""blocked_drain" "db" 1 "nodes" 0 0"#);
 }
+
+#[test]
+fn one_stuck_partition_is_a_backlog() {
+    let backlog = incident("stuck-partition", &[], Harm::Backlog);
+    assert!(backlog.to_s.is_none() && (200..=280).contains(&backlog.size()), "20/s for 10 min over 50: {backlog:?}");
+    assert_root(&backlog, "worker", "errors");
+    assert_quiet("stuck-partition", &["faults=[]"]);
+}
+
+#[test]
+fn messages_that_hang_in_their_consumers_are_a_backlog() {
+    let backlog = incident("hung-consumers", &[], Harm::Backlog);
+    assert!(backlog.to_s.is_none() && backlog.size() > 800, "2/s for 8 min: {backlog:?}");
+    assert_root(&backlog, "mail", "paused");
+    for job in ["\"3min\"", "Exponential(mean: \"2min\")"] {
+        assert_quiet("hung-consumers", &["faults=[]", &format!("services.worker.endpoints.run=[Sleep({job})]")]);
+    }
+}
+
+#[test]
+fn a_warm_up_does_not_make_a_growing_backlog_normal() {
+    let slow = r#"services.worker=(workers: 1, endpoints: { "run": [Work("600ms")] })"#;
+    for (warm_up, duration) in [("warm_up=20min", "duration=40min"), ("warm_up=3h", "duration=3h30min")] {
+        let backlog = incident("hung-consumers", &["faults=[]", slow, warm_up, duration], Harm::Backlog);
+        assert_eq!((backlog.from_s, backlog.to_s), (None, None), "{warm_up}");
+    }
+    let overloaded = ["workloads.w.rate=44/s", "warm_up=5min", "duration=15min"];
+    assert_eq!(incident("mmc", &overloaded, Harm::Requests).to_s, None);
+}
+
+#[test]
+fn permanent_harm_in_a_later_replication_is_described() {
+    let faults = r#"faults=[
+        (what: Errors("100%"), target: (service: "api"), when: At("30s"), lasts: "10s"),
+        (what: Errors("100%"), target: (service: "payer"), when: Random(mean: "5min"), lasts: "20s"),
+    ]"#;
+    for seed in ["seed=1", "seed=2", "seed=3"] {
+        incident("two-queues", &["services.logger.error_rate=0%", "replications=8", seed, faults], Harm::DeadLetters);
+    }
+}
