@@ -319,7 +319,7 @@ pub(super) const MISCONFIGURATIONS: &[Change] = &[
         apply: |edit| {
             edit.service().borrows_twice = true;
             let name = edit.service().name;
-            edit.configure(|_| format!("Pool(to: \"{name}\", max: 2, timeout: \"10s\")"))
+            edit.configure(|_| format!("Pool(to: \"{name}\", max: 2, shared: true, timeout: \"10s\")"))
         },
     },
     Change {
