@@ -46,8 +46,7 @@ pub(crate) fn object(run: &Run) -> Value {
     }
     let missed = results.missed();
     if !missed.is_empty() {
-        let entry = |one: &Missed| json!({ "kind": one.kind, "name": one.name, "reason": one.reason.id() });
-        object["missed"] = missed.iter().map(entry).collect();
+        object["missed"] = missed.iter().map(missed_object).collect();
     }
     if !results.scorecard.is_empty() {
         object["scorecard"] = json!(results.scorecard);
@@ -135,4 +134,9 @@ fn subjects<'a>(results: &'a Results, kind: &str) -> Vec<&'a str> {
         }
     }
     names
+}
+
+/// A fault or an operator action that hit nothing.
+pub(crate) fn missed_object(one: &Missed) -> Value {
+    json!({ "kind": one.kind, "name": one.name, "reason": one.reason.id() })
 }

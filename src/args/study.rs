@@ -135,7 +135,7 @@ pub(crate) struct AdviseArgs {
     #[arg(long, value_name = "PATH=VALUES")]
     pub(crate) vary: Vec<String>,
     /// Metric to optimise, such as "min latency.p99"; error_rate, availability, throughput, cost and replicas also
-    /// work [default: "max good_share", the percentage of requests that succeed within the latency threshold]
+    /// work [default: the harm of the worst incident, such as "max good_share" for failed or slow requests]
     #[arg(long, value_name = "GOAL")]
     pub(crate) goal: Option<String>,
     /// Constraint that a change must meet, such as "cost < $5"; error_rate, availability, throughput, replicas and

@@ -25,7 +25,8 @@ const RECURS: f64 = 0.5;
 pub(super) fn conclude(trials: &mut Trials<'_>, inferred: &Attribution, incident: &DegradedPeriod) -> Attribution {
     let end = incident.to_s.unwrap_or(f64::INFINITY);
     let candidates = (0..trials.events.len()).filter(|index| trials.events[*index].event.at_s < end).collect();
-    let mut search = Search { trials, incident: inferred.incident, candidates, by_chance: Vec::new() };
+    let mut search =
+        Search { trials, incident: inferred.incident, candidates, by_chance: Vec::new(), unverified: Vec::new() };
     let (status, causes) = search.find();
     search.attribution(inferred, status, &causes)
 }
@@ -37,6 +38,8 @@ struct Search<'a, 'b> {
     candidates: Vec<usize>,
     /// The events without which the incident disappears in this replication, but occurs in another.
     by_chance: Vec<usize>,
+    /// The events without which it disappears, but for which no runs were left to rule out chance.
+    unverified: Vec<usize>,
 }
 
 impl Search<'_, '_> {
@@ -60,7 +63,9 @@ impl Search<'_, '_> {
         match self.necessary() {
             necessary if necessary.len() == 1 => return (Status::Confirmed, necessary),
             necessary if necessary.len() > 1 => return (Status::Together, necessary),
-            _ if !self.by_chance.is_empty() => return (Status::Inconclusive, Vec::new()),
+            _ if !self.by_chance.is_empty() || !self.unverified.is_empty() => {
+                return (Status::Inconclusive, Vec::new());
+            }
             _ => {}
         }
         let contributors = self.most_precise(self.leaving_at_most(SHRUNK));
@@ -73,9 +78,11 @@ impl Search<'_, '_> {
         }
     }
 
-    /// The fraction of the incident that remains without `removed`, if that run has been done.
+    /// The fraction of the incident that remains without `removed`, if that run has been done. A run without any of
+    /// the affected traffic proves nothing.
     fn remaining(&self, removed: &[usize]) -> Option<f64> {
-        self.trials.remaining(&Trial::without(removed), self.incident)
+        let trial = Trial::without(removed);
+        self.trials.remaining(&trial, self.incident).filter(|_| !self.trials.is_idle(&trial, self.incident))
     }
 
     /// The events whose removal alone is known to leave at most this fraction of the incident.
@@ -84,12 +91,10 @@ impl Search<'_, '_> {
         self.candidates.iter().copied().filter(leaves).collect()
     }
 
-    /// Drops the events whose effect may only be that removing them also removes another one of `events`, or all the
-    /// affected traffic.
+    /// Drops the events whose effect may only be that removing them also removes another one of `events`.
     fn most_precise(&self, events: Vec<usize>) -> Vec<usize> {
-        let is_idle = |event: usize| self.trials.is_idle(&Trial::without(&[event]), self.incident);
         let includes = |a: usize, b: usize| self.trials.events[a].includes(&self.trials.events[b]);
-        let is_broader = |a: usize| events.iter().any(|b| includes(a, *b) || (is_idle(a) && !is_idle(*b)));
+        let is_broader = |a: usize| events.iter().any(|b| includes(a, *b));
         events.iter().copied().filter(|event| !is_broader(*event)).collect()
     }
 
@@ -108,8 +113,10 @@ impl Search<'_, '_> {
         };
         self.trials.run(&events.iter().flat_map(|event| repeats(*event)).collect::<Vec<_>>());
         let recurs = |trial: Trial| self.trials.remaining(&trial, self.incident).is_some_and(|share| share >= RECURS);
-        let (by_chance, necessary) = events.into_iter().partition(|event| repeats(*event).any(recurs));
-        self.by_chance = by_chance;
+        let (by_chance, rest): (_, Vec<_>) = events.into_iter().partition(|event| repeats(*event).any(recurs));
+        let has_run = |trial: Trial| self.trials.remaining(&trial, self.incident).is_some();
+        let (necessary, unverified) = rest.into_iter().partition(|event| repeats(*event).all(has_run));
+        (self.by_chance, self.unverified) = (by_chance, unverified);
         necessary
     }
 
@@ -154,13 +161,14 @@ impl Search<'_, '_> {
             let mut event = all[*index].event.clone();
             event.description = suspect.filter(|_| is_suspect).unwrap_or(&event).description.clone();
             let remaining = self.remaining(&[*index]);
-            let is_broader = causes.iter().any(|cause| all[*index].includes(&all[*cause]))
-                || self.trials.is_idle(&Trial::without(&[*index]), self.incident);
+            let is_broader = causes.iter().any(|cause| all[*index].includes(&all[*cause]));
+            let is_idle = self.trials.is_idle(&Trial::without(&[*index]), self.incident);
             let has_effect = remaining.is_some_and(|remaining| remaining <= SHRUNK);
             event.reduction = remaining.map(|remaining| 1.0 - remaining);
             event.role = match remaining {
                 _ if causes.contains(index) => Role::Cause,
-                _ if has_effect && is_broader => return None,
+                _ if (has_effect && is_broader) || (is_idle && (!is_suspect || !causes.is_empty())) => return None,
+                _ if self.unverified.contains(index) => Role::Suspect,
                 _ if has_effect && !self.by_chance.contains(index) => Role::Aggravates,
                 None if status != Status::NoEvent && is_suspect => Role::Suspect,
                 None if status != Status::NoEvent => Role::Untested,

@@ -57,7 +57,7 @@ impl<'a> Trials<'a> {
         stop: &'a AtomicBool,
     ) -> Trials<'a> {
         let timings = events::timings(scenario, original);
-        let original = extent::of(&Layout::of(scenario), original, incidents);
+        let original = extent::of(&Layout::of(scenario), original, incidents, false);
         let done = BTreeMap::new();
         Trials { scenario, inputs, replication, events, timings, incidents, original, done, progress, stop }
     }
@@ -86,7 +86,8 @@ impl<'a> Trials<'a> {
         let scenario = events::remove(self.scenario, &self.timings, &removed);
         let index = self.replication.wrapping_add(trial.offset);
         let replication = replay(&scenario, self.inputs, index, self.progress, self.stop)?;
-        Some(extent::of(&Layout::of(&scenario), &replication, self.incidents))
+        // In another replication, random faults have their incidents at other times anyway.
+        Some(extent::of(&Layout::of(&scenario), &replication, self.incidents, trial.offset == 0))
     }
 
     fn extent(&self, trial: &Trial, incident: usize) -> Option<&Extent> {

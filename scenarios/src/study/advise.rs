@@ -95,19 +95,25 @@ impl Request {
             return Ok(None);
         }
         let points = 1 + changes as u64;
-        let runs = runs((EVENTS / diagnosis.results.events.max(1)).max(3 * points));
+        let mut runs = runs((EVENTS / diagnosis.results.events.max(1)).max(3 * points));
         let each = (runs / (6 * points)).clamp(1, FIRST_MAX) as u32;
 
         let reported = prepared.plan.metrics.len();
         let mut criteria = Criteria::new(&mut prepared.plan, &base.scenario, &diagnosis.results);
         let mut bench = Bench::new(prepared, work);
-        // Harm that occurs in only some of the scenario's own replications must not be missed.
-        bench.extend(&[0], each.max(base.scenario.replications.min((runs / 4).try_into().unwrap_or(u32::MAX))))?;
+        let own = base.scenario.replications;
+        bench.extend(&[0], each.max(own.min((runs / 4).try_into().unwrap_or(u32::MAX))))?;
+        if criteria.first_incident(&bench).is_none() {
+            // Harm that occurs in only some of the scenario's own replications must not be missed, whatever the budget.
+            runs += bench.missing(&[0], own);
+            bench.extend(&[0], own)?;
+        }
         if bench.samples[0].is_empty() {
             return Ok(None);
         }
-        if let Some(later) = criteria.first_incident(&bench).filter(|replication| *replication > 0) {
-            diagnosis = simulate(&base, later + 1, work.stop);
+        let needed = criteria.first_incident(&bench).map_or(own, |replication| replication + 1);
+        if needed > 1 {
+            diagnosis = simulate(&base, needed, work.stop);
         }
         let Run { results: mut baseline, overload, .. } = diagnosis;
         if overload.is_none() {
@@ -141,6 +147,7 @@ impl Request {
         };
         Ok(Some(Recommendation {
             advice,
+            missed: if baseline.replications >= own { baseline.missed() } else { Vec::new() },
             baseline,
             overload,
             without_change: ranking.without_change,

@@ -50,6 +50,7 @@ pub(super) fn data(recommendation: &Recommendation) -> Value {
         "offered": advice.tried.1,
         "baseline": outcome(&recommendation.without_change),
         "incidents": incidents.collect::<Vec<_>>(),
+        "missed": recommendation.missed.iter().map(crate::summary::missed_object).collect::<Vec<_>>(),
         "overload": recommendation.overload,
         "rejected": recommendation.rejected.iter().map(rejection).collect::<Vec<_>>(),
     })

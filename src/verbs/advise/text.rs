@@ -28,6 +28,7 @@ pub(super) fn describe(recommendation: &Recommendation, columns: usize) -> Strin
             paragraph(diagnosis(recommendation)),
         ],
         None => vec![
+            paragraph(recommendation.missed.iter().map(|one| format!("Warning: {}.", one.describe())).collect()),
             paragraph(shortcomings(recommendation)),
             table(recommendation, columns),
             paragraph([diagnosis(recommendation), achievements(recommendation)].concat()),
@@ -216,6 +217,7 @@ pub(super) fn explain(reason: &Reason) -> String {
         Reason::WorsensCheck(shift) => format!("it worsens the failing check {}", moved(shift)),
         Reason::IncreasesHarm(shift) => format!("it increases {}", moved(shift)),
         Reason::PostponesHarm(_) => "it only postpones the dead letters, as no more messages are delivered".to_owned(),
+        Reason::PostponesLeak(service) => format!("it only postpones the OOM kills, as {service} leaks memory"),
         Reason::BlocksHealthyRelease(release) => format!("a healthy version of {release} would not be promoted"),
         Reason::StallsRelease(release) => format!("{release} is neither promoted nor rolled back"),
         Reason::PromotesHarmfulRelease(release) => format!("it still promotes {release}, which is harmful"),

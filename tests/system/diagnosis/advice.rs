@@ -223,3 +223,27 @@ fn postponed_dead_letters_are_no_fix() {
     assert!(reasons(&advice, "redelivery_delay").contains(&"postpones_harm"));
     assert!(!is_recommended(&advice, "redelivery_delay"));
 }
+
+#[test]
+fn more_memory_is_no_fix_for_a_leak() {
+    let advice = Subject::incident("leak").json(40, &[]);
+    assert!(!is_recommended(&advice, "memory.limit"), "{advice:#}");
+    assert_eq!(reasons(&advice, "memory.limit"), ["postpones_harm"]);
+}
+
+#[test]
+fn all_replications_run_before_a_system_is_called_healthy() {
+    let subject = Subject::new(
+        "rare",
+        r#"Scenario(
+            name: "rare", duration: "1min", replications: 30, seed: 7,
+            services: { "api": (replicas: 2, workers: 8, endpoints: { "get": [Work("5ms")] }) },
+            workloads: { "users": (to: "api/get", rate: "20/s") },
+            faults: [(name: "f", what: Errors("100%"), target: (service: "api"), when: Random(mean: "10min"), lasts: "20s")],
+        )"#,
+    );
+    let advice = subject.json(20, &[]);
+    assert_eq!((&advice["is_well"], &advice["incidents"][0]["harm"]), (&false.into(), &"requests".into()));
+    let advice = subject.json(20, &["--set", r#"faults[0].when=Random(mean: "10000h")"#]);
+    assert_eq!((&advice["is_well"], &advice["missed"][0]["reason"]), (&true.into(), &"never_fired".into()));
+}

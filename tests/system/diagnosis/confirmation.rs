@@ -389,3 +389,22 @@ fn the_decoy_of_a_generated_system_is_never_confirmed() {
     let blamed: Vec<u64> = seeds(0..8).into_par_iter().filter(is_blamed).collect();
     assert_eq!(blamed, [0; 0]);
 }
+
+#[test]
+fn an_event_that_only_postpones_an_incident_is_not_confirmed() {
+    let found = worst(&confirmed(&super::load("leak", &[])));
+    assert_eq!(found.status, Status::Either, "{found:?}");
+}
+
+#[test]
+fn a_remainder_below_the_detection_threshold_still_counts() {
+    let list = [fault("a", "Errors(\"1.2%\")", "shop", 60), fault("b", "Errors(\"0.6%\")", "shop", 60)];
+    let found = worst(&confirmed(&parse(&text("\"300/s\"", &faults(&list)).replace("20ms", "1ms"))));
+    assert_eq!(found.status, Status::Contributes, "{found:?}");
+}
+
+#[test]
+fn a_run_without_traffic_confirms_nothing() {
+    let system = text(r#"Steps([("0s", "0/s"), ("30s", "20/s")])"#, "").replace("queue: 10", "down: true");
+    assert_eq!(worst(&confirmed(&parse(&system))).blamed().count(), 0);
+}

@@ -5,15 +5,13 @@ use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;
 
 use super::meter;
-use crate::figures::troubles::requests::served;
+use crate::figures::troubles::requests::{Served, served};
 use crate::figures::{Replication, troubles};
 
 /// The harm of one kind to one subject during the period of an incident.
 pub(crate) struct Extent {
-    /// The number of harmed requests, messages or other units.
+    /// The number of harmed requests, messages or other units, beyond the usual background.
     size: f64,
-    /// Whether an incident of this kind was detected in the period.
-    is_incident: bool,
     /// The number of requests that the subject's clients sent in the period. `None` for harm to anything but requests.
     sent: Option<f64>,
 }
@@ -33,8 +31,7 @@ impl Extent {
         if self.sent.is_some() && self.size > 0.0 && expected - self.size < 2.0 * (expected + self.size).sqrt() {
             return 1.0;
         }
-        // A small remainder is the usual background of errors. A large one merely fell below the detection threshold.
-        if !self.is_incident && fraction < 0.5 { 0.0 } else { fraction }
+        fraction
     }
 
     /// Whether the subject had no traffic in the period.
@@ -44,25 +41,45 @@ impl Extent {
 }
 
 /// The extent in `replication` of each of `incidents`, which were detected in this run or another.
-pub(crate) fn of(layout: &Layout<'_>, replication: &Replication, incidents: &[DegradedPeriod]) -> Vec<Extent> {
+///
+/// With `follows_moves`, an incident at a time at which `incidents` has none counts too: the harm has only moved.
+pub(crate) fn of(
+    layout: &Layout<'_>,
+    replication: &Replication,
+    incidents: &[DegradedPeriod],
+    follows_moves: bool,
+) -> Vec<Extent> {
     let detected = troubles(layout, replication);
+    let is_new = |found: &&DegradedPeriod| {
+        follows_moves && !incidents.iter().any(|known| known.harm() == found.harm() && overlap(known, found))
+    };
     let extent = |incident: &DegradedPeriod| {
-        let (from, to) = period(incident);
-        let overlaps = |other: &&DegradedPeriod| period(other).0 <= to && from <= period(other).1;
-        let alike = || detected.iter().filter(|other| other.harm() == incident.harm()).filter(overlaps);
+        let alike = || detected.iter().filter(|other| other.harm() == incident.harm());
+        let own = || alike().filter(|other| other.subject == incident.subject);
+        let moved = own().filter(is_new).map(DegradedPeriod::size).sum::<u64>() as f64;
         let Some(meter) = meter(layout, replication, incident).filter(|_| incident.harm() == Harm::Requests) else {
-            let size: u64 = alike().filter(|other| other.subject == incident.subject).map(DegradedPeriod::size).sum();
-            return Extent { size: size as f64, is_incident: size > 0, sent: None };
+            let size: u64 = own().filter(|other| overlap(incident, other)).map(DegradedPeriod::size).sum();
+            return Extent { size: size as f64 + moved, sent: None };
         };
         // The detector reports the same requests under either their workload or their region, so they are counted here.
-        let is_incident = alike().any(|other| other.kind != incident.kind || other.subject == incident.subject);
         let steps = served(meter);
-        let inside = || steps.iter().filter(|step| step.to > from && step.from < to);
-        let sent = inside().map(|step| step.begun).sum();
-        let size = inside().map(|step| if incident.late > 0 { step.bad() } else { step.failed }).sum();
-        Extent { size, is_incident, sent: Some(sent) }
+        let is_in = |step: &Served, of: &DegradedPeriod| step.to > period(of).0 && step.from < period(of).1;
+        let totals = |keep: &dyn Fn(&Served) -> bool| {
+            steps.iter().filter(|step| keep(step)).fold((0.0, 0.0, 0.0), |(bad, ended, begun), step| {
+                (bad + if incident.late > 0 { step.bad() } else { step.failed }, ended + step.ended, begun + step.begun)
+            })
+        };
+        let (bad, ended, sent) = totals(&|step| is_in(step, incident));
+        let (bad_outside, outside, _) = totals(&|step| !alike().chain([incident]).any(|other| is_in(step, other)));
+        let background = ended * bad_outside / f64::max(outside, 1.0);
+        let excess = if bad > background + 2.0 * background.sqrt() { bad - background } else { 0.0 };
+        Extent { size: excess + moved, sent: Some(sent) }
     };
     incidents.iter().map(extent).collect()
+}
+
+fn overlap(a: &DegradedPeriod, b: &DegradedPeriod) -> bool {
+    period(a).0 <= period(b).1 && period(b).0 <= period(a).1
 }
 
 fn period(incident: &DegradedPeriod) -> (f64, f64) {

@@ -1,6 +1,6 @@
 //! Collects and validates the candidate changes: the user's own, and those that the scenario offers.
 
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use language::Loaded;
 use language::schema::{Action, Release, Scenario, Version, Workload};
@@ -51,7 +51,7 @@ impl Request {
         }
         changes.extend(offered(&base));
         let mut rejected = Vec::new();
-        for (change, set) in changes {
+        for (change, set) in changes.into_iter().take_while(|_| !stop.load(Ordering::Relaxed)) {
             let reason = match self.load_with(&set) {
                 Err(errors) => Reason::Invalid(errors.0[0].message.clone()),
                 Ok(loaded) => match changed_test(&base, &loaded.scenario) {

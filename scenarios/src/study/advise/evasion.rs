@@ -1,5 +1,6 @@
 //! Detects candidates that avoid the harm only within the simulation: the fault misses, or the harm comes after the run.
 
+use language::schema::Scenario;
 use sim_core::figure::Metric;
 use sim_core::metric::{DEAD_LETTERS, STRIKES, VICTIMS};
 
@@ -43,5 +44,10 @@ pub(super) fn reasons(bench: &Bench<'_>, point: usize) -> Vec<Reason> {
         }
         _ => None,
     };
-    metrics.iter().filter(|metric| is_needed(metric)).filter_map(reason).collect()
+    let [base, changed] = [0, point].map(|point| &bench.prepared.scenarios[point].scenario);
+    let limit = |of: &Scenario, name: &str| Some(of.services.get(name)?.memory.as_ref()?.limit);
+    let leaking = base.releases.iter().filter(|release| release.version.leak.is_some()).map(|release| &release.service);
+    let postponed = leaking.filter(|name| limit(changed, name) > limit(base, name)).take(1);
+    let leaks = postponed.map(|name| Reason::PostponesLeak(name.clone()));
+    metrics.iter().filter(|metric| is_needed(metric)).filter_map(reason).chain(leaks).collect()
 }

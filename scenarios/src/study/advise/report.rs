@@ -2,6 +2,7 @@
 
 use sim_core::SimDuration;
 use sim_core::harm::Harm;
+use sim_core::miss::Missed;
 use sim_core::results::{DegradedPeriod, Results, Verdict};
 use sim_core::study::{Comparison, StudyResults};
 
@@ -13,6 +14,8 @@ pub struct Recommendation {
     pub advice: Advice,
     /// The run without a change, with its incidents, root causes and confirmed triggers.
     pub baseline: Results,
+    /// The faults and actions that hit nothing. Empty if the diagnosis did not need all of the scenario's replications.
+    pub missed: Vec<Missed>,
     /// The message of a baseline that exceeded the simulator's size limit. No candidate is tested then.
     pub overload: Option<String>,
     /// The checks and the harm without a change.
@@ -182,6 +185,8 @@ pub enum Reason {
     IncreasesHarm(Shift),
     /// It avoids dead letters only by keeping the messages until after the run. Holds the messages delivered.
     PostponesHarm(Shift),
+    /// It raises the memory limit of this service, which leaks, so the OOM kills only come later.
+    PostponesLeak(String),
     /// A healthy version of this release is not promoted.
     BlocksHealthyRelease(String),
     /// This release is neither promoted nor rolled back.
@@ -204,7 +209,7 @@ impl Reason {
             Reason::BreaksCheck(_) => "breaks_check",
             Reason::WorsensCheck(_) => "worsens_check",
             Reason::IncreasesHarm(_) => "increases_harm",
-            Reason::PostponesHarm(_) => "postpones_harm",
+            Reason::PostponesHarm(_) | Reason::PostponesLeak(_) => "postpones_harm",
             Reason::BlocksHealthyRelease(_) => "blocks_healthy_release",
             Reason::StallsRelease(_) => "stalls_release",
             Reason::PromotesHarmfulRelease(_) => "promotes_harmful_release",

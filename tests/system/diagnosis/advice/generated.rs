@@ -6,6 +6,7 @@
 use std::path::Path;
 
 use scenarios::text::Source;
+use serde_json::Value;
 use sim_core::harm::Harm;
 use sim_core::results::{DegradedPeriod, Results, Verdict};
 
@@ -66,7 +67,12 @@ fn fault(seed: u64) -> Option<String> {
     let (before, after) = (meets_slo(&baseline), meets_slo(&changed));
     eprintln!("seed {seed}: {} at {:?}: {first:?}; meets the SLO: {before}, then {after}", case.change, case.places);
     let damage = damage(&baseline, &changed);
-    let rejected: Vec<Vec<&str>> = advice["rejected"].as_array().unwrap().iter().map(overrides).collect();
+    // This test judges checks and harm by itself. It takes over only the rejections that it cannot see.
+    let is_visible =
+        |reason: &Value| ["breaks_check", "worsens_check", "increases_harm"].iter().any(|kind| reason["kind"] == *kind);
+    let rejected = advice["rejected"].as_array().unwrap().iter();
+    let rejected = rejected.filter(|one| !one["reasons"].as_array().unwrap().iter().all(is_visible));
+    let rejected: Vec<Vec<&str>> = rejected.map(overrides).collect();
     let fault = match after {
         _ if advice["is_well"] == true && !baseline.troubles.is_empty() => "it reports no harm".to_owned(),
         _ if !damage.is_empty() => format!("it damages {damage:?}"),

@@ -16,7 +16,7 @@ use crate::figures::troubles::signals::{Readings, consumer};
 use crate::figures::why::{Inquiry, name, ranked};
 
 /// Redelivery explains a backlog from this fraction of all deliveries on.
-const WASTED: f64 = 0.2;
+pub(super) const WASTED: f64 = 0.2;
 /// Rebalances explain a backlog if this fraction of the partitions has no consumer.
 const STOPPED: f64 = 0.1;
 /// Consumers are slower if their service time is this many times what it was.

@@ -8,6 +8,7 @@ use models::world::Gauge;
 use sim_core::metric;
 use sim_core::why::Evidence;
 
+use super::backlogs::WASTED;
 use super::{Chain, Finding, LOOKBACK, duration};
 use crate::figures::mean;
 use crate::figures::troubles::signals::consumer;
@@ -31,11 +32,9 @@ impl Inquiry<'_> {
                 let claim = format!("processing takes longer than the visibility timeout of {at} ({timeout})");
                 let fault = earlier.consumer_fault(id, service);
                 // Once messages time out, the duplicates overload the consumers and all that they call.
-                let fault = if earlier.service_time_rise(service).is_some() || earlier.is_stalled(service) {
-                    fault
-                } else {
-                    Chain::default()
-                };
+                let (again_before, before) = self.over(0..earlier.during.start).redeliveries(id);
+                let is_slower = earlier.service_time_rise(service).is_some() || earlier.is_stalled(service);
+                let fault = if is_slower && again_before <= WASTED * before { fault } else { Chain::default() };
                 self.found("visibility timeout", Part::Component(id), claim)
                     .with(earlier.processing_time(service, queue))
                     .or_deeper(fault)
