@@ -47,7 +47,7 @@ pub struct Results {
     pub limit_s: f64,
     /// The number of replications that had an incident.
     pub troubled: u32,
-    /// The incidents of the first replication that had any, worst first.
+    /// The incidents of the first replication that had any, worst first. One with permanent harm is preferred.
     pub troubles: Vec<DegradedPeriod>,
     /// The resilience scorecard, with one entry per principle. Empty unless it was requested.
     pub scorecard: Vec<Score>,

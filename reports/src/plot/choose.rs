@@ -8,6 +8,7 @@ mod board;
 mod cluster;
 pub(super) mod files;
 mod graph;
+mod harm;
 mod heat;
 pub(super) mod overlay;
 mod release;
@@ -171,7 +172,7 @@ impl<'a> Chooser<'a> {
         subjects.any(|(kind, name)| kind == "component" && self.ranking.role((kind, name)).is_some())
     }
 
-    /// The run overview: traffic, p99 latency and ready replicas on one time axis.
+    /// The run overview: traffic, p99 latency, harm to a component and ready replicas on one time axis.
     fn overview(&self) -> Option<Chart> {
         let mut panels = vec![self.traffic_panel()?];
         let mut notes = Vec::new();
@@ -190,6 +191,7 @@ impl<'a> Chooser<'a> {
             Some(panel)
         });
         panels.extend(slowest);
+        panels.extend(self.harm_panel());
         if let Some((panel, note)) = self.sizes() {
             panels.push(panel);
             notes.push(note);

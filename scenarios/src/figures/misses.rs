@@ -64,7 +64,8 @@ impl Judge<'_> {
         let actions = actions.map(|one| Firing { begun: one.done, ended: one.ended, victims: one.victims, hit: &[] });
         let mut firings: Vec<Firing<'_>> = faults.chain(actions).collect();
         // Each test removes the firings that it explains. The reason is that of the firing that got furthest.
-        let tests: [(Miss, &dyn Fn(&Firing<'_>) -> bool); 4] = [
+        type Test<'t> = &'t dyn Fn(&Firing<'_>) -> bool;
+        let tests: [(Miss, Test<'_>); 4] = [
             (Miss::NeverFired, &|firing| firing.begun >= self.replication.end),
             (Miss::NoTarget, &|firing| self.has_no_target(firing)),
             (Miss::WarmUp, &|firing| self.is_in_warm_up(firing)),

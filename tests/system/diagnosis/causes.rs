@@ -197,3 +197,33 @@ fn the_chain_ends_at_the_change() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     assert_eq!(run("causes", &[]).troubles, []);
 }
+
+/// A system whose `front` retries its calls to `back`, with an operator action from minute 1 on.
+fn pushed(value: &str) -> Results {
+    let text = format!(
+        r#"Scenario(
+            name: "push", duration: "3min",
+            services: {{
+                "front": (workers: 32, endpoints: {{ "get": [
+                    Work("20ms"), Call(to: "back", policies: [Retry(attempts: 3), Timeout("1s")]),
+                ] }}),
+                "back": (workers: 32, endpoints: {{ "get": [Work(LogNormal(mean: "70ms", cv: 0.3))] }}),
+            }},
+            workloads: {{ "users": (to: "front", rate: "20/s") }},
+            actions: [(do: Set(values: [{value:?}]), when: At("1min"))],
+        )"#
+    );
+    support::simulate(&scenarios::parse(&Source::new("push.ron", text), Path::new("")).unwrap())
+}
+
+#[test]
+fn a_caller_that_retries_is_not_blamed_for_a_short_timeout() {
+    let results = pushed(r#"services.front.endpoints.get[1].policies[1]=Timeout("40ms")"#);
+    assert_ends_with(chain(&results), "expired limit at back");
+}
+
+#[test]
+fn capacity_follows_a_pushed_number_of_workers() {
+    let results = pushed("services.front.workers=1");
+    assert_eq!(chain(&results).last().unwrap().claim, "front is saturated");
+}

@@ -222,3 +222,11 @@ fn a_cycle_through_a_queue_is_drawn() {
     };
     assert!(top("users") < top("web") && top("web") < top("jobs"));
 }
+
+#[test]
+fn the_overview_shows_a_backlog() {
+    let report = Report::of(&super::run("slow-consumer", &[]));
+    let overview = report.charts.iter().find(|chart| chart["title"] == "Run overview").unwrap();
+    let mut lines = overview["panels"].as_array().unwrap().iter().flat_map(|panel| panel["series"].as_array().unwrap());
+    assert!(lines.any(|line| line["label"] == "mails"), "{overview}");
+}

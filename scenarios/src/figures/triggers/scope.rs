@@ -198,7 +198,7 @@ impl<'a> Scope<'a> {
             Held::Failure(site) => callee(site) >= Place::Near,
         };
         // The key `None` stands for the bad requests themselves.
-        let mut counts: BTreeMap<Option<Held>, BTreeMap<Option<(Part, Kind)>, f64>> = BTreeMap::new();
+        let mut counts: BTreeMap<Option<Held>, BTreeMap<_, f64>> = BTreeMap::new();
         for (step, _) in steps {
             for ((cause, (workload, _)), bad) in &step.bad {
                 if incident.harm() == Harm::Requests && self.involves(layout.caller(Caller::Workload(*workload))) {

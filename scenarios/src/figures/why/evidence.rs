@@ -258,7 +258,7 @@ impl Inquiry<'_> {
             .into_iter()
             .filter(|(_, share)| *share >= 0.5)
             .map(|(whom, share)| (share, format!("of its work is for {whom}")));
-        let usual = self.behind(setback).filter(|link| link.setback.kind == Kind::LongWork);
+        let usual = self.behind(setback).filter(|link| link.setback.kind == Kind::LongWork && link.is_certain);
         let usual = usual.map(|link| {
             (
                 link.share,

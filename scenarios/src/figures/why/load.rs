@@ -7,6 +7,8 @@
 use std::ops::Range;
 
 use language::layout::Caller;
+use language::text::key;
+use models::chaos::Named;
 use models::incident::Cause;
 use models::requests::setback::{DegradationCause, Kind, Part, Repeat};
 use models::service::ServiceId;
@@ -15,7 +17,7 @@ use sim_core::Time;
 use sim_core::order::Order;
 use sim_core::why::Metastable;
 
-use super::{Inquiry, ranked, subject};
+use super::{Inquiry, name, ranked, subject};
 use crate::measure::Measure;
 
 /// From this share of its workers or cores on, a service is full.
@@ -28,17 +30,35 @@ const SUSTAINED: (usize, f64) = (5, 0.2);
 const SMOOTHED: usize = 3;
 
 impl Inquiry<'_> {
-    /// The share of its workers that are busy, or of its cores if that is more; not a number if neither is limited.
+    /// The fraction of a service's workers that are busy, or of its cores if that is more. NaN if neither is limited.
     pub(super) fn utilisation(&self, of: ServiceId, steps: &Range<usize>) -> f64 {
         let service = &self.layout.scenario.services[usize::from(of.0)];
-        let places = service.proxy.and_then(|proxy| proxy.maxconn).into_iter().chain(service.workers).min();
+        let workers = self.pushed_workers(of, steps).or(service.workers);
+        let places = service.proxy.and_then(|proxy| proxy.maxconn).into_iter().chain(workers).min();
         let share = |gauge, each: Option<f64>| {
             self.gauge(of, gauge, steps) / (each.unwrap_or(f64::NAN) * self.gauge(of, Gauge::Running, steps))
         };
         share(Gauge::Busy, places.map(f64::from)).max(share(Gauge::Working, service.cores()))
     }
 
-    /// Attempts a second that it is asked; those count that a proxy in front has no room for.
+    /// The workers per replica that an operator action has set, if one is in effect in the middle of `steps`.
+    fn pushed_workers(&self, of: ServiceId, steps: &Range<usize>) -> Option<u32> {
+        let scenario = self.layout.scenario;
+        let mut in_effect = self.measure.chaos.deeds.iter().rev().filter(|deed| {
+            let middle = self.time(steps.start).midpoint(self.time(steps.end));
+            deed.done.as_secs_f64() <= middle && deed.ended.is_none_or(|ended| ended.as_secs_f64() > middle)
+        });
+        in_effect.find_map(|deed| {
+            let Named::Values(set) = scenario.strikes().nth(usize::from(deed.action.0))?.what.names() else {
+                return None;
+            };
+            let wanted = format!("services.{}.workers", key(name(self.layout, Part::Service(of))));
+            let mut values = set.values.iter().rev().filter_map(|value| value.split_once('='));
+            values.find(|(path, _)| path.trim() == wanted)?.1.trim().parse().ok()
+        })
+    }
+
+    /// The attempts per second that are sent to a service, including those that wait in its proxy.
     pub(super) fn demand(&self, of: ServiceId, steps: &Range<usize>) -> f64 {
         let sent = self.rate(steps, |step| step.services[usize::from(of.0)].sent);
         let has_line = self.layout.scenario.services[usize::from(of.0)].proxy.is_some();

@@ -13,7 +13,7 @@ use sim_core::why::Cause;
 
 use super::baseline::CHANGED;
 use super::chain::Chain;
-use super::{Inquiry, MENTIONED, ranked, versioned};
+use super::{Inquiry, Link, MENTIONED, ranked, versioned};
 
 impl Inquiry<'_> {
     /// Adds what is behind slow replicas, long work, distance or an expired time limit at a service.
@@ -24,12 +24,22 @@ impl Inquiry<'_> {
         let is_hampered = self.replicas(id, |states| states.slow) > 0.0;
         let may_be_normal = last.kind != Kind::SlowServer
             || self.earliest_first(&self.during).iter().all(|part| part.time_each(id, &part.during).is_none());
-        let distant = (last.kind == Kind::Distance).then_some(id);
+        let mut repeats = self.steps().iter().flat_map(|step| step.repeats.keys());
+        let is_retried = last.kind == Kind::Expired && repeats.any(|(site, _)| Some(*site) == last.site);
+        let distant = (last.kind == Kind::Distance || is_retried).then_some(id);
         let slower = may_be_normal.then(|| self.slower(&chain.reached, distant)).flatten();
         match slower {
             Some((slower, cause)) if slower != id => chain.replace_root(cause, Part::Service(slower)),
             Some((_, cause)) if last.kind != Kind::SlowServer && self.new_version(id).is_some() => {
                 chain.replace_root(cause, last.at);
+            }
+            _ if last.kind == Kind::LongWork && is_hampered => {
+                let slow = Link {
+                    setback: DegradationCause { kind: Kind::SlowServer, ..*last },
+                    share: 1.0,
+                    is_certain: false,
+                };
+                chain.replace_root(self.cause(&slow, None), last.at);
             }
             _ if last.kind == Kind::SlowServer && !is_hampered => {
                 self.cpu_limit(id).into_iter().for_each(|limit| _ = chain.push(limit, last.at));
@@ -39,7 +49,7 @@ impl Inquiry<'_> {
     }
 
     /// Of the `reached` services whose service time has grown the most, one that calls no other such service.
-    /// Callers of the `distant` service take longer because of the distance.
+    /// Callers of the `distant` service take longer only because of their calls to it, which travel far or are retried.
     pub(super) fn slower(&self, reached: &[bool], distant: Option<ServiceId>) -> Option<(ServiceId, Cause)> {
         let rise = |id: ServiceId| {
             let each = |steps: &Range<usize>| self.ms_each(id, Gauge::Busy, steps);

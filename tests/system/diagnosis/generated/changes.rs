@@ -260,7 +260,7 @@ pub(super) const RELEASES: &[Change] = &[
         apply: |edit| {
             let call = edit.system.step(edit.index);
             edit.index = edit.service().parent;
-            let calls = vec![call.strip_prefix("Call").expect("a direct call"); 5].join(", ");
+            let calls = [call.strip_prefix("Call").expect("a direct call"); 5].join(", ");
             let steps = [edit.system.steps(edit.index), vec![format!("All([{calls}])")]].concat().join(", ");
             edit.service().extra_endpoints.push(format!("\"handle-v2\": [{steps}]"));
             edit.release("endpoints: { \"handle\": \"handle-v2\" }")
