@@ -393,7 +393,7 @@ fn the_decoy_of_a_generated_system_is_never_confirmed() {
 #[test]
 fn an_event_that_only_postpones_an_incident_is_not_confirmed() {
     let found = worst(&confirmed(&super::load("leak", &[])));
-    assert_eq!(found.status, Status::Either, "{found:?}");
+    assert_eq!((found.status, found.blamed().count()), (Status::Contributes, 2), "{found:?}");
 }
 
 #[test]
@@ -406,5 +406,5 @@ fn a_remainder_below_the_detection_threshold_still_counts() {
 #[test]
 fn a_run_without_traffic_confirms_nothing() {
     let system = text(r#"Steps([("0s", "0/s"), ("30s", "20/s")])"#, "").replace("queue: 10", "down: true");
-    assert_eq!(worst(&confirmed(&parse(&system))).blamed().count(), 0);
+    assert_eq!(worst(&confirmed(&parse(&system))).status, Status::Inconclusive);
 }
