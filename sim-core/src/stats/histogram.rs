@@ -150,16 +150,11 @@ impl Histogram {
         if value < self.min {
             return 1.0;
         }
-        let mut above = 0.0;
-        for bucket in self.buckets() {
-            if bucket.lower > value {
-                above += bucket.count as f64;
-            } else if bucket.upper > value {
-                let share = (bucket.upper - value) as f64 / ((bucket.upper - bucket.lower) as f64 + 1.0);
-                above += share * bucket.count as f64;
-            }
-        }
-        above / self.count as f64
+        let index = index_of(value);
+        let (slot, (lower, upper)) = (index - self.first, bounds_of(index));
+        let share = (upper - value) as f64 / ((upper - lower) as f64 + 1.0);
+        let higher: u64 = self.counts[slot + 1..].iter().sum();
+        (share * self.counts[slot] as f64 + higher as f64) / self.count as f64
     }
 
     /// The buckets that hold something, from small to large.
