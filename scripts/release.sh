@@ -11,9 +11,12 @@ cd "$root"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-cargo build --locked --release --features full
-gameday=${CARGO_TARGET_DIR:-target}/release/gameday
 host=$(rustc --print host-tuple)
+# The unoptimised crates have many identical functions. LLD, which is Rust's linker on this target, can merge them.
+link=()
+[ "$host" != x86_64-unknown-linux-gnu ] || link=(-C "link-arg=-Wl,--icf=all")
+cargo rustc --locked --release --features full --bin gameday -- "${link[@]}"
+gameday=${CARGO_TARGET_DIR:-target}/release/gameday
 name=$("$gameday" --version | tr ' ' -)-$host
 stage=$work/$name
 
