@@ -42,10 +42,10 @@ fn parts_of_the_run_are_told_apart() {
         assert!((whole - (before + faults + after) / 3.0).abs() < 2.0, "{values:?}");
         let verdicts: Vec<Verdict> = checks.iter().map(|check| check.verdict).collect();
         assert_eq!(verdicts[1..], [Verdict::Pass, Verdict::Fail, verdicts[3], Verdict::Fail]);
-        // The batches of a single run are correlated through the outage, so the whole run has no interval.
-        assert_eq!(checks[0].low.is_some(), replications > 1, "{checks:?}");
+        // An outage correlates the batches of a single run, so windows in which it starts have no interval.
+        let has_interval: Vec<bool> = checks.iter().map(|check| check.low.is_some() && check.high.is_some()).collect();
+        assert_eq!(has_interval, [replications > 1, true, replications > 1, true, true], "{checks:?}");
         assert_eq!(verdicts[0], Verdict::Fail);
-        assert!(checks[1..].iter().all(|check| check.low.is_some() && check.high.is_some()), "{checks:?}");
     }
 }
 
@@ -58,7 +58,9 @@ fn an_interval_that_crosses_the_limit_decides_nothing() {
     assert!(low < value && value < high);
     let verdicts = |limits: &[f64]| {
         let expect: String = limits.iter().map(|limit| p99(*limit)).collect();
-        checks(&expect, 5).iter().map(|check| check.verdict).collect::<Vec<_>>()
+        // Without an SLO, the limits would be the threshold of incidents, and an observed miss would then fail.
+        let slo = r#"(slo: "crowd", good: "50%", within: "10s"),"#;
+        checks(&(expect + slo), 5).iter().take(limits.len()).map(|check| check.verdict).collect::<Vec<_>>()
     };
     let around = verdicts(&[low - 0.01, low + 0.01, high - 0.01, high + 0.01]);
     assert_eq!(around, [Verdict::Fail, Verdict::Inconclusive, Verdict::Inconclusive, Verdict::Pass]);

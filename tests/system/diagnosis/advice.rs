@@ -201,10 +201,10 @@ fn checks_that_still_fail_are_reported_first() {
 
 #[test]
 fn a_failed_check_without_an_incident_is_the_goal() {
-    let check = r#"expect=[(metric: "users.latency.p95", below: "90ms", during: Between("10s", "1min"))]"#;
+    let check = r#"expect=[(metric: "web.utilisation", below: "50%", during: Between("10s", "1min"))]"#;
     let advice = Subject::new("check", SPIKE).json(60, &["--set", "workloads.users.rate=60/s", "--set", check]);
     assert_eq!((&advice["is_well"], &advice["incidents"][0]), (&Value::Bool(false), &Value::Null));
-    assert!(advice["metric"].as_str().unwrap().starts_with("users.latency.p95 ("), "{advice:#}");
+    assert!(advice["metric"].as_str().unwrap().starts_with("web.utilisation ("), "{advice:#}");
     assert_eq!(advice["cures"][0]["meets_checks"], true);
 }
 

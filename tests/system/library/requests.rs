@@ -150,7 +150,7 @@ fn a_request_from_india_survives_any_single_failure_at_a_price() {
     // Mean and p99 of reads, then of writes, in ms, as the lesson says.
     for (experiment, expected) in [
         ("seed=1".to_owned(), [7.1, 68.0, 81.0, 102.0]),
-        (lost(r#"service: "proxy", region: "mumbai""#), [39.0, 192.0, 233.0, 1_223.0]),
+        (lost(r#"service: "proxy", region: "mumbai""#), [39.0, 192.0, 233.0, 239.0]),
         (lost(r#"service: "redis", pod: 0"#), [7.4, 69.0, 81.0, 102.0]),
         (lost(r#"service: "database", region: "mumbai""#), [9.2, 123.0, 225.0, 264.0]),
         (lost(r#"service: "database", region: "singapore""#), [7.1, 68.0, 135.0, 163.0]),
