@@ -247,3 +247,19 @@ fn all_replications_run_before_a_system_is_called_healthy() {
     let advice = subject.json(20, &["--set", r#"faults[0].when=Random(mean: "10000h")"#]);
     assert_eq!((&advice["is_well"], &advice["missed"][0]["reason"]), (&true.into(), &"never_fired".into()));
 }
+
+#[test]
+fn fewer_duplicate_deliveries_are_not_taken_for_postponed_dead_letters() {
+    let text = r#"Scenario(
+        name: "visibility", duration: "2min",
+        components: { "jobs": Queue(to: "worker/do", prefetch: 50, visibility_timeout: "100ms", max_deliveries: 3) },
+        services: {
+            "api": (endpoints: { "add": [Use(of: "jobs")] }),
+            "worker": (workers: 50, endpoints: { "do": [Sleep(LogNormal(mean: "200ms", cv: 0.5))] }),
+        },
+        workloads: { "users": (to: "api/add", rate: "10/s") },
+    )"#;
+    let advice = Subject::new("duplicates", text).json(40, &[]);
+    assert_eq!(advice["metric"], "harm.dead_letters");
+    assert!(overrides(&advice["cures"][0])[0].contains("visibility_timeout"), "{advice:#}");
+}

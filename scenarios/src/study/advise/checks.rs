@@ -104,4 +104,3 @@ pub(super) fn severity(verdict: Verdict) -> u8 {
         Verdict::Fail => 2,
     }
 }
-

@@ -39,7 +39,8 @@ pub(super) fn reasons(bench: &Bench<'_>, point: usize) -> Vec<Reason> {
         DEAD_LETTERS => {
             let (lost, delivered) = (shift(metric, DEAD_LETTERS)?, shift(metric, DELIVERED)?);
             let saved = lost.before - lost.after;
-            let is_postponed = saved > lost.before / 2.0 && delivered.after - delivered.before < saved / 2.0;
+            // Deliveries include duplicates, so a change that prevents those lowers the count.
+            let is_postponed = saved > lost.before / 2.0 && (delivered.after - delivered.before).abs() < saved / 2.0;
             is_postponed.then_some(Reason::PostponesHarm(delivered))
         }
         _ => None,
