@@ -108,7 +108,9 @@ fn a_freeze_lasts_while_all_clients_are_blocked() {
 #[test]
 fn a_queue_that_grows_from_the_start_is_an_incident() {
     // Work that takes 5 s even without a queue raises the default threshold, and no request is slow before that passes.
-    for (work, (from, slack), threshold) in [("110ms", (0.0, 20.0), 1.0), ("300ms", (0.0, 0.0), 1.0), ("5s", (16.0, 0.0), 16.0)] {
+    for (work, (from, slack), threshold) in
+        [("110ms", (0.0, 20.0), 1.0), ("300ms", (0.0, 0.0), 1.0), ("5s", (16.0, 0.0), 16.0)]
+    {
         let db = format!(r#"services.db=(replicas: 2, workers: 1, endpoints: {{ "query": [Work("{work}")] }})"#);
         let results = shop(&[&db]);
         assert_incident(&results, (from, END), slack);

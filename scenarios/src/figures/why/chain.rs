@@ -3,6 +3,7 @@
 //! Each question has its own module. Its answer adds causes to the chain and may raise another question, often about an
 //! earlier period. No cause appears twice, so a feedback loop ends the chain.
 
+use language::layout::Caller;
 use models::requests::setback::{DegradationCause, Kind, Part};
 use models::requests::workload::WorkloadId;
 use sim_core::why::{Cause, Evidence, Why};
@@ -149,7 +150,28 @@ impl<'a> Inquiry<'a> {
             (Kind::SlowServer | Kind::LongWork | Kind::Expired | Kind::Distance, Part::Service(id)) => {
                 self.explain_slowness(chain, id, last);
             }
+            (Kind::OpenBreaker, _) => {
+                // A breaker only reacts to failures, even if no single cause dominates them.
+                let failures = self.failures(last.site.as_slice(), &|_| true);
+                if !self.extend_by_any(chain, failures) {
+                    chain.root().is_certain = false;
+                }
+            }
+            (Kind::Network, _) => self.locate_network_fault(chain, last),
             _ => {}
+        }
+    }
+
+    /// Moves a network cause to the calling service if calls into that suffer too: it is what the links have in common.
+    fn locate_network_fault(&self, chain: &mut Chain, last: &DegradationCause) {
+        let Some(Caller::Service(caller)) = last.site.map(|site| self.layout.sites[usize::from(site.0)].caller) else {
+            return;
+        };
+        let at = Part::Service(caller);
+        let mut causes = self.steps().iter().flat_map(|step| &step.holders).filter_map(|(holder, _)| holder.kept_by);
+        if causes.any(|cause| cause.kind == Kind::Network && cause.at == at) {
+            let root = Cause { at: name(self.layout, at).to_owned(), ..chain.root().clone() };
+            chain.replace_root(root, at);
         }
     }
 

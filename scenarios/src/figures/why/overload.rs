@@ -18,6 +18,9 @@ use super::{Inquiry, is_overload, name, ranked};
 /// Load is uneven if, on average, this fraction of the replicas is idle.
 const UNEVEN: f64 = 0.25;
 
+/// A service with a lower utilisation does not become saturated by chance.
+const MOSTLY_IDLE: f64 = 0.6;
+
 /// A factor of utilisation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Factor {
@@ -53,8 +56,9 @@ impl Inquiry<'_> {
         {
             return;
         }
-        // A short queue at a service with spare capacity is more often an effect than a cause.
-        if self.has_headroom(id) {
+        // A short queue at a service with spare capacity is more often an effect than a cause. So is the saturation of
+        // a service that was mostly idle before: something has changed, even if it was not found.
+        if self.has_headroom(id) || self.before(|steps| self.utilisation(id, steps)) < MOSTLY_IDLE {
             chain.root().is_certain = false;
         }
     }

@@ -297,7 +297,10 @@ pub(super) const MISCONFIGURATIONS: &[Change] = &[
     Change {
         name: "connection limit",
         fits: |_, service| service.link == Link::Direct && service.rate * service.latency_ms > 1_500.0,
-        apply: |edit| edit.set("connections", 1),
+        apply: |edit| {
+            edit.service().replicas = 1;
+            edit.set("connections", 1)
+        },
     },
     Change {
         name: "short timeout",
@@ -344,6 +347,10 @@ pub(super) const MISCONFIGURATIONS: &[Change] = &[
         apply: |edit| {
             let budget = format!("MinAvailable({})", edit.service().replicas);
             edit.set("budget", budget);
+            // On a shared node, the drain would also evict other pods, and be a second harmful change.
+            let pinned =
+                [("nodes", r#"(selector: { "dedicated": "yes" })"#), ("tolerations", r#"[(key: "dedicated")]"#)];
+            edit.service().pod.extend(pinned.map(|(field, value)| (field, value.to_owned())));
             edit.inject("Drain", ", count: 1", "")
         },
     },

@@ -151,3 +151,10 @@ fn harm_is_reported_with_its_root_cause() {
     assert!(10 * wrong <= all, "the root cause is right in at least 90%");
     assert!(50 * victim <= all, "a victim is named as certain in at most 2%");
 }
+
+#[test]
+fn breakers_and_network_faults_are_followed_to_their_source() {
+    for seed in [10_051, 10_176, 10_188] {
+        assert_eq!(diagnose(seed), [], "seed {seed}");
+    }
+}

@@ -50,6 +50,11 @@ const NAMES: [&str; 39] = [
 ];
 const WORKLOADS: [&str; 3] = ["browsers", "buyers", "mobile"];
 
+/// Nodes that are empty unless a change pins a service to them.
+const DEDICATED_POOL: &str = r#""dedicated": (
+        count: 2, cpu: "8", memory: "32GiB", labels: { "dedicated": "yes" }, taints: [(key: "dedicated", effect: NoSchedule)],
+    )"#;
+
 /// The number of distinct request keys.
 const KEYS: u32 = 2_000;
 
@@ -396,7 +401,7 @@ impl System {
         format!(
             "Scenario(\n    name: \"Generated {0}\",\n    seed: {0},\n    duration: \"6min\",\n    \
              regions: {{ \"eu\": (zones: 3) }},\n    \
-             nodes: {{ \"general\": (count: {nodes}, cpu: \"8\", memory: \"32GiB\") }},\n    \
+             nodes: {{ \"general\": (count: {nodes}, cpu: \"8\", memory: \"32GiB\"), {DEDICATED_POOL} }},\n    \
              components: {{{1}\n    }},\n    services: {{{2}\n    }},\n    workloads: {{{3}\n    }},\n    \
              faults: [{4}\n    ],\n    releases: [{5}\n    ],\n    actions: [{6}\n    ],\n    expect: [{7}\n    ],\n)\n",
             self.seed,
