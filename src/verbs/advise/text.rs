@@ -216,7 +216,7 @@ pub(super) fn explain(reason: &Reason) -> String {
         Reason::BreaksCheck(shift) => format!("it breaks the check {}", moved(shift)),
         Reason::WorsensCheck(shift) => format!("it worsens the failing check {}", moved(shift)),
         Reason::IncreasesHarm(shift) => format!("it increases {}", moved(shift)),
-        Reason::PostponesHarm(_) => "it only postpones the dead letters, as no more messages are delivered".to_owned(),
+        Reason::PostponesHarm(_) => "it only postpones the dead letters, as the messages stay in the queue".to_owned(),
         Reason::PostponesLeak(service) => format!("it only postpones the OOM kills, as {service} leaks memory"),
         Reason::BlocksHealthyRelease(release) => format!("a healthy version of {release} would not be promoted"),
         Reason::StallsRelease(release) => format!("{release} is neither promoted nor rolled back"),

@@ -7,15 +7,15 @@ use sim_core::metric::{DEAD_LETTERS, STRIKES, VICTIMS};
 use super::bench::{Bench, mean};
 use super::report::{Reason, Shift};
 
-/// The metric of a queue that counts the messages which were processed successfully.
-const DELIVERED: &str = "delivered";
+/// The metric of a queue for the mean number of messages that a consumer holds or that wait for their redelivery.
+const HELD: &str = "unacknowledged";
 
 /// Whether [`reasons`] needs `metric`.
 #[inline]
 pub(super) fn is_needed(metric: &Metric) -> bool {
     matches!(
         (metric.kind.as_str(), metric.name.as_str()),
-        ("fault", STRIKES | VICTIMS) | ("component", DEAD_LETTERS | DELIVERED)
+        ("fault", STRIKES | VICTIMS) | ("component", DEAD_LETTERS | HELD)
     )
 }
 
@@ -37,11 +37,11 @@ pub(super) fn reasons(bench: &Bench<'_>, point: usize) -> Vec<Reason> {
             misses.then_some(Reason::ChangesTest("faults"))
         }
         DEAD_LETTERS => {
-            let (lost, delivered) = (shift(metric, DEAD_LETTERS)?, shift(metric, DELIVERED)?);
+            let (lost, held) = (shift(metric, DEAD_LETTERS)?, shift(metric, HELD)?);
             let saved = lost.before - lost.after;
-            // Deliveries include duplicates, so a change that prevents those lowers the count.
-            let is_postponed = saved > lost.before / 2.0 && (delivered.after - delivered.before).abs() < saved / 2.0;
-            is_postponed.then_some(Reason::PostponesHarm(delivered))
+            // Messages that pile up steadily raise the mean by half of their number.
+            let is_postponed = saved > lost.before / 2.0 && held.after - held.before > (saved / 4.0).max(1.0);
+            is_postponed.then_some(Reason::PostponesHarm(held))
         }
         _ => None,
     };

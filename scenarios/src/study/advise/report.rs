@@ -183,7 +183,7 @@ pub enum Reason {
     WorsensCheck(Shift),
     /// It introduces or increases a kind of harm.
     IncreasesHarm(Shift),
-    /// It avoids dead letters only by keeping the messages until after the run. Holds the messages delivered.
+    /// It avoids dead letters only by keeping the messages until after the run. Holds the messages kept.
     PostponesHarm(Shift),
     /// It raises the memory limit of this service, which leaks, so the OOM kills only come later.
     PostponesLeak(String),
