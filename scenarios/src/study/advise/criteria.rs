@@ -233,11 +233,25 @@ impl Criteria {
             let grows = |n: &usize| mean(&after[..*n]) > (1.0 + INDIFFERENCE) * mean(&before[..*n]);
             let worse = match is_permanent {
                 true => [after.len(), after.len().min(self.own)].into_iter().find(grows),
+                false if self.replaces_bad_requests(bench, point, metric) => None,
                 false => increases(&before, &after).then_some(after.len()),
             };
             reasons.extend(worse.map(|n| Reason::IncreasesHarm(shift(name, metric, &before[..n], &after[..n]))));
         }
         reasons
+    }
+
+    /// Whether `metric` counts degraded responses that the baseline also serves, and `point` adds no more of them than
+    /// it removes failed or slow requests. An existing fallback that catches more failures is an improvement.
+    #[inline]
+    fn replaces_bad_requests(&self, bench: &Bench<'_>, point: usize, metric: usize) -> bool {
+        let increase = |harm: Harm| {
+            let (before, after) = bench.paired(point, self.metric_of(harm));
+            mean(&after) - mean(&before)
+        };
+        metric == self.metric_of(Harm::DegradedResponses)
+            && self.present.contains(&Harm::DegradedResponses)
+            && increase(Harm::DegradedResponses) <= -increase(Harm::Requests)
     }
 
     /// The result of each check at `point`. The implicit check is listed only if the baseline or `point` fails it.
