@@ -38,7 +38,7 @@ fn runs_to_find((name, goal): (&str, &str), seed: u64, strategy: Strategy) -> Op
 /// The geometric mean of ratios with its 95% confidence interval, from their logarithms.
 fn ratio(logarithms: &[f64]) -> String {
     let Interval { low, high, .. } = Interval::of(logarithms, 0.95).unwrap();
-    let [mean, low, high] = [low.midpoint(high), low, high].map(|value| libm::exp2(value));
+    let [mean, low, high] = [low.midpoint(high), low, high].map(libm::exp2);
     format!("{mean:.2} ({low:.2} to {high:.2})")
 }
 
