@@ -2,6 +2,7 @@
 
 pub(crate) mod browser;
 mod glimpses;
+pub(crate) mod incidents;
 pub(crate) mod large;
 mod sample;
 pub(crate) mod scratch;

@@ -14,6 +14,7 @@ mod docs;
 mod library;
 #[cfg(feature = "mcp")]
 mod mcp;
+mod production;
 mod programs;
 mod reference;
 mod relations;

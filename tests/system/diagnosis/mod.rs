@@ -13,25 +13,4 @@ mod pairwise;
 mod search;
 mod views;
 
-use std::path::PathBuf;
-
-use scenarios::Loaded;
-use sim_core::results::Results;
-
-/// The path of a file in `tests/incidents/`.
-fn path(file: &str) -> String {
-    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/incidents").join(file);
-    path.to_str().expect("the path is UTF-8").to_owned()
-}
-
-/// Loads `tests/incidents/NAME.ron` with overrides.
-fn load(name: &str, overrides: &[&str]) -> Loaded {
-    let overrides: Vec<String> = overrides.iter().map(|text| (*text).to_owned()).collect();
-    let loaded = scenarios::load(&path(&format!("{name}.ron")), &overrides);
-    loaded.unwrap_or_else(|diagnostics| panic!("{}", diagnostics.render(false)))
-}
-
-/// The results of `tests/incidents/NAME.ron` with overrides. Tests that need the same run share it.
-fn run(name: &str, overrides: &[&str]) -> Results {
-    crate::support::run_shared(&load(name, overrides))
-}
+use crate::support::incidents::{load, path, run};

@@ -1,0 +1,1 @@
+//! Queues and streams under faults, and as their products behave.

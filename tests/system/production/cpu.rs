@@ -1,0 +1,1 @@
+//! CPU limits, shared nodes, start-up work and warm-up.

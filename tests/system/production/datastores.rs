@@ -1,0 +1,1 @@
+//! etcd, Patroni and Redis as their products behave.

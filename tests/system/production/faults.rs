@@ -1,0 +1,1 @@
+//! Every fault either affects its target or is reported as unable to.

@@ -1,0 +1,1 @@
+//! Same-zone routing, deregistration, StatefulSets and scale from zero.
