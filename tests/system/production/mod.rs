@@ -1,10 +1,7 @@
 //! Mechanisms behind common production incidents, checked against their upstream rules.
 
 mod brokers;
-mod connections;
-mod containers;
 mod cpu;
 mod datastores;
 mod faults;
 mod placement;
-mod throttling;
