@@ -63,6 +63,10 @@ impl Settings for Bandwidth {
     fn hits(&self) -> Hits {
         Hits::Messages
     }
+
+    fn affects_remote_components(&self) -> bool {
+        true
+    }
 }
 
 impl Disrupt for Bandwidth {

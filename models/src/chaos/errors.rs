@@ -1,13 +1,14 @@
 //! Error injection: a percentage of the target pods' responses become errors, after the work is done.
 //!
 //! Injected errors are independent of a pod's own error rate: 10% and 10% combine to 19%. Probes that call an endpoint
-//! fail too, which can take the pods out of service.
+//! fail too, which can take the pods out of service. On a remote component, the failed operations have no effect.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 use sim_core::{Ratio, SettingsError, forward_check};
 
+use super::links::Disturbance;
 use super::{Disrupt, Hits, Injection, Settings, check_share};
 use crate::service::Effect;
 use crate::world::World;
@@ -27,10 +28,17 @@ impl Settings for Errors {
     fn hits(&self) -> Hits {
         Hits::Pods
     }
+
+    fn affects_remote_components(&self) -> bool {
+        true
+    }
 }
 
 impl Disrupt for Errors {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
+        if injection.target().component.is_some() {
+            return world.chaos.disturb(injection, false, Disturbance::Errors(self.0.fraction()));
+        }
         world.apply_effect(cx, injection, Effect::Errors(self.0.fraction()));
     }
 }

@@ -20,10 +20,15 @@ impl Settings for ExpiredCertificate {
     fn hits(&self) -> Hits {
         Hits::Messages
     }
+
+    fn affects_remote_components(&self) -> bool {
+        true
+    }
 }
 
 impl Disrupt for ExpiredCertificate {
-    fn inject(&mut self, world: &mut World, _: &mut Cx<'_, World>, injection: &mut Injection) {
+    fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
         world.chaos.disturb(injection, false, Disturbance::Refused);
+        world.disturb_components(cx);
     }
 }

@@ -8,11 +8,12 @@ use sim_core::{Rng, Sampler, Seed, SimDuration, Time};
 use super::people::Act;
 use super::target::Drawn;
 use super::{Chaos, Disrupt, Fault, Hits, Occurrence, People, Target, Trigger};
-use crate::council::Seat;
+use crate::council::{MemberFault, Seat};
 use crate::ids::{FaultId, InjectionId, PodId, PoolId};
 use crate::kubernetes::cluster::Command;
 use crate::kubernetes::incident::Affected;
-use crate::place::{NodeId, ZoneId};
+use crate::place::{NodeId, RegionId, ZoneId};
+use crate::raft::Loss;
 use crate::service::Effect;
 use crate::world::{Event, Fact, World};
 
@@ -29,6 +30,8 @@ pub struct Injection {
     pub(super) members: Vec<Seat>,
     /// Where it took all machines, or all that could be had.
     zones: Vec<ZoneId>,
+    /// The zones in which the servers of remote components and Raft members fail together with the nodes.
+    hosting_zones: Vec<ZoneId>,
     /// The pools of which no node can be had.
     pub(super) pools: Vec<PoolId>,
     /// What pods get that come while it lasts.
@@ -137,6 +140,7 @@ impl World {
         let by_chance = fault.schedule.chance().is_some();
         let victims = match hits {
             Hits::Named => 1,
+            _ if injection.target.component.is_some_and(|id| self.chaos.hosts.get(id).is_some()) => 1,
             _ if injection.is_about_members(hits) => injection.members.len() as u32,
             _ => injection.pods.len().max(injection.nodes.len()) as u32,
         };
@@ -174,6 +178,7 @@ impl World {
         let chance = fault.schedule.chance();
         let mut rng = fault.rng.clone();
         let (mut pods, mut nodes, mut zones, mut members) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+        let mut hosting_zones = Vec::new();
         match hits {
             _ if hits.are_members() || target.component.is_some() => {
                 let count = target.count.or(hits.are_members().then_some(1));
@@ -197,23 +202,34 @@ impl World {
                     |node| self.cluster.identity_of_node(node),
                     &mut rng,
                 );
+                if target.is_place() && chance.is_none() && (target.region.is_some() || target.zone.is_some()) {
+                    hosting_zones = self.hosting_places(&target).into_iter().map(|(_, zone)| zone).collect();
+                    members = self.members_in(&hosting_zones);
+                }
             }
             Hits::Zones | Hits::Regions => {
                 let count = target.count.or(target.share.is_none().then_some(1));
                 let among = Target { count, ..target.clone() };
-                let places = self.cluster.places_in(&target);
+                let (mut places, hosting) = (self.cluster.places_in(&target), self.hosting_places(&target));
+                // A place without nodes fails only if there is no other choice, as when the target names it.
+                if places.is_empty() {
+                    places.clone_from(&hosting);
+                }
                 let drawn = if hits == Hits::Zones {
                     among.draw(places.clone(), chance, |zone| self.identity_of_zone(&places, zone), &mut rng)
                 } else {
                     let mut regions: Vec<_> = places.iter().map(|(region, _)| *region).collect();
                     regions.dedup();
                     let regions = among.draw(regions, chance, |region| self.network.identity(region), &mut rng);
+                    let hosting = hosting.into_iter().filter(|(region, _)| regions.contains(region));
+                    hosting_zones.extend(hosting.map(|(_, zone)| zone));
                     places.into_iter().filter(|(region, _)| regions.contains(region)).collect()
                 };
                 zones = drawn.into_iter().map(|(_, zone)| zone).collect();
                 let all = self.cluster.nodes_in(&Target::default(), true);
                 nodes = all.into_iter().filter(|node| zones.contains(&self.cluster[*node].place.zone)).collect();
-                members = self.members_in(&zones);
+                hosting_zones.extend(&zones);
+                members = self.members_in(&hosting_zones);
             }
         }
         self.chaos.faults[id].rng = rng;
@@ -228,10 +244,21 @@ impl World {
             nodes,
             members,
             zones,
+            hosting_zones,
             pools,
             effects,
             newcomers: false,
         }
+    }
+
+    /// The zones of the target that have Raft members or servers of remote components, in order.
+    fn hosting_places(&self, target: &Target) -> Vec<(RegionId, ZoneId)> {
+        let members = self.councils().flat_map(|(_, group)| group.ids().map(move |id| group.place(id)));
+        let all = members.map(|place| (place.region, place.zone)).chain(self.chaos.hosts.places());
+        let mut places: Vec<_> = all.filter(|&(region, zone)| target.holds(region, zone)).collect();
+        places.order_by(Ord::cmp);
+        places.dedup();
+        places
     }
 
     /// It is time for an injection to end; what people did through the control plane they take back through it, and so is
@@ -253,6 +280,7 @@ impl World {
         self.chaos.faults[injection.fault].disruption = disruption;
         self.revert_effects(cx, &injection);
         self.chaos.clear_links(id);
+        self.chaos.hosts.restore(id);
         self.reopen_places(cx, &injection);
         self.free_members(cx, id);
         for &node in &injection.nodes {
@@ -307,13 +335,20 @@ impl World {
         }
     }
 
-    /// Machines fall silent until this injection, and every other that took them, is over.
+    /// Takes down the injection's nodes, Raft members and remote components, until every injection that affects them
+    /// has ended.
     pub(super) fn lose_nodes(&mut self, cx: &mut Cx<'_, World>, injection: &Injection) {
         for &node in &injection.nodes {
             self.cluster.node(node).outages.push(injection.id);
             if self.lose_node(cx, node) {
                 self.chaos.occurred(cx, Occurrence::NodeLost);
             }
+        }
+        if !injection.members.is_empty() {
+            self.trouble_members(cx, injection.id, &injection.members, MemberFault::Silence(Loss::Power));
+        }
+        if self.chaos.hosts.lose(injection.id, &injection.hosting_zones, injection.target.component) {
+            self.disturb_components(cx);
         }
     }
 

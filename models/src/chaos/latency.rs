@@ -42,6 +42,10 @@ impl Settings for Latency {
         Hits::Messages
     }
 
+    fn affects_remote_components(&self) -> bool {
+        true
+    }
+
     fn distribution(&self) -> Option<&Distribution> {
         Some(&self.delay)
     }

@@ -18,6 +18,7 @@ use crate::kubernetes::cluster::Cluster;
 use crate::network::{self, Route};
 use crate::outcome::Outcome;
 use crate::policy::limit::Limit;
+use crate::requests::call::Origin;
 use crate::requests::setback::Kind;
 use crate::service::Servers;
 use crate::support::slots::{SlotId, Slots};
@@ -50,6 +51,8 @@ pub(super) enum Disturbance {
         cache: DnsCache,
     },
     Refused,
+    /// This fraction of the operations on a remote component fails.
+    Errors(f64),
     /// Who is not let in is turned away.
     Throttled(Box<dyn Limit>),
 }
@@ -139,8 +142,19 @@ pub(crate) struct Message {
     pub(crate) answer: Option<Outcome>,
 }
 
+/// One transmission of a message, as the rules see it.
+pub(crate) struct Transmission {
+    pub(crate) from: Side,
+    pub(crate) to: Side,
+    pub(crate) round_trip: SimDuration,
+    pub(crate) seed: RequestRng,
+    pub(crate) is_request: bool,
+    /// Whether the sender must verify the receiver's certificate.
+    pub(crate) needs_handshake: bool,
+}
+
 /// What becomes of a message.
-enum Fate {
+pub(crate) enum Fate {
     /// It arrives so much later, once or twice.
     Later(SimDuration, bool),
     /// It is given up.
@@ -247,21 +261,55 @@ impl World {
         self.requests.note_delay(call, Kind::Network, delay);
     }
 
-    /// What all rules together do to a message.
+    /// Applies all rules to the request or the response of a call.
     fn fate(&mut self, now: Time, message: &Message) -> Fate {
-        let Some(caller) = self.requests.side_of(message.call) else { return Fate::Later(SimDuration::ZERO, false) };
-        let (callee, back) = (Side::Replica(message.replica), message.answer.is_some());
-        let (from, to) = if back { (callee, caller) } else { (caller, callee) };
+        let broker = match self.requests[message.call].origin {
+            Origin::Component { component, is_local: false, .. } => self.chaos.hosts.side(component),
+            _ => None,
+        };
+        let Some(caller) = broker.or_else(|| self.requests.side_of(message.call)) else {
+            return Fate::Later(SimDuration::ZERO, false);
+        };
+        let (callee, is_request) = (Side::Replica(message.replica), message.answer.is_none());
+        let (from, to) = if is_request { (caller, callee) } else { (callee, caller) };
+        // A pooled connection is already established, and a broker delivers on the one that its consumer opened.
+        let needs_handshake = is_request && broker.is_none() && self.requests.connection_of(message.call).is_none();
         let round_trip = self.network.round_trip(message.route);
+        let transmission = Transmission { from, to, round_trip, seed: message.seed, is_request, needs_handshake };
+        self.chaos.links.fate(now, &transmission, &self.servers, &self.cluster)
+    }
+}
+
+impl Links {
+    /// Whether an operation on a remote component fails with an injected error.
+    pub(crate) fn injects_error(
+        &self,
+        from: Side,
+        to: Side,
+        seed: RequestRng,
+        servers: &Servers,
+        cluster: &Cluster,
+    ) -> bool {
+        self.rules.iter().any(|rule| match rule.disturbance {
+            Disturbance::Errors(share) => {
+                rule.is_between(from, to, servers, cluster) && seed.branch(rule.fault).chance(share)
+            }
+            _ => false,
+        })
+    }
+
+    /// The combined effect of all rules on one transmission.
+    pub(crate) fn fate(&mut self, now: Time, message: &Transmission, servers: &Servers, cluster: &Cluster) -> Fate {
+        let Transmission { from, to, round_trip, seed, is_request, needs_handshake } = *message;
         let (mut later, mut twice, mut refused) = (SimDuration::ZERO, false, false);
-        for index in 0..self.chaos.links.rules.len() {
-            let rule = &self.chaos.links.rules[index];
-            let there = rule.is_between(from, to, &self.servers, &self.cluster);
-            if !(there || rule.both_ways && rule.is_between(to, from, &self.servers, &self.cluster)) {
+        for index in 0..self.rules.len() {
+            let rule = &self.rules[index];
+            let there = rule.is_between(from, to, servers, cluster);
+            if !(there || rule.both_ways && rule.is_between(to, from, servers, cluster)) {
                 continue;
             }
-            let mut draws = message.seed.branch(rule.fault);
-            let rule = &mut self.chaos.links.rules[index];
+            let mut draws = seed.branch(rule.fault);
+            let rule = &mut self.rules[index];
             match &mut rule.disturbance {
                 Disturbance::Latency { delay, share } if draws.chance(*share) => later += delay.draw(&mut draws),
                 Disturbance::Reordering { share, gap } if draws.chance(*share) => later += *gap,
@@ -269,7 +317,7 @@ impl World {
                     Some(held_up) => later += held_up,
                     None => return Fate::Lost,
                 },
-                Disturbance::Duplication(share) if !back => twice |= draws.chance(*share),
+                Disturbance::Duplication(share) if is_request => twice |= draws.chance(*share),
                 Disturbance::Partition => return Fate::Again,
                 Disturbance::Bandwidth { link, free } => {
                     let free = &mut free[usize::from(!there)];
@@ -280,8 +328,7 @@ impl World {
                     *free = at.max(*free) + link.time_for(link.message);
                     later = free.since(now);
                 }
-                // Who is connected has shown its certificate.
-                Disturbance::Refused if !back => refused = self.requests.connection_of(message.call).is_none(),
+                Disturbance::Refused => refused = needs_handshake,
                 _ => {}
             }
         }

@@ -1,7 +1,8 @@
 //! Node failure: nodes lose power or network and stop responding. They reboot when the fault ends.
 //!
-//! If the target is a whole zone or region, no new nodes are available there until the fault ends. A node affected by
-//! several injections returns when all of them have ended.
+//! If the target is a whole zone or region, no new nodes are available there until the fault ends, and the Raft
+//! members and remote components there fail too. If it is a component, its servers fail. A node affected by several
+//! injections returns when all of them have ended.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -18,6 +19,14 @@ pub struct LoseNodes {}
 impl Settings for LoseNodes {
     fn hits(&self) -> Hits {
         Hits::Nodes
+    }
+
+    fn affects_remote_components(&self) -> bool {
+        true
+    }
+
+    fn befalls_members(&self) -> bool {
+        true
     }
 }
 

@@ -7,8 +7,6 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::{Disrupt, Hits, Injection, Settings};
-use crate::council::MemberFault;
-use crate::raft::Loss;
 use crate::world::World;
 
 /// Zone outage: all nodes in a zone fail. One zone fails unless the target gives a count or percentage.
@@ -26,6 +24,5 @@ impl Disrupt for LoseZone {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
         world.close_places(injection);
         world.lose_nodes(cx, injection);
-        world.trouble_members(cx, injection.id(), &injection.members, MemberFault::Silence(Loss::Power));
     }
 }

@@ -38,6 +38,10 @@ impl Settings for Loss {
     fn hits(&self) -> Hits {
         Hits::Messages
     }
+
+    fn affects_remote_components(&self) -> bool {
+        true
+    }
 }
 
 impl Disrupt for Loss {

@@ -34,6 +34,7 @@ mod errors;
 mod expired_certificate;
 mod flush;
 mod greedy_agents;
+mod hosts;
 mod injection;
 mod latency;
 mod links;
@@ -72,9 +73,10 @@ pub use errors::Errors;
 pub use expired_certificate::ExpiredCertificate;
 pub use flush::Flush;
 pub use greedy_agents::GreedyAgents;
+pub(crate) use hosts::Hosts;
 pub use injection::Injection;
 pub use latency::Latency;
-pub(crate) use links::{Links, Message};
+pub(crate) use links::{Fate, Links, Message, Transmission};
 pub use links::{Resend, ResendId};
 pub use lose_members::{Disk, LoseMembers};
 pub use lose_nodes::LoseNodes;
@@ -101,6 +103,7 @@ use dyn_clone::DynClone;
 use sim_core::sim::Cx;
 use sim_core::{Distribution, Recordings, Rng, Sampler, SettingsError, SimDuration, strategies};
 
+use crate::component::Transits;
 pub use crate::ids::{AlertId, CheckId, FaultId, InjectionId};
 use crate::ids::{ComponentId, ReleaseId, ServiceId, WorkloadId};
 use crate::support::table::Table;
@@ -225,6 +228,12 @@ pub trait Settings: Build<dyn Disrupt> {
     /// Returns whether the fault can target the Raft members of a component.
     fn befalls_members(&self) -> bool {
         self.hits().are_members()
+    }
+
+    /// Returns whether the fault can target a [remote](crate::component::Settings::location) component, such as a
+    /// broker. The default is false.
+    fn affects_remote_components(&self) -> bool {
+        false
     }
 
     /// Returns whether the target services must declare their memory.
@@ -448,6 +457,10 @@ pub(crate) struct Chaos {
     injections: u32,
     /// What injections do to messages.
     links: Links,
+    /// The servers of remote components.
+    hosts: Hosts,
+    /// The requests on their way to those servers.
+    transits: Transits,
     /// The checks of the steady state.
     steady: Table<CheckId, Watch>,
     /// Whether a broken check ends it all, and whether one has.
@@ -463,6 +476,11 @@ impl Chaos {
     /// What injections do to messages.
     pub(crate) fn links(&self) -> &Links {
         &self.links
+    }
+
+    /// The network between replicas and remote components.
+    pub(crate) fn for_components(&mut self) -> (&mut Links, &mut Hosts, &mut Transits) {
+        (&mut self.links, &mut self.hosts, &mut self.transits)
     }
 
     /// Whether servers of a service may hold more than they take in now, since they once took in more.

@@ -26,6 +26,10 @@ impl Settings for Partition {
         Hits::Messages
     }
 
+    fn affects_remote_components(&self) -> bool {
+        true
+    }
+
     fn befalls_members(&self) -> bool {
         true
     }

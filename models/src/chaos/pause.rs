@@ -2,7 +2,8 @@
 //!
 //! Work in progress stops and later resumes where it was. The kernel still accepts connections, so requests queue and
 //! TCP probes succeed, while probes that need a response time out. SIGTERM is deferred but SIGKILL is not. The pause
-//! applies to the process, so a restarted container runs normally.
+//! applies to the process, so a restarted container runs normally. A paused remote component keeps its data, and is
+//! unreachable until the fault ends.
 //!
 //! Not modelled: a paused caller's own timeouts, which keep running here.
 
@@ -10,6 +11,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
+use super::links::Disturbance;
 use super::{Disrupt, Hits, Injection, Settings};
 use crate::service::Effect;
 use crate::world::World;
@@ -23,10 +25,18 @@ impl Settings for Pause {
     fn hits(&self) -> Hits {
         Hits::Pods
     }
+
+    fn affects_remote_components(&self) -> bool {
+        true
+    }
 }
 
 impl Disrupt for Pause {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
+        if injection.target().component.is_some() {
+            world.chaos.disturb(injection, true, Disturbance::Partition);
+            return world.disturb_components(cx);
+        }
         world.apply_effect(cx, injection, Effect::Paused);
     }
 }

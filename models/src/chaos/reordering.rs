@@ -34,6 +34,10 @@ impl Settings for Reordering {
     fn hits(&self) -> Hits {
         Hits::Messages
     }
+
+    fn affects_remote_components(&self) -> bool {
+        true
+    }
 }
 
 impl Disrupt for Reordering {

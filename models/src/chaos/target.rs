@@ -23,7 +23,7 @@ pub struct Target {
     pub pod: Option<u32>,
     /// Selects the clients of this workload.
     pub workload: Option<WorkloadId>,
-    /// Selects the Raft members of this component.
+    /// Selects this remote component, or its Raft members.
     pub component: Option<ComponentId>,
     /// Restricts the selection to this region.
     pub region: Option<RegionId>,
@@ -47,6 +47,8 @@ pub(crate) enum Side {
     /// Who watches the system from here, and is no part of it.
     Watcher(Place),
     Member(ConsensusGroupId, MemberId, Place),
+    /// A remote component. It has no zone if it is replicated across several.
+    Component(ComponentId, RegionId, Option<ZoneId>),
 }
 
 /// Who was drawn of a target, in ascending order.
@@ -130,6 +132,7 @@ impl Target {
             }
             Side::Watcher(place) => return drawn.is_none() && self.is_place() && self.holds(place.region, place.zone),
             Side::Member(of, id, place) => return self.has_member(drawn, (of, id), place),
+            Side::Component(id, region, zone) => return self.has_component(id, region, zone),
             Side::Replica(id) => &servers[id],
         };
         match replica.pod {
@@ -145,6 +148,11 @@ impl Target {
                 plain && self.holds(place.region, place.zone)
             }
         }
+    }
+
+    fn has_component(&self, id: ComponentId, region: RegionId, zone: Option<ZoneId>) -> bool {
+        let is_there = self.region.is_none_or(|wanted| wanted == region) && (self.zone.is_none() || self.zone == zone);
+        self.component == Some(id) || (self.is_place() && self.workload.is_none() && is_there)
     }
 
     fn has_member(&self, drawn: Option<&Drawn>, seat: Seat, place: Place) -> bool {

@@ -1,14 +1,17 @@
 //! The interface between components and the simulation: what a component can do, and when it is called.
 
+mod remote;
+
 use std::collections::VecDeque;
 use std::sync::mpsc::Sender;
 
 use sim_core::sim::Cx;
 use sim_core::{EventHandle, RequestRng, SimDuration, Time};
 
-use super::{AccessContext, Admission, ComponentModel, Effect, Guest, ProcessEvent, SideEffect};
+pub(crate) use self::remote::Transits;
+use super::{AccessContext, Admission, ComponentModel, Effect, Guest, Host, ProcessEvent, SideEffect};
 use crate::balance::Choice;
-use crate::chaos::{Links, Side};
+use crate::chaos::{Hosts, Links, Side};
 use crate::council::ConsensusGroup;
 use crate::ids::{ComponentId, ConsensusGroupId, ReplicaId, ReplicaSetId, ServiceId, SiteId, TaskId};
 use crate::kubernetes::cluster::Cluster;
@@ -34,7 +37,9 @@ pub struct Env<'a, 'q> {
     requests: &'a mut Requests,
     servers: &'a mut Servers,
     cluster: &'a Cluster,
-    links: &'a Links,
+    links: &'a mut Links,
+    hosts: &'a Hosts,
+    transits: &'a mut Transits,
     network: &'a Network,
     effects: &'a Option<Sender<Effect>>,
 }
@@ -100,9 +105,23 @@ impl Env<'_, '_> {
 
     /// Calls replica `to` from `site`, bypassing the load balancer. The call carries the key and random stream of
     /// `user`, whose task does not wait for it. [`ComponentModel::answered`] receives the outcome with `number`.
+    /// If the component has a [location](super::Settings::location), network faults affect the call.
     pub fn call(&mut self, site: SiteId, to: ReplicaId, number: u32, user: &AccessContext) {
-        let origin = Origin::Component { component: self.id, to, number };
-        let from = self.servers[user.replica].settings.place;
+        self.begin_call(site, Origin::Component { component: self.id, to, number, is_local: false }, user);
+    }
+
+    /// Like [`Env::call`], but network faults do not affect the call. Use it for work that has already reached the
+    /// replica, such as the later records of a batch.
+    pub fn call_local(&mut self, site: SiteId, to: ReplicaId, number: u32, user: &AccessContext) {
+        self.begin_call(site, Origin::Component { component: self.id, to, number, is_local: true }, user);
+    }
+
+    fn begin_call(&mut self, site: SiteId, origin: Origin, user: &AccessContext) {
+        let host = self.hosts.get(self.id).filter(|host| host.adds_distance);
+        let from = match origin {
+            Origin::Component { to, is_local: true, .. } if host.is_some() => self.place(to),
+            _ => host.map_or(self.place(user.replica), Host::place),
+        };
         let call = self.requests.begin(self.cx, || CallRecord {
             customer: user.customer,
             key: user.key,
@@ -417,11 +436,24 @@ impl World {
         ask: impl FnOnce(&mut dyn ComponentModel, &mut Env<'_, '_>) -> R,
     ) -> R {
         let World { components, agenda, requests, servers, cluster, chaos, network, effects, .. } = self;
-        let links = chaos.links();
+        let (links, hosts, transits) = chaos.for_components();
+        let now = cx.now;
         ask(
             &mut *components[id],
-            &mut Env { now: cx.now, id, cx, agenda, requests, servers, cluster, links, network, effects },
+            &mut Env { now, id, cx, agenda, requests, servers, cluster, links, hosts, transits, network, effects },
         )
+    }
+
+    /// Makes a component remote: it runs on `host`, and is reached over the network. Call this before the simulation
+    /// starts.
+    pub fn locate_component(&mut self, id: ComponentId, host: Host) {
+        self.chaos.for_components().1.insert(id, host);
+    }
+
+    /// Handles the timer of a request on its way to a remote component.
+    pub(crate) fn continue_transit(&mut self, cx: &mut Cx<'_, World>, token: u64) {
+        let id = self.chaos.for_components().2.destination(token);
+        self.ask_component(cx, id, |component, env| env.continue_transit(component, token));
     }
 
     /// Components learn of the replicas that no pod runs: they have listened all along.
@@ -445,10 +477,13 @@ impl World {
                 || self.requests.calls().iter().any(|call| call.in_flight && is_there(call)))
     }
 
-    /// Components learn that others reach each other now, or no longer.
+    /// Notifies all components that reachability may have changed.
     pub(crate) fn disturb_components(&mut self, cx: &mut Cx<'_, World>) {
         for id in self.components.ids() {
-            self.ask_component(cx, id, |component, env| component.disturbed(env));
+            self.ask_component(cx, id, |component, env| {
+                component.disturbed(env);
+                env.reconnect(component);
+            });
         }
     }
 

@@ -3,7 +3,10 @@
 //! A waiting task keeps its worker, like a blocked thread. A task that ends while it holds the lock, for example
 //! because its replica dies, releases it.
 //!
-//! Not modelled: read-write locks, and lease expiry.
+//! A shared lock is remote, like a lock in ZooKeeper or Consul. A replica that cannot reach it can neither acquire nor
+//! release it. A release that does not arrive takes effect when the holder's session expires.
+//!
+//! Not modelled: read-write locks, and a session that expires while its holder is still in the nested steps.
 
 use std::collections::BTreeMap;
 
@@ -13,9 +16,10 @@ use sim_core::figure::Better;
 use sim_core::strategy::CandidateChange;
 use sim_core::{EventHandle, SettingsError, SimDuration, Time, forward_check};
 
-use super::{AccessContext, Admission, BuildContext, ComponentModel, Env, Kind, Reading, Settings, Use};
+use super::{AccessContext, Admission, BuildContext, ComponentModel, Env, Kind, Location, Reading, Settings, Use};
 use crate::ids::{ReplicaId, TaskId};
 use crate::outcome::Outcome;
+use crate::support::refuse::refuse;
 
 /// A mutex or semaphore that limits how many requests run the nested steps concurrently.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -30,6 +34,13 @@ pub struct Lock {
     /// Whether all replicas share one lock, instead of each having its own. Default: true.
     #[serde(default = "yes")]
     pub shared: bool,
+    /// Where a `shared` lock runs. Default: across the zones of its users' first region.
+    #[serde(default, skip_serializing_if = "Location::is_default")]
+    pub location: Location,
+    /// How long a `shared` lock stays held after its holder has failed to release it over the network. Default: 15s.
+    /// Upstream: Consul `DefaultLockSessionTTL`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub session_timeout: Option<SimDuration>,
 }
 
 fn yes() -> bool {
@@ -40,13 +51,22 @@ fn one() -> usize {
     1
 }
 
+const SESSION_TIMEOUT: SimDuration = SimDuration::from_secs(15);
+
 const WAIT: u8 = 0;
 const WAITING: u8 = 1;
 const GAVE_UP: u8 = 2;
 
 impl Settings for Lock {
     fn validate(&self) -> Result<(), SettingsError> {
-        if self.holders == 0 { Err(SettingsError::at("holders", format_args!("must be at least 1"))) } else { Ok(()) }
+        refuse!(self.holders == 0, "holders", "must be at least 1");
+        refuse!(self.session_timeout == Some(SimDuration::ZERO), "session_timeout", "must be greater than 0s");
+        if !self.shared {
+            let wrong = "requires `shared: true`; otherwise the lock is in each replica's process";
+            refuse!(!self.location.is_default(), "location", "{wrong}");
+            refuse!(self.session_timeout.is_some(), "session_timeout", "{wrong}");
+        }
+        Ok(())
     }
 
     forward_check!();
@@ -68,99 +88,162 @@ impl Settings for Lock {
         ]
     }
 
+    fn location(&self) -> Option<&Location> {
+        self.shared.then_some(&self.location)
+    }
+
+    fn client_timeout(&self) -> Option<SimDuration> {
+        // A timeout of zero means "do not queue", and leaves the time for the round trip open.
+        self.timeout.filter(|timeout| *timeout > SimDuration::ZERO)
+    }
+
     fn build(&self, _: BuildContext) -> Box<dyn ComponentModel> {
-        Box::new(Turns { settings: self.clone(), doors: BTreeMap::new(), came: 0 })
+        Box::new(Locks { settings: self.clone(), semaphores: BTreeMap::new(), releases: BTreeMap::new(), next: 0 })
     }
 }
 
 #[derive(Clone)]
-struct Turns {
+struct Locks {
     settings: Lock,
-    /// By replica; the one that all share is nobody's.
-    doors: BTreeMap<Option<ReplicaId>, Semaphore>,
-    /// How many had to wait.
-    came: u64,
+    /// By replica, or under `None` if the lock is shared.
+    semaphores: BTreeMap<Option<ReplicaId>, Semaphore>,
+    /// The releases of a shared lock that have not arrived yet, by timer number.
+    releases: BTreeMap<u64, Release>,
+    /// The next timer number.
+    next: u64,
 }
 
 #[derive(Clone, Default)]
 struct Semaphore {
-    inside: usize,
-    /// By the order in which they came.
-    waiting: BTreeMap<u64, Waiting>,
+    holders: usize,
+    /// By timer number, which is the order of arrival.
+    waiting: BTreeMap<u64, Waiter>,
 }
 
 #[derive(Clone, Copy)]
-struct Waiting {
+struct Waiter {
     task: TaskId,
+    replica: ReplicaId,
     since: Time,
-    gives_up: Option<EventHandle>,
+    timeout: Option<EventHandle>,
 }
 
-impl Turns {
-    fn door(&mut self, user: &AccessContext) -> &mut Semaphore {
-        self.doors.entry((!self.settings.shared).then_some(user.replica)).or_default()
+#[derive(Clone, Copy)]
+struct Release {
+    timer: EventHandle,
+    /// The holder's replica, if it could not reach the lock.
+    blocked: Option<ReplicaId>,
+}
+
+impl Locks {
+    fn owner(&self, user: &AccessContext) -> Option<ReplicaId> {
+        (!self.settings.shared).then_some(user.replica)
     }
 
-    fn tell_waiting(&self, env: &mut Env<'_, '_>) {
-        env.emit(WAITING, self.doors.values().map(|door| door.waiting.len() as u64).sum());
+    fn emit_waiting(&self, env: &mut Env<'_, '_>) {
+        env.emit(WAITING, self.semaphores.values().map(|semaphore| semaphore.waiting.len() as u64).sum());
+    }
+
+    fn release(&mut self, env: &mut Env<'_, '_>, owner: Option<ReplicaId>) {
+        self.semaphores.get_mut(&owner).expect("the lock is held").holders -= 1;
+        self.grant(env, owner);
+    }
+
+    /// Gives the free permits to the oldest waiters that can reach the lock.
+    fn grant(&mut self, env: &mut Env<'_, '_>, owner: Option<ReplicaId>) {
+        while let Some(semaphore) = self.semaphores.get_mut(&owner)
+            && semaphore.holders < self.settings.holders
+            && let Some((&number, &waiter)) = semaphore.waiting.iter().find(|(_, one)| env.is_reachable(one.replica))
+        {
+            semaphore.waiting.remove(&number);
+            semaphore.holders += 1;
+            if let Some(timer) = waiter.timeout {
+                env.cancel(timer);
+            }
+            env.emit(WAIT, env.now.since(waiter.since).as_nanos());
+            env.resume(waiter.task, Admission::GoIn);
+            self.emit_waiting(env);
+        }
     }
 }
 
-impl ComponentModel for Turns {
+impl ComponentModel for Locks {
     fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
-        let (holders, timeout, number) = (self.settings.holders, self.settings.timeout, self.came);
-        let door = self.door(user);
-        if door.inside < holders {
-            door.inside += 1;
-            env.emit(WAIT, 0);
+        let (elapsed, owner) = (env.time_in_transit(), self.owner(user));
+        let semaphore = self.semaphores.entry(owner).or_default();
+        if semaphore.holders < self.settings.holders {
+            semaphore.holders += 1;
+            env.emit(WAIT, elapsed.as_nanos());
             return Admission::GoIn;
         }
-        let gives_up = timeout.map(|timeout| env.after(timeout, number));
-        door.waiting.insert(number, Waiting { task: user.task, since: env.now, gives_up });
-        self.came += 1;
-        self.tell_waiting(env);
+        let timeout = self.settings.timeout.map(|timeout| env.after(timeout.saturating_sub(elapsed), self.next));
+        let since = Time::from_nanos(env.now.as_nanos() - elapsed.as_nanos());
+        semaphore.waiting.insert(self.next, Waiter { task: user.task, replica: user.replica, since, timeout });
+        self.next += 1;
+        self.emit_waiting(env);
         Admission::Wait
     }
 
+    fn unreachable(&mut self, env: &mut Env<'_, '_>, _: &AccessContext, outcome: Outcome) -> Admission {
+        env.emit(WAIT, env.time_in_transit().as_nanos());
+        env.emit(GAVE_UP, 1);
+        Admission::Fail(outcome)
+    }
+
     fn leave(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
-        let door = self.door(user);
-        let Some((_, next)) = door.waiting.pop_first() else {
-            door.inside -= 1;
-            return;
-        };
-        if let Some(ticket) = next.gives_up {
-            env.cancel(ticket);
+        // The lock stays held for a whole round trip: the grant's way to the holder, and the release's way back.
+        let round_trip = env.round_trip(user);
+        if round_trip == Some(SimDuration::ZERO) {
+            return self.release(env, self.owner(user));
         }
-        env.emit(WAIT, env.now.since(next.since).as_nanos());
-        env.resume(next.task, Admission::GoIn);
-        self.tell_waiting(env);
+        let session = self.settings.session_timeout.unwrap_or(SESSION_TIMEOUT);
+        let timer = env.after(round_trip.map_or(session, |time| time.min(session)), self.next);
+        self.releases.insert(self.next, Release { timer, blocked: round_trip.is_none().then_some(user.replica) });
+        self.next += 1;
     }
 
     fn abandon(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, waited: bool) {
         if !waited {
             return self.leave(env, user);
         }
-        let waiting = &mut self.door(user).waiting;
+        let owner = self.owner(user);
+        let waiting = &mut self.semaphores.entry(owner).or_default().waiting;
         let found = waiting.iter().find(|(_, one)| one.task == user.task);
-        let (&number, &Waiting { gives_up, .. }) = found.expect("who waits is in the line");
-        if let Some(ticket) = gives_up {
-            env.cancel(ticket);
+        let (&number, &Waiter { timeout, .. }) = found.expect("a waiting task is in the queue");
+        if let Some(timer) = timeout {
+            env.cancel(timer);
         }
         waiting.remove(&number);
-        self.tell_waiting(env);
+        self.emit_waiting(env);
+    }
+
+    fn disturbed(&mut self, env: &mut Env<'_, '_>) {
+        let Some(semaphore) = self.semaphores.get_mut(&None) else { return };
+        self.releases.retain(|_, release| {
+            let arrives = release.blocked.is_some_and(|replica| env.is_reachable(replica));
+            if arrives {
+                env.cancel(release.timer);
+                semaphore.holders -= 1;
+            }
+            !arrives
+        });
+        self.grant(env, None);
     }
 
     fn unfinished(&self, now: Time) -> Vec<(u8, SimDuration)> {
-        let waiting = self.doors.values().flat_map(|door| door.waiting.values());
+        let waiting = self.semaphores.values().flat_map(|semaphore| semaphore.waiting.values());
         waiting.map(|one| (WAIT, now.since(one.since))).collect()
     }
 
     fn wake(&mut self, env: &mut Env<'_, '_>, number: u64) {
-        let waited = self.doors.values_mut().find_map(|door| door.waiting.remove(&number));
-        let Waiting { task, since, .. } = waited.expect("who got in, or ended, is not woken");
+        if self.releases.remove(&number).is_some() {
+            return self.release(env, None);
+        }
+        let waiter = self.semaphores.values_mut().find_map(|semaphore| semaphore.waiting.remove(&number));
+        let Waiter { task, since, .. } = waiter.expect("a waiter's timer is cancelled when it leaves the queue");
         env.emit(WAIT, env.now.since(since).as_nanos());
         env.emit(GAVE_UP, 1);
         env.resume(task, Admission::Fail(Outcome::Timeout));
-        self.tell_waiting(env);
+        self.emit_waiting(env);
     }
 }

@@ -25,6 +25,7 @@ mod effect;
 mod env;
 mod harm;
 mod ledger;
+mod location;
 mod lock;
 mod mesh;
 pub mod model_server;
@@ -42,8 +43,10 @@ pub use cache::Cache;
 pub use database::{Database, Migration};
 pub use effect::{Effect, SideEffect};
 pub use env::Env;
+pub(crate) use env::Transits;
 pub use harm::{HarmSignal, Names};
 pub use ledger::Ledger;
+pub use location::{Host, Location};
 pub use lock::Lock;
 pub use mesh::Mesh;
 pub use model_server::{Batcher, Gpus, Llm};
@@ -194,6 +197,18 @@ pub trait Settings {
         None
     }
 
+    /// Returns the component's location if it is remote: it runs outside its users' processes, so that network faults
+    /// and outages affect it. The default is `None`. A component with a [`group`](Self::group) is where its members are.
+    fn location(&self) -> Option<&Location> {
+        None
+    }
+
+    /// Returns how long a client waits to reach a remote component before [`ComponentModel::unreachable`] is called.
+    /// The default is `None`: until TCP gives up, after about 15 minutes.
+    fn client_timeout(&self) -> Option<SimDuration> {
+        None
+    }
+
     /// Builds the running component from validated settings.
     fn build(&self, surroundings: BuildContext) -> Box<dyn ComponentModel>;
 }
@@ -309,6 +324,12 @@ pub trait ComponentModel: DynClone {
     /// Called when a task reaches a step that uses the component. Returns what the task does next.
     fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission;
 
+    /// Called instead of [`enter`](Self::enter) when the request to a [remote](Settings::location) component fails with
+    /// `outcome`. Returns what the task does next. The default fails it.
+    fn unreachable(&mut self, _env: &mut Env<'_, '_>, _user: &AccessContext, outcome: Outcome) -> Admission {
+        Admission::Fail(outcome)
+    }
+
     /// Called when a task has completed the nested steps.
     fn leave(&mut self, _env: &mut Env<'_, '_>, _user: &AccessContext) {}
 
@@ -348,7 +369,8 @@ pub trait ComponentModel: DynClone {
         SimDuration::ZERO
     }
 
-    /// Called when network partitions may have changed, or when a replica is paused, resumed or changes speed.
+    /// Called when network partitions, [`Env::is_up`] or [`Env::is_reachable`] may have changed, or when a replica is
+    /// paused, resumed or changes speed.
     fn disturbed(&mut self, _env: &mut Env<'_, '_>) {}
 
     /// Routes a call to the service that hosts the data: returns the shard's index and the replicas that may serve it.

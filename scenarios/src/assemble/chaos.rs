@@ -1,7 +1,8 @@
-//! Adds faults, operator actions and steady-state checks to a world.
+//! Adds faults, operator actions and steady-state checks to a world, and locates the remote components that they affect.
 
 use language::schema::{SteadyState, Target};
 use models::chaos::{self, BuildContext};
+use models::component::Host;
 use models::place::{NodeId, RegionId, ZoneId};
 use models::world::World;
 use sim_core::SimDuration;
@@ -9,8 +10,9 @@ use sim_core::SimDuration;
 use super::Assembly;
 
 impl Assembly<'_> {
-    /// Adds faults, and behind them what people do.
+    /// Adds the faults, followed by the operator actions.
     pub(super) fn add_faults(&self, world: &mut World, distances: &[Vec<SimDuration>]) {
+        self.locate_components(world);
         let changes = self.changes(distances);
         let surroundings = BuildContext { changes, ..self.layout.chaos_surroundings(self.inputs) };
         for (strike, title) in self.scenario.strikes().zip(&self.layout.faults) {
@@ -26,6 +28,23 @@ impl Assembly<'_> {
         }
         if self.scenario.guard {
             world.guard_chaos();
+        }
+    }
+
+    fn locate_components(&self, world: &mut World) {
+        for (name, component) in &self.scenario.components {
+            let Some(location) = component.location() else { continue };
+            let mut host = Host::default();
+            if let Some(region) = self.scenario.region_of_component(name) {
+                host.region = self.layout.region(region);
+                host.zones = self.layout.zones(host.region).into_iter().map(|(_, zone)| zone).collect();
+            }
+            if let Some(zone) = location.zone {
+                host.zones = vec![host.zones.get(usize::from(zone)).copied().unwrap_or(ZoneId(zone))];
+            }
+            host.adds_distance = !location.is_default();
+            host.timeout = component.client_timeout();
+            world.locate_component(self.layout.component(name), host);
         }
     }
 

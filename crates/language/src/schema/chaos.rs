@@ -10,7 +10,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Distribution, Ratio, SimDuration};
 
-use super::Scenario;
+use super::{Scenario, Service};
 
 /// A fault to inject: its type, target, schedule and duration.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -119,6 +119,17 @@ impl Scenario {
         faults.chain(actions)
     }
 
+    /// Returns the region of a remote component: that of its `location`, or else the first in which one of its users
+    /// runs. `None` if the component is not remote, or the scenario has no regions.
+    pub fn region_of_component(&self, name: &str) -> Option<&str> {
+        let named = self.components.get(name)?.location()?.region.as_deref();
+        let is_user =
+            |service: &&Service| service.endpoints.values().any(|steps| self.uses(steps, name).next().is_some());
+        let used: Vec<&str> = self.services.values().filter(is_user).flat_map(|user| self.regions_with(user)).collect();
+        let mut regions = self.regions.keys().map(String::as_str);
+        named.or_else(|| regions.find(|region| used.is_empty() || used.contains(region)))
+    }
+
     /// What its faults are called, and behind them what people do. Those without a name that do the same in the same
     /// place are numbered from the second on: "Crash shop", "Crash shop (2)".
     pub(crate) fn fault_titles(&self) -> Vec<String> {
@@ -153,8 +164,8 @@ pub struct Target {
     pub pod: Option<u32>,
     /// Selects the clients of this workload, for network faults. Default: any workload.
     pub workload: Option<String>,
-    /// Selects the consensus group members that host this component, leader first, to crash, partition or slow down the
-    /// component. Default: no component.
+    /// Selects the servers of a broker, a shared cache or a shared lock, or the members of a store, leader first.
+    /// Default: no component.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub component: Option<String>,
     /// Restricts the selection to this region. Default: any region.

@@ -24,6 +24,7 @@ impl Check<'_> {
         let scenario = self.scenario;
         self.at_most("faults", "faults", scenario.faults.len(), FAULTS_MAX);
         self.at_most("actions", "actions", scenario.actions.len(), ACTIONS_MAX);
+        self.locations();
         for strike in scenario.strikes() {
             self.strike(&strike);
         }
@@ -147,7 +148,11 @@ impl Check<'_> {
         if matches!(strike.when, Schedule::Monkey(_)) && messages {
             self.invalid(&format!("{path}.when"), format!("Monkey cannot schedule network faults such as {name}"));
         }
+        if self.is_remote(strike.from) {
+            self.remote(strike, &from, strike.from);
+        }
         match hits {
+            _ if self.is_remote(strike.target) => self.remote(strike, &target, strike.target),
             _ if hits.are_members() || strike.target.component.is_some() => self.members(strike),
             Hits::Named if *strike.target != Target::default() => {
                 self.invalid(
@@ -178,6 +183,28 @@ impl Check<'_> {
             }
             Hits::Pods if strike.what.needs_memory() => self.memory_known(&target, strike.target),
             _ => {}
+        }
+    }
+
+    fn is_remote(&self, target: &Target) -> bool {
+        let component = target.component.as_ref().and_then(|name| self.scenario.components.get(name));
+        component.is_some_and(|component| component.location().is_some())
+    }
+
+    /// Checks a fault whose `target` or `from`, at `path`, selects a remote component.
+    fn remote(&mut self, strike: &InjectionSpec<'_>, path: &str, selector: &Target) {
+        let (kind, name) = (strike.kind, selector.component.as_deref().unwrap_or_default());
+        if !strike.what.affects_remote_components() {
+            let message = format!("{kind} cannot target {name:?}, which has no pods or consensus group members");
+            let help = "use LoseNodes or Pause for an outage, Latency for a slowdown, Errors, Partition or Flush";
+            return self.advise(Code::InvalidValue, format!("{path}.component"), message, help);
+        }
+        if *selector != (Target { component: selector.component.clone(), ..Target::default() }) {
+            self.invalid(path, format!("{name:?} fails as a whole, so `component` accepts no other selector"));
+        }
+        if matches!(strike.when, Schedule::Monkey(_)) {
+            let message = format!("Monkey selects pods or nodes at random, and {name:?} has none; use Random");
+            self.invalid(&format!("{}.when", strike.path), message);
         }
     }
 

@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 
 use models::chaos::Replaced;
+use models::component::Component;
 use sim_core::Ratio;
 
 use super::Check;
 use crate::schema::{Service, Target};
-use crate::text::Code;
+use crate::text::{Code, key};
 
 impl Check<'_> {
     pub(super) fn target(&mut self, path: &str, target: &Target) {
@@ -40,7 +41,7 @@ impl Check<'_> {
             }
         }
         if let Some(component) = &target.component {
-            self.kept_by_members(&format!("{path}.component"), component);
+            self.targeted_component(&format!("{path}.component"), component);
         }
         if let Some(region) = &target.region {
             self.region(&format!("{path}.region"), region);
@@ -53,6 +54,37 @@ impl Check<'_> {
         }
         self.number(path, target);
         self.serials(path, target);
+    }
+
+    /// Checks that a component has servers of its own.
+    fn targeted_component(&mut self, path: &str, name: &str) {
+        match self.scenario.components.get(name) {
+            Some(component) if component.location().is_some() => {}
+            Some(component) if component.group().is_none() => {
+                let message =
+                    format!("{name:?} is a {} without servers of its own, so no fault can target it", component.name());
+                let help = match component {
+                    Component::Cache(_) | Component::Lock(_) => "set `shared: true`, or target a service that uses it",
+                    _ => "target a service that uses it",
+                };
+                self.advise(Code::InvalidValue, path, message, help);
+            }
+            _ => self.kept_by_members(path, name),
+        }
+    }
+
+    /// Checks that the locations of remote components exist.
+    pub(super) fn locations(&mut self) {
+        for (name, component) in &self.scenario.components {
+            let Some(location) = component.location() else { continue };
+            let path = format!("components.{}.location", key(name));
+            if let Some(region) = &location.region {
+                self.region(&format!("{path}.region"), region);
+            }
+            if let Some(zone) = location.zone {
+                self.zone(&format!("{path}.zone"), location.region.as_deref(), zone);
+            }
+        }
     }
 
     /// How many are drawn.

@@ -3,11 +3,12 @@
 //! A cache shields its origin until it is empty or many requests miss at once (a cache stampede). The model covers
 //! these cases with request coalescing, stale responses, negative caching and write-behind.
 //!
-//! Entries are keyed by the request's key alone, so each kind of response needs its own cache. To model a remote cache,
-//! declare a service whose endpoint uses this component. To model tiers, nest the steps. [`Store`] is the state
-//! machine, and [`Eviction`] selects the eviction policy.
+//! Entries are keyed by the request's key alone, so each kind of response needs its own cache. A shared cache is remote:
+//! network faults and outages affect it, and it restarts empty. To model the capacity of its servers too, declare a
+//! service whose endpoint uses this component. To model tiers, nest the steps. [`Store`] is the state machine, and
+//! [`Eviction`] selects the eviction policy.
 //!
-//! Not modelled: the process memory that entries use.
+//! Not modelled: the process memory that entries use, and the time to store a response in a shared cache.
 
 mod entries;
 mod evict;
@@ -30,7 +31,8 @@ pub use evict::{Arc, Clock, Evict, Eviction, Fifo, IncomingEntry, Lfu, Lru, S3Fi
 pub use store::{Coalesce, Found, Store, WokenWaiter};
 
 use super::{
-    AccessContext, Admission, BuildContext, ComponentModel, Env, HarmSignal, Kind, ProcessEvent, Reading, Settings, Use,
+    AccessContext, Admission, BuildContext, ComponentModel, Env, HarmSignal, Kind, Location, ProcessEvent, Reading,
+    Settings, Use,
 };
 use crate::ids::{ReplicaId, TaskId};
 use crate::outcome::Outcome;
@@ -67,6 +69,17 @@ pub struct Cache {
     /// restarts; the replicas of a database shard share one, which survives while any of them is up. Default: false.
     #[serde(default)]
     pub shared: bool,
+    /// Where a `shared` cache runs. It is empty after an outage. Default: across the zones of its users' first region.
+    #[serde(default, skip_serializing_if = "Location::is_default")]
+    pub location: Location,
+    /// How long a request waits for a `shared` cache that is slow or unreachable. Default: 1s.
+    /// Upstream: `read_timeout` of the Redis cache store in Rails 7.1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub timeout: Option<SimDuration>,
+    /// Whether a request fails if a `shared` cache times out or returns an error. Default: false, which treats that as
+    /// a miss.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub required: bool,
     /// Cache warming: the number of most popular keys that are preloaded into a new or flushed cache. Default: 0.
     #[serde(default)]
     pub warm: u64,
@@ -166,6 +179,7 @@ const READINGS: [Reading; 6] = [
 const PLAIN: usize = 2;
 
 const ENTRIES: u64 = 10_000;
+const TIMEOUT: SimDuration = SimDuration::from_secs(1);
 
 impl Cache {
     /// How much room it has, and how many entries that is enough for.
@@ -196,6 +210,13 @@ impl Settings for Cache {
         self.eviction.validate().map_err(|error| error.within("eviction"))?;
         refuse!(self.ttl == Some(SimDuration::ZERO), "ttl", "must be greater than 0s");
         refuse!(self.warm > self.capacity().1, "warm", "must not exceed the capacity of {} entries", self.capacity().1);
+        refuse!(self.timeout == Some(SimDuration::ZERO), "timeout", "must be greater than 0s");
+        if !self.shared {
+            let wrong = "requires `shared: true`; otherwise the cache is in each replica's process";
+            refuse!(!self.location.is_default(), "location", "{wrong}");
+            refuse!(self.timeout.is_some(), "timeout", "{wrong}");
+            refuse!(self.required, "required", "{wrong}");
+        }
         if self.ttl.is_none() {
             let wrong = "requires `ttl`; without it, entries never expire";
             refuse!(self.expire_after_access, "expire_after_access", "{wrong}");
@@ -239,6 +260,9 @@ impl Settings for Cache {
         if !self.shared {
             levers.push(CandidateChange::new("shared", true, "a cache shared by all replicas"));
         }
+        if self.required {
+            levers.push(CandidateChange::new("required", false, "treating cache errors as misses"));
+        }
         if self.warm == 0 {
             let half = (self.capacity().1 / 2).max(1);
             levers.push(CandidateChange::new("warm", half, format!("cache warming with {half} entries")));
@@ -278,6 +302,14 @@ impl Settings for Cache {
         true
     }
 
+    fn location(&self) -> Option<&Location> {
+        self.shared.then_some(&self.location)
+    }
+
+    fn client_timeout(&self) -> Option<SimDuration> {
+        Some(self.timeout.unwrap_or(TIMEOUT))
+    }
+
     fn build(&self, surroundings: BuildContext) -> Box<dyn ComponentModel> {
         Box::new(Caches {
             size: self.bytes.map(|_| self.entry.distribution().sampler(&Recordings::default())),
@@ -288,6 +320,7 @@ impl Settings for Cache {
             unwritten: BTreeMap::new(),
             being_written: BTreeMap::new(),
             is_timed: false,
+            is_down: false,
         })
     }
 }
@@ -308,6 +341,8 @@ struct Caches {
     being_written: BTreeMap<u64, AccessContext>,
     /// Whether this component will be woken to pass them on.
     is_timed: bool,
+    /// Whether the servers of a shared cache are down.
+    is_down: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -378,7 +413,16 @@ impl Caches {
         }
     }
 
+    /// Ends a fetch whose result cannot be stored. Requests that were waiting for it fetch for themselves.
+    fn release(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
+        let woken = self.store(env, user.replica).release(user.key, user.task.word());
+        Caches::tell(env, woken, false);
+    }
+
     fn keep(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
+        if !env.is_reachable(user.replica) {
+            return self.release(env, user);
+        }
         let (size, good_until) = (self.size(user.key), self.good_until(env.now));
         let store = self.store(env, user.replica);
         let told = store.fetched(env.now, user.key, user.task.word(), size, good_until);
@@ -462,6 +506,24 @@ impl ComponentModel for Caches {
         }
     }
 
+    fn unreachable(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, outcome: Outcome) -> Admission {
+        if !matches!(user.does, INVALIDATE | WRITE) {
+            env.emit(HIT_RATIO, 0);
+        }
+        match user.does {
+            _ if self.settings.required => Admission::Fail(outcome),
+            INVALIDATE => Admission::PassOver,
+            _ => Admission::GoIn,
+        }
+    }
+
+    fn disturbed(&mut self, env: &mut Env<'_, '_>) {
+        let was_down = std::mem::replace(&mut self.is_down, !env.is_up());
+        if was_down && !self.is_down {
+            self.flush(env);
+        }
+    }
+
     fn leave(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
         if self.being_written.remove(&user.task.word()).is_some() {
             return self.tell_unwritten(env);
@@ -478,6 +540,10 @@ impl ComponentModel for Caches {
             return false;
         }
         if user.does == WRITE {
+            return false;
+        }
+        if !env.is_reachable(user.replica) {
+            self.release(env, user);
             return false;
         }
         let says = if outcome == Outcome::Invalid { EntryState::Nothing } else { EntryState::Failure };

@@ -150,7 +150,7 @@ impl World {
         let task = &mut self.requests.tasks[id];
         let (component, user) = task.user(id, task.at, &self.requests.plan.ops[task.at as usize]);
         task.at += 1;
-        let answer = self.ask_component(cx, component, |component, env| component.enter(env, &user));
+        let answer = self.ask_component(cx, component, |component, env| env.admit(component, &user));
         self.requests.leave_door(id, answer);
         match answer {
             Admission::Wait => self.note(id, WaitOrFailure::Wait(Kind::Wait, cx.now), Some(component)),
@@ -232,7 +232,11 @@ impl World {
             // The door is behind the entrance; who stands there waits.
             let waited = task.at == enter + 1;
             let is_last = task.errand == enter;
-            self.ask_component(cx, component, |component, env| component.abandon(env, &user, waited));
+            self.ask_component(cx, component, |component, env| {
+                if !(waited && env.recall(id)) {
+                    component.abandon(env, &user, waited);
+                }
+            });
             next = if is_last { None } else { self.requests.plan.entered(enter) };
         }
     }

@@ -1,0 +1,73 @@
+//! The servers of remote components, and the outages that have taken them down.
+
+use std::collections::BTreeMap;
+
+use super::Side;
+use crate::component::Host;
+use crate::ids::{ComponentId, InjectionId};
+use crate::place::{RegionId, ZoneId};
+
+/// What an injection has taken down.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Outage {
+    Zone(ZoneId),
+    Component(ComponentId),
+}
+
+/// The locations of all remote components. Outages stack, so they can end in any order.
+#[derive(Clone, Default)]
+pub(crate) struct Hosts {
+    hosts: BTreeMap<ComponentId, Host>,
+    outages: Vec<(InjectionId, Outage)>,
+    adds_distance: bool,
+}
+
+impl Hosts {
+    pub(crate) fn insert(&mut self, id: ComponentId, host: Host) {
+        self.adds_distance |= host.adds_distance;
+        self.hosts.insert(id, host);
+    }
+
+    /// The host of a component, or `None` if it is not remote.
+    pub(crate) fn get(&self, id: ComponentId) -> Option<&Host> {
+        self.hosts.get(&id)
+    }
+
+    /// Whether every component is up and at no distance from its users.
+    #[inline]
+    pub(crate) fn are_transparent(&self) -> bool {
+        self.outages.is_empty() && !self.adds_distance
+    }
+
+    /// A remote component as one end of a message.
+    pub(crate) fn side(&self, id: ComponentId) -> Option<Side> {
+        self.get(id).map(|host| Side::Component(id, host.region, host.only_zone()))
+    }
+
+    /// Whether the component's servers are running. A component that is not remote has none to lose.
+    pub(crate) fn is_up(&self, id: ComponentId) -> bool {
+        let has = |wanted: Outage| self.outages.iter().any(|(_, outage)| *outage == wanted);
+        let has_zone = |host: &Host| host.zones.is_empty() || host.zones.iter().any(|zone| !has(Outage::Zone(*zone)));
+        self.outages.is_empty() || self.get(id).is_none_or(|host| has_zone(host) && !has(Outage::Component(id)))
+    }
+
+    /// The zones in which any component has servers.
+    pub(super) fn places(&self) -> impl Iterator<Item = (RegionId, ZoneId)> {
+        self.hosts.values().flat_map(|host| host.zones.iter().map(|zone| (host.region, *zone)))
+    }
+
+    /// Takes down the servers in `zones`, and all those of `component`. Returns false if no component is remote.
+    pub(super) fn lose(&mut self, by: InjectionId, zones: &[ZoneId], component: Option<ComponentId>) -> bool {
+        if self.hosts.is_empty() {
+            return false;
+        }
+        let lost = zones.iter().copied().map(Outage::Zone).chain(component.map(Outage::Component));
+        self.outages.extend(lost.map(|outage| (by, outage)));
+        true
+    }
+
+    /// Ends the outages of an injection.
+    pub(super) fn restore(&mut self, injection: InjectionId) {
+        self.outages.retain(|(by, _)| *by != injection);
+    }
+}

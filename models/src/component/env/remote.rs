@@ -1,0 +1,237 @@
+//! The network between a replica and a remote component: reachability, added latency, and requests in transit.
+//!
+//! A task enters a remote component only after its request has crossed the network. While the component is down or
+//! partitioned, the request is retransmitted until the client's timeout, and sent again as soon as the link recovers.
+//! Without faults and without an explicit location, the task enters immediately and no event is scheduled.
+//!
+//! Not modelled: the whole round trip precedes the operation, so a request that times out never takes effect.
+
+use std::collections::BTreeMap;
+
+use sim_core::order::Order;
+use sim_core::{EventHandle, SimDuration, Time};
+
+use super::Env;
+use crate::chaos::{Fate, Side, Transmission};
+use crate::component::{AccessContext, Admission, ComponentModel, Host};
+use crate::ids::{ComponentId, ConsensusGroupId, ReplicaId, TaskId};
+use crate::network::{self, Route};
+use crate::outcome::Outcome;
+use crate::place::Place;
+use crate::world::Subsystem;
+
+/// Separates the random draws of the network from those of the component.
+const DRAWS: u64 = 1 << 48;
+
+/// The requests that have not reached their components yet.
+#[derive(Clone, Default)]
+pub(crate) struct Transits {
+    /// By task.
+    pending: BTreeMap<u64, Transit>,
+    /// The time in transit of the request that a component is handling.
+    elapsed: SimDuration,
+}
+
+impl Transits {
+    /// The component to which the request with this timer token is addressed.
+    pub(super) fn destination(&self, token: u64) -> ComponentId {
+        self.pending[&token].component
+    }
+}
+
+#[derive(Clone, Copy)]
+struct Transit {
+    component: ComponentId,
+    user: AccessContext,
+    sent: Time,
+    timer: EventHandle,
+    next: Next,
+    /// Whether the request is waiting for the link to recover.
+    is_blocked: bool,
+}
+
+/// What happens when a request's timer fires.
+#[derive(Clone, Copy)]
+enum Next {
+    Arrive,
+    Retransmit,
+    Fail(Outcome),
+}
+
+/// The result of sending a request and its response.
+enum Trip {
+    Takes(SimDuration),
+    Fails(SimDuration, Outcome),
+    Blocked,
+}
+
+impl Env<'_, '_> {
+    /// Returns whether the servers of this component are running. Always true without a
+    /// [location](crate::component::Settings::location). [`ComponentModel::disturbed`] announces changes.
+    pub fn is_up(&self) -> bool {
+        self.hosts.is_up(self.id)
+    }
+
+    /// Returns whether `replica` can use this component: it is up, and no partition, pause or expired certificate
+    /// separates them. Always true without a [location](crate::component::Settings::location).
+    /// [`ComponentModel::disturbed`] announces changes.
+    pub fn is_reachable(&self, replica: ReplicaId) -> bool {
+        if !self.links.are_disturbed() {
+            return self.is_up();
+        }
+        let Some(server) = self.hosts.side(self.id) else { return true };
+        let client = Side::Replica(replica);
+        let is_refused = self.links.are_refused(client, server, self.servers, self.cluster);
+        self.is_up() && !is_refused && !self.are_apart(client, server)
+    }
+
+    /// Sends a further message from `user`'s replica to this component, such as the release of a lock. Returns the
+    /// round-trip time, or `None` if the message does not get through.
+    pub fn round_trip(&mut self, user: &AccessContext) -> Option<SimDuration> {
+        let Some(server) = self.server().filter(|_| !self.is_direct()) else { return Some(SimDuration::ZERO) };
+        match self.trip(&AccessContext { seed: user.seed.branch(DRAWS), ..*user }, server) {
+            // A client repeats a message that is answered with an error.
+            Trip::Takes(time) | Trip::Fails(time, Outcome::Error) => Some(time),
+            Trip::Fails(..) | Trip::Blocked => None,
+        }
+    }
+
+    /// Returns how long the request has been in transit, during [`ComponentModel::enter`] and
+    /// [`ComponentModel::unreachable`].
+    pub fn time_in_transit(&self) -> SimDuration {
+        self.transits.elapsed
+    }
+
+    /// Sends a task's request to the component, which it enters on arrival.
+    #[inline]
+    pub(crate) fn admit(&mut self, model: &mut dyn ComponentModel, user: &AccessContext) -> Admission {
+        if self.is_direct() { model.enter(self, user) } else { self.transmit(model, user, self.now) }
+    }
+
+    /// Drops the request of a task that has ended. Returns false if it had already reached the component.
+    pub(crate) fn recall(&mut self, task: TaskId) -> bool {
+        let transit = self.transits.pending.remove(&task.word());
+        transit.map(|transit| self.cancel(transit.timer)).is_some()
+    }
+
+    /// Handles the timer of a request in transit.
+    pub(super) fn continue_transit(&mut self, model: &mut dyn ComponentModel, token: u64) {
+        let Transit { user, sent, next, .. } = self.transits.pending.remove(&token).expect("its timer was pending");
+        let admission = match next {
+            Next::Arrive if self.is_reachable(user.replica) => self.deliver(sent, |env| model.enter(env, &user)),
+            Next::Arrive | Next::Retransmit => self.transmit(model, &user, sent),
+            Next::Fail(outcome) => self.deliver(sent, |env| model.unreachable(env, &user, outcome)),
+        };
+        if admission != Admission::Wait {
+            self.resume(user.task, admission);
+        }
+    }
+
+    /// Sends the blocked requests whose links have recovered, oldest first.
+    pub(super) fn reconnect(&mut self, model: &mut dyn ComponentModel) {
+        let blocked = self.transits.pending.values().filter(|one| one.component == self.id && one.is_blocked);
+        let mut recovered: Vec<(u64, usize)> = Vec::new();
+        let mut tokens = Vec::new();
+        for transit in blocked.filter(|one| self.is_reachable(one.user.replica)) {
+            recovered.push((transit.sent.as_nanos(), tokens.len()));
+            tokens.push(transit.user.task.word());
+        }
+        recovered.order_by(Ord::cmp);
+        for (_, index) in recovered {
+            let transit = self.transits.pending.get_mut(&tokens[index]).expect("it is blocked");
+            transit.next = Next::Retransmit;
+            self.cx.cancel(transit.timer);
+            self.continue_transit(model, tokens[index]);
+        }
+    }
+
+    #[inline]
+    fn is_direct(&self) -> bool {
+        !self.links.are_disturbed() && self.hosts.are_transparent()
+    }
+
+    fn server(&self) -> Option<(Side, Place)> {
+        self.hosts.side(self.id).zip(self.hosts.get(self.id).map(Host::place))
+    }
+
+    /// The member of a store to which a client sends its requests. The store itself handles members that are down or
+    /// partitioned, so this is `None` if the client reaches none.
+    fn nearest_member(&self, model: &dyn ComponentModel, client: ReplicaId) -> Option<(Side, Place)> {
+        let group = model.council()?;
+        let usable = group.ids().filter(|id| group.is_up(*id) && self.reaches(client, *id, group.place(*id)));
+        let id = usable.min_by_key(|id| self.travel(self.place(client), group.place(*id)))?;
+        Some((Side::Member(ConsensusGroupId::Component(self.id), id, group.place(id)), group.place(id)))
+    }
+
+    fn deliver(&mut self, sent: Time, handle: impl FnOnce(&mut Self) -> Admission) -> Admission {
+        self.transits.elapsed = self.now.since(sent);
+        let admission = handle(self);
+        self.transits.elapsed = SimDuration::ZERO;
+        admission
+    }
+
+    /// Transmits a request that was first sent at `sent`.
+    #[cold]
+    fn transmit(&mut self, model: &mut dyn ComponentModel, user: &AccessContext, sent: Time) -> Admission {
+        let Some(server) = self.server().or_else(|| self.nearest_member(model, user.replica)) else {
+            return self.deliver(sent, |env| model.enter(env, user));
+        };
+        let (now, trip) = (self.now, self.trip(user, server));
+        let (at, next) = match trip {
+            Trip::Takes(SimDuration::ZERO) => return self.deliver(sent, |env| model.enter(env, user)),
+            Trip::Takes(time) => (now + time, Next::Arrive),
+            Trip::Fails(time, outcome) => (now + time, Next::Fail(outcome)),
+            Trip::Blocked => {
+                let route = self.route(user, server.1);
+                match network::transmission_after(self.network.round_trip(route), sent, now) {
+                    Some(at) => (at, Next::Retransmit),
+                    None => (sent + self.network.patience(route), Next::Fail(Outcome::Lost)),
+                }
+            }
+        };
+        let timeout = self.hosts.get(self.id).and_then(|host| host.timeout);
+        let (at, next) = match timeout.map(|timeout| sent + timeout) {
+            Some(deadline) if deadline <= at => (deadline, Next::Fail(Outcome::Timeout)),
+            _ => (at, next),
+        };
+        let token = user.task.word();
+        let timer = self.cx.at(at.max(now), Subsystem::Remote.timer(token));
+        let is_blocked = matches!(trip, Trip::Blocked);
+        self.transits.pending.insert(token, Transit { component: self.id, user: *user, sent, timer, next, is_blocked });
+        Admission::Wait
+    }
+
+    fn route(&self, user: &AccessContext, to: Place) -> Route {
+        self.network.route(self.place(user.replica), to)
+    }
+
+    /// Applies distance and network faults to a request and its response.
+    fn trip(&mut self, user: &AccessContext, (server, place): (Side, Place)) -> Trip {
+        if !self.is_up() {
+            return Trip::Blocked;
+        }
+        let (client, route) = (Side::Replica(user.replica), self.route(user, place));
+        let adds_distance = self.hosts.get(self.id).is_some_and(|host| host.adds_distance);
+        let round_trip = self.network.round_trip(route);
+        let lost = Trip::Fails(self.network.patience(route), Outcome::Lost);
+        let mut total = SimDuration::ZERO;
+        for (from, to, is_request) in [(client, server, true), (server, client, false)] {
+            let mut seed = user.seed.branch(DRAWS + 1 + u64::from(is_request));
+            if adds_distance {
+                let Some(travel) = self.network.delay(route, &mut seed) else { return lost };
+                total += travel;
+            }
+            let message = Transmission { from, to, round_trip, seed, is_request, needs_handshake: is_request };
+            match self.links.fate(self.now, &message, self.servers, self.cluster) {
+                Fate::Later(delay, _) => total += delay,
+                Fate::Refused(delay) => return Trip::Fails((total + delay) * 2, Outcome::Refused),
+                Fate::Again => return Trip::Blocked,
+                Fate::Lost => return lost,
+            }
+        }
+        match self.links.injects_error(client, server, user.seed.branch(DRAWS + 3), self.servers, self.cluster) {
+            true => Trip::Fails(total, Outcome::Error),
+            false => Trip::Takes(total),
+        }
+    }
+}

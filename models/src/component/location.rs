@@ -1,0 +1,60 @@
+//! Where the servers of a remote component run, and which outages take them down.
+//!
+//! A remote component, such as a broker, a shared cache or a shared lock, runs outside the processes that use it. It is
+//! either in one zone, or replicated across the zones of one region like a managed multi-AZ service.
+//!
+//! Not modelled: the failover between zones, which is instantaneous here, and replication across regions.
+
+use schema_derive::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sim_core::SimDuration;
+
+use crate::place::{NodeId, Place, RegionId, ZoneId};
+
+/// The location of a component that is reached over the network. If either field is set, every use also takes the
+/// network's round trip to this location. Otherwise only faults add latency.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Location {
+    /// Region of the component's servers. Default: the first of `regions` in which a service that uses it runs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub region: Option<String>,
+    /// Availability zone of `region`, numbered from 0. The component is down while that zone is. Default: replicated
+    /// across the region's zones, and down only while all of them are.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub zone: Option<u16>,
+}
+
+impl Location {
+    /// Returns whether neither field is set.
+    pub fn is_default(&self) -> bool {
+        *self == Location::default()
+    }
+}
+
+/// A resolved [`Location`], for [`World::locate_component`](crate::world::World::locate_component).
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Host {
+    /// The region of the component's servers.
+    pub region: RegionId,
+    /// The zones that each have a complete copy. If there are none, no zone outage affects the component.
+    pub zones: Vec<ZoneId>,
+    /// Whether uses take the network's round trip even without faults.
+    pub adds_distance: bool,
+    /// How long a client waits to reach the component.
+    pub timeout: Option<SimDuration>,
+}
+
+impl Host {
+    /// The place from which distances are measured.
+    pub(crate) fn place(&self) -> Place {
+        Place { region: self.region, zone: self.zones.first().copied().unwrap_or_default(), node: NodeId(u32::MAX) }
+    }
+
+    /// The component's zone, unless it is replicated across several.
+    pub(crate) fn only_zone(&self) -> Option<ZoneId> {
+        if let [zone] = self.zones[..] { Some(zone) } else { None }
+    }
+}
