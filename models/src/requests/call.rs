@@ -98,8 +98,8 @@ pub(crate) enum Origin {
     Probe(PodId, u8),
     /// Nobody: it is a copy, for a version on trial.
     Mirror,
-    /// A component, which has chosen the replica.
-    Component { component: ComponentId, to: ReplicaId, number: u32 },
+    /// A component, which has chosen the replica. A local call does not cross the network.
+    Component { component: ComponentId, to: ReplicaId, number: u32, is_local: bool },
     /// This layer of another call, which has it under way more than once.
     Fork(CallId, u8),
 }
