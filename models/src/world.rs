@@ -6,6 +6,7 @@
 
 mod event;
 mod fact;
+mod timer;
 
 use std::collections::VecDeque;
 use std::sync::mpsc::Sender;
@@ -33,6 +34,7 @@ use crate::support::table::Table;
 
 pub use event::Event;
 pub use fact::{Fact, Gauge};
+pub(crate) use timer::Subsystem;
 
 /// So many calls may be under way at once, and so many attempts on servers; with more the world halts.
 /// That is many times what the systems of the library hold when they collapse, and about a gigabyte.
@@ -373,7 +375,7 @@ impl sim::World for World {
             Event::Resend(message) => self.resend(cx, message),
             Event::Halt(check) => self.halt_chaos(cx, check),
             Event::Judge(check) => self.judge_check(cx, check),
-            Event::Component(id, number) => self.ask_component(cx, id, |component, env| component.wake(env, number)),
+            Event::Component(id, number) => self.fire_timer(cx, id, number),
         }
         if !self.agenda.is_empty() {
             self.follow_up(cx);

@@ -1,0 +1,34 @@
+//! Timers of the runtime's subsystems.
+//!
+//! [`Event`] is public and exhaustive, so it cannot gain variants. A subsystem's timer is an [`Event::Component`] with
+//! one of the highest component ids, which validation keeps unused.
+
+use sim_core::sim::Cx;
+
+use super::{Event, World};
+use crate::ids::ComponentId;
+
+/// A part of the runtime that sets timers of its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Subsystem {
+    Remote,
+}
+
+impl Subsystem {
+    const ALL: [Subsystem; 1] = [Subsystem::Remote];
+
+    /// The event that hands `token` back to this subsystem.
+    pub(crate) fn timer(self, token: u64) -> Event {
+        Event::Component(ComponentId(u16::MAX - self as u16), token)
+    }
+}
+
+impl World {
+    /// Delivers a timer to the subsystem or the component that set it.
+    pub(super) fn fire_timer(&mut self, cx: &mut Cx<'_, World>, id: ComponentId, token: u64) {
+        match Subsystem::ALL.get(usize::from(u16::MAX - id.0)) {
+            Some(Subsystem::Remote) => self.continue_transit(cx, token),
+            None => self.ask_component(cx, id, |component, env| component.wake(env, token)),
+        }
+    }
+}
