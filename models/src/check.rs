@@ -14,7 +14,7 @@ use crate::kubernetes::cluster::{Command, Container, Issued};
 use crate::kubernetes::incident::{Affected, Incident};
 use crate::outcome::Outcome;
 use crate::place::{NodeId, Reachability};
-use crate::service::{Processor, Service, SplitDraws};
+use crate::service::{Service, SplitDraws};
 use crate::world::{Fact, World};
 
 impl World {
@@ -45,7 +45,7 @@ impl World {
             if let Some(pod) = replica.pod {
                 let replica_set = self.cluster[pod].replica_set;
                 let template = &self.cluster[replica_set].template;
-                let wanted = (template.speed * template.cpu_share, template.error_rate);
+                let wanted = (template.speed, template.error_rate);
                 assert_eq!(
                     (own.speed, own.error_rate),
                     wanted,
@@ -98,8 +98,6 @@ impl World {
     /// A replica holds no more than it can, and nothing at all where nothing runs.
     fn check_replica(&self, id: ReplicaId) {
         let replica = &self.servers[id];
-        let service = &self.servers[replica.service];
-        let settings = &service.settings;
         // Who was let in under other settings stays.
         let was_resized = self.chaos.has_resized(replica.service);
         if !was_resized {
@@ -109,10 +107,11 @@ impl World {
         assert!(replica.held() <= replica.held_max, "{id:?} holds more than fits into its memory");
         let served = replica.busy > 0 || replica.is_paused();
         assert!(served || replica.line.is_empty(), "{id:?} is idle but has queued requests");
-        if let Some(cores) = replica.cores(settings).filter(|_| !was_resized) {
+        if let Some(cores) = replica.cores().filter(|_| !was_resized) {
             assert!(replica.working.value() <= u64::from(cores), "{id:?} works on more cores than it has");
         }
-        if let Processor::PerWorker = replica.processor {
+        // A start-up can use cores before the process listens.
+        if replica.reachability == Reachability::Listening {
             assert!(
                 replica.working.value() <= u64::from(replica.busy),
                 "{id:?} uses more cores than it has requests in service"

@@ -93,6 +93,7 @@ pub mod chaos;
 pub mod check;
 pub mod component;
 pub mod council;
+pub mod cpu;
 mod delivery;
 mod ids;
 mod kubernetes;

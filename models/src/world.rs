@@ -17,6 +17,7 @@ use sim_core::{Lane, Seed, SimDuration, Time};
 use crate::balance::{Balance, Pool};
 use crate::chaos::Chaos;
 use crate::component::{Admission, ComponentModel, Effect, ProcessEvent};
+use crate::cpu::{CpuSettings, CpuUsage};
 use crate::delivery::pipeline::Pipelines;
 use crate::ids::{CallId, ComponentId, DeploymentId, PolicyId, ReplicaId, ServiceId, SiteId, TaskId, WorkloadId};
 use crate::kubernetes::cluster::{Cluster, ClusterSettings, Command};
@@ -140,6 +141,23 @@ impl World {
     pub fn add_service(&mut self, settings: ServiceSettings, pool: Pool) -> ServiceId {
         assert!(settings.workers != Some(0), "a replica needs a worker");
         self.servers.add_service(Service::new(settings, pool))
+    }
+
+    /// Sets the CPU limit, cores and warm-up of a service. Call this before it has replicas.
+    pub fn set_cpu(&mut self, service: ServiceId, settings: CpuSettings) {
+        self.servers[service].cpu = settings;
+    }
+
+    /// Returns the CPU statistics of each service in each sampling interval, with the end of that interval.
+    ///
+    /// They cover the pods that have a CPU limit, shared cores or a shared node.
+    pub fn cpu_history(&self) -> &[(Time, ServiceId, CpuUsage)] {
+        self.servers.cpus.history()
+    }
+
+    /// Returns the CPU statistics of a replica's current pod, if it has a CPU limit, shared cores or a shared node.
+    pub fn cpu_usage(&self, replica: ReplicaId) -> Option<CpuUsage> {
+        self.servers[replica].cgroup.map(|cgroup| self.servers.cpus.usage(cgroup))
     }
 
     /// Adds a replica of `service` that is not managed by a pod. `weight` is its relative share of traffic, and

@@ -14,7 +14,7 @@ use std::path::Path;
 
 use anyhow::{Context, bail};
 use scenarios::catalog::{codes, definitions};
-use scenarios::schema::METRICS;
+use scenarios::schema::all_metrics;
 
 use self::markdown::{code, escape, table};
 
@@ -85,7 +85,8 @@ fn error_codes() -> String {
 }
 
 fn prometheus_series() -> String {
-    let rows = METRICS.map(|(name, labels, about)| vec![code(name), code(labels), escape(about)]);
+    let rows: Vec<_> =
+        all_metrics().map(|(name, labels, about)| vec![code(name), code(labels), escape(about)]).collect();
     format!("## Prometheus series\n\n{}", table(&["Series", "Labels", "Description"], &rows))
 }
 

@@ -16,7 +16,7 @@ use serde_json::Value;
 
 use self::types::Types;
 use crate::bundles;
-use crate::schema::METRICS;
+use crate::schema::all_metrics;
 
 /// The name of `OperatorAction` in the schema.
 const OPERATOR_ACTION: &str = "Deed";
@@ -136,7 +136,7 @@ fn metrics() -> Choice {
         family: "monitoring".to_owned(),
         name: "metrics".to_owned(),
         about: "Series that Prometheus rules can query, with their labels.".to_owned(),
-        settings: METRICS.iter().map(setting).collect(),
+        settings: all_metrics().map(|metric| setting(&metric)).collect(),
         example: "monitoring: (rules: [\"alerts.yaml\"])".to_owned(),
     }
 }

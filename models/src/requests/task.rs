@@ -9,8 +9,10 @@ use hearing::{Heard, JoinState};
 use sim_core::sim::Cx;
 use sim_core::{Draw, RequestRng, SimDuration, Time};
 
+use crate::cpu::Job;
 use crate::ids::{CallId, ReplicaId, ServiceId, SiteId, WorkloadId};
 pub use crate::ids::{Task, TaskId};
+use crate::kubernetes::cluster::PodEvent;
 use crate::network::Route;
 use crate::outcome::Outcome;
 use crate::place::{Reachability, RegionId};
@@ -19,7 +21,6 @@ use crate::requests::call::{CallRecord, Origin};
 use crate::requests::plan::{Asks, By, CallSite, Op, Position, Wanted};
 use crate::requests::setback::{Kind, WaitOrFailure};
 use crate::requests::workload::Customer;
-use crate::service::Processor;
 use crate::world::{Due, Event, Fact, IN_FLIGHT_MAX, World};
 
 /// Before it has reached its replica.
@@ -355,7 +356,7 @@ impl World {
         }
     }
 
-    /// The processor begins a piece of work.
+    /// Starts a piece of CPU work that takes `usual` on a healthy, idle replica.
     #[inline]
     fn work(&mut self, cx: &mut Cx<'_, World>, id: TaskId, usual: SimDuration) {
         let task = &mut self.requests.tasks[id];
@@ -366,17 +367,18 @@ impl World {
             None => work,
             Some(defects) => self.cluster[defects].under_load(work, replica.held()),
         };
-        match &mut replica.processor {
-            Processor::PerWorker => {
-                task.working = true;
-                cx.after(work, Event::Step(id));
-                replica.working.rise(cx.now);
-                service.levels.working.rise(cx.now);
-            }
-            Processor::Shared(sharing, _) => {
-                sharing.join(cx.now, id, work);
-                let of = task.replica;
-                self.servers.share_on(cx, of);
+        let (of, cgroup) = (task.replica, replica.cgroup);
+        task.working = cgroup.is_none();
+        if task.working {
+            replica.working.rise(cx.now);
+            service.levels.working.rise(cx.now);
+        }
+        let is_warming_up = replica.warming_since.is_some();
+        let work = if is_warming_up { self.servers.while_warming_up(cx.now, of, work) } else { work };
+        match cgroup {
+            None => _ = cx.after(work, Event::Step(id)),
+            Some(cgroup) => {
+                self.servers.start_job(cx, cgroup, Job::Task(id), work);
                 self.note(id, WaitOrFailure::Wait(Kind::Contention, cx.now + work), None);
             }
         }
@@ -407,17 +409,22 @@ impl World {
         self.run(cx, id);
     }
 
-    /// The next job on a shared processor may have ended.
+    /// Continues the tasks and start-ups whose CPU work has ended on a replica's node.
     pub(crate) fn share(&mut self, cx: &mut Cx<'_, World>, of: ReplicaId) {
-        let Processor::Shared(sharing, ticket) = &mut self.servers[of].processor else {
-            unreachable!("only shared processors ask for this event")
-        };
-        *ticket = None;
-        while let Some(done) = sharing.finished(cx.now) {
-            self.requests.tasks[done].at += 1;
-            self.agenda.push_back(Due::Run(done));
+        let mut started = Vec::new();
+        self.servers.finish_jobs(cx, of, |replica, job| match job {
+            Job::Task(done) => {
+                self.requests.tasks[done].at += 1;
+                self.agenda.push_back(Due::Run(done));
+            }
+            Job::Startup { is_last } => started.extend(is_last.then_some(replica)),
+        });
+        for pod in started.into_iter().filter_map(|replica| self.servers[replica].pod) {
+            // A pod that is terminating never listens.
+            if self.cluster[pod].deleting.is_none() {
+                self.cluster.schedule_pod(cx, pod, SimDuration::ZERO, PodEvent::Listen);
+            }
         }
-        self.servers.share_on(cx, of);
     }
 
     /// A task makes its calls and waits for them.
@@ -594,6 +601,8 @@ impl World {
         // What is counted belongs to the time before, which ends with the gauges.
         self.reports().for_each(|fact| cx.emit(fact));
         self.take_census(cx);
+        self.servers.update_cpu_gauges(cx.now);
+        self.servers.cpus.sample(cx.now);
         self.gauges(cx.now).for_each(|fact| cx.emit(fact));
         if cx.now > Time::ZERO {
             self.servers.read_signals(cx.now, self.sample_every);

@@ -8,7 +8,7 @@
 use sim_core::sim::Cx;
 use sim_core::{SimDuration, Time};
 
-use super::{Processor, Replica, ReplicaSettings, Servers, ServiceSettings};
+use super::{Replica, ReplicaSettings, Servers, ServiceSettings};
 use crate::chaos::{ClockSkew, Script};
 use crate::ids::{InjectionId, PodId, ReplicaId, TaskId};
 use crate::kubernetes::cluster::Container;
@@ -148,31 +148,11 @@ impl Replica {
     }
 
     /// Its pod is gone, and all that was done to it.
-    pub(crate) fn clear_condition(&mut self, now: Time, common: &ServiceSettings) {
+    pub(crate) fn clear_condition(&mut self, common: &ServiceSettings) {
         if let Some(condition) = self.condition.take() {
             self.settings = condition.base;
             self.leaked = 0;
             self.refit(common);
-            if let Processor::Shared(sharing, _) = &mut self.processor {
-                sharing.leave(now, 1.0);
-            }
-        }
-    }
-
-    /// Its program has ended, and with it what stood still in it.
-    pub(crate) fn forget_pause(&mut self, now: Time) {
-        let Some(condition) = &mut self.condition else { return };
-        condition.effects.retain(|(_, effect)| *effect != Effect::Paused);
-        condition.stopped = None;
-        condition.held.clear();
-        condition.owed.clear();
-        condition.later.clear();
-        let left = condition.cpu_left();
-        if let Processor::Shared(sharing, _) = &mut self.processor {
-            sharing.leave(now, left);
-        }
-        if condition.is_over() {
-            self.condition = None;
         }
     }
 
@@ -185,7 +165,7 @@ impl Replica {
         condition.disk = condition.product(|effect| if let Effect::Disk(by) = effect { Some(*by) } else { None });
         let memory = |(_, effect): &(InjectionId, Effect)| if let Effect::Memory(bytes) = effect { *bytes } else { 0 };
         condition.memory = condition.effects.iter().map(memory).fold(0, u64::saturating_add);
-        let shares = matches!(self.processor, Processor::Shared(..));
+        let shares = self.shared_cores.is_some();
         let speed = if shares { base.speed } else { base.speed * left };
         self.settings.speed = if slow == 1.0 { speed } else { speed / slow };
         self.settings.gpu_speed = base.gpu_speed / slow;
@@ -228,7 +208,7 @@ impl World {
         if was_held && !is_held {
             self.thaw(cx, id);
         }
-        self.servers.set_cores(cx, id, if is_held { 0.0 } else { left });
+        self.servers.restrict_cpu(cx, id, if is_held { 0.0 } else { left });
         if was_held && !is_held {
             self.take_up_waiting(cx, id);
         }
@@ -279,19 +259,26 @@ impl World {
 }
 
 impl Servers {
-    /// Shared cores become as many as are left to the replica.
-    fn set_cores(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId, left: f64) {
-        if let Processor::Shared(sharing, _) = &mut self.replicas[id].processor
-            && sharing.leave(cx.now, left)
-        {
-            self.share_on(cx, id);
+    /// Ends the pause of a replica whose process has exited, and discards what was paused in it.
+    pub(crate) fn forget_pause(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId) {
+        let replica = &mut self.replicas[id];
+        let Some(condition) = &mut replica.condition else { return };
+        condition.effects.retain(|(_, effect)| *effect != Effect::Paused);
+        condition.stopped = None;
+        condition.held.clear();
+        condition.owed.clear();
+        condition.later.clear();
+        let left = condition.cpu_left();
+        if condition.is_over() {
+            replica.condition = None;
         }
+        self.restrict_cpu(cx, id, left);
     }
 
     /// A program is stopped with all its work.
     fn freeze(&mut self, now: Time, id: ReplicaId) {
         let replica = &mut self.replicas[id];
-        let at_work = if let Processor::PerWorker = replica.processor { replica.working.value() } else { 0 };
+        let at_work = if replica.cgroup.is_none() { replica.working.value() } else { 0 };
         let condition = replica.condition.as_mut().expect("what stands still has a condition");
         condition.stopped = Some((now, at_work));
         self.work_on(now, id, 0, at_work);
@@ -300,7 +287,7 @@ impl Servers {
     /// Workers with a core each stop, or go on.
     fn work_on(&mut self, now: Time, id: ReplicaId, to: u64, from: u64) {
         let replica = &mut self.replicas[id];
-        if let Processor::PerWorker = replica.processor {
+        if replica.cgroup.is_none() {
             replica.working.set(now, to);
             let total = &mut self.services[replica.service].levels.working;
             total.set(now, total.value() + to - from);

@@ -1,13 +1,13 @@
 //! Services and their replicas: workers, a bounded queue, and dedicated or shared CPU cores.
 //!
 //! Like a thread, a worker handles one request from start to finish, and is blocked during downstream calls. Requests
-//! wait for a worker in a bounded queue, and are rejected when it is full. With [`Discipline::Sharing`], requests in
-//! service share the cores; otherwise each worker has its own core.
+//! wait for a worker in a bounded queue, and are rejected when it is full. The [CPU model](crate::cpu) decides how fast
+//! the requests in service run.
 
 mod condition;
 mod line;
+mod processor;
 mod servers;
-mod sharing;
 mod shed;
 mod versions;
 
@@ -16,19 +16,20 @@ use std::collections::{BTreeMap, VecDeque};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::stats::TimeWeighted;
-use sim_core::{Bytes, EventHandle, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Bytes, Cores, EventHandle, SettingsError, SimDuration, Time, forward_check};
 
 pub(crate) use condition::Condition;
 pub use condition::Effect;
 pub(crate) use line::WaitQueue;
+pub(crate) use processor::PodCpu;
 pub(crate) use servers::Servers;
-pub(crate) use sharing::Sharing;
 use shed::Shedder;
 pub use shed::Shedding;
 pub(crate) use versions::{SplitDraws, Versions};
 
 use crate::balance::{BackendId, Choice, Pool, Proxy, Settled};
-use crate::ids::{ComponentId, DefectsId, PodId, TaskId};
+use crate::cpu::{CgroupId, CpuSettings};
+use crate::ids::{ComponentId, DefectsId, PodId};
 pub use crate::ids::{ReplicaId, ServiceId};
 use crate::outcome::Outcome;
 use crate::place::{Place, Reachability, RegionId};
@@ -45,7 +46,7 @@ pub enum Discipline {
     Lifo,
     /// Highest priority first. When the queue is full, the newest request of the lowest priority is rejected.
     Priority,
-    /// Processor sharing: all requests in service share `cores` equally.
+    /// First in, first out on shared cores. The same as `Fifo` together with the service's `cores`.
     Sharing {
         /// Number of CPU cores per replica.
         cores: u32,
@@ -148,6 +149,7 @@ pub struct ReplicaSettings {
 #[derive(Clone)]
 pub(crate) struct Service {
     pub(crate) settings: ServiceSettings,
+    pub(crate) cpu: CpuSettings,
     /// One, unless something divides it: by shard, then by subset of versions.
     pub(crate) upstreams: Vec<Upstream>,
     /// Whose data its replicas keep, if any: it divides them into shards.
@@ -173,6 +175,7 @@ impl Service {
     pub(crate) fn new(settings: ServiceSettings, pool: Pool) -> Service {
         Service {
             settings,
+            cpu: CpuSettings::default(),
             upstreams: vec![Upstream::new(pool)],
             data: None,
             regions: Vec::new(),
@@ -313,24 +316,22 @@ pub(crate) struct Replica {
     pub(crate) line: WaitQueue,
     /// What it turns away though it could take it up: lines of their own are judged on their own.
     shedders: BTreeMap<u8, Shedder>,
-    pub(crate) processor: Processor,
+    /// Its control group. Without one, each worker has its own core.
+    pub(crate) cgroup: Option<CgroupId>,
+    /// The cores that its requests share, whatever the number of workers.
+    shared_cores: Option<u32>,
+    /// When its process began to listen, until it is found to have warmed up.
+    pub(crate) warming_since: Option<Time>,
+    /// The whole cores in use.
     pub(crate) working: TimeWeighted,
+    /// The millionths of another core that are in use, and since when they are missing from `working`.
+    part_core: (Time, u32),
     pub(crate) taken: u64,
     /// Attempts that reached its present pod.
     pub(crate) reached: u64,
     pub(crate) scraped: u128,
     /// Cores at work on average between the last two scrapes.
     pub(crate) cores_used: f64,
-}
-
-/// Who does the work of a replica.
-#[derive(Clone, Debug)]
-pub(crate) enum Processor {
-    /// Each worker has its own core.
-    PerWorker,
-    /// The cores are shared; the next job to end has this ticket. Boxed, so that replicas without,
-    /// of which there may be thousands, stay small.
-    Shared(Box<Sharing<TaskId>>, Option<EventHandle>),
 }
 
 impl Replica {
@@ -345,10 +346,6 @@ impl Replica {
             Discipline::Fifo | Discipline::Sharing { .. } => WaitQueue::Fifo(VecDeque::new()),
             Discipline::Lifo => WaitQueue::Lifo(Vec::new()),
             Discipline::Priority => WaitQueue::Priority(BTreeMap::new()),
-        };
-        let processor = match common.discipline {
-            Discipline::Sharing { cores } => Processor::Shared(Box::new(Sharing::new(cores)), None),
-            _ => Processor::PerWorker,
         };
         Replica {
             service,
@@ -369,8 +366,11 @@ impl Replica {
             busy: 0,
             line,
             shedders: BTreeMap::new(),
-            processor,
+            cgroup: None,
+            shared_cores: None,
+            warming_since: None,
             working: TimeWeighted::default(),
+            part_core: (Time::ZERO, 0),
             taken: 0,
             reached: 0,
             scraped: 0,
@@ -425,7 +425,8 @@ impl Replica {
             && self.settings.speed.to_bits() == 1_f64.to_bits()
             && self.settings.error_rate.to_bits() == 0
             && self.held_max == u32::MAX
-            && matches!(self.processor, Processor::PerWorker)
+            && self.cgroup.is_none()
+            && self.warming_since.is_none()
     }
 
     /// Whether it turns away who has come out of the line just now, having waited so long.
@@ -444,21 +445,14 @@ impl Replica {
         self.busy + self.line.len() as u32
     }
 
-    /// How many cores could be at work at once; `None` where nothing limits them.
-    pub(crate) fn cores(&self, common: &ServiceSettings) -> Option<u32> {
-        match common.discipline {
-            Discipline::Sharing { cores } => Some(cores),
-            _ => Some(self.workers).filter(|workers| *workers < u32::MAX),
-        }
-    }
-
-    /// The mean share of its cores in use since this was last asked.
-    pub(crate) fn scrape_cpu(&mut self, now: Time, every: SimDuration, common: &ServiceSettings) -> f64 {
+    /// The mean fraction of its cores, or of its CPU limit if that is less, in use since the previous call.
+    pub(crate) fn scrape_cpu(&mut self, now: Time, every: SimDuration, limit: Option<Cores>) -> f64 {
         let integral = self.working.integral(now);
         let used = (integral - self.scraped) as f64 / every.as_nanos() as f64;
         self.scraped = integral;
         self.cores_used = used;
-        self.cores(common).map_or(0.0, |cores| used / f64::from(cores))
+        let usable = self.cores().map(f64::from).into_iter().chain(limit.map(|limit| limit.as_milli() as f64 / 1e3));
+        usable.reduce(f64::min).map_or(0.0, |cores| used / cores)
     }
 
     /// The share of its memory in use; 0 where it is not known.

@@ -1,19 +1,19 @@
 //! Storage for all services and their replicas.
 
-use sim_core::sim::Cx;
 use sim_core::{SimDuration, Time};
 
-use super::{Pool, Processor, Replica, ReplicaSettings, Service, Shedding, Upstream, Versions};
+use super::{PodCpu, Pool, Replica, ReplicaSettings, Service, Shedding, Upstream, Versions};
 use crate::balance::{Balance, Checks};
+use crate::cpu::Cpus;
 use crate::ids::{ReplicaId, ServiceId};
 use crate::support::table::{Table, found_by_id};
-use crate::world::{Event, World};
 
 /// All services and their replicas.
 #[derive(Clone, Default)]
 pub(crate) struct Servers {
     pub(super) services: Table<ServiceId, Service>,
     pub(super) replicas: Table<ReplicaId, Replica>,
+    pub(crate) cpus: Cpus,
 }
 
 found_by_id!(Servers {
@@ -52,22 +52,6 @@ impl Servers {
         (replica, &mut self.services[service])
     }
 
-    /// Schedules the next end on a shared processor.
-    pub(crate) fn share_on(&mut self, cx: &mut Cx<'_, World>, of: ReplicaId) {
-        let Processor::Shared(sharing, ticket) = &mut self.replicas[of].processor else {
-            unreachable!("only shared processors are scheduled so")
-        };
-        if let Some(ticket) = ticket.take() {
-            cx.cancel(ticket);
-        }
-        *ticket = sharing.next().map(|after| cx.after(after, Event::Share(of)));
-        let busy = u64::from(sharing.cores_busy());
-        let replica = &mut self.replicas[of];
-        let total = &mut self.services[replica.service].levels.working;
-        total.set(cx.now, total.value() - replica.working.value() + busy);
-        replica.working.set(cx.now, busy);
-    }
-
     /// Adds a replica to an upstream of a service, in service at once.
     pub(crate) fn push_replica(
         &mut self,
@@ -84,6 +68,7 @@ impl Servers {
         replicas.push(id);
         let replica = Replica::new(service, backend, &owner.settings, settings);
         self.replicas.push(Replica { upstream, ..replica });
+        self.attach_cpu(Time::ZERO, id, PodCpu::default());
         id
     }
 
@@ -152,22 +137,23 @@ impl Servers {
     }
 
     /// A replica's pod is gone, and the next may take it over; says how many attempts had reached it.
-    pub(crate) fn vacate(&mut self, now: Time, id: ReplicaId) -> u64 {
+    pub(crate) fn vacate(&mut self, id: ReplicaId) -> u64 {
+        self.detach_cpu(id);
         let (replica, service) = self.with_service(id);
         replica.pod = None;
-        replica.clear_condition(now, &service.settings);
+        replica.clear_condition(&service.settings);
         service.vacant.push_back(id);
         std::mem::take(&mut replica.reached)
     }
 
     /// Balancers are shown how much processor and memory each of their backends uses.
     pub(crate) fn read_signals(&mut self, now: Time, every: SimDuration) {
-        let Servers { services, replicas } = self;
+        let Servers { services, replicas, .. } = self;
         for service in services {
             for Upstream { pool, replicas: own, .. } in &mut service.upstreams {
                 for &id in &*own {
                     let replica = &mut replicas[id];
-                    let cpu = replica.scrape_cpu(now, every, &service.settings);
+                    let cpu = replica.scrape_cpu(now, every, service.cpu.limit);
                     let memory = replica.scrape_memory(&service.settings);
                     pool.set_signals(replica.backend, cpu, memory);
                 }

@@ -27,7 +27,7 @@ pub enum Event {
     Reach(TaskId),
     /// A task's work or sleep has ended.
     Step(TaskId),
-    /// The next job on a shared processor may have ended.
+    /// On this replica's node, a job may have ended, or a CPU quota is spent or renewed.
     Share(ReplicaId),
     /// An answer reaches its caller.
     Reply { call: CallId, attempt: u32, outcome: Outcome },

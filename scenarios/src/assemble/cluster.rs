@@ -3,6 +3,7 @@
 use language::schema::{ControlPlane, Group, RaftGroup, Service};
 use models::cluster::{self, ClusterSettings, Needs, ProbeCheck, ProbeTemplate, Source, Template};
 use models::council::CouncilSettings;
+use models::cpu::CpuSettings;
 use models::place::{NodeId, Place, RegionId, ZoneId};
 use models::raft::group::GroupSettings;
 use models::requests::plan::SiteId;
@@ -73,6 +74,9 @@ impl Assembly<'_> {
         sites: &ProbeSites,
     ) {
         let pod = service.filled_pod();
+        let mut cpu = CpuSettings::default();
+        (cpu.limit, cpu.cores, cpu.warm_up) = (pod.cpu_limit, service.cores, pod.warm_up);
+        world.set_cpu(id, cpu);
         for (number, group) in service.all_groups().into_iter().enumerate() {
             let replica_set = world.add_replica_set(id, group.replicas, self.template(service, &group, sites));
             if !self.scenario.nodes.is_empty() {
@@ -97,7 +101,7 @@ impl Assembly<'_> {
         Template {
             weight: group.weight,
             speed: group.speed,
-            cpu_share: service.cpu_share(),
+            cpu_share: 1.0,
             error_rate: group.error_rate.unwrap_or(service.error_rate).fraction(),
             down: service.down || group.down,
             // Region by region; none if the scenario has no regions.

@@ -6,6 +6,7 @@ mod alerts;
 mod chaos;
 mod checks;
 mod cluster;
+mod cpu;
 mod derived;
 mod expectations;
 mod graph;
@@ -145,6 +146,7 @@ pub(crate) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
         list.extend(stream("service", name, &meter.calls));
         list.push(MetricValue::new("service", name, "attempts", "requests", meter.attempts as f64).counted());
         list.extend(load(name, &meter.gauges, service, &Readings::mean));
+        list.extend(cpu::metrics(scenario, measure, models::service::ServiceId(index as u16), (name, service)));
         list.extend(waits(name, meter));
         list.extend(cluster::service(layout, replication, index));
         let replicas = replication.replicas.get(index).map_or(&[][..], Vec::as_slice);
@@ -232,7 +234,7 @@ fn load(name: &str, gauges: &[Readings; 4], service: &Service, mean: &dyn Fn(&Re
     };
     let mut list = Vec::new();
     list.extend(service.workers.map(f64::from).map(|workers| share("utilisation", busy, workers)));
-    list.extend(service.cores().map(|cores| share("cpu", working, cores)));
+    list.extend(service.usable_cores().map(|cores| share("cpu", working, cores)));
     list.push(number("in_service", busy));
     list.push(number("waiting", waiting).lower());
     list
@@ -317,7 +319,7 @@ fn utilisation(scenario: &Scenario, measure: &Measure) -> Series {
     let groups = scenario.services.iter().enumerate().map(|(index, (name, service))| {
         let [busy, working, _, running] = &measure.services[index].gauges;
         let share = |used, of_one: Option<f64>| shares(used, running, of_one.unwrap_or(f64::NAN));
-        gauge_group(name, &[&share(busy, service.workers.map(f64::from)), &share(working, service.cores())])
+        gauge_group(name, &[&share(busy, service.workers.map(f64::from)), &share(working, service.usable_cores())])
     });
     Series::new("utilisation", "service", &[("busy", "%"), ("cpu", "%")], groups.collect())
 }

@@ -22,6 +22,7 @@ mod caches;
 mod calls;
 mod chain;
 mod components;
+mod cpu;
 mod evidence;
 mod graph;
 mod limits;

@@ -11,6 +11,7 @@
 
 pub(crate) mod chaos;
 pub(crate) mod cluster;
+mod cpu;
 mod finish;
 pub(crate) mod objective;
 pub(crate) mod pipeline;
@@ -94,6 +95,7 @@ pub struct Measure {
     /// By step, and of the current one.
     pub(crate) setbacks: Vec<SetbackStep>,
     setbacks_now: SetbackStep,
+    cpu: cpu::CpuHistory,
 }
 
 /// Counts and latencies of one stream of requests, cut into steps and sections.
@@ -414,6 +416,7 @@ impl Measure {
             policies: policies(layout),
             setbacks: Vec::new(),
             setbacks_now: SetbackStep::default(),
+            cpu: Vec::new(),
         }
     }
 
@@ -435,6 +438,7 @@ impl Measure {
             }
         }
         self.read_replica_states(world);
+        self.cpu = cpu::by_service(world);
         for (component, reading, taken) in world.unfinished(now) {
             self.components[usize::from(component.0)][usize::from(reading)].conclude(taken);
         }

@@ -4,7 +4,7 @@
 //! cannot be scraped is reported as down, and its series end until it can be scraped again. Requests that no process
 //! responded to are counted by the proxy in front of the service. Requests that never reach the proxy, because of a DNS
 //! failure or an expired certificate, are not counted and appear only as missing traffic.
-//! [`METRICS`](language::schema::METRICS) lists the series. Alerts that start firing are passed to the world, where
+//! [`language::schema::all_metrics`] lists the series. Alerts that start firing are passed to the world, where
 //! they can trigger operator actions.
 //!
 //! Prometheus runs in the first zone of the first region. Its own failure is not modelled.
@@ -254,7 +254,12 @@ impl Monitor {
             scrape.sample("up", &own, f64::from(u8::from(is_up)));
             let Some(program) = self.programs.get(pod.replica.number() as usize).filter(|_| is_up) else { continue };
             let seconds = pod.worked.saturating_sub(program.worked_before) as f64 / 1e9;
-            scrape.sample("container_cpu_usage_seconds_total", &[&own[..], &[("container", job)]].concat(), seconds);
+            let container = [&own[..], &[("container", job)]].concat();
+            scrape.sample("container_cpu_usage_seconds_total", &container, seconds);
+            if let Some(usage) = world.cpu_usage(pod.replica).filter(|usage| usage.periods > 0) {
+                scrape.sample("container_cpu_cfs_periods_total", &container, usage.periods as f64);
+                scrape.sample("container_cpu_cfs_throttled_periods_total", &container, usage.throttled_periods as f64);
+            }
             for (endpoint, counts) in &program.answered {
                 scrape.requests(&[&own[..], &[("handler", &*self.endpoints[*endpoint].1)]].concat(), counts);
             }

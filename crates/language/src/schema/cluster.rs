@@ -4,6 +4,7 @@ use models::api::ApiSettings;
 use models::cluster::{MetricsSettings, ProviderSettings};
 use models::cluster_autoscaler::ClusterAutoscalerSettings;
 use models::council::RaftGroup;
+use models::cpu::WarmUp;
 use models::node::lifecycle::LifecycleSettings;
 use models::pod::Resources;
 use models::pod::backoff::CrashLoopSettings;
@@ -89,10 +90,12 @@ pub enum ControlPlane {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Pod {
-    /// CPU request, in cores. Used for scheduling and as the base of CPU utilisation. Default: the cores that a replica
-    /// can use, given its workers and `cpu_limit`. Upstream: Kubernetes `resources.requests.cpu`.
+    /// CPU request, in cores. Used for scheduling, as the base of CPU utilisation, and as the pod's weight on a
+    /// saturated node. Default: the cores that a replica can use, given its workers and `cpu_limit`. Upstream:
+    /// Kubernetes `resources.requests.cpu`.
     pub cpu: Option<Cores>,
-    /// CPU limit, in cores. If omitted, a replica can use all its cores. Upstream: Kubernetes `resources.limits.cpu`.
+    /// CPU limit, in cores. Threads run at full speed until the pod has used this fraction of a 100ms period, and are
+    /// then throttled until the next. Default: no limit. Upstream: Kubernetes `resources.limits.cpu`.
     pub cpu_limit: Option<Cores>,
     /// Memory request, in bytes with a unit. Default: the service's `memory.limit`, if set. Upstream: Kubernetes
     /// `resources.requests.memory`.
@@ -122,8 +125,13 @@ pub struct Pod {
     pub pull: Option<Distribution>,
     /// Startup time: from container start until the process accepts connections. Default: 0s.
     pub startup: Option<Distribution>,
-    /// Whether startup keeps the pod's CPU busy, as class loading and JIT compilation do. Default: false.
+    /// Whether startup is CPU work, such as class loading. It then takes `startup` at full speed, and longer under a
+    /// CPU limit or on a saturated node. Default: false.
     pub startup_busy: bool,
+    /// Warm-up after each start, such as JIT compilation: `(slowdown: 4, duration: "2min")`. The pods that exist at
+    /// time zero are warm. Default: none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub warm_up: Option<WarmUp>,
     /// Startup dependencies: services that must be reachable when startup finishes. Otherwise the process exits and is
     /// restarted with backoff (CrashLoopBackOff). Default: none.
     pub needs: Vec<String>,

@@ -302,15 +302,26 @@ impl Service {
         self.all_groups().iter().fold(0, |sum, group| sum.saturating_add(group.replicas))
     }
 
-    /// Cores of each replica, unless nothing limits them.
+    /// The number of threads that each replica can run at once. `None` if it is unlimited.
     pub fn cores(&self) -> Option<f64> {
+        self.shared_cores().or(self.workers).map(f64::from)
+    }
+
+    /// The cores that the requests of each replica share. `None` if each worker has its own.
+    pub fn shared_cores(&self) -> Option<u32> {
         match self.discipline {
-            Discipline::Sharing { cores } => Some(f64::from(cores)),
-            _ => self.workers.map(f64::from),
+            Discipline::Sharing { cores } => Some(cores),
+            _ => self.cores,
         }
     }
 
-    /// How much of its cores a replica gets: less than all where `cpu_limit` says so.
+    /// The cores that each replica can use on average, given its threads and its CPU limit.
+    pub fn usable_cores(&self) -> Option<f64> {
+        let limit = self.pod.cpu_limit.map(|limit| limit.as_milli() as f64 / 1e3);
+        self.cores().into_iter().chain(limit).reduce(f64::min)
+    }
+
+    /// The fraction of its cores that a replica can use on average under its CPU limit.
     pub fn cpu_share(&self) -> f64 {
         let limit = self.pod.cpu_limit.map(|limit| limit.as_milli() as f64 / 1e3);
         limit.zip(self.cores()).map_or(1.0, |(limit, cores)| (limit / cores).min(1.0))

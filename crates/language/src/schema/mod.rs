@@ -38,7 +38,7 @@ pub use chaos::{Fault, InjectionSpec, SteadyState, Target};
 pub use cluster::{Cluster, ControlPlane, Neighbour, NodePool, Pod, PoolScale, Probes, Reserved, Scope, Spot, Spread};
 pub use derived::{by_name, split_reference};
 pub use expect::{Bound, During, Expect, LIMIT_DEFAULT};
-pub use monitoring::{Anomaly, BOUNDS_MILLIS, BurnRates, METRICS, Monitoring, Propagation, Silence, Slo};
+pub use monitoring::{Anomaly, BOUNDS_MILLIS, BurnRates, METRICS, Monitoring, Propagation, Silence, Slo, all_metrics};
 pub use pipeline::{Pipeline, Team};
 pub use release::{Leak, Release, UnderLoad, Version, When};
 pub use search::Search;
@@ -176,6 +176,10 @@ pub struct Service {
     /// Concurrency limit: the number of requests that each replica processes at once, or `None` for no limit. Default:
     /// 4.
     pub workers: Option<u32>,
+    /// CPU cores that the requests of each replica share, such as 1 for Node.js. If omitted, each worker runs on its
+    /// own core, within `pod.cpu_limit` and the CPU of its node. Upstream: Go `GOMAXPROCS`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cores: Option<u32>,
     /// Maximum number of requests that wait for a worker, per replica. Further requests are rejected. Default: 1000.
     pub queue: u32,
     /// Queueing discipline: the order in which a replica processes requests. Default: Fifo.
@@ -247,6 +251,7 @@ impl Default for Service {
             regions: Vec::new(),
             groups: Vec::new(),
             workers: Some(4),
+            cores: None,
             queue: 1_000,
             discipline: Discipline::Fifo,
             shedding: None,

@@ -205,6 +205,14 @@ pub const BOUNDS_MILLIS: [u64; 16] =
     [1, 2, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000, 30_000, 60_000, 120_000];
 
 /// The series that rules can query: name, labels and description.
+pub fn all_metrics() -> impl Iterator<Item = (&'static str, &'static str, &'static str)> {
+    METRICS.into_iter().chain([
+        ("container_cpu_cfs_periods_total", "job, instance", "CFS periods of a pod that has a CPU limit"),
+        ("container_cpu_cfs_throttled_periods_total", "job, instance", "CFS periods in which the pod was throttled"),
+    ])
+}
+
+/// The first 16 of [`all_metrics`]. The length is part of this constant's type, so it cannot grow.
 pub const METRICS: [(&str, &str, &str); 16] = [
     ("up", "job, instance", "1 if the pod was scraped successfully, otherwise 0"),
     (

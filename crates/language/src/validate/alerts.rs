@@ -4,14 +4,14 @@
 use std::collections::BTreeMap;
 
 use crate::inputs::Inputs;
-use crate::schema::METRICS;
+use crate::schema::all_metrics;
 use crate::text::{Code, Problem};
 
 /// Returns a warning for each queried metric that is not simulated, and for each unsupported Alertmanager setting. The
 /// scenario must be valid.
 pub fn unmeasured(inputs: &Inputs) -> Vec<Problem> {
     let mut rules: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    let is_known = |metric: &str| METRICS.iter().any(|(name, ..)| *name == metric);
+    let is_known = |metric: &str| all_metrics().any(|(name, ..)| name == metric);
     for (rule, metric) in inputs.watch.iter().flat_map(|watch| watch.unknown(&is_known)) {
         let rules = rules.entry(metric).or_default();
         if !rules.contains(&rule) {

@@ -175,7 +175,7 @@ impl<'a> Traffic<'a> {
         let load = |(service, (asked, all)): (&Service, (f64, Visit<'_>))| {
             let replicas = f64::from(replicas_max(service));
             let workers = service.workers.map_or(0.0, |workers| all.time / (replicas * f64::from(workers)));
-            let cores = service.cores().map_or(0.0, |cores| all.work / (replicas * cores));
+            let cores = service.usable_cores().map_or(0.0, |cores| all.work / (replicas * cores));
             let models = all.models.into_values().fold(0.0, f64::max) / replicas;
             let utilisation = workers.max(cores).max(models);
             Load {
@@ -202,8 +202,7 @@ impl<'a> Traffic<'a> {
     /// Adds what steps take that a share `reach` of requests comes to; returns the share that comes through.
     fn steps(&self, service: &Service, steps: &'a [Step], reach: f64, visit: &mut Visit<'a>, known: &Known<'a>) -> f64 {
         let mean = |time: &Distribution| time.mean(&self.inputs.recordings).unwrap_or(0.0);
-        let fastest = service.all_groups().iter().map(|group| group.speed).fold(0.0, f64::max);
-        let speed = fastest * service.cpu_share();
+        let speed = service.all_groups().iter().map(|group| group.speed).fold(0.0, f64::max);
         steps.iter().fold(reach, |reach, step| match step {
             Step::Work(work) => {
                 visit.work += reach * mean(work) / speed;
@@ -247,7 +246,6 @@ impl<'a> Traffic<'a> {
                 let made = if component.connects_to().is_none() { component.calls() } else { Vec::new() };
                 visit.calls.extend(made.into_iter().map(|(_, to)| (self.resolve(to), reach)));
                 if let Some((most, least)) = component.capacity(self.tokens) {
-                    let speed = if component.footprint().is_some() { fastest } else { speed };
                     let gpus = self.scenario.host(&usage.of).map_or(usage.of.as_str(), |(host, _)| host);
                     *visit.models.entry(gpus).or_default() += reach / most / speed;
                     visit.time += reach * least / speed;

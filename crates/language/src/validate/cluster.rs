@@ -171,14 +171,13 @@ impl Check<'_> {
     fn pod(&mut self, path: &str, service: &Service) {
         let Pod { cpu, cpu_limit, memory, pull, startup, needs, waits, .. } = &service.pod;
         self.machine(path, cpu.unwrap_or_default(), memory.unwrap_or_default());
+        if let Some(warm_up) = &service.pod.warm_up {
+            self.model(&format!("{path}.warm_up"), warm_up.validate());
+        }
         if let Some(limit) = *cpu_limit {
             let at = format!("{path}.cpu_limit");
             if limit == Cores::default() {
                 self.invalid(&at, "`cpu_limit` must be greater than 0; omit it for no limit");
-            } else if service.cores().is_none() {
-                let help = "set `workers`, or `discipline: Sharing(cores: …)`";
-                let message = "`cpu_limit` has no effect with unlimited workers, because each worker has its own core";
-                self.advise(Code::InvalidValue, at, message, help);
             }
             if let Some(cpu) = cpu.filter(|cpu| Cores::default() < limit && limit < *cpu) {
                 self.invalid(

@@ -17,6 +17,11 @@ impl Check<'_> {
         if service.discipline == (models::service::Discipline::Sharing { cores: 0 }) {
             self.invalid(&format!("{path}.discipline"), "`cores` must be at least 1");
         }
+        if service.cores == Some(0) {
+            self.invalid(&format!("{path}.cores"), "`cores` must be at least 1");
+        } else if service.cores.is_some() && matches!(service.discipline, models::service::Discipline::Sharing { .. }) {
+            self.invalid(&format!("{path}.cores"), "set either `cores` or `discipline: Sharing(cores: …)`, not both");
+        }
         if let Some(outliers) = &service.outliers {
             let path = format!("{path}.outliers");
             self.model(&path, outliers.validate());

@@ -16,8 +16,11 @@ use crate::kubernetes::incident::{Action, Affected, Cause, Incident, Recovery};
 use crate::kubernetes::pod::Phase;
 use crate::outcome::Outcome;
 use crate::place::{NodeId, Place, Reachability};
-use crate::service::{Replica, ReplicaSettings};
+use crate::service::{PodCpu, Replica, ReplicaSettings};
 use crate::world::{Event, Fact, World};
+
+/// Keeps the offset of a pod's CFS periods independent of its other random draws.
+const CFS_PHASE: u64 = 1 << 41;
 
 impl World {
     /// The next step in a pod's life.
@@ -36,7 +39,7 @@ impl World {
                 self.start_container(cx, pod);
             }
             PodEvent::Listen => {
-                self.set_startup_load(cx.now, pod, false);
+                self.end_startup_load(cx.now, pod);
                 if self.lacks(cx, pod) {
                     return self.crash(cx, pod, Cause::MissingDependency);
                 }
@@ -59,15 +62,20 @@ impl World {
         let (service, template) = (replica_set.service, &replica_set.template);
         let settings = ReplicaSettings {
             place,
-            speed: template.speed * template.cpu_share,
+            speed: template.speed,
             gpu_speed: template.speed,
             error_rate: template.error_rate,
             down: template.down,
             defects: template.defects,
         };
         let (subset, version) = (replica_set.subset, replica_set.version);
-        let weight = template.weight;
+        let (weight, share) = (template.weight, Some(template.cpu_share).filter(|share| *share < 1.0));
+        let request = template.requests.unwrap_or_default().cpu;
         let id = self.new_replica(cx.now, (service, subset), weight, settings);
+        let shared = self.cluster.node(node);
+        let node = shared.pool.map(|_| (node, shared.allocatable.cpu));
+        let phase = self.cluster.pods[pod].draws.branch(CFS_PHASE).number();
+        self.servers.attach_cpu(cx.now, id, PodCpu { node, request, share, phase });
         let record = &mut self.cluster.pods[pod];
         (record.node, record.replica) = (Some(place.node), Some(id));
         let replica = &mut self.servers[id];
@@ -150,6 +158,7 @@ impl World {
         self.cluster.node(node).images.push(replica_set);
         self.run_container(cx, pod);
         self.listen(cx, pod);
+        self.replica_of(pod).warming_since = None;
         self.resume_probing(cx, pod);
         self.judge(cx, pod);
         self.route_now(pod);
@@ -163,8 +172,7 @@ impl World {
         match &template.startup {
             Some(startup) => {
                 let startup = startup.draw(&mut record.draws);
-                self.cluster.schedule_pod(cx, pod, startup, PodEvent::Listen);
-                self.set_startup_load(cx.now, pod, true);
+                self.start_up(cx, pod, startup);
             }
             None if template.needs.services.is_empty() => self.listen(cx, pod),
             None => self.cluster.schedule_pod(cx, pod, SimDuration::ZERO, PodEvent::Listen),
@@ -190,16 +198,25 @@ impl World {
         self.start_defects(cx, pod);
     }
 
-    /// A start-up that keeps the processors busy begins, or is over: nothing else runs there meanwhile.
-    fn set_startup_load(&mut self, now: Time, pod: PodId, begins: bool) {
+    /// Begins a start-up. If it is CPU work, it takes longer where the pod is throttled or its node is saturated.
+    fn start_up(&mut self, cx: &mut Cx<'_, World>, pod: PodId, duration: SimDuration) {
+        if let Some(id) = self.busy_at_startup(pod) {
+            match self.servers[id].cgroup {
+                Some(cgroup) => return self.servers.start_up(cx, id, cgroup, duration),
+                None => self.servers.set_busy_cores(cx.now, id, self.servers[id].cores().unwrap_or(1).into()),
+            }
+        }
+        self.cluster.schedule_pod(cx, pod, duration, PodEvent::Listen);
+    }
+
+    fn end_startup_load(&mut self, now: Time, pod: PodId) {
+        self.busy_at_startup(pod).into_iter().for_each(|id| self.servers.set_busy_cores(now, id, 0));
+    }
+
+    /// The replica of a pod whose start-up is CPU work.
+    fn busy_at_startup(&self, pod: PodId) -> Option<ReplicaId> {
         let record = &self.cluster.pods[pod];
-        let busy = self.cluster.replica_sets[record.replica_set].template.startup_busy;
-        let Some(replica) = record.replica.filter(|_| busy) else { return };
-        let (replica, service) = self.servers.with_service(replica);
-        let cores = if begins { replica.cores(&service.settings).unwrap_or(1) } else { 0 };
-        let working = &mut service.levels.working;
-        working.set(now, working.value() - replica.working.value() + u64::from(cores));
-        replica.working.set(now, u64::from(cores));
+        record.replica.filter(|_| self.cluster.replica_sets[record.replica_set].template.startup_busy)
     }
 
     /// Ends the incident of a pod that can serve again. A pod without a readiness probe is ready before it listens.
@@ -215,6 +232,8 @@ impl World {
     /// The process starts to accept connections.
     fn listen(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         let id = self.cluster.pods[pod].replica.expect("a pod that runs has a replica");
+        let (replica, service) = self.servers.with_service(id);
+        replica.warming_since = service.cpu.warm_up.map(|_| cx.now);
         if !self.servers[id].settings.down {
             self.set_reachability(cx, id, Reachability::Listening);
             self.tell_components(cx, id, ProcessEvent::Listens);
@@ -257,8 +276,7 @@ impl World {
             self.tell_components(cx, replica, ProcessEvent::Ended);
             self.drop_tasks(cx, replica, outcome);
             self.cut_clients(cx, replica, outcome.is_none());
-            self.servers[replica].forget_pause(cx.now);
-            self.set_startup_load(cx.now, pod, false);
+            self.servers.forget_pause(cx, replica);
         }
     }
 

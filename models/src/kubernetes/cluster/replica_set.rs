@@ -27,7 +27,7 @@ pub struct Template {
     pub weight: u32,
     /// How much work each does in a unit of time; 1 is normal.
     pub speed: f64,
-    /// How much of its processors each gets, where a limit leaves it less than all.
+    /// A CPU limit as a fraction of each pod's cores; 1 is no limit. [`World::set_cpu`] takes precedence.
     pub cpu_share: f64,
     /// The share of its answers that are errors.
     pub error_rate: f64,

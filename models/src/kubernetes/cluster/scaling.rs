@@ -100,6 +100,7 @@ impl World {
     /// The metrics pipeline reads the pods of all replica sets that somebody scales.
     pub(crate) fn scrape(&mut self, cx: &mut Cx<'_, World>) {
         let (every, delay) = (self.cluster.settings.metrics.every, self.cluster.settings.metrics.delay);
+        self.servers.update_cpu_gauges(cx.now);
         for id in self.cluster.replica_sets.ids() {
             let scaling = self.cluster.replica_sets[self.cluster.head_of(id)].scaling.as_ref();
             if !scaling.is_some_and(|scaling| scaling.scale.looks_at_pods()) {
@@ -131,8 +132,7 @@ impl World {
         let window = now.since(before.at);
         let nanos = window.as_nanos();
         let held = u64::from(replica.held());
-        let share = self.cluster.replica_sets[record.replica_set].template.cpu_share;
-        let cpu = (scrape.cpu - before.cpu) as u64 as f64 * share * 1e3 / nanos as f64;
+        let cpu = (scrape.cpu - before.cpu) as u64 as f64 * 1e3 / nanos as f64;
         let memory = service.memory.map_or(0, |memory| memory.used(held).count() + replica.memory_taken());
         let (requests, in_flight) =
             (((scrape.taken - before.taken) as f64 * 1e12 / nanos as f64) as i64, held as i64 * 1_000);

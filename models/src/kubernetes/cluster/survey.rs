@@ -135,8 +135,7 @@ impl World {
                 }
                 add(ClusterGauge::CpuRequested, requests.cpu.as_milli());
                 add(ClusterGauge::MemoryRequested, requests.memory.count());
-                let cores = replica.cores_used * replica_set.template.cpu_share;
-                add(ClusterGauge::CpuUsed, (cores * 1e3).round() as u64);
+                add(ClusterGauge::CpuUsed, (replica.cores_used * 1e3).round() as u64);
                 add(ClusterGauge::MemoryUsed, self.memory_used(pod, cx.now).count());
             }
         }

@@ -133,7 +133,7 @@ impl World {
             *count -= 1;
         }
         if let Some(replica) = replica {
-            replica_set.reached_before += self.servers.vacate(cx.now, replica);
+            replica_set.reached_before += self.servers.vacate(replica);
         }
         self.cluster.pods.remove(pod);
         self.touch(id);

@@ -13,7 +13,6 @@ use super::{DegradationCause, Kind, Part};
 use crate::ids::{CallId, ServiceId, SiteId, TaskId, WorkloadId};
 use crate::place::RegionId;
 use crate::requests::call::{CallRecord, Origin};
-use crate::service::Processor;
 use crate::world::{Fact, World};
 
 /// A look goes through at most so many slots, and so many more for each request since the last: it never costs much beside them.
@@ -108,7 +107,7 @@ impl World {
             let replica = &self.servers[task.replica];
             let is_scarce = !replica.has_free_worker()
                 || replica.workers == u32::MAX
-                || matches!(replica.processor, Processor::Shared(..))
+                || replica.cgroup.is_some_and(|cgroup| self.servers.cpus.is_scarce(cgroup))
                 || self.servers[replica.service].has_places();
             let worker = is_scarce.then_some(Part::Service(replica.service));
             for part in worker.into_iter().chain(requests.inside_of(id).map(Part::Component)) {

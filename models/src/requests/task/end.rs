@@ -10,7 +10,6 @@ use crate::ids::{ReplicaId, TaskId};
 use crate::kubernetes::incident::Cause;
 use crate::outcome::Outcome;
 use crate::requests::setback::Kind;
-use crate::service::Processor;
 use crate::world::{Event, Transit, World};
 
 impl World {
@@ -33,25 +32,18 @@ impl World {
     /// Everything that a replica has in hand ends, as its server does: with this answer, or with none
     /// if the machine is dead.
     pub(crate) fn drop_tasks(&mut self, cx: &mut Cx<'_, World>, of: ReplicaId, outcome: Option<Outcome>) {
+        self.servers.stop_jobs(cx, of);
         let (replica, service) = self.servers.with_service(of);
-        let (busy, waiting, working) = (replica.busy, replica.line.len(), replica.working.value());
+        let (busy, waiting) = (replica.busy, replica.line.len());
         // A program that stands still has a line, and perhaps nothing in service.
         if busy == 0 && waiting == 0 {
             return;
         }
         replica.busy = 0;
         replica.line.clear();
-        replica.working.set(cx.now, 0);
-        if let Processor::Shared(sharing, ticket) = &mut replica.processor {
-            sharing.clear();
-            if let Some(ticket) = ticket.take() {
-                cx.cancel(ticket);
-            }
-        }
         let levels = &mut service.levels;
         levels.busy.set(cx.now, levels.busy.value() - u64::from(busy));
         levels.waiting.set(cx.now, levels.waiting.value() - waiting as u64);
-        levels.working.set(cx.now, levels.working.value() - working);
         let here =
             |id: &TaskId| self.requests.tasks[*id].replica == of && self.requests.tasks[*id].reached != ON_THE_WAY;
         let dropped: Vec<TaskId> = self.requests.tasks.ids().filter(here).collect();

@@ -188,5 +188,5 @@ fn utilisation(scope: &Scope<'_>, id: ServiceId, at_s: f64) -> f64 {
     let sum =
         |steps: &[(_, f64)]| steps.iter().take(end).skip(end.saturating_sub(10)).map(|(_, mean)| mean).sum::<f64>();
     let used = |steps, each: Option<f64>| each.map_or(0.0, |each| sum(steps) / (each * sum(&running.steps)));
-    used(&busy.steps, service.workers.map(f64::from)).max(used(&working.steps, service.cores()))
+    used(&busy.steps, service.workers.map(f64::from)).max(used(&working.steps, service.usable_cores()))
 }

@@ -8,7 +8,7 @@ use models::council::ConsensusGroupId;
 use models::reading;
 use models::requests::setback::{DegradationCause, Held, Holder, Kind, Part};
 use models::requests::workload::WorkloadId;
-use models::service::{Discipline, ServiceId};
+use models::service::ServiceId;
 use models::world::Gauge;
 use sim_core::figure::Better;
 use sim_core::why::{Cause, Evidence};
@@ -165,7 +165,7 @@ impl Inquiry<'_> {
     /// How long a request is in service, if that has grown.
     pub(super) fn time_each(&self, id: ServiceId, steps: &Range<usize>) -> Option<Evidence> {
         let at = Part::Service(id);
-        let shares = matches!(self.layout.scenario.services[usize::from(id.0)].discipline, Discipline::Sharing { .. });
+        let shares = self.service(id).shared_cores().is_some() || self.waits_for_cpu(id, steps);
         // On shared cores, a longer time in service is an effect of saturation. CPU time is not.
         let (what, gauge) = match shares && self.kept_by(Held::Place(at)).is_none_or(|link| link.setback.at == at) {
             true => ("CPU time per request", Gauge::Working),

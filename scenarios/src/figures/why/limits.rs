@@ -9,11 +9,9 @@ use models::requests::plan::SiteId;
 use models::requests::setback::{Held, Kind, Part};
 use models::scale::Limits;
 use models::service::ServiceId;
-use models::world::Gauge;
 use sim_core::why::{Cause, Evidence};
 
 use super::chain::Chain;
-use super::load::FULL;
 use super::{Inquiry, LIKELY, name};
 use crate::figures::mean;
 
@@ -36,19 +34,8 @@ impl<'a> Inquiry<'a> {
     }
 
     fn limit(&self, id: ServiceId) -> Option<Cause> {
-        let cores = self.service(id).cores().unwrap_or(f64::NAN) * self.gauge(id, Gauge::Running, &self.during);
-        let is_cpu_bound = self.gauge(id, Gauge::Working, &self.during) >= FULL * cores;
-        let cpu_limit = self.cpu_limit(id).filter(|_| is_cpu_bound);
-        self.unschedulable(id).or(cpu_limit).or_else(|| self.autoscaler_maximum(id))
-    }
-
-    /// That a service's pods get less CPU than they could use, if they do.
-    pub(super) fn cpu_limit(&self, id: ServiceId) -> Option<Cause> {
-        let (service, at) = (self.service(id), Part::Service(id));
-        let limit = service.pod.cpu_limit.filter(|_| service.cpu_share() < 1.0)?;
-        let claim = format!("{} is throttled by its CPU limit of {limit}", name(self.layout, at));
-        let of = "of the CPU that its workers could use is available".to_owned();
-        Some(self.finding("cpu limit", at, claim, vec![Evidence::Share { share: service.cpu_share(), of }]))
+        let cpu = || self.starvation(id).or_else(|| self.throttling(id));
+        self.unschedulable(id).or_else(cpu).or_else(|| self.autoscaler_maximum(id))
     }
 
     /// That a service's pods wait for nodes, if they do.

@@ -38,7 +38,7 @@ impl Inquiry<'_> {
         let share = |gauge, each: Option<f64>| {
             self.gauge(of, gauge, steps) / (each.unwrap_or(f64::NAN) * self.gauge(of, Gauge::Running, steps))
         };
-        share(Gauge::Busy, places.map(f64::from)).max(share(Gauge::Working, service.cores()))
+        share(Gauge::Busy, places.map(f64::from)).max(share(Gauge::Working, service.usable_cores()))
     }
 
     /// The workers per replica that an operator action has set, if one is in effect in the middle of `steps`.

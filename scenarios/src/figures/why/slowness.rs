@@ -41,9 +41,6 @@ impl Inquiry<'_> {
                 };
                 chain.replace_root(self.cause(&slow, None), last.at);
             }
-            _ if last.kind == Kind::SlowServer && !is_hampered => {
-                self.cpu_limit(id).into_iter().for_each(|limit| _ = chain.push(limit, last.at));
-            }
             _ => {}
         }
     }

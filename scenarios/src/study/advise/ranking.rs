@@ -181,7 +181,7 @@ impl Trial<'_> {
     fn extra_costs(&self, point: usize, baseline: &Results) -> Vec<ExtraCost> {
         let [base, changed] = [0, point].map(|point| &self.bench.prepared.scenarios[point].scenario);
         let services = || base.services.iter().filter_map(|(name, old)| Some((name, old, changed.services.get(name)?)));
-        let cores = |service: &Service| service.cores().map_or(f64::INFINITY, |cores| cores * service.cpu_share());
+        let cores = |service: &Service| service.usable_cores().unwrap_or(f64::INFINITY);
         let memory = |service: &Service| service.memory.as_ref().map(|memory| memory.limit);
         let nodes = |scenario: &Scenario| -> u64 {
             scenario.nodes.values().map(|pool| u64::from(pool.scale.map_or(pool.count, |scale| scale.max))).sum()

@@ -78,6 +78,20 @@ impl Scenario {
             raise("pod.cpu_limit", format!("\"{limit}\""), format!("raise the CPU limit of {name} to {limit}"));
             raise("pod.cpu_limit", "None".to_owned(), format!("remove the CPU limit of {name}"));
         }
+        if let Some(cores) = service.cores.map(|cores| cores.saturating_mul(FACTOR)) {
+            raise("cores", cores.to_string(), format!("raise the cores of {name} to {cores} per replica"));
+        }
+        // On a saturated node, pods share the CPU by their requests.
+        if let Some(request) = service.pod.cpu.filter(|cpu| !self.nodes.is_empty() && *cpu > Cores::default()) {
+            let more = Cores::milli(request.as_milli().saturating_mul(FACTOR.into()));
+            if service.pod.cpu_limit.is_none_or(|limit| more <= limit) {
+                raise("pod.cpu", format!("\"{more}\""), format!("raise the CPU request of {name} to {more}"));
+            }
+            if service.pod.cpu_limit.is_none() {
+                let about = format!("limit {name} to its CPU request of {request}");
+                raise("pod.cpu_limit", format!("\"{request}\""), about);
+            }
+        }
         if let Some(memory) = &service.memory {
             let limit = Bytes::new(memory.limit.count().saturating_mul(FACTOR.into()));
             raise("memory.limit", format!("\"{limit}\""), format!("raise the memory limit of {name} to {limit}"));

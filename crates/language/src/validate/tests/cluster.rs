@@ -65,7 +65,7 @@ fn pods() {
     let said = changed(&[
         ("cpu_limit: \"2\"", "cpu_limit: \"0\""),
         ("cpu_limit: \"2\"", "cpu_limit: \"0.5\""),
-        ("workers: None", "workers: None, pod: (cpu_limit: \"2\")"),
+        ("workers: None", "workers: None, cores: 0"),
         ("memory: \"256MiB\"", "memory: \"1GiB\""),
         ("pull: \"5s\"", "pull: Empirical(file: \"no-pulls.csv\")"),
         ("cv: 0.5", "cv: -1"),
@@ -83,13 +83,11 @@ fn pods() {
     17 |             pod: (cpu: "1", cpu_limit: "0.5", memory: "256MiB", pull: "5s", startup: LogNormal(mean: "3s", cv: 0.5)),
        |                        ^^^ at services.shop.pod.cpu
 
-    error[E007]: `cpu_limit` has no effect with unlimited workers, because each worker has its own core
-      --> shop.ron:29:45
+    error[E007]: `cores` must be at least 1
+      --> shop.ron:29:28
        |
-    29 |             workers: None, pod: (cpu_limit: "2"),
-       |                                             ^^^ at services.stock.pod.cpu_limit
-       |
-       = help: set `workers`, or `discipline: Sharing(cores: …)`
+    29 |             workers: None, cores: 0,
+       |                            ^^^^^ at services.stock.cores
 
     error[E007]: the memory request must be at most the service's `memory.limit` (512MiB), found 1GiB
       --> shop.ron:17:53

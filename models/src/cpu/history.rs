@@ -1,0 +1,77 @@
+//! Records, per service and sample, how much CPU its pods used and why they did not get more.
+
+use sim_core::Time;
+
+use super::cgroup::{CORE, Counters};
+use crate::ids::ServiceId;
+use crate::support::table::Id;
+
+/// The CPU statistics of a service's pods over an interval. Times are in CPU seconds.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+#[non_exhaustive]
+pub struct CpuUsage {
+    /// CFS periods of pods that have a CPU limit. Idle pods have none.
+    pub periods: u64,
+    /// The periods in which a pod spent its quota.
+    pub throttled_periods: u64,
+    /// CPU time used.
+    pub used: f64,
+    /// CPU time that runnable threads did not get because their quota was spent.
+    pub throttled: f64,
+    /// CPU time that runnable threads did not get because their node was saturated.
+    pub starved: f64,
+    /// CPU time that requests needed in addition because their process was still warming up.
+    pub warm_up: f64,
+    /// The other service that used the most CPU on the node of the most starved pod.
+    pub neighbour: Option<ServiceId>,
+}
+
+impl CpuUsage {
+    /// The difference between two readings of a group's counters.
+    pub(super) fn between(earlier: &Counters, later: &Counters) -> CpuUsage {
+        let seconds = |time: u128| time as f64 / (CORE as f64 * 1e9);
+        CpuUsage {
+            periods: later.periods - earlier.periods,
+            throttled_periods: later.throttled_periods - earlier.throttled_periods,
+            used: seconds(later.used - earlier.used),
+            throttled: seconds(later.throttled - earlier.throttled),
+            starved: seconds(later.starved - earlier.starved),
+            ..CpuUsage::default()
+        }
+    }
+
+    /// Adds the statistics of other pods or of another interval. The neighbour is that of the more starved part.
+    #[must_use]
+    pub fn plus(self, other: CpuUsage) -> CpuUsage {
+        let (first, second) = if other.starved > self.starved { (other, self) } else { (self, other) };
+        CpuUsage {
+            periods: self.periods + other.periods,
+            throttled_periods: self.throttled_periods + other.throttled_periods,
+            used: self.used + other.used,
+            throttled: self.throttled + other.throttled,
+            starved: self.starved + other.starved,
+            warm_up: self.warm_up + other.warm_up,
+            neighbour: first.neighbour.or(second.neighbour),
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct History {
+    /// By service, since the latest sample.
+    open: Vec<CpuUsage>,
+    pub(super) samples: Vec<(Time, ServiceId, CpuUsage)>,
+}
+
+impl History {
+    pub(super) fn add(&mut self, service: ServiceId, usage: CpuUsage) {
+        self.open.resize(self.open.len().max(service.index() + 1), CpuUsage::default());
+        self.open[service.index()] = self.open[service.index()].plus(usage);
+    }
+
+    /// Ends the interval at `now`.
+    pub(super) fn close(&mut self, now: Time) {
+        let all = (0..).map(ServiceId).zip(self.open.drain(..)).filter(|(_, usage)| *usage != CpuUsage::default());
+        self.samples.extend(all.map(|(service, usage)| (now, service, usage)));
+    }
+}

@@ -1,0 +1,264 @@
+//! CPU: nodes, the control groups of their pods, and the runnable threads in those groups.
+//!
+//! A thread runs at full speed unless its pod has more runnable threads than cores, the pod has spent its quota for the
+//! current period, or the node is saturated. A replica that none of these can affect has no control group, and each of
+//! its workers has a core of its own.
+//!
+//! Sources: "CFS Bandwidth Control" in the Linux documentation, and the kubelet's `MilliCPUToShares` and
+//! `MilliCPUToQuota`.
+//!
+//! Not modelled: time slices and context switches, the per-CPU slices of a quota, burst, the cgroups of QoS classes,
+//! the coarser weights of cgroup v2, and the CPU use of system daemons.
+
+mod cgroup;
+mod history;
+mod scheduler;
+mod settings;
+#[cfg(test)]
+mod tests;
+
+use sim_core::sim::Cx;
+use sim_core::{Cores, EventHandle, SimDuration, Time};
+
+pub use history::CpuUsage;
+pub use settings::{CpuSettings, WarmUp};
+
+use self::cgroup::{CORE, Cgroup, Counters, Quota};
+use self::history::History;
+use self::scheduler::{Scheduler, Slot};
+use crate::ids::{ReplicaId, ServiceId, TaskId};
+use crate::place::NodeId;
+use crate::world::{Event, World};
+
+/// The kubelet's default `cpuCFSQuotaPeriod`.
+const PERIOD: SimDuration = SimDuration::from_millis(100);
+/// The smallest quota that the kernel accepts.
+const QUOTA_MIN: SimDuration = SimDuration::from_millis(1);
+
+/// What a runnable thread works on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Job {
+    Task(TaskId),
+    /// The start-up of the process. It is complete when the last of its threads ends.
+    Startup {
+        is_last: bool,
+    },
+}
+
+/// The control group of a replica.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct CgroupId {
+    host: u32,
+    slot: Slot,
+}
+
+/// What a control group is created with.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct CgroupSpec {
+    /// The node that the pod shares with others, and its cores.
+    pub(crate) node: Option<(NodeId, Cores)>,
+    pub(crate) request: Cores,
+    pub(crate) limit: Option<Cores>,
+    /// The number of threads that can run at once.
+    pub(crate) cores: Option<u32>,
+    /// A random number. The kernel starts the periods of each group at a random offset.
+    pub(crate) phase: u64,
+}
+
+/// A replica's CPU usage: whole cores, and millionths of another core.
+pub(crate) type Usage = (u64, u32);
+
+#[derive(Clone, Debug)]
+struct Member {
+    replica: ReplicaId,
+    service: ServiceId,
+    spec: CgroupSpec,
+    /// The counters at the latest sample.
+    sampled: Counters,
+}
+
+#[derive(Clone, Debug)]
+struct Host {
+    scheduler: Scheduler<Job>,
+    /// By slot.
+    members: Vec<Option<Member>>,
+    timer: Option<EventHandle>,
+}
+
+/// The CPUs of all nodes that have control groups.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Cpus {
+    hosts: Vec<Host>,
+    free: Vec<u32>,
+    /// The host of each shared node that has pods.
+    by_node: Vec<Option<u32>>,
+    history: History,
+}
+
+impl CgroupSpec {
+    /// The highest rate and the quota when a fault leaves the fraction `left` of the CPU.
+    fn limits(&self, left: f64) -> (u64, Option<SimDuration>) {
+        let milli = |cores: u32| (f64::from(cores) * 1_000.0 * left).ceil() as u64;
+        let max_rate = self.cores.map_or(if left > 0.0 { u64::MAX } else { 0 }, |cores| milli(cores) * (CORE / 1_000));
+        // Without shared cores, a fault slows each thread down instead, which already spends the quota faster.
+        let left = if self.cores.is_some() && left > 0.0 { left } else { 1.0 };
+        (max_rate, self.limit.map(|limit| PERIOD.scale(limit.as_milli() as f64 / 1e3 * left).max(QUOTA_MIN)))
+    }
+}
+
+impl Cpus {
+    /// Creates the control group of a replica. Returns `None` if nothing could ever delay its threads.
+    pub(crate) fn create(&mut self, now: Time, owner: (ReplicaId, ServiceId), spec: CgroupSpec) -> Option<CgroupId> {
+        if spec.node.is_none() && spec.limit.is_none() && spec.cores.is_none() {
+            return None;
+        }
+        let host = match spec.node {
+            None => self.new_host(u64::MAX),
+            Some((node, cores)) => {
+                let index = node.0 as usize;
+                self.by_node.resize(self.by_node.len().max(index + 1), None);
+                let capacity = cores.as_milli().saturating_mul(CORE / 1_000);
+                let host = self.by_node[index].unwrap_or_else(|| self.new_host(capacity));
+                *self.by_node[index].insert(host)
+            }
+        };
+        let weight = (spec.request.as_milli().saturating_mul(1_024) / 1_000).clamp(2, 262_144);
+        let (max_rate, runtime) = spec.limits(1.0);
+        let offset = spec.phase % PERIOD.as_nanos();
+        let period_end = now + SimDuration::from_nanos(offset);
+        let quota = runtime.map(|runtime| Quota { runtime, period: PERIOD, period_end });
+        let Host { scheduler, members, .. } = &mut self.hosts[host as usize];
+        let slot = scheduler.add(Cgroup::new(weight, max_rate, quota));
+        members.resize(members.len().max(slot as usize + 1), None);
+        members[slot as usize] =
+            Some(Member { replica: owner.0, service: owner.1, spec, sampled: Counters::default() });
+        Some(CgroupId { host, slot })
+    }
+
+    fn new_host(&mut self, capacity: u64) -> u32 {
+        let host = Host { scheduler: Scheduler::new(capacity), members: Vec::new(), timer: None };
+        let Some(index) = self.free.pop() else {
+            self.hosts.push(host);
+            return self.hosts.len() as u32 - 1;
+        };
+        self.hosts[index as usize] = host;
+        index
+    }
+
+    /// Removes a control group that has no threads.
+    pub(crate) fn remove(&mut self, id: CgroupId) {
+        let Host { scheduler, members, .. } = &mut self.hosts[id.host as usize];
+        let member = members[id.slot as usize].take().expect("a control group is removed once");
+        self.history.add(member.service, CpuUsage::between(&member.sampled, &scheduler.group(id.slot).counters));
+        if scheduler.remove(id.slot) {
+            self.free.push(id.host);
+            member.spec.node.into_iter().for_each(|(node, _)| self.by_node[node.0 as usize] = None);
+        }
+    }
+
+    /// Makes a thread runnable. Call [`Cpus::reschedule`] afterwards.
+    #[inline]
+    pub(crate) fn start(&mut self, now: Time, id: CgroupId, job: Job, work: SimDuration) {
+        self.hosts[id.host as usize].scheduler.start(now, id.slot, job, work);
+    }
+
+    /// Ends all threads of a group. Returns whether it had any; if so, call [`Cpus::reschedule`].
+    pub(crate) fn stop(&mut self, now: Time, id: CgroupId) -> bool {
+        let scheduler = &mut self.hosts[id.host as usize].scheduler;
+        let has_threads = !scheduler.group(id.slot).is_idle();
+        if has_threads {
+            scheduler.change(now, id.slot).clear();
+        }
+        has_threads
+    }
+
+    /// Leaves a group the fraction `left` of its CPU; 0 pauses it. Returns whether that is a change; if so, call
+    /// [`Cpus::reschedule`] unless the group has no threads.
+    pub(crate) fn restrict(&mut self, now: Time, id: CgroupId, left: f64) -> bool {
+        let (max_rate, runtime) = self.spec(id).limits(left);
+        let scheduler = &mut self.hosts[id.host as usize].scheduler;
+        let group = scheduler.group(id.slot);
+        let is_changed = (group.max_rate, group.quota.map(|quota| quota.runtime)) != (max_rate, runtime);
+        if is_changed {
+            let group = scheduler.change(now, id.slot);
+            group.max_rate = max_rate;
+            group.quota = group.quota.zip(runtime).map(|(quota, runtime)| Quota { runtime, ..quota });
+        }
+        is_changed
+    }
+
+    /// Handles the timer of a group's node, and passes each job that has ended to `done`. Call [`Cpus::reschedule`]
+    /// afterwards.
+    #[inline]
+    pub(crate) fn finish(&mut self, now: Time, id: CgroupId, mut done: impl FnMut(ReplicaId, Job)) {
+        let Host { scheduler, members, timer } = &mut self.hosts[id.host as usize];
+        *timer = None;
+        scheduler.finish(now, |slot, job| done(member(members, slot).replica, job));
+    }
+
+    /// Divides the cores of a group's node anew, reports the usage of its replicas, and sets the node's timer.
+    #[inline]
+    pub(crate) fn reschedule(&mut self, cx: &mut Cx<'_, World>, id: CgroupId, mut uses: impl FnMut(ReplicaId, Usage)) {
+        let Host { scheduler, members, timer } = &mut self.hosts[id.host as usize];
+        if let Some(timer) = timer.take() {
+            cx.cancel(timer);
+        }
+        let next = scheduler.plan(|slot, group| {
+            // A core that the pod shares with a CPU stressor counts as fully used.
+            let usage = match group.rate == group.max_rate {
+                true => (group.rate.div_ceil(CORE), 0),
+                false => (group.rate / CORE, (group.rate % CORE) as u32),
+            };
+            uses(member(members, slot).replica, usage);
+        });
+        *timer = next.map(|(after, slot)| cx.after(after, Event::Share(member(members, slot).replica)));
+    }
+
+    pub(crate) fn spec(&self, id: CgroupId) -> &CgroupSpec {
+        &member(&self.hosts[id.host as usize].members, id.slot).spec
+    }
+
+    /// Whether the threads of a group compete for CPU time, with each other or with those of other groups.
+    pub(crate) fn is_scarce(&self, id: CgroupId) -> bool {
+        let (spec, group) = (self.spec(id), self.hosts[id.host as usize].scheduler.group(id.slot));
+        spec.cores.is_some() || spec.limit.is_some() || group.rate < group.demand()
+    }
+
+    /// The statistics of a group since it was created.
+    pub(crate) fn usage(&self, id: CgroupId) -> CpuUsage {
+        CpuUsage::between(&Counters::default(), &self.hosts[id.host as usize].scheduler.group(id.slot).counters)
+    }
+
+    /// Counts CPU time that a request needs in addition because its process is warming up.
+    pub(crate) fn count_warm_up(&mut self, service: ServiceId, extra: SimDuration) {
+        self.history.add(service, CpuUsage { warm_up: extra.as_secs_f64(), ..CpuUsage::default() });
+    }
+
+    /// Appends the statistics since the previous sample to the history.
+    pub(crate) fn sample(&mut self, now: Time) {
+        let mut pods = Vec::new();
+        for Host { scheduler, members, .. } in &mut self.hosts {
+            pods.clear();
+            for (slot, member) in (0..).zip(members).filter_map(|(slot, member)| Some((slot, member.as_mut()?))) {
+                let counters = scheduler.group(slot).counters;
+                let usage = CpuUsage::between(&std::mem::replace(&mut member.sampled, counters), &counters);
+                pods.push((member.service, usage));
+            }
+            for &(service, usage) in &pods {
+                let others = pods.iter().filter(|(other, of_other)| *other != service && of_other.used > 0.0);
+                let busiest = || others.max_by(|(_, one), (_, other)| one.used.total_cmp(&other.used));
+                let neighbour = (usage.starved > 0.0).then(busiest).flatten().map(|(other, _)| *other);
+                self.history.add(service, CpuUsage { neighbour, ..usage });
+            }
+        }
+        self.history.close(now);
+    }
+
+    pub(crate) fn history(&self) -> &[(Time, ServiceId, CpuUsage)] {
+        &self.history.samples
+    }
+}
+
+fn member(members: &[Option<Member>], slot: Slot) -> &Member {
+    members[slot as usize].as_ref().expect("a control group has a replica")
+}

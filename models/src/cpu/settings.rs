@@ -1,0 +1,52 @@
+//! The CPU settings of a pod.
+
+use schema_derive::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sim_core::{Cores, SettingsError, SimDuration, Time};
+
+/// Warm-up of a new process, such as JIT compilation in a JVM: requests need more CPU time at first.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct WarmUp {
+    /// How many times as much CPU time a request needs when the process starts to listen. The factor falls linearly
+    /// to 1.
+    pub slowdown: f64,
+    /// Time from when the process starts to listen until it runs at full speed.
+    pub duration: SimDuration,
+}
+
+impl WarmUp {
+    /// Says what is wrong with the settings, if anything.
+    pub fn validate(&self) -> Result<(), SettingsError> {
+        if !(self.slowdown > 1.0 && self.slowdown <= 1_000.0) {
+            let found = self.slowdown;
+            return Err(SettingsError::at(
+                "slowdown",
+                format_args!("must be above 1 and at most 1,000, found {found}"),
+            ));
+        }
+        match self.duration {
+            SimDuration::ZERO => Err(SettingsError::at("duration", format_args!("must be greater than 0"))),
+            _ => Ok(()),
+        }
+    }
+
+    /// The slowdown at `now` of a process that has listened since `started`. `None` once it is warm.
+    pub(crate) fn factor(&self, started: Time, now: Time) -> Option<f64> {
+        let left = 1.0 - now.since(started).as_secs_f64() / self.duration.as_secs_f64();
+        (left > 0.0).then_some(1.0 + (self.slowdown - 1.0) * left)
+    }
+}
+
+/// How the pods of a service use CPU.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+#[non_exhaustive]
+pub struct CpuSettings {
+    /// The CPU limit, which is enforced as a CFS quota.
+    pub limit: Option<Cores>,
+    /// The cores that the requests of a pod share. `None` leaves that to the service's discipline.
+    pub cores: Option<u32>,
+    /// The slowdown after each start.
+    pub warm_up: Option<WarmUp>,
+}

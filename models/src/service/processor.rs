@@ -1,0 +1,165 @@
+//! Connects replicas to the [CPU model](crate::cpu), and keeps their CPU usage gauges.
+
+use sim_core::sim::Cx;
+use sim_core::stats::TimeWeighted;
+use sim_core::{Cores, SimDuration, Time};
+
+use super::{Discipline, Replica, Servers, Service};
+use crate::cpu::{CgroupId, CgroupSpec, Job, Usage};
+use crate::ids::ReplicaId;
+use crate::place::NodeId;
+use crate::world::World;
+
+/// More threads than this do not share the start-up of a process.
+const STARTUP_THREADS_MAX: u32 = 1_024;
+
+/// What a pod's place and template contribute to its control group.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct PodCpu {
+    /// The node that the pod shares with others, and its cores.
+    pub(crate) node: Option<(NodeId, Cores)>,
+    pub(crate) request: Cores,
+    /// A CPU limit as a fraction of the replica's cores.
+    pub(crate) share: Option<f64>,
+    /// A random number.
+    pub(crate) phase: u64,
+}
+
+impl Service {
+    /// The cores that the requests of each replica share. `None` if each worker has its own.
+    pub(crate) fn shared_cores(&self) -> Option<u32> {
+        match self.settings.discipline {
+            Discipline::Sharing { cores } => Some(cores),
+            _ => self.cpu.cores,
+        }
+    }
+}
+
+impl Replica {
+    /// The number of threads that can run at once. `None` if it is unlimited.
+    pub(crate) fn cores(&self) -> Option<u32> {
+        self.shared_cores.or(Some(self.workers).filter(|workers| *workers < u32::MAX))
+    }
+
+    /// Changes the CPU usage of the replica and of its service.
+    ///
+    /// The gauges count whole cores. A fraction of a core is added when it ends, as one core for that fraction of the
+    /// time.
+    #[inline]
+    fn set_usage(&mut self, now: Time, total: &mut TimeWeighted, (cores, fraction): Usage) {
+        let (since, earlier) = std::mem::replace(&mut self.part_core, (now, fraction));
+        if earlier > 0 {
+            let until = since + now.since(since).scale(f64::from(earlier) / 1e6);
+            for gauge in [&mut self.working, &mut *total] {
+                gauge.rise(since);
+                gauge.fall(until);
+            }
+        }
+        if cores != self.working.value() {
+            total.set(now, total.value() - self.working.value() + cores);
+            self.working.set(now, cores);
+        }
+    }
+}
+
+impl Servers {
+    /// Gives a replica the control group of a new pod, if it needs one.
+    pub(crate) fn attach_cpu(&mut self, now: Time, id: ReplicaId, pod: PodCpu) {
+        self.detach_cpu(id);
+        let replica = &mut self.replicas[id];
+        let service = &self.services[replica.service];
+        replica.shared_cores = service.shared_cores();
+        let of_share = pod.share.zip(replica.cores()).map(|(share, cores)| (share * f64::from(cores) * 1e3) as u64);
+        let limit = service.cpu.limit.or(of_share.map(Cores::milli));
+        let PodCpu { node, request, phase, .. } = pod;
+        let spec = CgroupSpec { node, request, limit, cores: replica.shared_cores, phase };
+        replica.cgroup = self.cpus.create(now, (id, replica.service), spec);
+    }
+
+    /// Removes the control group of a replica whose process has ended.
+    pub(super) fn detach_cpu(&mut self, id: ReplicaId) {
+        self.replicas[id].warming_since = None;
+        self.replicas[id].cgroup.take().into_iter().for_each(|cgroup| self.cpus.remove(cgroup));
+    }
+
+    /// Starts a thread in a control group.
+    #[inline]
+    pub(crate) fn start_job(&mut self, cx: &mut Cx<'_, World>, cgroup: CgroupId, job: Job, work: SimDuration) {
+        self.cpus.start(cx.now, cgroup, job, work);
+        self.reschedule(cx, cgroup);
+    }
+
+    /// Runs a start-up that takes `duration` on all the cores that the replica shares, or else on those that it
+    /// requests.
+    pub(crate) fn start_up(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId, cgroup: CgroupId, duration: SimDuration) {
+        let replica = &self.replicas[id];
+        let requested = self.cpus.spec(cgroup).request.as_milli().div_ceil(1_000).min(replica.workers.into()) as u32;
+        let threads = replica.shared_cores.unwrap_or(requested).clamp(1, STARTUP_THREADS_MAX);
+        for thread in 1..=threads {
+            self.cpus.start(cx.now, cgroup, Job::Startup { is_last: thread == threads }, duration);
+        }
+        self.reschedule(cx, cgroup);
+    }
+
+    /// Handles the CPU timer of a replica's node, and passes each job that has ended there to `done`.
+    #[inline]
+    pub(crate) fn finish_jobs(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId, done: impl FnMut(ReplicaId, Job)) {
+        let cgroup = self.replicas[id].cgroup.expect("only a control group with threads sets a CPU timer");
+        self.cpus.finish(cx.now, cgroup, done);
+        self.reschedule(cx, cgroup);
+    }
+
+    /// Ends all CPU work of a replica.
+    pub(crate) fn stop_jobs(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId) {
+        match self.replicas[id].cgroup {
+            Some(cgroup) if self.cpus.stop(cx.now, cgroup) => self.reschedule(cx, cgroup),
+            Some(_) => {}
+            None => self.set_busy_cores(cx.now, id, 0),
+        }
+    }
+
+    /// Sets the CPU usage of a replica that has no control group.
+    pub(crate) fn set_busy_cores(&mut self, now: Time, id: ReplicaId, cores: u64) {
+        let (replica, service) = self.with_service(id);
+        replica.set_usage(now, &mut service.levels.working, (cores, 0));
+    }
+
+    /// Leaves a replica's control group, if it has one, the fraction `left` of its CPU. 0 pauses it.
+    pub(super) fn restrict_cpu(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId, left: f64) {
+        if let Some(cgroup) = self.replicas[id].cgroup
+            && self.cpus.restrict(cx.now, cgroup, left)
+        {
+            self.reschedule(cx, cgroup);
+        }
+    }
+
+    fn reschedule(&mut self, cx: &mut Cx<'_, World>, cgroup: CgroupId) {
+        let (Servers { services, replicas, cpus }, now) = (self, cx.now);
+        cpus.reschedule(cx, cgroup, |id, usage| {
+            let replica = &mut replicas[id];
+            replica.set_usage(now, &mut services[replica.service].levels.working, usage);
+        });
+    }
+
+    /// The CPU time that `work` takes on a replica that may still be warming up.
+    #[cold]
+    pub(crate) fn while_warming_up(&mut self, now: Time, id: ReplicaId, work: SimDuration) -> SimDuration {
+        let (replica, service) = self.with_service(id);
+        let warm_up = service.cpu.warm_up.zip(replica.warming_since);
+        let Some(factor) = warm_up.and_then(|(warm_up, since)| warm_up.factor(since, now)) else {
+            replica.warming_since = None;
+            return work;
+        };
+        let (service, slowed) = (replica.service, work.scale(factor));
+        self.cpus.count_warm_up(service, slowed.saturating_sub(work));
+        slowed
+    }
+
+    /// Brings the CPU usage gauges up to date, before they are read.
+    pub(crate) fn update_cpu_gauges(&mut self, now: Time) {
+        for replica in (&mut self.replicas).into_iter().filter(|replica| replica.part_core.1 > 0) {
+            let usage = (replica.working.value(), replica.part_core.1);
+            replica.set_usage(now, &mut self.services[replica.service].levels.working, usage);
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! Is a service short of CPU because of its limit, its node or the warm-up of its new pods?
+
+use std::ops::Range;
+
+use models::cpu::CpuUsage;
+use models::requests::setback::Part;
+use models::service::ServiceId;
+use models::world::Gauge;
+use sim_core::Time;
+use sim_core::why::{Cause, Evidence};
+
+use super::baseline::CHANGED;
+use super::chain::Chain;
+use super::{Inquiry, name};
+use crate::figures::cpu::{starved_share, throttled_share};
+
+/// Time lost to throttling, the node or warm-up is a cause from this fraction of the CPU time used.
+const SIGNIFICANT: f64 = 0.25;
+
+impl Inquiry<'_> {
+    fn cpu_usage(&self, id: ServiceId, steps: &Range<usize>) -> CpuUsage {
+        let start = |step: usize| step.checked_sub(1).map_or(Time::ZERO, |before| self.measure.run.steps[before].end);
+        self.measure.cpu_usage(id, start(steps.start), start(steps.end))
+    }
+
+    /// Whether the threads of a service lose much time to throttling or to a saturated node.
+    pub(super) fn waits_for_cpu(&self, id: ServiceId, steps: &Range<usize>) -> bool {
+        let usage = self.cpu_usage(id, steps);
+        usage.throttled + usage.starved > SIGNIFICANT * usage.used
+    }
+
+    /// That a service is throttled by its CPU limit, if it is.
+    pub(super) fn throttling(&self, id: ServiceId) -> Option<Cause> {
+        let (usage, at) = (self.cpu_usage(id, &self.during), Part::Service(id));
+        let limit = self.service(id).pod.cpu_limit.filter(|_| usage.throttled > SIGNIFICANT * usage.used)?;
+        let claim = format!("{} is throttled by its CPU limit of {limit}", name(self.layout, at));
+        let of = "of its CPU periods are throttled".to_owned();
+        Some(self.finding("cpu limit", at, claim, vec![Evidence::Share { share: throttled_share(&usage), of }]))
+    }
+
+    /// That the nodes of a service are saturated, if they are.
+    pub(super) fn starvation(&self, id: ServiceId) -> Option<Cause> {
+        let (usage, at) = (self.cpu_usage(id, &self.during), Part::Service(id));
+        (usage.starved > (SIGNIFICANT * usage.used).max(usage.throttled)).then(|| {
+            let claim = format!("the nodes of {} are out of CPU", name(self.layout, at));
+            let of = "of the time that its threads could run, they wait for a core".to_owned();
+            self.finding("node cpu", at, claim, vec![Evidence::Share { share: starved_share(&usage), of }])
+        })
+    }
+
+    /// Adds the warm-up of a service's new pods, if that takes much of its CPU.
+    pub(super) fn explain_warm_up(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        let at = Part::Service(id);
+        // Usage is taken from the gauge, because pods without a control group have no other.
+        let used = self.gauge(id, Gauge::Working, &self.during) * self.seconds(&self.during);
+        let extra = self.cpu_usage(id, &self.during).warm_up;
+        let share = extra / used.max(extra);
+        let claim = format!("new pods of {} are still warming up", name(self.layout, at));
+        let evidence = Evidence::Share { share, of: "of its CPU time is due to warm-up".to_owned() };
+        share > SIGNIFICANT && chain.push(self.finding("warm-up", at, claim, vec![evidence]), at)
+    }
+
+    /// Adds the saturated nodes of a service and the other service that has saturated them, if there is one.
+    pub(super) fn explain_neighbour(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        let (Some(starvation), Some(other)) = (self.starvation(id), self.cpu_usage(id, &self.during).neighbour) else {
+            return false;
+        };
+        // On a saturated node usage cannot rise, so what a service's threads ask for is compared.
+        let demand = |of: ServiceId, steps: &Range<usize>| {
+            let usage = self.cpu_usage(of, steps);
+            (usage.used + usage.starved) / self.seconds(steps)
+        };
+        let cores = |of: ServiceId, steps: &Range<usize>| self.gauge(of, Gauge::Working, steps);
+        let (before, during) = (self.before(|steps| cores(other, steps)), cores(other, &self.during));
+        let own_before = self.before(|steps| cores(id, steps));
+        let is_noisy = match before.is_finite() {
+            true => during > CHANGED * before && during - before > cores(id, &self.during) - own_before,
+            false => during >= cores(id, &self.during) && demand(other, &self.during) >= demand(id, &self.during) / 2.0,
+        };
+        if !is_noisy || !chain.push(starvation, Part::Service(id)) {
+            return false;
+        }
+        let at = Part::Service(other);
+        let claim = format!("{} is a noisy neighbour on those nodes", name(self.layout, at));
+        let usual = if before.is_finite() { format!(", up from {before:.1}") } else { String::new() };
+        let evidence = vec![Evidence::Seen(format!("it uses {during:.1} cores{usual}"))];
+        if chain.push(self.finding("noisy neighbour", at, claim, evidence), at) && !self.explain_warm_up(chain, other) {
+            let sites = self.sites_to(other);
+            _ = self.earliest_first(&self.during).iter().any(|part| part.explain_load(chain, &sites));
+        }
+        true
+    }
+}
