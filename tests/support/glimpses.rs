@@ -94,6 +94,7 @@ pub(crate) const GLIMPSES: &[(&str, &[&str])] = &[
         ],
     ),
     ("cold-model", &["duration=10min", "replications=2", "workloads.reviews.rate=30/h"]),
+    ("cold-start", &["duration=1min", "replications=2", r#"releases[0].when=At("5s")"#, "workloads.users.rate=60/s"]),
     (
         "consumer-lag",
         &["duration=90s", "replications=2", r#"releases[0].when=At("15s")"#, r#"faults[0].when=At("60s")"#],
@@ -108,6 +109,7 @@ pub(crate) const GLIMPSES: &[(&str, &[&str])] = &[
             "faults[0].lasts=60s",
         ],
     ),
+    ("cpu-throttling", &["duration=1min", "replications=2"]),
     ("durability", &["duration=438h", "replications=2", "sample_every=24h"]),
     ("ensemble", &["duration=60s", "replications=2"]),
     (
@@ -241,6 +243,7 @@ pub(crate) const GLIMPSES: &[(&str, &[&str])] = &[
             r#"actions=[(do: Restore("orders"), when: At("3min"))]"#,
         ],
     ),
+    ("noisy-neighbour", &["duration=150s", "replications=2"]),
     (
         "noisy-pager",
         &[
