@@ -222,6 +222,18 @@ fn left_out(all: &Directive, system: &mut System) {
     for name in ["include", "limit_conn"].iter().filter(|name| names.contains(**name)) {
         system.note("nginx", format!("the {name} directive is not imported"));
     }
+    let mut delays = BTreeSet::new();
+    all.visit(&mut |directive| {
+        if directive.name == "limit_req" {
+            delays.extend(directive.value("delay").map(str::to_owned));
+        }
+    });
+    for delay in delays {
+        system.note(
+            "nginx",
+            format!("the limit_req parameter delay={delay} is not imported; add `delay: {delay}` to its `LeakyBucket`"),
+        );
+    }
     let (mut declared, mut used) = (Vec::new(), BTreeSet::new());
     all.visit(&mut |directive| match directive.name.as_str() {
         "proxy_cache_path" => {

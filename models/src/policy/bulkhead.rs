@@ -4,7 +4,9 @@
 //! the lowest priority is rejected.
 //!
 //! Sources: resilience4j's `Bulkhead`, whose queue is unbounded and limited only by `wait`; Polly's
-//! `maxQueuingActions`.
+//! `maxQueuingActions`; Envoy's `conn_pool_base.cc` for `connect_time`.
+//!
+//! Not modelled: connections that close, and a call that waits for a new connection taking one that is freed earlier.
 
 use std::collections::BTreeMap;
 
@@ -30,11 +32,17 @@ pub struct Bulkhead {
     pub queue: u32,
     /// Maximum time in the queue. Default: no limit. Upstream: resilience4j `maxWaitDuration`.
     pub wait: Option<SimDuration>,
+    /// Time to open a connection. If set, each concurrent call needs a connection, which is opened on demand and then
+    /// reused. A call counts towards `queue` while its connection opens, so a `queue` of 0 rejects every call. This
+    /// models Envoy 1.40 with HTTP/1.1, where `at_once` is `max_connections` and `queue` is `max_pending_requests`.
+    /// Default: no connections are needed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub connect_time: Option<SimDuration>,
 }
 
 impl Default for Bulkhead {
     fn default() -> Bulkhead {
-        Bulkhead { at_once: 25, queue: 0, wait: None }
+        Bulkhead { at_once: 25, queue: 0, wait: None, connect_time: None }
     }
 }
 
@@ -47,6 +55,7 @@ impl Settings for Bulkhead {
             "must be longer than 0s; to reject calls immediately, remove it and set `queue` to 0"
         );
         refuse!(self.wait.is_some() && self.queue == 0, "wait", "requires a `queue` of at least 1");
+        refuse!(self.connect_time == Some(SimDuration::ZERO), "connect_time", "must be longer than 0s");
         Ok(())
     }
 
@@ -74,7 +83,16 @@ impl Settings for Bulkhead {
     }
 
     fn build(&self) -> Box<dyn Policy> {
-        Box::new(Places { settings: *self, taken: 0, came: 0, refused: 0, line: BTreeMap::new(), left: Vec::new() })
+        Box::new(Places {
+            settings: *self,
+            open: if self.connect_time.is_some() { 0 } else { self.at_once },
+            connecting: Vec::new(),
+            taken: 0,
+            came: 0,
+            refused: 0,
+            line: BTreeMap::new(),
+            left: Vec::new(),
+        })
     }
 }
 
@@ -85,6 +103,10 @@ type Turn = (std::cmp::Reverse<u8>, u64);
 #[derive(Clone, Debug)]
 struct Places {
     settings: Bulkhead,
+    /// Slots whose connection is open or opening; all of them if no connections are needed.
+    open: u32,
+    /// Calls that wait for a new connection, and when it is ready.
+    connecting: Vec<(CallId, Time)>,
     taken: u32,
     came: u64,
     refused: u64,
@@ -94,14 +116,23 @@ struct Places {
 }
 
 impl Policy for Places {
-    fn admit(&mut self, _now: Time, call: &mut CallContext<'_>) -> Admit {
-        if self.taken < self.settings.at_once {
+    fn admit(&mut self, now: Time, call: &mut CallContext<'_>) -> Admit {
+        if self.taken < self.open {
             self.taken += 1;
             return Admit::Pass;
         }
+        self.connecting.retain(|(_, ready)| *ready > now);
+        let is_full = self.line.len() + self.connecting.len() >= self.settings.queue as usize;
+        if let Some(connect_time) = self.settings.connect_time.filter(|_| !is_full && self.open < self.settings.at_once)
+        {
+            self.open += 1;
+            self.taken += 1;
+            self.connecting.push((call.id, now + connect_time));
+            return Admit::PassAfter(connect_time);
+        }
         self.came += 1;
         let turn = (std::cmp::Reverse(call.priority), self.came);
-        if self.line.len() >= self.settings.queue as usize {
+        if is_full {
             let last = self.line.last_key_value().map(|(last, waiting)| (*last, *waiting));
             let Some((last, displaced)) = last.filter(|(last, _)| turn < *last) else {
                 self.refused += 1;
@@ -118,6 +149,7 @@ impl Policy for Places {
     }
 
     fn settle(&mut self, _now: Time, call: &mut CallContext<'_>, outcome: Outcome) -> Settle {
+        self.connecting.retain(|(id, _)| *id != call.id);
         if let Some(index) = self.left.iter().position(|left| *left == call.id) {
             self.left.swap_remove(index);
         } else if self.line.remove(&(std::cmp::Reverse(call.priority), call.memo.span.as_nanos())).is_none() {

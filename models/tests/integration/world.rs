@@ -362,14 +362,24 @@ fn every_passage_meets_exactly_one_settle() {
             trials: 3,
             ..CircuitBreaker::default()
         }),
-        CallPolicy::Bulkhead(Bulkhead { at_once: 2, queue: 3, wait: Some(SimDuration::from_millis(120)) }),
+        CallPolicy::Bulkhead(Bulkhead {
+            at_once: 2,
+            queue: 3,
+            wait: Some(SimDuration::from_millis(120)),
+            connect_time: None,
+        }),
         CallPolicy::AdaptiveTimeout(AdaptiveTimeout { percentile: Ratio::new(0.3), times: 1.0, ..Default::default() }),
         CallPolicy::AdaptiveConcurrency(AdaptiveConcurrency {
             by: Estimator::Vegas(Vegas { first: 2, max: 5, ..Default::default() }),
             window: None,
         }),
         CallPolicy::RateLimit(RateLimit {
-            by: Limiter::LeakyBucket(LeakyBucket { rate: Rate::per_second(30.0), burst: 4, at_once: false }),
+            by: Limiter::LeakyBucket(LeakyBucket {
+                rate: Rate::per_second(30.0),
+                burst: 4,
+                at_once: false,
+                delay: None,
+            }),
             per_key: false,
             shared: false,
         }),

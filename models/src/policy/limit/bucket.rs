@@ -36,6 +36,10 @@ pub struct LeakyBucket {
     /// nginx `limit_req nodelay`.
     #[serde(default)]
     pub at_once: bool,
+    /// Number of calls in a burst that proceed immediately. Later calls are delayed to the rate. Requires `burst`, and
+    /// cannot be combined with `at_once`. Default: 0. Upstream: nginx 1.22 `limit_req delay`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub delay: Option<u32>,
 }
 
 /// From one call to the next.
@@ -68,12 +72,17 @@ impl LimitSettings for TokenBucket {
     fn build(&self) -> Box<dyn Limit> {
         let size = self.size.map_or(self.rate.as_per_second(), f64::from).max(1.0);
         let between = between(self.rate);
-        Box::new(Bucket { between, most: between.scale(size - 1.0), at_once: true, clear: Time::ZERO })
+        let most = between.scale(size - 1.0);
+        Box::new(Bucket { between, most, undelayed: most, clear: Time::ZERO })
     }
 }
 
 impl LimitSettings for LeakyBucket {
     fn validate(&self) -> Result<(), SettingsError> {
+        if self.delay.is_some_and(|delay| delay > 0) {
+            refuse!(self.at_once, "delay", "cannot be combined with `at_once`, which never delays a call");
+            refuse!(self.burst == 0, "delay", "has no effect without `burst`");
+        }
         check(self.rate)
     }
 
@@ -86,7 +95,8 @@ impl LimitSettings for LeakyBucket {
     fn build(&self) -> Box<dyn Limit> {
         let between = between(self.rate);
         let most = between * u64::from(self.burst);
-        Box::new(Bucket { between, most, at_once: self.at_once, clear: Time::ZERO })
+        let undelayed = if self.at_once { most } else { between * u64::from(self.delay.unwrap_or(0).min(self.burst)) };
+        Box::new(Bucket { between, most, undelayed, clear: Time::ZERO })
     }
 }
 
@@ -95,7 +105,8 @@ struct Bucket {
     between: SimDuration,
     /// How far ahead of the rate calls may be.
     most: SimDuration,
-    at_once: bool,
+    /// How far ahead of the rate calls may be before they are delayed.
+    undelayed: SimDuration,
     /// When the rate has caught up with all calls so far.
     clear: Time,
 }
@@ -105,7 +116,7 @@ impl Limit for Bucket {
         let ahead = self.clear.max(now).since(now);
         (ahead <= self.most).then(|| {
             self.clear = now + ahead + self.between;
-            if self.at_once { SimDuration::ZERO } else { ahead }
+            ahead.saturating_sub(self.undelayed)
         })
     }
 
