@@ -26,15 +26,20 @@ struct Entry {
 }
 
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct Input {
     about: String,
     config: BTreeMap<String, Value>,
     clients: Vec<Client>,
     #[serde(default)]
     connect_on_arrival: bool,
+    /// The expected samples repeat these times.
+    #[serde(default, rename = "sample_at")]
+    _sample_at: Vec<i64>,
 }
 
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct Client {
     at: i64,
     /// Of PgBouncer's clients.
@@ -106,6 +111,7 @@ fn pgbouncer(entry: &Entry) -> Result<(), String> {
             ("pool_mode", Some("statement")) => settings.mode = Mode::Statement,
             ("default_pool_size", None) => settings.max = count,
             ("min_pool_size", None) => settings.min = count,
+            ("max_db_connections", None) => settings.max_db_connections = (count > 0).then_some(count),
             ("max_client_conn", None) => settings.clients = count,
             ("query_wait_timeout", None) => settings.timeout = span,
             ("server_idle_timeout", None) => settings.idle_timeout = span,

@@ -152,6 +152,11 @@ pub struct PgBouncer {
     /// Reserve pool: extra connections for clients that have waited too long. Default: none.
     #[serde(default)]
     pub reserve: Option<Reserve>,
+    /// Maximum number of server connections to the database, including the reserve. It applies to each pooler
+    /// separately, so to each sidecar if `shared` is false. Default: no limit.
+    /// Upstream: PgBouncer 1.18 `max_db_connections`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_db_connections: Option<u32>,
     /// Maximum number of client connections. Further clients are rejected. Default: 100.
     /// Upstream: PgBouncer `max_client_conn`.
     #[serde(default = "hundred")]
@@ -301,6 +306,23 @@ impl Settings for Pool {
     }
 }
 
+impl PgBouncer {
+    /// Returns the maximum number of server connections, excluding the reserve, within `max_db_connections`.
+    pub fn pool_size(&self) -> u32 {
+        self.capped(self.max)
+    }
+
+    /// Limits a number of server connections to `max_db_connections`.
+    fn capped(&self, connections: u32) -> u32 {
+        self.max_db_connections.map_or(connections, |limit| connections.min(limit))
+    }
+
+    /// Returns the pool size plus the reserve, regardless of `max_db_connections`.
+    fn with_reserve(&self) -> u32 {
+        self.max.saturating_add(self.reserve.map_or(0, |reserve| reserve.size))
+    }
+}
+
 impl Settings for PgBouncer {
     fn validate(&self) -> Result<(), SettingsError> {
         check_max(self.max)?;
@@ -308,6 +330,22 @@ impl Settings for PgBouncer {
         refuse!(self.min > self.max, "min", "must not exceed `max` ({1}), got {0}", self.min, self.max);
         refuse!(self.reserve.is_some_and(|reserve| reserve.size == 0), "reserve.size", "must be at least 1");
         refuse!(self.lifetime < SimDuration::from_secs(1), "lifetime", "must be at least 1s, PgBouncer's minimum");
+        if let Some(limit) = self.max_db_connections {
+            let most = self.with_reserve();
+            refuse!(limit == 0, "max_db_connections", "must be at least 1; omit it for no limit");
+            refuse!(
+                limit > most,
+                "max_db_connections",
+                "has no effect above `max` plus the reserve ({most}), got {limit}"
+            );
+            refuse!(self.min > limit, "min", "must not exceed `max_db_connections` ({limit}), got {}", self.min);
+            refuse!(
+                self.reserve.is_some() && limit <= self.max,
+                "reserve",
+                "has no effect unless `max_db_connections` ({limit}) exceeds `max` ({})",
+                self.max
+            );
+        }
         Ok(())
     }
 
@@ -315,6 +353,14 @@ impl Settings for PgBouncer {
 
     fn levers(&self) -> Vec<CandidateChange> {
         let mut levers = other_sizes(self.max);
+        let most = self.with_reserve();
+        if self.capped(most) < most {
+            levers.push(CandidateChange::new(
+                "max_db_connections",
+                most,
+                format!("a database connection limit of {most}"),
+            ));
+        }
         if self.mode == Mode::Session {
             levers.push(CandidateChange::new("mode", "Transaction", "transaction pooling"));
         }

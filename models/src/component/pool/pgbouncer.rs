@@ -104,9 +104,9 @@ impl Bouncer {
         }
     }
 
-    /// Opens one more, if there may be one.
+    /// Starts opening a connection, if the limits allow one.
     fn open(&mut self, now: Time) {
-        let has_room = self.shelf.len() < self.settings.max as usize;
+        let has_room = self.shelf.len() < self.settings.pool_size() as usize;
         let may_open = has_room || self.reserve_at().is_some_and(|at| at <= now);
         if !self.is_opening && now >= self.rests_until && may_open {
             (self.is_opening, self.rests_until) = (true, now + LOGIN_RETRY);
@@ -114,11 +114,11 @@ impl Bouncer {
         }
     }
 
-    /// When one of the reserve may be opened for who has waited longest.
+    /// Returns when a reserve connection may be opened for the longest-waiting client.
     fn reserve_at(&self) -> Option<Time> {
-        let Reserve { size, after } = self.settings.reserve?;
+        let Reserve { after, .. } = self.settings.reserve?;
         let (_, since) = self.shelf.waiting().front()?;
-        let has_more = self.shelf.len() < (self.settings.max + size) as usize;
+        let has_more = self.shelf.len() < self.settings.capped(self.settings.with_reserve()) as usize;
         has_more.then_some(*since + after)
     }
 
@@ -146,9 +146,9 @@ impl Bouncer {
         self.retired.map(|last| last + self.settings.lifetime / u64::from(self.settings.max))
     }
 
-    /// Whether connections are missing to the minimum, which is kept for clients.
+    /// Returns whether the pool is below its minimum size, which applies only while clients are connected.
     fn is_short(&self) -> bool {
-        self.shelf.len() < self.settings.min as usize && !self.clients.is_empty()
+        self.shelf.len() < self.settings.capped(self.settings.min) as usize && !self.clients.is_empty()
     }
 
     fn look_at_clock(&mut self, now: Time) {
@@ -227,7 +227,7 @@ impl Rules for Bouncer {
         let PgBouncer { min, timeout, idle_timeout, .. } = self.settings;
         let shelf = &self.shelf;
         let gives_up = shelf.waiting().front().map(|(_, since)| *since + timeout + MOMENT);
-        let is_wanted = !shelf.waiting().is_empty() && shelf.len() < self.settings.max as usize;
+        let is_wanted = !shelf.waiting().is_empty() && shelf.len() < self.settings.pool_size() as usize;
         let opens = if self.is_short() || is_wanted { Some(self.rests_until) } else { self.reserve_at() };
         let is_spare = min == 0 || shelf.len() > min as usize;
         let idle = shelf.idle().first().filter(|_| is_spare);
