@@ -80,6 +80,22 @@ pub enum Split {
     Never,
 }
 
+impl Split {
+    /// Returns the size above which a range splits on a shard with this many ranges, or `None` if it never does.
+    pub fn threshold(self, max_size: Bytes, ranges: u64) -> Option<Bytes> {
+        let initial = |flush_size: Bytes| flush_size.count().saturating_mul(2);
+        Some(match self {
+            Split::Never => return None,
+            // HBase applies the formula only from 1 to 100 regions.
+            Split::IncreasingToUpperBound { flush_size } if (1..=100).contains(&ranges) => {
+                Bytes::new(initial(flush_size).saturating_mul(ranges.pow(3)).min(max_size.count()))
+            }
+            Split::Stepping { flush_size } if ranges == 1 => Bytes::new(initial(flush_size)),
+            Split::ConstantSize | Split::IncreasingToUpperBound { .. } | Split::Stepping { .. } => max_size,
+        })
+    }
+}
+
 /// Balancer policy: when ranges move between shards.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -175,21 +191,11 @@ struct Rules {
 }
 
 impl Rules {
-    /// How many records a range may have on a shard with so many ranges.
+    /// Returns the maximum number of records in a range, on a shard with this many ranges.
     fn records_max(&self, ranges: u64) -> u64 {
-        let max_size = self.settings.max_size.count();
-        let size = match self.settings.split {
-            Split::ConstantSize => max_size,
-            Split::IncreasingToUpperBound { flush_size } => {
-                let growing = ranges.saturating_pow(3).saturating_mul(2).saturating_mul(flush_size.count());
-                growing.min(max_size)
-            }
-            Split::Stepping { flush_size } if ranges == 1 => flush_size.count().saturating_mul(2),
-            Split::Stepping { .. } => max_size,
-            Split::Never => return u64::MAX,
-        };
+        let Some(size) = self.settings.split.threshold(self.settings.max_size, ranges) else { return u64::MAX };
         // A range of one record cannot be split.
-        (size / self.record_size).max(1)
+        (size.count() / self.record_size).max(1)
     }
 
     /// The ranges that are too large.
