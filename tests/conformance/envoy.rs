@@ -1,42 +1,31 @@
 //! Compares concurrency limits, outlier detection, priority levels and panic mode with recordings of Envoy.
 
+mod outliers;
+
 use std::path::Path;
 
-use models::balance::{
-    BackendId, Balancer, BuildContext, Choice, Outliers, Picked, Pool, Priorities, RoundRobin, Settled,
-};
+use models::balance::{BackendId, Balancer, BuildContext, Choice, Outliers, Picked, Pool, Priorities, Settled};
 use models::outcome::Outcome;
 use models::place::{Place, RegionId};
 use models::world::{Fact, World};
 use scenarios::assemble::assemble;
 use scenarios::text::Source;
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
 use sim_core::{Observer, Ratio, RequestRng, Seed, Sim, SimDuration, Time};
 
+pub(crate) use self::outliers::outliers;
 use crate::case::Case;
-
-#[derive(Deserialize)]
-struct File<T> {
-    cases: Vec<T>,
-}
-
-fn cases<T: DeserializeOwned>(file: &str, run: impl Fn(&T) -> Result<(), String>) -> Vec<Case> {
-    match crate::json::parse::<File<T>>(file) {
-        Ok(File { cases }) => {
-            cases.iter().enumerate().map(|(index, case)| Case::new(format!("case {index}"), || run(case))).collect()
-        }
-        Err(error) => Case::unreadable(error),
-    }
-}
+use crate::json::numbered;
+use crate::settings::Settings;
 
 fn same(what: &str, got: f64, recorded: f64, off: f64) -> Result<(), String> {
     if (got - recorded).abs() <= off { Ok(()) } else { Err(format!("{what} is {got}, recorded {recorded}")) }
 }
 
-/// A pool whose servers are asked one after the other, at one instant.
+/// A pool that receives sequential requests, each of which completes instantly.
 struct Bench {
     pool: Pool,
+    now: Time,
     draws: RequestRng,
 }
 
@@ -51,39 +40,17 @@ impl Bench {
                 pool.add(1, place, u64::from(region) << 32 | u64::from(server));
             }
         }
-        Bench { pool, draws: RequestRng::new(1) }
+        Bench { pool, now: Time::ZERO, draws: RequestRng::new(1) }
     }
 
     /// Asks somebody who has not been tried, who answers so.
     fn ask(&mut self, tried: &[BackendId], answer: impl Fn(BackendId) -> Outcome) -> Result<BackendId, String> {
         let mut choice = Choice::new(0, RegionId(0), tried, &mut self.draws);
-        let picked: Picked = self.pool.pick(Time::ZERO, &mut choice).ok_or("nobody is there")?;
+        let picked: Picked = self.pool.pick(self.now, &mut choice).ok_or("nobody is there")?;
         let settled = Settled { outcome: answer(picked.backend), latency: SimDuration::ZERO, from: RegionId(0) };
-        self.pool.settle(Time::ZERO, picked, settled);
+        self.pool.settle(self.now, picked, settled);
         Ok(picked.backend)
     }
-}
-
-#[derive(Deserialize)]
-struct OutlierCase {
-    hosts: u32,
-    requests: u32,
-    requests_to_bad_host: u32,
-}
-
-/// One of the servers always fails; all settings are Envoy's defaults.
-pub(crate) fn outliers(file: &str) -> Vec<Case> {
-    cases(file, |case: &OutlierCase| {
-        let balancer = Balancer::RoundRobin(RoundRobin::default());
-        let mut bench = Bench::new(&balancer, Outliers::default(), &["here"], case.hosts);
-        let bad = BackendId(0);
-        let mut asked = 0;
-        for _ in 0..case.requests {
-            let answer = |server| if server == bad { Outcome::Error } else { Outcome::Ok };
-            asked += u32::from(bench.ask(&[], answer)? == bad);
-        }
-        same("requests to the bad server", asked.into(), case.requests_to_bad_host.into(), 0.0)
-    })
 }
 
 /// Servers in each region of the recordings.
@@ -106,7 +73,7 @@ struct PriorityCase {
 
 /// How requests are shared by two levels, by a level and its ill servers, or by two places of a level.
 pub(crate) fn priorities(file: &str) -> Vec<Case> {
-    cases(file, |case: &PriorityCase| {
+    numbered(file, "case", |case: &PriorityCase| {
         let level = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
         let (settings, healthy) = if let Some(first) = case.p0_healthy_of_20 {
             let levels = vec![level(&["x"]), level(&["y"])];
@@ -161,7 +128,12 @@ struct LimitCase {
     concurrent: u32,
     reached_upstream_at_once: Option<u32>,
     rejected_at_once: Option<u32>,
+    #[serde(alias = "ok")]
     final_200: Option<u32>,
+    #[serde(alias = "e503")]
+    final_503: Option<u32>,
+    /// Retries that the limit rejected.
+    overflow: Option<u32>,
     first_attempts: Option<u32>,
     retries_admitted: Option<u32>,
 }
@@ -191,33 +163,35 @@ impl Observer<World> for Seen {
     }
 }
 
-/// The number behind `name=` or `name `.
-fn setting(config: &str, name: &str) -> Option<u32> {
-    let (_, rest) = config.split_once(name)?;
-    rest.trim_start_matches(['=', ' ']).split(|digit: char| !digit.is_ascii_digit()).next()?.parse().ok()
-}
-
-/// Envoy's circuit breakers, which limit what is under way, in the words of this house.
+/// Translates Envoy's circuit breakers into policies. Also returns whether the case is about retries.
 fn policies(config: &str) -> Result<(String, bool), String> {
-    if let (Some(connections), Some(pending)) =
-        (setting(config, "max_connections"), setting(config, "max_pending_requests"))
-    {
-        return Ok((format!("Bulkhead(at_once: {connections}, queue: {pending})"), false));
+    /// Envoy's default for connections and for pending requests.
+    const DEFAULT_LIMIT: u32 = 1_024;
+    let mut text = Settings::new(config);
+    let mut policies = Vec::new();
+    let (percent, min) = (text.number::<f64>("retry_budget")?, text.number("min_retry_concurrency")?);
+    // A retry budget overrides `max_retries`.
+    let budget = match (text.number::<u32>("max_retries")?, percent.is_some() || min.is_some()) {
+        (_, true) => Some((percent.unwrap_or(20.0), min.unwrap_or(3))),
+        (retries, false) => retries.map(|retries| (0.0, retries)),
+    };
+    if let Some((percent, min)) = budget {
+        policies.push(format!("Retry(attempts: 2, first: \"0s\", budget: AtOnce(share: \"{percent}%\", min: {min}))"));
     }
-    if let Some(requests) = setting(config, "max_requests") {
-        return Ok((format!("Bulkhead(at_once: {requests})"), false));
+    let (connections, pending) = (text.number("max_connections")?, text.number("max_pending_requests")?);
+    if connections.is_some() || pending.is_some() {
+        let (connections, pending) = (connections.unwrap_or(DEFAULT_LIMIT), pending.unwrap_or(DEFAULT_LIMIT));
+        policies.push(format!("Bulkhead(at_once: {connections}, queue: {pending}, connect_time: \"1ms\")"));
     }
-    let retry = |budget: String| format!("Retry(attempts: 2, first: \"0s\", budget: AtOnce({budget}))");
-    if let (Some(share), Some(min)) = (setting(config, "retry_budget"), setting(config, "min_retry_concurrency")) {
-        return Ok((retry(format!("share: \"{share}%\", min: {min}")), true));
+    if let Some(requests) = text.number::<u32>("max_requests")? {
+        policies.push(format!("Bulkhead(at_once: {requests})"));
     }
-    let retries = setting(config, "max_retries").ok_or_else(|| format!("unknown setting {config:?}"))?;
-    Ok((retry(format!("share: \"0%\", min: {retries}")), true))
+    text.finish().map(|()| (policies.join(", "), budget.is_some()))
 }
 
 /// Requests that are held, and how many of them, or of their retries, reach the server.
 pub(crate) fn limits(file: &str) -> Vec<Case> {
-    cases(file, |case: &LimitCase| {
+    numbered(file, "case", |case: &LimitCase| {
         let (policies, fails) = policies(&case.config)?;
         let (count, held) = (case.concurrent, HELD);
         let error_rate = if fails { "100%" } else { "0%" };
@@ -234,10 +208,14 @@ pub(crate) fn limits(file: &str) -> Vec<Case> {
         sim.prime(World::start);
         sim.run_until(Time::ZERO + SimDuration::from_secs(60));
         let Seen { sent, refused, answered } = *sim.observer();
+        // The recorded upstream accepts every retry, whereas the simulated one fails all attempts.
+        let (succeeded, failed) = if fails { (sent[1], count - sent[1]) } else { (answered, refused[0] + refused[1]) };
         let checks = [
             ("sent at once", sent[0], case.reached_upstream_at_once.or(case.first_attempts)),
             ("refused at once", refused[0], case.rejected_at_once),
-            ("answered", answered, case.final_200),
+            ("succeeded", succeeded, case.final_200),
+            ("failed", failed, case.final_503),
+            ("rejected retries", sent[0].saturating_sub(sent[1]), case.overflow),
             ("retries", sent[1], case.retries_admitted),
         ];
         for (what, got, recorded) in checks {

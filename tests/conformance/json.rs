@@ -7,6 +7,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::case::Case;
+use crate::strict::Strict;
 
 #[derive(Deserialize)]
 struct File {
@@ -64,6 +65,35 @@ pub(crate) fn convert<T: DeserializeOwned>(value: Value) -> serde_json::Result<T
 /// Reads an input or a part of it as a type of the runner's own.
 pub(crate) fn read<T: DeserializeOwned>(value: &Value) -> Result<T, String> {
     convert(value.clone()).map_err(|error| format!("not as expected: {error}"))
+}
+
+/// Reads the parameters of a case. Fails on any key that `T` ignores, other than a description.
+pub(crate) fn parameters<T: DeserializeOwned>(value: &Value) -> Result<T, String> {
+    let read = Dynamic::<T>::deserialize(Strict { key: "", value });
+    read.map(|read| read.value).map_err(|error| format!("invalid input: {error}"))
+}
+
+/// As [`parameters`], without the keys `except`, which the caller reads separately or knows not to affect the result.
+pub(crate) fn parameters_except<T: DeserializeOwned>(value: &Value, except: &[&str]) -> Result<T, String> {
+    let mut value = value.clone();
+    if let Some(fields) = value.as_object_mut() {
+        fields.retain(|key, _| !except.contains(&key.as_str()));
+    }
+    parameters(&value)
+}
+
+/// Runs each case of a file whose cases have no id. Every key of a case must be read.
+pub(crate) fn numbered<T: DeserializeOwned>(
+    file: &str,
+    noun: &str,
+    run: impl Fn(&T) -> Result<(), String>,
+) -> Vec<Case> {
+    #[derive(Deserialize)]
+    struct File {
+        cases: Vec<Value>,
+    }
+    let case = |(index, case): (usize, &Value)| Case::new(format!("{noun} {index}"), || run(&parameters(case)?));
+    parse(file).map_or_else(Case::unreadable, |File { cases }| cases.iter().enumerate().map(case).collect())
 }
 
 /// Compares what is `expected` (if it is there at all) under `key` with what was found.

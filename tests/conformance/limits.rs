@@ -4,31 +4,16 @@ use models::policy::concurrency::{Aimd, Estimate, EstimateSettings, Gradient2, S
 use models::policy::limit::{Cycles, LeakyBucket, Limit, LimitSettings, Permits};
 use models::policy::{Breaker, CircuitBreaker, State, Window};
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
 use serde_json::Value;
 use sim_core::{Rate, Ratio, RequestRng, SimDuration, Time};
 
 use crate::case::Case;
 use crate::check::{Check, Expected};
 use crate::experiment::{Experiment, Figure};
+use crate::json::numbered;
 use crate::plan::Part;
+use crate::settings::Settings;
 use crate::table::Row;
-
-#[derive(Deserialize)]
-struct Cases<T> {
-    cases: Vec<T>,
-}
-
-/// Runs the timeline of each case; `run` says where it differs.
-fn timelines<T: DeserializeOwned>(file: &str, run: impl Fn(&T) -> Result<(), String>) -> Vec<Case> {
-    match crate::json::parse::<Cases<T>>(file) {
-        Ok(Cases { cases }) => {
-            let named = cases.iter().enumerate();
-            named.map(|(index, case)| Case::new(format!("timeline {index}"), || run(case))).collect()
-        }
-        Err(error) => Case::unreadable(error),
-    }
-}
 
 fn at(millis: f64) -> Time {
     Time::from_nanos((millis * 1e6).round() as u64)
@@ -50,7 +35,7 @@ struct BreakerCase {
 
 /// Arrivals and ends of calls, with what the breaker was like after each.
 pub(crate) fn breakers(file: &str) -> Vec<Case> {
-    timelines(file, |case: &BreakerCase| {
+    numbered(file, "timeline", |case: &BreakerCase| {
         let window = match case.window_type.as_str() {
             "count" => Window::Calls(case.window),
             "time_s" => Window::Seconds(case.window),
@@ -112,7 +97,7 @@ struct CyclesCase {
 
 /// Permits that were asked for, and how long each had to be waited for.
 pub(crate) fn cycles(file: &str) -> Vec<Case> {
-    timelines(file, |case: &CyclesCase| {
+    numbered(file, "timeline", |case: &CyclesCase| {
         let mut permits = Permits::new(Cycles {
             limit: case.limit_for_period,
             period: SimDuration::from_millis(case.refresh_ms),
@@ -134,15 +119,57 @@ struct ConcurrencyCase {
     samples: Vec<[u32; 4]>,
 }
 
-/// How long calls took, how many were under way, whether they were dropped; and the limit after each.
+/// Builds the limit that a text such as `aimd initial 50,backoff 0.5` describes.
+fn estimate(text: &str) -> Result<Box<dyn Estimate>, String> {
+    let (algorithm, rest) = text.split_once(' ').unwrap_or((text, ""));
+    let mut text = Settings::new(rest.trim_start_matches("defaults").trim_matches(['(', ')', ' ']));
+    let estimate = match algorithm {
+        "aimd" => {
+            let default = Aimd::default();
+            let settings = Aimd {
+                first: text.number("initial")?.unwrap_or(default.first),
+                min: text.number("min")?.unwrap_or(default.min),
+                max: text.number("max")?.unwrap_or(default.max),
+                backoff: text.number("backoff")?.map_or(default.backoff, Ratio::new),
+                slow: text.duration("timeout")?.unwrap_or(default.slow),
+            };
+            settings.build()
+        }
+        "gradient2" => {
+            let default = Gradient2::default();
+            let settings = Gradient2 {
+                first: text.number("initial")?.unwrap_or(default.first),
+                min: text.number("min")?.unwrap_or(default.min),
+                max: text.number("max")?.unwrap_or(default.max),
+                smoothing: text.number("smoothing")?.map_or(default.smoothing, Ratio::new),
+                queue: text.number("queue")?.unwrap_or(default.queue),
+                tolerance: text.number("tolerance")?.unwrap_or(default.tolerance),
+                long_run: text.number("longWindow")?.unwrap_or(default.long_run),
+            };
+            settings.build()
+        }
+        "vegas" => {
+            if text.text("probing") != Some("off") {
+                return Err("probing is random, so only `probing off` can be replayed".to_owned());
+            }
+            let default = Vegas::default();
+            let settings = Vegas {
+                first: text.number("initial")?.unwrap_or(default.first),
+                max: text.number("max")?.unwrap_or(default.max),
+                smoothing: text.number("smoothing")?.map_or(default.smoothing, Ratio::new),
+                forget: 0,
+            };
+            settings.build()
+        }
+        _ => return Err(format!("unknown limit {algorithm:?}")),
+    };
+    text.finish().map(|()| estimate)
+}
+
+/// Replays calls with their latency, concurrency and outcome, and compares the limit after each.
 pub(crate) fn concurrency(file: &str) -> Vec<Case> {
-    timelines(file, |case: &ConcurrencyCase| {
-        let mut estimate: Box<dyn Estimate> = match case.limit.split(' ').next() {
-            Some("aimd") => Aimd::default().build(),
-            Some("gradient2") => Gradient2::default().build(),
-            Some("vegas") => Vegas { forget: 0, ..Vegas::default() }.build(),
-            _ => return Err(format!("unknown limit {:?}", case.limit)),
-        };
+    numbered(file, "timeline", |case: &ConcurrencyCase| {
+        let mut estimate = estimate(&case.limit)?;
         let mut draws = RequestRng::new(1);
         for (index, &[micros, in_flight, dropped, expected]) in case.samples.iter().enumerate() {
             let sample = Sample { latency: SimDuration::from_micros(micros.into()), in_flight, dropped: dropped == 1 };
@@ -160,22 +187,29 @@ pub(crate) fn concurrency(file: &str) -> Vec<Case> {
 struct LeakyCase {
     limit_req: String,
     events: Vec<(f64, String, f64)>,
+    /// How often the recorder's own formula disagreed with nginx. It does not affect the replay.
+    #[serde(default, rename = "rule_mismatches")]
+    _rule_mismatches: u32,
 }
 
 /// Milliseconds that a recorded time of holding may be off.
 const HELD_OFF: f64 = 2.5;
 
-/// The setting of nginx: `rate=10r/s burst=5 nodelay`.
+/// Parses the arguments of nginx's `limit_req`, such as `rate=10r/s burst=5 nodelay`.
 fn limit_req(text: &str) -> Result<LeakyBucket, String> {
-    let mut settings = LeakyBucket { rate: Rate::per_second(1.0), burst: 0, at_once: false };
-    for word in text.split(' ') {
+    let mut settings = LeakyBucket { rate: Rate::per_second(1.0), burst: 0, at_once: false, delay: None };
+    for word in text.split_whitespace() {
         let number = |text: &str| text.parse::<u32>().map_err(|error| format!("{word}: {error}"));
         match word.split_once('=') {
             None if word == "nodelay" => settings.at_once = true,
             Some(("burst", burst)) => settings.burst = number(burst)?,
+            Some(("delay", delay)) => settings.delay = Some(number(delay)?),
             Some(("rate", rate)) => {
-                let rate = rate.strip_suffix("r/s").ok_or("a rate in another unit")?;
-                settings.rate = Rate::per_second(number(rate)?.into());
+                settings.rate = match rate.split_once("r/") {
+                    Some((count, "s")) => Rate::per_second(number(count)?.into()),
+                    Some((count, "m")) => Rate::per_second(f64::from(number(count)?) / 60.0),
+                    _ => return Err(format!("invalid rate {rate}")),
+                };
             }
             _ => return Err(format!("unknown setting {word}")),
         }
@@ -186,7 +220,7 @@ fn limit_req(text: &str) -> Result<LeakyBucket, String> {
 /// Requests that a real nginx let pass, for how long it held them, and those that it refused. What came within a millisecond of
 /// the limit may go either way, as its log is no finer; from then on the recording counts.
 pub(crate) fn leaky(file: &str) -> Vec<Case> {
-    timelines(file, |case: &LeakyCase| {
+    numbered(file, "timeline", |case: &LeakyCase| {
         let mut bucket = limit_req(&case.limit_req)?.build();
         for (now, verdict, held) in &case.events {
             let expected = (verdict == "pass").then_some(*held);

@@ -55,10 +55,12 @@ mod routing;
 #[path = "../support/sample.rs"]
 mod sample;
 mod scheduling;
+mod settings;
 mod sharding;
 #[path = "../support/skip.rs"]
 mod skip;
 mod slo_burn;
+mod strict;
 mod table;
 mod traces;
 
