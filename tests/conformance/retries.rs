@@ -89,9 +89,10 @@ fn layer(case: &Layer) -> Plan {
     Plan::new(name, vec![(experiment, vec![check])])
 }
 
-/// Clients of the published program, and how often each of them asks.
-const CLIENTS: u32 = 500;
-const SECONDS: u64 = 100;
+/// Seeded runs of the published program that each row sums up. Every run has its own clients.
+const RUNS: u32 = 5;
+/// Clients per run, unless the strategy's name ends in `_Nclients`.
+const CLIENTS: u32 = 100;
 
 /// Customers' requests, those that went well, and attempts.
 #[derive(Default)]
@@ -127,7 +128,15 @@ pub(crate) fn strategies(file: &str) -> Vec<Case> {
 
 fn strategy(row: &Row) -> Result<(), String> {
     let retry = |more: &str| format!("Retry(attempts: 4, first: \"0s\", memory: PerClient{more})");
-    let policies = match row.text("strategy")? {
+    let name = row.text("strategy")?;
+    let (name, clients) = match name.strip_suffix("clients").and_then(|name| name.rsplit_once('_')) {
+        Some((name, count)) => (name, count.parse().map_err(|_| format!("invalid number of clients {count:?}"))?),
+        None => (name, CLIENTS),
+    };
+    // Budgets start full, so the result depends on the requests per client. Each sends one per second.
+    let clients = RUNS * clients;
+    let seconds = (row.number("requests")? / f64::from(clients)).round() as u64;
+    let policies = match name {
         "no_retries" => String::new(),
         "three_retries" => retry(""),
         "adaptive_10pct" => retry(", budget: Tokens(per_call: \"10%\", size: 5)"),
@@ -136,16 +145,16 @@ fn strategy(row: &Row) -> Result<(), String> {
     };
     let failures = 100.0 * row.number("failure_rate")?;
     let text = format!(
-        "Scenario(name: \"strategies\", duration: \"{SECONDS}s\", \
+        "Scenario(name: \"strategies\", duration: \"{seconds}s\", \
          services: {{ \"server\": (workers: None, error_rate: \"{failures}%\", endpoints: {{ \"ask\": [] }}) }}, \
-         workloads: {{ \"clients\": (to: \"server/ask\", users: (count: {CLIENTS}, think: Exponential(mean: \"1s\")), \
+         workloads: {{ \"clients\": (to: \"server/ask\", users: (count: {clients}, think: Exponential(mean: \"1s\")), \
          policies: [{policies}]) }})"
     );
     let loaded =
         scenarios::parse(&Source::new("strategies", text), Path::new(".")).map_err(|wrong| wrong.render(false))?;
     let mut sim = Sim::new(assemble(&loaded.scenario, &loaded.inputs, Seed::new(1)), Asked::default());
     sim.prime(World::start);
-    sim.run_until(Time::from_nanos(SECONDS * 1_000_000_000));
+    sim.run_until(Time::from_nanos(seconds * 1_000_000_000));
     let Asked { requests, answered, attempts } = *sim.observer();
     for (column, got) in [("success_fraction", answered / requests), ("calls_per_request", attempts / requests)] {
         let expected = row.number(column)?;
