@@ -11,7 +11,7 @@ use sim_core::{SimDuration, Time};
 
 use crate::balance::each;
 use crate::case::Case;
-use crate::json::{Plain, read};
+use crate::json::{Plain, parameters, parameters_except, read};
 
 /// Seconds that a recorded time may be off.
 const TOLERANCE: f64 = 0.01;
@@ -22,7 +22,8 @@ pub(crate) fn alertmanager(file: &str) -> Vec<Case> {
     let name = |Plain { id, .. }: &Plain| id.clone();
     each(file, name, |Plain { kind, input, expected, .. }| match kind.as_str() {
         "alertmanager.route" => route(input, expected),
-        "alertmanager.notify" => notify(&read(input)?, expected),
+        // Only version 0.28 drops empty groups periodically. The model follows 0.34, as do the expected values.
+        "alertmanager.notify" => notify(&parameters_except(input, &["emptyGroupsDroppedAt"])?, expected),
         _ => Err(format!("nothing of Alertmanager's: {kind:?}")),
     })
 }
@@ -32,7 +33,7 @@ fn route(input: &Value, expected: &Value) -> Result<(), String> {
     collect_receivers(&input["route"], &mut receivers);
     let receivers: Vec<Value> = receivers.into_iter().map(|name| json!({ "name": name })).collect();
     let config = config(&json!({ "route": input["route"], "receivers": receivers }))?;
-    let labels: Labels = read(&input["labels"])?;
+    let labels: Labels = parameters(&input["labels"])?;
     crate::json::expect(expected, "receivers", config.receivers_of(&labels))
 }
 

@@ -14,7 +14,7 @@ use sim_core::{SimDuration, Time};
 
 use crate::case::Case;
 use crate::inputs;
-use crate::json::{Plain, read};
+use crate::json::{Plain, parameters, read};
 
 /// Points that a score may be off.
 const TOLERANCE: f64 = 1e-6;
@@ -95,13 +95,13 @@ pub(crate) fn anomaly(file: &str, folder: &Path) -> Vec<Case> {
 impl Labelled {
     fn new(case: &Plain, folder: &Path) -> Result<Labelled, String> {
         let windows: Vec<(usize, usize)> = read(&case.expected["windows"])?;
-        let file: String = read(&case.input["file"])?;
+        let file: String = parameters(&case.input["file"])?;
         let value = |line: &str| line.split_once(',')?.1.parse().ok();
         let text = inputs::find(folder, "open-anomaly", &file).and_then(|path| std::fs::read_to_string(path).ok());
         Ok(Labelled {
             values: text.and_then(|text| text.lines().skip(1).map(value).collect()),
             windows: windows.into_iter().map(|(first, last)| first..=last).collect(),
-            learning: read(&case.input["skippedRows"])?,
+            learning: parameters(&case.input["skippedRows"])?,
             published: read(&case.expected["published"])?,
         })
     }

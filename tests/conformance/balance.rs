@@ -105,8 +105,13 @@ pub(crate) fn each_sayable<C: for<'de> Deserialize<'de>>(
         Some(why) => Case::left_out(name(case), why),
         None => Case::new(name(case), || run(case)),
     };
-    match crate::json::parse::<File<C>>(file) {
-        Ok(file) => file.cases.iter().map(case).collect(),
+    // An unreadable case fails alone, not with its whole file.
+    let read = |(index, value)| match crate::json::convert(value) {
+        Ok(read) => case(&read),
+        Err(error) => Case::new(format!("case {index}"), || Err(error.to_string())),
+    };
+    match crate::json::parse::<File<serde_json::Value>>(file) {
+        Ok(file) => file.cases.into_iter().enumerate().map(read).collect(),
         Err(error) => Case::unreadable(error),
     }
 }

@@ -10,14 +10,15 @@ use serde_json::Value;
 use sim_core::{Ratio, SimDuration, Time};
 
 use crate::case::Case;
-use crate::json::{cases, expect, read};
+use crate::json::{cases, expect, parameters, parameters_except, read};
 
 const MINUTE: SimDuration = SimDuration::from_secs(60);
 
 pub(crate) fn burn_rate(file: &str) -> Vec<Case> {
     cases(file, |kind, input, expected| match kind {
-        "slo.burn_rate" => generated(&read(input)?, &expected["factor"]),
-        "slo.fire" => expect(expected, "fires", fires(&read(input)?)?),
+        // A burn rate is relative to the error budget, so it does not depend on the objective.
+        "slo.burn_rate" => generated(&parameters_except(input, &["objectivePercent"])?, &expected["factor"]),
+        "slo.fire" => expect(expected, "fires", fires(&parameters(input)?)?),
         _ => Err(format!("nothing of a budget: {kind:?}")),
     })
 }

@@ -17,7 +17,7 @@ use serde_json::Value;
 use sim_core::SimDuration;
 
 use crate::case::Case;
-use crate::json::{self, expect, read};
+use crate::json::{self, expect, parameters};
 
 /// A default of a product.
 struct Constant {
@@ -84,7 +84,7 @@ pub(crate) fn constants(file: &str) -> Vec<Case> {
         if kind != "constant" {
             return Err(format!("nobody knows the kind {kind}"));
         }
-        let Named { name } = read(input)?;
+        let Named { name } = parameters(input)?;
         let constant = named(&table, &name).ok_or_else(|| format!("nobody knows {name}"))?;
         let unit = expected["unit"].as_str().unwrap_or_default();
         let found = match &constant.value {

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use sim_core::stats::redundancy::down;
 use sim_core::{Draw, RequestRng, SimDuration, Time};
 
-use crate::json::{expect, read};
+use crate::json::{expect, parameters, parameters_except};
 
 const MS: SimDuration = SimDuration::from_millis(1);
 
@@ -74,7 +74,7 @@ pub(crate) fn postgresql_commit(input: &Value, expected: &Value) -> Result<(), S
         synchronous_standby_names: String,
         condition: String,
     }
-    let Input { synchronous_standby_names: names, condition } = read(input)?;
+    let Input { synchronous_standby_names: names, condition } = parameters(input)?;
     let mut found = serde_json::Map::new();
     for name in ["off", "local", "remote_write", "on", "remote_apply"] {
         let (mut copies, standbys) = primary(&names, name, MS)?;
@@ -103,7 +103,8 @@ pub(crate) fn postgresql_read_your_writes(input: &Value, expected: &Value) -> Re
         synchronous_commit: String,
         standby_applies_after_ms: u64,
     }
-    let Input { synchronous_standby_names: names, synchronous_commit, standby_applies_after_ms: after } = read(input)?;
+    let Input { synchronous_standby_names: names, synchronous_commit, standby_applies_after_ms: after } =
+        parameters(input)?;
     let (mut copies, _) = primary(&names, &synchronous_commit, MS * after)?;
     let took = commits(&mut copies, Time::ZERO).ok_or("the commit does not return")?;
     let is_seen = !copies.is_stale(Time::ZERO + took, CopyId(1), 1);
@@ -126,7 +127,9 @@ pub(crate) fn postgresql_failover(input: &Value, expected: &Value) -> Result<(),
         synchronous_commit: String,
         condition: String,
     }
-    let Input { synchronous_standby_names: names, synchronous_commit, condition } = read(input)?;
+    let Input { synchronous_standby_names: names, synchronous_commit, condition } =
+        parameters_except(input, &["then"])?;
+    expect(input, "then", "the primary is gone for good, s is promoted")?;
     let (mut copies, _) = primary(&names, &synchronous_commit, SimDuration::ZERO)?;
     if condition.starts_with("s receives nothing") {
         copies.set_state(Time::ZERO, CopyId(1), State::Cut);
@@ -178,7 +181,7 @@ struct Quorums {
 
 /// Only those that have acknowledged a write have it, and a read asks some by chance.
 pub(crate) fn quorum_overlap(input: &Value, expected: &Value) -> Result<(), String> {
-    let Quorums { replicas, write_quorum, read_quorum } = read(input)?;
+    let Quorums { replicas, write_quorum, read_quorum } = parameters_except(input, &["model"])?;
     let mut draws = RequestRng::new(replicas as u64);
     let depth = 5;
     let mut missed = vec![0; depth + 1];
@@ -206,7 +209,8 @@ pub(crate) fn quorum_overlap(input: &Value, expected: &Value) -> Result<(), Stri
 
 /// Copies get a write after exponential delays; it is acknowledged when enough have it, and read some time later.
 pub(crate) fn staleness_after_commit(input: &Value, expected: &Value) -> Result<(), String> {
-    let Quorums { replicas, write_quorum, read_quorum } = read(input)?;
+    let Quorums { replicas, write_quorum, read_quorum } = parameters_except(input, &["copy_delay", "other_delays"])?;
+    expect(input, "other_delays", 0)?;
     let mean = input["copy_delay"]
         .as_str()
         .and_then(|delay| delay.split("mean ").nth(1)?.split(' ').next()?.parse::<u64>().ok());
@@ -254,8 +258,8 @@ impl Delay {
 
 /// A write goes to all copies and a read asks all, with delays that were measured.
 pub(crate) fn staleness_real_delays(input: &Value, expected: &Value) -> Result<(), String> {
-    let Quorums { replicas, write_quorum, read_quorum } = read(input)?;
-    let (write, other): (Delay, Delay) = (read(&input["write"])?, read(&input["ack_request_response"])?);
+    let Quorums { replicas, write_quorum, read_quorum } = parameters_except(input, &["write", "ack_request_response"])?;
+    let (write, other): (Delay, Delay) = (parameters(&input["write"])?, parameters(&input["ack_request_response"])?);
     let mut draws = RequestRng::new(1);
     let mut consistent = |after: SimDuration| {
         let mut count = 0;
@@ -297,7 +301,7 @@ pub(crate) fn sloppy_quorum(input: &Value, expected: &Value) -> Result<(), Strin
         nodes: usize,
         each_up: f64,
     }
-    let Input { home_replicas, write_quorum, nodes, each_up } = read(input)?;
+    let Input { home_replicas, write_quorum, nodes, each_up } = parameters(input)?;
     for (key, all) in [("strict_write_succeeds", home_replicas), ("sloppy_write_succeeds", nodes)] {
         let (found, wanted) = (1.0 - down(&vec![1.0 - each_up; all], all - write_quorum), expected[key].as_f64());
         if wanted.is_some_and(|wanted| (found - wanted).abs() > 1e-9) {
@@ -307,7 +311,7 @@ pub(crate) fn sloppy_quorum(input: &Value, expected: &Value) -> Result<(), Strin
     Ok(())
 }
 
-/// Money goes from b to a; the coordinator dies at some point, and perhaps participants with it.
+/// Transfers an amount from b to a while the coordinator or the participants crash.
 pub(crate) fn two_phase_commit(input: &Value, expected: &Value) -> Result<(), String> {
     #[derive(Deserialize)]
     struct Input {
@@ -317,7 +321,7 @@ pub(crate) fn two_phase_commit(input: &Value, expected: &Value) -> Result<(), St
     }
     const ID: u64 = 1;
     let Input { transfer_from_b_to_a: amount, coordinator_dies, participant_killed_and_restarted: killed } =
-        read(input)?;
+        parameters(input)?;
     let points = [
         "before the first prepare",
         "after a has prepared",
@@ -327,9 +331,23 @@ pub(crate) fn two_phase_commit(input: &Value, expected: &Value) -> Result<(), St
         "never",
     ];
     let dies = points.iter().position(|point| *point == coordinator_dies).ok_or("it dies at no known point")?;
+    let (killed, is_early) = match killed.split_once(" before ") {
+        Some((killed, "its prepare" | "their prepare" | "their prepares")) => (killed, true),
+        _ => (killed.as_str(), false),
+    };
+    let killed: &[u16] = match killed {
+        "none" => &[],
+        "a" => &[0],
+        "b" => &[1],
+        "both" => &[0, 1],
+        other => return Err(format!("unknown participant failure {other:?}")),
+    };
     let (mut rows, mut value, keys) = (Rows::default(), [100, 100], [10, 20]);
     rows.begin(ID);
     (0..2).for_each(|shard| _ = rows.lock(Owner::Transaction(ID, 0), shard, keys[usize::from(shard)]));
+    if is_early {
+        killed.iter().for_each(|shard| _ = rows.restart(*shard));
+    }
     // b refuses to go below 0, and so does not prepare.
     let mut agree = true;
     for shard in 0..2 {
@@ -360,10 +378,8 @@ pub(crate) fn two_phase_commit(input: &Value, expected: &Value) -> Result<(), St
         // Whoever has not prepared sees the coordinator go.
         (0..2).for_each(|shard| _ = rows.forget(ID, shard));
     }
-    for (shard, name) in (0..).zip(["a", "b"]) {
-        if killed == name || killed == "both" {
-            rows.restart(shard);
-        }
+    if !is_early {
+        killed.iter().for_each(|shard| _ = rows.restart(*shard));
     }
     let of = |found: [Value; 2]| json!({"a": found[0], "b": found[1]});
     let writer = |shard: u16| {

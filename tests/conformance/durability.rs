@@ -9,7 +9,7 @@ use sim_core::stats::redundancy::{Backups, Redundancy, YEAR, down};
 
 use crate::balance::each;
 use crate::case::Case;
-use crate::json::{Plain, read};
+use crate::json::{Plain, parameters, parameters_except};
 
 const ERROR_MAX: f64 = 1e-9;
 
@@ -43,8 +43,12 @@ fn k_of_n(input: &Value, expected: &Value) -> Result<(), String> {
         n: usize,
         needed: usize,
         each_available: f64,
+        independent: Option<bool>,
     }
-    let Input { n, needed, each_available } = read(input)?;
+    let Input { n, needed, each_available, independent } = parameters(input)?;
+    if independent == Some(false) {
+        return Err("the formula assumes independent failures".to_owned());
+    }
     agree(expected, "available", 1.0 - down(&vec![1.0 - each_available; n], n - needed))
 }
 
@@ -59,7 +63,7 @@ fn series_parallel(input: &Value, expected: &Value) -> Result<(), String> {
     struct Input {
         in_series: Vec<Part>,
     }
-    let Input { in_series } = read(input)?;
+    let Input { in_series } = parameters(input)?;
     let part = |part: &Part| match part {
         Part::One(available) => 1.0 - available,
         Part::Parallel(parts) => {
@@ -79,7 +83,7 @@ fn mttf_mttr(input: &Value, expected: &Value) -> Result<(), String> {
         mean_hours_to_failure: f64,
         mean_hours_to_repair: f64,
     }
-    let Input { mean_hours_to_failure, mean_hours_to_repair } = read(input)?;
+    let Input { mean_hours_to_failure, mean_hours_to_repair } = parameters(input)?;
     let failures_a_year = YEAR.as_secs_f64() / 3600.0 / mean_hours_to_failure;
     let one = Redundancy {
         pieces: 1,
@@ -103,7 +107,9 @@ fn data_loss(input: &Value, expected: &Value) -> Result<(), String> {
         mean_repair_hours: f64,
         repairs: String,
     }
-    let Input { pieces, may_miss, failures_a_year_each, mean_repair_hours, repairs } = read(input)?;
+    // `scheme` is a label for `pieces` and `may_miss`.
+    let Input { pieces, may_miss, failures_a_year_each, mean_repair_hours, repairs } =
+        parameters_except(input, &["scheme"])?;
     let one_at_a_time = match repairs.as_str() {
         "one at a time" => true,
         "all at once" => false,
@@ -133,7 +139,8 @@ fn backup_schedule(input: &Value, expected: &Value) -> Result<(), String> {
         copy_takes_h: f64,
         log_shipped_every_h: Option<f64>,
     }
-    let Input { copy_every_h, copy_takes_h, log_shipped_every_h } = read(input)?;
+    let Input { copy_every_h, copy_takes_h, log_shipped_every_h } =
+        parameters_except(input, &["restore_takes_h", "model"])?;
     let backups =
         Backups { every: hours(copy_every_h), takes: hours(copy_takes_h), log_every: log_shipped_every_h.map(hours) };
     let (worst, mean) = backups.loss();

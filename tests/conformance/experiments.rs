@@ -17,7 +17,7 @@ use sim_core::{Draw, Ratio, RequestRng};
 
 use crate::balance::each_sayable;
 use crate::case::Case;
-use crate::json::{Plain, read};
+use crate::json::{Plain, parameters, parameters_except};
 
 /// Each case by its kind.
 pub(crate) fn experiments(file: &str) -> Vec<Case> {
@@ -83,7 +83,7 @@ struct Arms<T> {
 }
 
 fn two_proportions(input: &Value) -> Result<Value, String> {
-    let Arms { control, variant } = read(input)?;
+    let Arms { control, variant } = parameters(input)?;
     let z = pooled_z(control, variant);
     let ends = |interval: Interval| [interval.low, interval.high];
     Ok(json!({
@@ -101,14 +101,14 @@ fn welchs(input: &Value) -> Result<Value, String> {
         sd: f64,
         n: u64,
     }
-    let Arms { control, variant } = read(input)?;
+    let Arms { control, variant } = parameters(input)?;
     let summary = |Arm { mean, sd, n }: Arm| Welford::new(n, mean, sd * sd);
     let (t, df) = welch(&summary(control), &summary(variant));
     Ok(json!({ "t": t, "df": df, "p_two_sided": student_p_value(df, t) }))
 }
 
 fn ranks(input: &Value) -> Result<Value, String> {
-    let Arms::<Vec<f64>> { control, variant } = read(input)?;
+    let Arms::<Vec<f64>> { control, variant } = parameters(input)?;
     let (u, p) = mann_whitney(&control, &variant);
     let exact = mann_whitney_exact(u, control.len(), variant.len());
     Ok(json!({ "U_variant": u, "p_normal_with_continuity": p, "p_exact": exact }))
@@ -132,8 +132,8 @@ fn size_for_shares(input: &Value) -> Result<Value, String> {
         p_control: f64,
         p_variant: f64,
     }
-    let Shares { p_control, p_variant } = read(input)?;
-    let aim = Aim::from(read::<Errors>(input)?);
+    let Shares { p_control, p_variant } = parameters_except(input, &["alpha_two_sided", "power"])?;
+    let aim = Aim::from(parameters_except::<Errors>(input, &["p_control", "p_variant"])?);
     Ok(json!({
         "n_per_arm_unpooled": aim.shares(p_control, p_variant),
         "n_per_arm_pooled_null": aim.shares_pooled(p_control, p_variant),
@@ -143,7 +143,7 @@ fn size_for_shares(input: &Value) -> Result<Value, String> {
 
 fn size_for_means(input: &Value) -> Result<Value, String> {
     let effect = input["effect_in_sd"].as_f64().ok_or("there is no effect")?;
-    let aim = Aim::from(read::<Errors>(input)?);
+    let aim = Aim::from(parameters_except::<Errors>(input, &["effect_in_sd"])?);
     Ok(json!({ "n_per_arm_t": aim.means_by_student(effect), "n_per_arm_normal": aim.means(effect) }))
 }
 
@@ -156,7 +156,7 @@ fn rejection(input: &Value) -> Result<Value, String> {
         alpha_two_sided: f64,
         test: String,
     }
-    let Input { n_per_arm, p_control, p_variant, alpha_two_sided, test } = read(input)?;
+    let Input { n_per_arm, p_control, p_variant, alpha_two_sided, test } = parameters(input)?;
     match test.as_str() {
         "pooled z" => Ok(json!({ "rejects": rejects(n_per_arm, p_control, p_variant, alpha_two_sided) })),
         _ => Err(format!("nobody knows the test {test}")),
@@ -169,7 +169,7 @@ fn cuped(input: &Value) -> Result<Value, String> {
         before: Vec<f64>,
         during: Vec<f64>,
     }
-    let Arms::<Arm> { control, variant } = read(input)?;
+    let Arms::<Arm> { control, variant } = parameters(input)?;
     let pairs = |arm: &Arm| arm.before.iter().zip(&arm.during).map(|(one, other)| [*one, *other]).collect::<Vec<_>>();
     let (control, variant) = (pairs(&control), pairs(&variant));
     let theta = slope(&[control.clone(), variant.clone()].concat());
@@ -193,7 +193,7 @@ fn ratio(input: &Value) -> Result<Value, String> {
         counts: Vec<u64>,
         planned_ratio: Vec<f64>,
     }
-    let Input { counts, planned_ratio } = read(input)?;
+    let Input { counts, planned_ratio } = parameters(input)?;
     let p = sample_ratio(&counts, &planned_ratio);
     Ok(json!({ "chi2": chi_square(&counts, &planned_ratio), "p": p, "mismatch_at_0.001": p < 0.001 }))
 }
@@ -206,7 +206,7 @@ fn shadow(input: &Value) -> Result<Value, String> {
         only_new_right: u64,
         both_wrong: u64,
     }
-    let Input { both_right, only_old_right, only_new_right, both_wrong } = read(input)?;
+    let Input { both_right, only_old_right, only_new_right, both_wrong } = parameters(input)?;
     let answers = Answers { both: both_right, first: only_old_right, second: only_new_right, neither: both_wrong };
     let [old, new] = answers.accuracy();
     Ok(json!({
@@ -226,7 +226,7 @@ fn planned(input: &Value) -> Result<Vec<f64>, String> {
         looks: u32,
         alpha_two_sided: f64,
     }
-    let Input { rule, looks, alpha_two_sided } = read(input)?;
+    let Input { rule, looks, alpha_two_sided } = parameters_except(input, &["mean_of_final_z"])?;
     let rule = match rule.as_str() {
         "pocock" => Rule::Pocock,
         "obrien-fleming" => Rule::ObrienFleming,
@@ -256,7 +256,7 @@ fn peeking(input: &Value) -> Result<Value, String> {
         z_each_look: f64,
         equal_information: bool,
     }
-    let Input { looks, z_each_look, equal_information } = read(input)?;
+    let Input { looks, z_each_look, equal_information } = parameters(input)?;
     if !equal_information {
         return Err("looks are equally far from each other".to_owned());
     }
@@ -271,7 +271,7 @@ fn always_valid(input: &Value) -> Result<Value, String> {
         sigma2: f64,
         tau2: f64,
     }
-    let Input { control, variant, sigma2, tau2 } = read(input)?;
+    let Input { control, variant, sigma2, tau2 } = parameters(input)?;
     let (mut sum, mut p) = (0.0, 1.0_f64);
     let mut found = Vec::new();
     for (pair, (control, variant)) in control.iter().zip(&variant).enumerate() {
@@ -296,7 +296,7 @@ fn bandit(input: &Value, expected: &Value) -> Result<(), String> {
         policy: String,
         arms: Vec<f64>,
     }
-    let Input { policy, arms } = read(input)?;
+    let Input { policy, arms } = parameters(input)?;
     let bandit = match policy.as_str() {
         "thompson" => Bandit::Thompson(Thompson::default()),
         "ucb1" => Bandit::Ucb1(Ucb1::default()),
@@ -344,13 +344,14 @@ fn votes(input: &Value) -> Result<Value, String> {
         pairwise_correlation_of_correctness: f64,
         k: Vec<u32>,
     }
-    let Input { accuracy, pairwise_correlation_of_correctness, k } = read(input)?;
+    let Input { accuracy, pairwise_correlation_of_correctness, k } =
+        parameters_except(input, &["classifiers", "model"])?;
     let vote = |voters: &u32| majority(accuracy, pairwise_correlation_of_correctness, *voters);
     Ok(json!({ "accuracy": k.iter().map(vote).collect::<Vec<f64>>() }))
 }
 
 fn weighted(input: &Value) -> Result<Value, String> {
-    let accuracies: Vec<f64> = read(&input["accuracies"])?;
+    let accuracies: Vec<f64> = parameters(&input["accuracies"])?;
     let weights: Vec<f64> = accuracies.iter().map(|accuracy| log_odds(*accuracy)).collect();
     Ok(json!({
         "best_single": accuracies.iter().copied().fold(0.0, f64::max),
@@ -368,7 +369,9 @@ fn routing(input: &Value) -> Result<Value, String> {
         only_weak_right: u64,
         both_wrong: u64,
     }
-    let Input { both_right, only_strong_right, only_weak_right, both_wrong } = read(input)?;
+    // These name the benchmark and the two models.
+    let Input { both_right, only_strong_right, only_weak_right, both_wrong } =
+        parameters_except(input, &["questions", "strong", "weak"])?;
     let answers = Answers { both: both_right, first: only_weak_right, second: only_strong_right, neither: both_wrong };
     let [weak, strong] = answers.accuracy();
     // A coin sends a share of the questions, whichever they are.
@@ -389,7 +392,7 @@ fn routing(input: &Value) -> Result<Value, String> {
 
 /// As many points of the frontier as are expected, below their headings.
 fn by_class(input: &Value, expected: &Value) -> Result<Value, String> {
-    let classes: std::collections::BTreeMap<String, [u64; 4]> = read(&input["classes"])?;
+    let classes: std::collections::BTreeMap<String, [u64; 4]> = parameters(&input["classes"])?;
     let mut classes: Vec<[u64; 4]> = classes.into_values().collect();
     let count = |class: &[u64; 4]| class.iter().sum::<u64>() as f64;
     let all: f64 = classes.iter().map(count).sum();
@@ -427,7 +430,7 @@ fn cascade(input: &Value) -> Result<Value, String> {
         cheap_call_costs: f64,
         dear_call_costs: f64,
     }
-    let Input { mut buckets, cheap_call_costs, dear_call_costs } = read(input)?;
+    let Input { mut buckets, cheap_call_costs, dear_call_costs } = parameters_except(input, &["rule"])?;
     buckets.sort_by(|one, other| one.confidence.total_cmp(&other.confidence));
     let group = |bucket: &Bucket| Group { share: bucket.share, weak: bucket.cheap_right, strong: bucket.dear_right };
     let found = escalate(&buckets.iter().map(group).collect::<Vec<Group>>()).into_iter().enumerate();

@@ -40,6 +40,8 @@ struct Origin {
     headers: BTreeMap<String, String>,
     #[serde(default)]
     fails_ms: Vec<(u64, u64)>,
+    /// The status of a failure. Without one, the origin fails without a response.
+    with_status: Option<u16>,
 }
 
 #[derive(Deserialize)]
@@ -60,7 +62,7 @@ pub(crate) fn http_cache(file: &str) -> Vec<Case> {
             return Case::left_out(recorded.id, "HTTP caching headers are not modelled");
         }
         Case::new(recorded.id, || {
-            let input = crate::json::convert(recorded.input).map_err(|error| error.to_string())?;
+            let input = crate::json::parameters(&recorded.input)?;
             let expected = crate::json::convert(recorded.expected).map_err(|error| error.to_string())?;
             compare(&input, &expected)
         })
@@ -84,7 +86,11 @@ struct Rules {
 }
 
 impl Rules {
-    fn new(program: &str, headers: &BTreeMap<String, String>) -> Result<Rules, String> {
+    fn new(program: &str, origin: &Origin) -> Result<Rules, String> {
+        let headers = &origin.headers;
+        if let Some(name) = headers.keys().find(|name| !["Cache-Control", "Age"].contains(&name.as_str())) {
+            return Err(format!("the runner does not read the header {name}"));
+        }
         let control = headers.get("Cache-Control").map_or("", String::as_str);
         let says = |name: &str| control.split(',').any(|one| one.trim() == name);
         let seconds = |name: &str| {
@@ -106,6 +112,9 @@ impl Rules {
             let lifetime = lifetime.map(|all| all.saturating_sub(age)).filter(|left| *left > 0);
             return Ok(Rules { settings: cache(settings), lifetime, whole_seconds: false, tolerance: 120 });
         }
+        // Since 1.19.3, nginx applies the header only if the origin does not respond. An error status needs
+        // `proxy_cache_use_stale`.
+        let failing = failing.filter(|_| origin.with_status.is_none());
         set(json!({ "stale_while_revalidate": text(stale), "stale_if_error": text(failing) }));
         set(json!({ "background_update": stale.is_none_or(|stale| stale == 0) }));
         match program {
@@ -237,7 +246,7 @@ impl Timeline<'_> {
 const AT_ONCE: u64 = 10;
 
 fn compare(input: &Input, expected: &Expected) -> Result<(), String> {
-    let rules = Rules::new(&input.cache, &input.origin.headers)?;
+    let rules = Rules::new(&input.cache, &input.origin)?;
     let (store, tolerance) = (Store::new(&rules.settings), rules.tolerance);
     let (agenda, answers) = (BTreeSet::new(), BTreeMap::new());
     let mut timeline = Timeline { input, rules, store, agenda, kept: None, asked: 0, failed: 0, answers };

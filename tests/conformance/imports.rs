@@ -35,7 +35,7 @@ pub(crate) fn imports(file: &str, folder: &Path) -> Vec<Case> {
         Err(error) => return Case::unreadable(error),
     };
     let case = |case: json::Plain| {
-        let input: Input = match json::read(&case.input) {
+        let input: Input = match json::parameters(&case.input) {
             Ok(input) => input,
             Err(error) => return Case::new(case.id, || Err(error)),
         };

@@ -1,6 +1,8 @@
 //! Checks LLM serving: the steps and timing of vLLM's scheduler, the choices of sglang's router, and GPU timings. The
 //! performance of a whole replica must be within a factor of ten of another simulator's.
 
+mod random_router;
+
 use models::balance::{BackendId, BuildContext, CacheAware, Choice, Part, Pool, RoundRobin, Router, Settings};
 use models::component::model_server::{
     Engine, Gpu, Hardware, Limits, ModelConfig, News, Policy, Request, Scheduler, Sequence, Speed, StepTime,
@@ -13,7 +15,7 @@ use sim_core::rng::hash_name;
 use sim_core::{Ratio, RequestRng, Seed, SimDuration, Time};
 
 use crate::case::Case;
-use crate::json::{Plain, expect, read};
+use crate::json::{Plain, expect, parameters, read};
 
 #[derive(Deserialize)]
 struct File {
@@ -27,11 +29,14 @@ pub(crate) fn llm_serving(file: &str) -> Vec<Case> {
     };
     let case = |Plain { id, kind, input, expected }: Plain| {
         Case::new(format!("{id} {kind}"), || match kind.as_str() {
-            "vllm-steps" => steps(&read(&input)?, &expected),
-            "vllm-latency" => latency(&read(&input)?, &expected),
-            "gpu-linear-time" => gpu(&read(&input)?, &read(&expected)?),
-            "blis-golden" => golden(&read(&input)?, &expected),
-            "router" => router(&read(&input)?, &read(&expected)?),
+            "vllm-steps" => steps(&parameters(&input)?, &expected),
+            "vllm-latency" => latency(&parameters(&input)?, &expected),
+            "gpu-linear-time" => gpu(&parameters(&input)?, &read(&expected)?),
+            "blis-golden" => golden(&parameters(&input)?, &expected),
+            "router" if expected.get("worker_of_each").is_none() => {
+                random_router::compare(&parameters(&input)?, &read(&expected)?)
+            }
+            "router" => router(&parameters(&input)?, &read(&expected)?),
             other => Err(format!("no such kind: {other}")),
         })
     };

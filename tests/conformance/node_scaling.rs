@@ -78,15 +78,19 @@ struct Pod {
     #[serde(default)]
     mirror: bool,
     deleted_seconds_ago: Option<f64>,
+    /// Sidecars, which start before `init_containers`.
     #[serde(default)]
+    restartable_init: Vec<Init>,
+    #[serde(default, alias = "init")]
     init_containers: Vec<Init>,
 }
 
 impl Pod {
     fn class(&self) -> ClassSpec {
+        let sidecars = self.restartable_init.iter().map(|init| InitContainer { is_sidecar: true, ..init.into() });
         ClassSpec {
             requests: Requests::from(resources(self.cpu, self.memory)),
-            init_containers: self.init_containers.iter().map(InitContainer::from).collect(),
+            init_containers: sidecars.chain(self.init_containers.iter().map(InitContainer::from)).collect(),
             owner: match (self.daemon_set, self.mirror) {
                 (true, _) => Owner::DaemonSet,
                 (_, true) => Owner::Node,
@@ -132,7 +136,7 @@ struct Use {
 }
 
 fn utilized(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Use = json::read(input)?;
+    let case: Use = json::parameters(input)?;
     let settings = ClusterAutoscalerSettings {
         ignore_daemon_sets_utilization: case.skip_daemon_set_pods,
         ignore_mirror_pods_utilization: case.skip_mirror_pods,
@@ -170,7 +174,7 @@ fn node_view(node: u32) -> NodeView {
 }
 
 fn removable(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Shrinking = json::read(input)?;
+    let case: Shrinking = json::parameters(input)?;
     let all = case.empty_nodes + case.drain_nodes;
     let mut unneeded = Unneeded::default();
     unneeded.update(Time::ZERO, (0..all).map(|node| (NodeId(node), node >= case.empty_nodes)));
@@ -195,7 +199,7 @@ struct Looks {
 }
 
 fn unneeded_since(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Looks = json::read(input)?;
+    let case: Looks = json::parameters(input)?;
     let mut names: Vec<&String> = case.first.nodes.iter().chain(&case.second.nodes).collect();
     names.sort();
     names.dedup();
@@ -251,7 +255,7 @@ impl Up {
 }
 
 fn eligibility(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Up = json::read(input)?;
+    let case: Up = json::parameters(input)?;
     let mut settings = ClusterAutoscalerSettings {
         scale_down_unready: case.scale_down_unready,
         ignore_daemon_sets_utilization: case.ignore_daemon_sets,
@@ -267,6 +271,7 @@ fn eligibility(input: &Value, expected: &Value) -> Result<(), String> {
             daemon_set,
             mirror: false,
             deleted_seconds_ago: None,
+            restartable_init: Vec::new(),
             init_containers: Vec::new(),
         }
     };
@@ -301,7 +306,7 @@ struct Waste {
 }
 
 fn least_waste(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Waste = json::read(input)?;
+    let case: Waste = json::parameters(input)?;
     let sum = |of: fn(&Size) -> u64| case.pods.iter().map(of).sum();
     let requested = resources(sum(|pod| pod.cpu), sum(|pod| pod.memory));
     let offer = |(index, group): (usize, &NodeGroup)| Offer {
@@ -324,7 +329,7 @@ fn least_waste(input: &Value, expected: &Value) -> Result<(), String> {
 }
 
 fn most_pods(input: &Value, expected: &Value) -> Result<(), String> {
-    let options: Map<String, Value> = json::read(&input["options"])?;
+    let options: Map<String, Value> = json::parameters(&input["options"])?;
     let offer = |(index, pods): (usize, &Value)| Offer {
         pool: PoolId(index as u32),
         nodes: 1,

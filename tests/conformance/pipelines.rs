@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use crate::case::Case;
-use crate::json::{Plain, expect, read};
+use crate::json::{Plain, expect, parameters};
 
 #[derive(Deserialize)]
 struct File {
@@ -45,7 +45,7 @@ impl Default for Gated {
 }
 
 fn gates(input: &Value, expected: &Value) -> Result<(), String> {
-    let jobs: BTreeMap<String, Gated> = read(&input["jobs"])?;
+    let jobs: BTreeMap<String, Gated> = parameters(&input["jobs"])?;
     let outcome = |job: &Gated| {
         let known = Conclusion::ALL.into_iter().find(|conclusion| conclusion.label() == job.outcome);
         known.ok_or_else(|| format!("no outcome: {}", job.outcome))
@@ -87,7 +87,7 @@ struct Runs {
 type Timed = (Option<f64>, Option<(f64, &'static str)>);
 
 fn concurrency(input: &Value, expected: &Value) -> Result<(), String> {
-    let Runs { arrivals, durations, cancel_in_progress } = read(input)?;
+    let Runs { arrivals, durations, cancel_in_progress } = parameters(input)?;
     let how = Concurrency { group: "production".to_owned(), cancel_in_progress, queue: Default::default() };
     let mut group = Group::default();
     let mut runs: Vec<Timed> = vec![(None, None); arrivals.len()];

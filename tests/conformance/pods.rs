@@ -13,7 +13,7 @@ use serde_json::{Map, Value};
 use sim_core::{SimDuration, Time};
 
 use crate::case::Case;
-use crate::json::{self, expect, read};
+use crate::json::{self, expect, parameters};
 
 /// Far enough from the beginning that all ages fit in between.
 const NOW: Time = Time::from_nanos(1_000_000_000_000_000_000);
@@ -95,7 +95,7 @@ impl Bench {
 
 pub(crate) fn backoff(file: &str) -> Vec<Case> {
     json::cases(file, |kind, input, expected| {
-        let input: BackoffInput = read(input)?;
+        let input: BackoffInput = parameters(input)?;
         let mut bench = Bench::new(&input);
         match kind {
             "backoff.series" => {
@@ -203,7 +203,7 @@ pub(crate) fn pdb(file: &str) -> Vec<Case> {
         if kind != "pdb.status" {
             return Err(format!("nobody knows the kind {kind}"));
         }
-        let input: BudgetInput = read(input)?;
+        let input: BudgetInput = parameters(input)?;
         let budget = match (input.min_available, input.max_unavailable) {
             (Some(amount), None) => DisruptionBudget::MinAvailable(amount),
             (None, Some(amount)) => DisruptionBudget::MaxUnavailable(amount),

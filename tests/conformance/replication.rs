@@ -10,7 +10,7 @@ use sim_core::SimDuration;
 
 use crate::case::Case;
 use crate::copies;
-use crate::json::{Plain, expect, read};
+use crate::json::{Plain, expect, parameters, parameters_except};
 
 #[derive(Deserialize)]
 struct File {
@@ -48,7 +48,7 @@ fn version_vector(input: &Value, expected: &Value) -> Result<(), String> {
         a: Vec<u64>,
         b: Vec<u64>,
     }
-    let Input { a, b } = read(input)?;
+    let Input { a, b } = parameters(input)?;
     let vector = |counts: &[u64]| {
         let mut vector = VersionVector::default();
         for (count, by) in counts.iter().zip(0..) {
@@ -77,7 +77,7 @@ fn last_writer_wins(input: &Value, expected: &Value) -> Result<(), String> {
         /// When, where, what.
         writes: Vec<(i64, u16, i64)>,
     }
-    let Input { clock_error_ms, writes } = read(input)?;
+    let Input { clock_error_ms, writes } = parameters_except(input, &["rule"])?;
     let conflicts = Conflicts::LastWriterWins { clock_error: SimDuration::ZERO };
     let mut copies = vec![Versions::default(); clock_error_ms.len()];
     let mut lost = Vec::new();
@@ -109,7 +109,7 @@ fn replicated_type(input: &Value, expected: &Value) -> Result<(), String> {
     /// What, where; then the value, or the copy that is heard of.
     #[derive(Deserialize)]
     struct Op(String, u16, #[serde(default)] Option<i64>);
-    let Input { r#type, replicas, ops } = read(input)?;
+    let Input { r#type, replicas, ops } = parameters(input)?;
     let is_counter = r#type.ends_with("counter");
     let conflicts = if is_counter { Conflicts::Merge } else { Conflicts::Siblings };
     let mut copies = vec![Versions::default(); replicas];

@@ -13,7 +13,7 @@ use sim_core::{Bytes, Keys, RequestRng, Time};
 use crate::balance::each;
 use crate::case::Case;
 use crate::copies;
-use crate::json::read;
+use crate::json::{parameters, parameters_except, read};
 
 /// Slots that a real server computes.
 pub(crate) fn redis_keyslots(file: &str) -> Vec<Case> {
@@ -45,14 +45,14 @@ struct Entry {
 pub(crate) fn sharding(file: &str) -> Vec<Case> {
     let name = |entry: &Entry| format!("{} {}", entry.id, entry.kind);
     let run = |kind: &str, input: &Value, expected: &Value| match kind {
-        "hot-shard" => hot_shard(&read(input)?, &read(expected)?),
-        "modulo-resharding" => resharding(&read(input)?, &read(expected)?),
-        "mongodb-balancer" => by_size(&read(input)?, &read(expected)?),
-        "mongodb-balancer-chunks" => by_count(&read(input)?, &read(expected)?),
-        "hbase-split" => split(&read(input)?, &read(expected)?),
-        "range-growth" => growth(&read(input)?, &read(expected)?),
+        "hot-shard" => hot_shard(&parameters_except(input, &["key_names"])?, &read(expected)?),
+        "modulo-resharding" => resharding(&parameters(input)?, &read(expected)?),
+        "mongodb-balancer" => by_size(&parameters_except(input, &["model"])?, &read(expected)?),
+        "mongodb-balancer-chunks" => by_count(&parameters(input)?, &read(expected)?),
+        "hbase-split" => split(&parameters(input)?, &read(expected)?),
+        "range-growth" => growth(&parameters_except(input, &["rule"])?, &read(expected)?),
         "two-phase-commit" => copies::two_phase_commit(input, expected),
-        "placement" => placement(&read(input)?, &read(expected)?),
+        "placement" => placement(&parameters(input)?, &read(expected)?),
         _ => Err(format!("no case of kind {kind:?}")),
     };
     each(file, name, |Entry { kind, input, expected, .. }| run(kind, input, expected))
@@ -243,6 +243,12 @@ fn split(input: &Region, expected: &Above) -> Result<(), String> {
     let stepping = (Split::Stepping { flush_size }, expected.splits_above_mib_stepping_policy);
     for (split, limit) in [increasing, stepping] {
         let settings = Ranges { max_size: Bytes::new(input.max_file_mib * MIB), ..ranges(1, split, Balance::Off) };
+        let threshold = split.threshold(settings.max_size, input.regions_of_the_table_on_this_server);
+        same(&format!("the threshold of {split:?}"), threshold, Some(Bytes::new(limit * MIB)))?;
+        // A shard with a range to split has at least that one, so a count of 0 cannot be laid out.
+        if input.regions_of_the_table_on_this_server == 0 {
+            continue;
+        }
         for (size, splits) in [(limit, false), (limit + 1, true)] {
             let others = (1..input.regions_of_the_table_on_this_server).map(|_| (1, 0));
             let due = laid(settings, [(size, 0)].into_iter().chain(others))?.due(Time::ZERO);

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::balance::each;
 use crate::case::Case;
-use crate::json::{Plain, expect, read};
+use crate::json::{Plain, expect, parameters};
 
 /// The span of the service itself.
 const OWN: u64 = 7;
@@ -20,7 +20,7 @@ pub(crate) fn traces(file: &str) -> Vec<Case> {
 }
 
 fn receive(input: &Value, expected: &Value) -> Result<(), String> {
-    let headers: Vec<(String, String)> = read(&input["headers"])?;
+    let headers: Vec<(String, String)> = parameters(&input["headers"])?;
     let headers: Vec<(&str, &str)> = headers.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
     let context = TraceContext::receive(&headers);
     expect(expected, "continues", context.is_some())?;

@@ -14,15 +14,15 @@ use sim_core::{Bytes, Cores, SimDuration};
 
 use super::{at, now, phase};
 use crate::case::Case;
-use crate::json::{self, expect, read};
+use crate::json::{self, expect, parameters};
 
 pub(crate) fn replica_calc(file: &str) -> Vec<Case> {
     json::cases(file, |kind, input, expected| match kind {
-        "hpa.resource" | "hpa.custom" => replicas(read(input)?, expected),
-        "hpa.group_pods" => group_pods(read(input)?, expected),
-        "hpa.requests" => requests(read(input)?, expected),
-        "hpa.utilization_ratio" => utilization_ratio(read(input)?, expected),
-        "hpa.usage_ratio" => usage_ratio(read(input)?, expected),
+        "hpa.resource" | "hpa.custom" => replicas(parameters(input)?, expected),
+        "hpa.group_pods" => group_pods(parameters(input)?, expected),
+        "hpa.requests" => requests(parameters(input)?, expected),
+        "hpa.utilization_ratio" => utilization_ratio(parameters(input)?, expected),
+        "hpa.usage_ratio" => usage_ratio(parameters(input)?, expected),
         _ => Err(format!("nobody knows the kind {kind}")),
     })
 }

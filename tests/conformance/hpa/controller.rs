@@ -17,11 +17,11 @@ use super::{
     BehaviorCase, EventCase, RecommendationCase, at, behavior_settings, changes, defaults, now, phase, recommendations,
 };
 use crate::case::Case;
-use crate::json::{self, expect, read};
+use crate::json::{self, expect, parameters};
 
 pub(crate) fn controller(file: &str) -> Vec<Case> {
     json::cases(file, |kind, input, expected| match kind {
-        "hpa.reconcile" => reconcile(&read(input)?, expected),
+        "hpa.reconcile" => reconcile(&parameters(input)?, expected),
         _ => Err(format!("nobody knows the kind {kind}")),
     })
 }

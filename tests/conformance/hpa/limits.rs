@@ -13,22 +13,23 @@ use super::{
     recommendations, select,
 };
 use crate::case::Case;
-use crate::json::{self, expect, read};
+use crate::json::{self, expect, parameters, parameters_except};
 
 pub(crate) fn behavior(file: &str) -> Vec<Case> {
     json::cases(file, |kind, input, expected| match kind {
-        "hpa.rate_limit" => rate_limit(read(input)?, expected),
-        "hpa.policy_limit" => policy_limit(read(input)?, expected),
-        "hpa.legacy_limit" => legacy_limit(read(input)?, expected),
-        "hpa.store_event" => store_event(read(input)?, expected),
+        "hpa.rate_limit" => rate_limit(parameters(input)?, expected),
+        "hpa.policy_limit" => policy_limit(parameters(input)?, expected),
+        "hpa.legacy_limit" => legacy_limit(parameters(input)?, expected),
+        // Both directions store events in the same way.
+        "hpa.store_event" => store_event(parameters_except(input, &["direction"])?, expected),
         _ => Err(format!("nobody knows the kind {kind}")),
     })
 }
 
 pub(crate) fn stabilization(file: &str) -> Vec<Case> {
     json::cases(file, |kind, input, expected| match kind {
-        "hpa.stabilize_legacy" => stabilize_legacy(read(input)?, expected),
-        "hpa.stabilize_behavior" => stabilize_behavior(read(input)?, expected),
+        "hpa.stabilize_legacy" => stabilize_legacy(parameters(input)?, expected),
+        "hpa.stabilize_behavior" => stabilize_behavior(parameters(input)?, expected),
         _ => Err(format!("nobody knows the kind {kind}")),
     })
 }

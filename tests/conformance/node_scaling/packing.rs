@@ -68,7 +68,7 @@ struct Packing {
 }
 
 pub(super) fn estimated(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Packing = json::read(input)?;
+    let case: Packing = json::parameters(input)?;
     let mut cluster = Cluster::new(DefaultSpread::System);
     for (index, node) in case.existing.iter().enumerate() {
         cluster.add_node(&node.spec(&format!("old-{index}")));

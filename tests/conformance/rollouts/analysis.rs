@@ -5,7 +5,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::case::Case;
-use crate::json::{self, expect, read};
+use crate::json::{self, expect, parameters};
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -70,7 +70,7 @@ fn run_status(input: &Value) -> Result<Status, String> {
         #[serde(default)]
         dry_run: bool,
     }
-    let parts: Vec<Part> = read(&input["metrics"])?;
+    let parts: Vec<Part> = parameters(&input["metrics"])?;
     let all =
         [Status::Pending, Status::Running, Status::Successful, Status::Inconclusive, Status::Error, Status::Failed];
     let named = |part: &Part| {
@@ -84,7 +84,7 @@ fn run_status(input: &Value) -> Result<Status, String> {
 pub(crate) fn argo_analysis(file: &str) -> Vec<Case> {
     json::cases(file, |kind, input, expected| {
         let status = match kind {
-            "analysis.metric_status" => metric_status(read(input)?)?,
+            "analysis.metric_status" => metric_status(parameters(input)?)?,
             "analysis.run_status" => run_status(input)?,
             _ => return Err(format!("nobody knows the kind {kind}")),
         };

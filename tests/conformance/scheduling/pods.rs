@@ -60,13 +60,13 @@ struct Pods {
 }
 
 pub(super) fn score(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Pods = json::read(input)?;
+    let case: Pods = json::parameters(input)?;
     let (setting, class, nodes) = case.set();
     expect_scores(&mut case.plugin(), &setting.cluster, class, &nodes, expected)
 }
 
 pub(super) fn filter(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Pods = json::read(input)?;
+    let case: Pods = json::parameters(input)?;
     let (setting, class, nodes) = case.set();
     expect_status(&mut case.plugin(), &setting.cluster, class, &nodes, expected)
 }

@@ -38,7 +38,7 @@ enum Entry {
 }
 
 pub(super) fn pick(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Preemption = json::read(input)?;
+    let case: Preemption = json::parameters(input)?;
     let names: Vec<&String> = case.victims.keys().collect();
     let candidates: Result<Vec<Candidate>, String> =
         names.iter().enumerate().map(|(index, name)| case.candidate(index, name)).collect();

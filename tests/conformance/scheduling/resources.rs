@@ -29,7 +29,7 @@ fn init(amounts: &Amounts) -> InitContainer {
 
 /// What is short on one node for one pod; the fit filter must say the same.
 pub(super) fn fit(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Fit = json::read(input)?;
+    let case: Fit = json::parameters(input)?;
     let mut setting = Setting::new();
     let node = setting.cluster.add_node(&case.allocatable.node());
     setting.occupy(case.used.requests(), node);
@@ -76,7 +76,7 @@ struct Allocation {
 
 /// LeastAllocated and its like.
 pub(super) fn allocated(kind: &str, input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Allocation = json::read(input)?;
+    let case: Allocation = json::parameters(input)?;
     let strategy = match kind {
         "sched.least_allocated" => FitStrategy::LeastAllocated,
         "sched.most_allocated" => FitStrategy::MostAllocated,
@@ -90,7 +90,7 @@ pub(super) fn allocated(kind: &str, input: &Value, expected: &Value) -> Result<(
 }
 
 pub(super) fn balanced(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Allocation = json::read(input)?;
+    let case: Allocation = json::parameters(input)?;
     let resources = case.resources.clone();
     scores(&case, NodeResourcesBalancedAllocation { resources }, expected)
 }
@@ -110,7 +110,7 @@ fn scores(case: &Allocation, mut plugin: impl Score, expected: &Value) -> Result
 
 /// Whether the settings are accepted.
 pub(super) fn config(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Allocation = json::read(input)?;
+    let case: Allocation = json::parameters(input)?;
     let fit = NodeResourcesFit { resources: case.resources, ..NodeResourcesFit::default() };
     json::expect(expected, "valid", fit.check().is_ok())
 }

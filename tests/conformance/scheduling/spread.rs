@@ -63,7 +63,7 @@ struct Spread {
 const SYSTEM: [(&str, u32); 2] = [("kubernetes.io/hostname", 3), ("topology.kubernetes.io/zone", 5)];
 
 pub(super) fn score(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Spread = json::read(input)?;
+    let case: Spread = json::parameters(input)?;
     let (setting, class, nodes) = case.set(WhenUnsatisfiable::ScheduleAnyway);
     let candidates: Vec<Named> =
         case.nodes.iter().zip(nodes).filter(|(node, _)| node.candidate).map(|(_, n)| n).collect();
@@ -71,7 +71,7 @@ pub(super) fn score(input: &Value, expected: &Value) -> Result<(), String> {
 }
 
 pub(super) fn filter(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Spread = json::read(input)?;
+    let case: Spread = json::parameters(input)?;
     let (setting, class, nodes) = case.set(WhenUnsatisfiable::DoNotSchedule);
     expect_status(&mut PodTopologySpread::default(), &setting.cluster, class, &nodes, expected)
 }

@@ -33,13 +33,13 @@ struct Tolerations {
 }
 
 pub(super) fn score(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Tolerations = json::read(input)?;
+    let case: Tolerations = json::parameters(input)?;
     let (setting, class, nodes) = case.set(&case.nodes);
     expect_scores(&mut TaintToleration::default(), &setting.cluster, class, &nodes, expected)
 }
 
 pub(super) fn filter(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Tolerations = json::read(input)?;
+    let case: Tolerations = json::parameters(input)?;
     let (setting, class, nodes) = case.set(std::slice::from_ref(&case.taints));
     expect_status(&mut TaintToleration::default(), &setting.cluster, class, &nodes, expected)
 }
