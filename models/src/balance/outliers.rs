@@ -5,7 +5,7 @@
 //! and shrinks again while the backend is healthy. The percentage of ejected backends is capped, so the default of 10%
 //! never ejects from a pool of fewer than ten.
 //!
-//! Source: Envoy's `outlier_detection_impl.cc`.
+//! Source: Envoy's `outlier_detection_impl.cc`, and `cluster_manager_impl.cc` for the merge window.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -45,6 +45,11 @@ pub struct Outliers {
     /// Number of requests that a replica must handle in an interval for its rates to be evaluated. Default: 100.
     /// Upstream: Envoy `success_rate_request_volume` and `failure_percentage_request_volume`.
     pub requests_min: u32,
+    /// An ejection or return that follows the previous routing update within this time affects routing only after the
+    /// same time again, so a replica that fails on its return keeps its traffic that long. Default: no delay; Envoy's
+    /// default is 1s. Upstream: Envoy 1.40 `common_lb_config.update_merge_window`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub merge_window: Option<SimDuration>,
 }
 
 impl Default for Outliers {
@@ -59,6 +64,7 @@ impl Default for Outliers {
             failures: None,
             backends_min: 5,
             requests_min: 100,
+            merge_window: None,
         }
     }
 }
@@ -93,6 +99,8 @@ struct Record {
     requests: u32,
     failures: u32,
     ejected: Option<Time>,
+    /// Whether routing excludes it. This lags `ejected` while an update is being merged.
+    is_excluded: bool,
     /// How often it was ejected lately.
     times: u32,
     returned: Time,
@@ -106,11 +114,24 @@ pub(crate) struct OutlierRecords {
     settings: Outliers,
     records: Vec<Record>,
     next: Time,
+    /// When routing was last updated.
+    updated: Option<Time>,
+    /// When the merged update is due.
+    update_due: Option<Time>,
+    /// Whether routing was updated since `judge` last reported it.
+    has_update: bool,
 }
 
 impl OutlierRecords {
     pub(crate) fn new(settings: Outliers) -> OutlierRecords {
-        OutlierRecords { next: Time::ZERO + settings.interval, settings, records: Vec::new() }
+        OutlierRecords {
+            next: Time::ZERO + settings.interval,
+            settings,
+            records: Vec::new(),
+            updated: None,
+            update_due: None,
+            has_update: false,
+        }
     }
 
     pub(crate) fn push(&mut self) {
@@ -118,7 +139,7 @@ impl OutlierRecords {
     }
 
     pub(crate) fn is_shut_out(&self, id: BackendId) -> bool {
-        self.records[id.index()].ejected.is_some()
+        self.records[id.index()].is_excluded
     }
 
     /// A backend goes out of service, or comes back as another.
@@ -126,13 +147,15 @@ impl OutlierRecords {
         self.records[id.index()] = Record { is_down: !up, ..Record::default() };
     }
 
-    /// Judges what has been due; whether anything changed.
+    /// Runs the sweeps and routing updates that are due, and returns whether routing has changed.
     pub(crate) fn judge(&mut self, now: Time) -> bool {
-        let mut changed = false;
         while self.next <= now {
             let at = self.next;
-            changed |= self.come_back(at);
-            changed |= self.compare(at);
+            self.apply_due_update(at);
+            let returned = self.come_back(at);
+            if self.compare(at) || returned {
+                self.schedule_update(at);
+            }
             let interval = self.settings.interval;
             for record in &mut self.records {
                 (record.requests, record.failures) = (0, 0);
@@ -147,7 +170,31 @@ impl OutlierRecords {
                 self.next = self.next + self.settings.interval * behind;
             }
         }
-        changed
+        self.apply_due_update(now);
+        std::mem::take(&mut self.has_update)
+    }
+
+    /// Updates routing after an ejection or return: immediately, unless the last update is within the merge window.
+    fn schedule_update(&mut self, now: Time) {
+        match (self.settings.merge_window, self.updated) {
+            (Some(window), Some(updated)) if window > SimDuration::ZERO && now <= updated + window => {
+                self.update_due.get_or_insert(now + window);
+            }
+            _ => self.update(now),
+        }
+    }
+
+    fn apply_due_update(&mut self, now: Time) {
+        if let Some(due) = self.update_due.filter(|due| *due <= now) {
+            self.update(due);
+        }
+    }
+
+    fn update(&mut self, now: Time) {
+        (self.updated, self.update_due, self.has_update) = (Some(now), None, true);
+        for record in &mut self.records {
+            record.is_excluded = record.ejected.is_some();
+        }
     }
 
     fn come_back(&mut self, now: Time) -> bool {
@@ -156,7 +203,8 @@ impl OutlierRecords {
         for record in &mut self.records {
             let lasts = (ejection * u64::from(record.times)).min(ejection_max);
             if record.ejected.is_some_and(|since| now.since(since) >= lasts) {
-                *record = Record { times: record.times, returned: now, ..Record::default() };
+                *record =
+                    Record { times: record.times, is_excluded: record.is_excluded, returned: now, ..Record::default() };
                 changed = true;
             }
         }
@@ -200,7 +248,7 @@ impl OutlierRecords {
         may
     }
 
-    /// A call to the backend ended; whether it is ejected now.
+    /// Records the outcome of a call, and returns whether it ejected the backend.
     pub(crate) fn settled(&mut self, now: Time, id: BackendId, outcome: Outcome) -> bool {
         let record = &mut self.records[id.index()];
         if outcome == Outcome::Cancelled || record.ejected.is_some() {
@@ -217,6 +265,11 @@ impl OutlierRecords {
             return false;
         }
         record.in_a_row = 0;
-        self.eject(now, id.index())
+        self.apply_due_update(now);
+        let is_ejected = self.eject(now, id.index());
+        if is_ejected {
+            self.schedule_update(now);
+        }
+        is_ejected
     }
 }

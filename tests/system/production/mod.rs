@@ -1,6 +1,7 @@
 //! Mechanisms behind common production incidents, checked against their upstream rules.
 
 mod brokers;
+mod conformance;
 mod cpu;
 mod datastores;
 mod faults;

@@ -76,7 +76,7 @@ impl<'a> Inquiry<'a> {
     pub(super) fn size_limit(&self, id: ComponentId) -> Option<Evidence> {
         let (size, is_shared) = match &self.layout.scenario.components[usize::from(id.0)] {
             Component::Pool(pool) => (pool.max as usize, pool.shared),
-            Component::PgBouncer(bouncer) => (bouncer.max as usize, bouncer.shared),
+            Component::PgBouncer(bouncer) => (bouncer.pool_size() as usize, bouncer.shared),
             Component::Lock(lock) => (lock.holders, lock.shared),
             _ => return None,
         };
