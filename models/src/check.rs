@@ -321,8 +321,9 @@ impl World {
                 }
                 let service = &self.servers[replica_set.service];
                 let upstream = &service.upstreams[usize::from(replica.upstream)];
-                // Who ends stands in where nobody else is ready.
-                let may_serve = record.deleting.is_none() || upstream.ready_endpoints == 0;
+                // Terminating pods get traffic while no pod is ready, unless a proxy holds requests instead.
+                let falls_back = upstream.ready_endpoints == 0 && !service.settings.holds_requests();
+                let may_serve = record.deleting.is_none() || falls_back;
                 let serves = record.ready && may_serve && replica_set.selected;
                 assert_eq!(upstream.pool.backends().is_up(replica.backend), serves, "the balancer's view of {pod:?}");
             }

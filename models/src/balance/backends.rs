@@ -48,6 +48,8 @@ pub struct Backends {
     in_flight: u64,
     /// Who leads, where a leader is elected.
     pub(super) elected: Option<BackendId>,
+    /// The proxy's limit on the calls in flight to each backend.
+    pub(super) maxconn: Option<u32>,
 }
 
 impl Backends {
@@ -213,6 +215,31 @@ impl Backends {
                 *sum += weight;
                 Some(*sum)
             }));
+        }
+    }
+
+    /// Returns whether the backend is at the proxy's connection limit.
+    pub(super) fn is_full(&self, id: BackendId) -> bool {
+        self.maxconn.is_some_and(|limit| self.connections[id.index()] >= limit)
+    }
+
+    /// Returns a copy with the same ids, in which the backends whose place is not `included` are down.
+    pub(super) fn restricted(&self, included: &dyn Fn(Place) -> bool) -> Backends {
+        let mut copy = self.clone();
+        for index in (0..self.len()).filter(|index| !included(self.place(BackendId(*index as u32)))) {
+            (copy.up[index], copy.open[index], copy.reached[index]) = (false, false, Reachability::Refusing);
+            copy.in_flight -= u64::from(self.connections[index]);
+        }
+        copy.refresh();
+        copy
+    }
+
+    /// Updates one backend's calls in flight in a [restricted](Self::restricted) copy of `original`.
+    pub(super) fn copy_connections(&mut self, id: BackendId, original: &Backends, is_included: bool) {
+        let count = original.connections[id.index()];
+        let before = std::mem::replace(&mut self.connections[id.index()], count);
+        if is_included {
+            self.in_flight = self.in_flight + u64::from(count) - u64::from(before);
         }
     }
 

@@ -22,6 +22,7 @@ mod health;
 mod join_idle_queue;
 mod least_connections;
 mod levels;
+mod locality;
 mod memory;
 mod min_tree;
 mod outliers;
@@ -34,6 +35,7 @@ mod random;
 mod ranks;
 mod round_robin;
 mod shared;
+mod slow_start;
 mod smooth;
 mod tiers;
 mod tree;
@@ -50,6 +52,7 @@ pub use geographic::{Geographic, Regions};
 pub use health::{FailureKind, PassiveHealth};
 pub use join_idle_queue::JoinIdleQueue;
 pub use least_connections::{LeastConnections, Ties};
+pub use locality::Locality;
 pub use outliers::Outliers;
 pub use peak_ewma::PeakEwma;
 pub use pool::Pool;
@@ -59,13 +62,14 @@ pub use proxy::{Checks, Proxy};
 pub use random::Random;
 pub use round_robin::RoundRobin;
 pub(crate) use shared::cloneable;
+pub use slow_start::SlowStart;
 pub use smooth::SmoothWeightedRoundRobin;
 pub use tiers::{Split, Tier, Tiers};
 
 use sim_core::{Ratio, RequestRng, SettingsError, SimDuration, Time, strategies};
 
 use crate::outcome::Outcome;
-use crate::place::RegionId;
+use crate::place::{Place, RegionId, ZoneId};
 
 /// The index of a backend in its pool. It is stable for the whole run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -108,6 +112,12 @@ pub trait Balance {
     /// [`WhenFull::Another`].
     fn when_full(&self) -> WhenFull {
         WhenFull::Another
+    }
+
+    /// Returns whether a call from `caller` that waits in the proxy's queue may take a free slot of `backend`. The
+    /// default is true.
+    fn allows(&self, _caller: Place, _backend: BackendId, _backends: &Backends) -> bool {
+        true
     }
 
     /// Called after a call is sent. `backends` already counts it as in flight.
@@ -185,12 +195,28 @@ pub struct Choice<'a> {
     /// it.
     pub request: u64,
     via: u32,
+    /// The caller's zone, or one without backends if the caller has none.
+    zone: ZoneId,
+    /// Whether same-zone routing may choose from `tried` rather than leave the zone.
+    may_repeat: bool,
 }
 
 impl<'a> Choice<'a> {
     /// Creates the choice for a request with a single attempt. The request identifier is taken from `draws`.
     pub fn new(key: u64, region: RegionId, tried: &'a [BackendId], draws: &'a mut RequestRng) -> Choice<'a> {
-        Choice { key, region, tried, request: draws.number(), draws, via: 0 }
+        Choice { key, region, tried, request: draws.number(), draws, via: 0, zone: ZoneId(u16::MAX), may_repeat: false }
+    }
+
+    /// Sets the caller's zone.
+    #[inline]
+    pub(crate) fn in_zone(self, zone: ZoneId) -> Choice<'a> {
+        Choice { zone, ..self }
+    }
+
+    /// Sets whether the backends in `tried` could serve the call, and are only being avoided by a retry or hedge.
+    #[inline]
+    pub(crate) fn repeatable(self, may_repeat: bool) -> Choice<'a> {
+        Choice { may_repeat, ..self }
     }
 
     /// The same, of this request.

@@ -6,8 +6,13 @@
 use sim_core::{SimDuration, Time};
 
 use super::health::HealthRecords;
+use super::locality::LocalityRouter;
 use super::outliers::OutlierRecords;
-use super::{BackendId, Backends, Balance, Choice, Follows, Outliers, PassiveHealth, Picked, Settled, WhenFull};
+use super::slow_start::Ramp;
+use super::{
+    BackendId, Backends, Balance, Choice, Follows, Locality, Outliers, PassiveHealth, Picked, Settled, SlowStart,
+    WhenFull,
+};
 use crate::place::{Place, Reachability};
 
 /// Backends, their balancer, and their health as their calls show it.
@@ -27,11 +32,13 @@ pub struct Pool {
     told_from: Option<Time>,
     /// If backends take only so many calls at once: how many, and what is needed to choose among them.
     rooms: Option<Box<Rooms>>,
+    /// The same-zone routing that is applied in front of the balancer.
+    locality: Option<Locality>,
+    ramp: Option<Box<Ramp>>,
 }
 
 #[derive(Clone)]
 struct Rooms {
-    most: u32,
     /// Who shall not get the call that is being placed.
     avoided: Vec<BackendId>,
     /// The one that it waits for, if no other will do.
@@ -52,13 +59,49 @@ impl Pool {
             has_new_backends: false,
             told_from: None,
             rooms: None,
+            locality: None,
+            ramp: None,
         }
     }
 
-    /// The same, which sends each backend only so many calls at once.
+    /// Limits the calls in flight to each backend.
     pub fn with_maxconn(mut self, most: Option<u32>) -> Pool {
-        self.rooms = most.map(|most| Box::new(Rooms { most, avoided: Vec::new(), waits_for: None }));
+        self.backends.maxconn = most;
+        self.rooms = most.map(|_| Box::new(Rooms { avoided: Vec::new(), waits_for: None }));
         self
+    }
+
+    /// Applies same-zone routing in front of the balancer, and of any that replaces it. Call this at most once.
+    pub fn with_locality(mut self, locality: Option<Locality>) -> Pool {
+        self.locality = locality;
+        if locality.is_some() {
+            self.set_balancer(Time::ZERO, self.balancer.clone());
+        }
+        self
+    }
+
+    /// Enables slow start for backends with weights up to `max_weight`. The balancer must honour weights: see
+    /// [`Balancer::with_slow_start`](super::Balancer::with_slow_start).
+    ///
+    /// # Panics
+    ///
+    /// If the pool already has backends.
+    pub fn with_slow_start(mut self, slow_start: Option<SlowStart>, max_weight: u32) -> Pool {
+        assert!(self.backends.is_empty(), "slow start is set before backends are added");
+        self.ramp = slow_start.map(|settings| Box::new(Ramp::new(settings, max_weight)));
+        self
+    }
+
+    /// Starts the slow start window of a backend, if the pool has slow start.
+    pub fn begin_slow_start(&mut self, now: Time, id: BackendId) {
+        if let Some(ramp) = &mut self.ramp {
+            ramp.start(now, id);
+        }
+    }
+
+    /// Converts a backend's configured weight to the scale that the balancer sees.
+    fn scaled_weight(&mut self, id: BackendId, weight: u32) -> u32 {
+        self.ramp.as_mut().map_or(weight, |ramp| ramp.set_weight(id, weight))
     }
 
     /// The same, which looks for backends that do far worse than the others.
@@ -79,15 +122,19 @@ impl Pool {
         if let Some(outliers) = &mut self.outliers {
             outliers.push();
         }
+        let weight = self.scaled_weight(BackendId(self.backends.len() as u32), weight);
         self.backends.push(weight, place, identity)
     }
 
-    /// Puts another balancer in front of the same backends, in place of the one there. It is not told how calls end
-    /// that the one before has sent.
+    /// Replaces the balancer. The new one is not notified of calls that the previous one sent.
     pub fn set_balancer(&mut self, now: Time, balancer: Box<dyn Balance>) {
         if self.backends.in_flight() > 0 {
             self.told_from = Some(now + SimDuration::from_nanos(1));
         }
+        let balancer: Box<dyn Balance> = match self.locality {
+            Some(locality) => Box::new(LocalityRouter::new(locality, balancer)),
+            None => balancer,
+        };
         self.is_told = balancer.follows() == Follows::Calls;
         self.balancer = super::cloneable(balancer);
         (self.changed, self.has_new_backends) = (true, true);
@@ -129,7 +176,7 @@ impl Pool {
     /// Panics if it is up or has calls in flight.
     pub fn replace(&mut self, id: BackendId, weight: u32, identity: u64) {
         assert!(self.is_idle(id), "backend {} is still in use", id.0);
-        self.backends.weights[id.index()] = weight;
+        self.backends.weights[id.index()] = self.scaled_weight(id, weight);
         self.backends.identities[id.index()] = identity;
         self.backends.cpu[id.index()] = 0.0;
         self.backends.memory[id.index()] = 0.0;
@@ -143,7 +190,7 @@ impl Pool {
 
     /// Changes a backend's share of traffic; 0 takes it out.
     pub fn set_weight(&mut self, id: BackendId, weight: u32) {
-        self.backends.weights[id.index()] = weight;
+        self.backends.weights[id.index()] = self.scaled_weight(id, weight);
         self.changed = true;
         self.reopen(id);
     }
@@ -172,8 +219,8 @@ impl Pool {
     #[cold]
     fn pick_with_room(&mut self, now: Time, choice: &mut Choice<'_>) -> Option<Picked> {
         let Pool { backends, balancer, rooms, .. } = self;
-        let Rooms { most, avoided, waits_for } = rooms.as_deref_mut()?;
-        let is_full = |id: BackendId| backends.connections[id.index()] >= *most;
+        let Rooms { avoided, waits_for } = rooms.as_deref_mut()?;
+        let is_full = |id: BackendId| backends.is_full(id);
         let when_full = balancer.when_full();
         avoided.clear();
         avoided.extend(choice.tried);
@@ -198,7 +245,25 @@ impl Pool {
     }
 
     fn has_room(&self, id: BackendId) -> bool {
-        self.rooms.as_ref().is_none_or(|rooms| self.backends.connections[id.index()] < rooms.most)
+        !self.backends.is_full(id)
+    }
+
+    /// Whether any backend is in service, even if it is ejected.
+    pub(crate) fn has_backends_in_service(&self) -> bool {
+        (0..self.backends.len() as u32).any(|id| self.backends.is_in_service(BackendId(id)))
+    }
+
+    /// Whether calls prefer backends near their caller.
+    pub(crate) fn has_locality(&self) -> bool {
+        self.locality.is_some()
+    }
+
+    /// Whether a queued call from `caller` may take a free slot of `backend`.
+    pub(crate) fn allows(&mut self, now: Time, caller: Place, backend: BackendId) -> bool {
+        if self.has_locality() {
+            self.catch_up(now);
+        }
+        self.balancer.allows(caller, backend, &self.backends)
     }
 
     /// Counts a call that goes once more to a backend, in service or not; `None` if that is full.
@@ -222,7 +287,7 @@ impl Pool {
             .then(|| self.send(now, Picked { backend, via: 0 }))
     }
 
-    /// Returns backends whose ejection has ended, and notifies the balancer of any change.
+    /// Returns backends whose ejection has ended, advances slow start, and notifies the balancer of any change.
     #[inline(always)]
     fn catch_up(&mut self, now: Time) {
         if let Some(health) = &mut self.health {
@@ -231,6 +296,9 @@ impl Pool {
         }
         if self.outliers.as_mut().is_some_and(|outliers| outliers.judge(now)) {
             (0..self.backends.len() as u32).for_each(|id| self.reopen(BackendId(id)));
+        }
+        if let Some(ramp) = self.ramp.as_mut().filter(|ramp| ramp.is_due(now)) {
+            self.changed |= ramp.update(now, &mut self.backends.weights);
         }
         if self.changed {
             self.notify_balancer(now);

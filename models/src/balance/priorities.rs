@@ -84,6 +84,11 @@ impl Settings for Priorities {
     }
 }
 
+/// The percentage of its traffic that a priority level keeps, given the overprovisioning factor in percent.
+pub(super) fn health_score(overprovisioning: u32, healthy: u32, all: u32) -> u32 {
+    overprovisioning.saturating_mul(healthy).checked_div(all).unwrap_or(0).min(100)
+}
+
 /// Chooses among regions, each of which is one backend here.
 #[derive(Clone)]
 struct Levels {
@@ -154,7 +159,7 @@ impl Balance for Levels {
             members[level] = (members[level].0 + healthy, members[level].1 + all);
         }
         let spare = (100.0 * self.settings.spare).round() as u32;
-        let health = |&(healthy, all): &(u32, u32)| (spare * healthy).checked_div(all).unwrap_or(0).min(100);
+        let health = |&(healthy, all): &(u32, u32)| health_score(spare, healthy, all);
         let total = members.iter().map(health).sum::<u32>().min(100);
         let panics = |&(healthy, all): &(u32, u32)| {
             total < 100 && all > 0 && f64::from(healthy) < self.settings.panic.fraction() * f64::from(all)

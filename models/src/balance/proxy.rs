@@ -7,6 +7,9 @@
 //!
 //! If the client gives up, the slot stays occupied until the replica responds, and a queued request is still sent.
 //!
+//! With no server available, HAProxy responds with 503 at once (`assign_server` in `backend.c`). Knative's activator
+//! and KEDA's HTTP interceptor queue the request until a replica is ready. [`Proxy::hold`] chooses between the two.
+//!
 //! Not modelled: dropping abandoned requests (`option abortonclose`), HTTP health checks (`option httpchk`), queue
 //! priorities, and limits that grow with load (`minconn`).
 
@@ -14,6 +17,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Draw, SettingsError, SimDuration, forward_check};
 
+use crate::service::ServiceSettings;
 use crate::support::refuse::refuse;
 
 /// An HAProxy-style proxy in front of a service: connection limits, a request queue and active health checks.
@@ -29,6 +33,12 @@ pub struct Proxy {
     /// Active health checks, which the proxy uses instead of the cluster's readiness information. Default: none.
     /// Upstream: HAProxy `check`.
     pub check: Option<Checks>,
+    /// Whether requests wait in the queue while the service has no ready replica, as in Knative's activator, whose
+    /// timeout is 5min. As in Knative, terminating pods are then also drained without loss, unless the service sets
+    /// `routing.endpoint_lag`. If false, requests that find no replica fail at once with `NoBackend`, as in HAProxy.
+    /// Default: true if the service's autoscaler can scale to zero, otherwise false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hold: Option<bool>,
 }
 
 /// Active TCP health checks: the proxy periodically connects to each replica.
@@ -51,18 +61,18 @@ impl Default for Checks {
 
 impl Default for Proxy {
     fn default() -> Proxy {
-        Proxy { maxconn: None, queue_timeout: SimDuration::from_secs(5), check: None }
+        Proxy { maxconn: None, queue_timeout: SimDuration::from_secs(5), check: None, hold: None }
     }
 }
 
 impl Proxy {
-    /// Says what is wrong with the settings, if anything.
+    /// Validates the settings.
     pub fn validate(&self) -> Result<(), SettingsError> {
         refuse!(self.maxconn == Some(0), "maxconn", "must be at least 1");
         refuse!(
-            self.maxconn.is_none() && self.queue_timeout != Proxy::default().queue_timeout,
+            self.maxconn.is_none() && self.hold != Some(true) && self.queue_timeout != Proxy::default().queue_timeout,
             "queue_timeout",
-            "requires `maxconn`"
+            "requires `maxconn` or `hold`"
         );
         refuse!(self.queue_timeout == SimDuration::ZERO, "queue_timeout", "must be longer than 0s");
         let Some(Checks { inter, fall, rise }) = self.check else { return Ok(()) };
@@ -72,6 +82,13 @@ impl Proxy {
     }
 
     forward_check!(pub fn check(&self));
+}
+
+impl ServiceSettings {
+    /// Whether a proxy queues requests while no replica is in service.
+    pub(crate) fn holds_requests(&self) -> bool {
+        self.proxy.is_some_and(|proxy| proxy.hold == Some(true))
+    }
 }
 
 impl Checks {

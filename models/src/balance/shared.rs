@@ -11,6 +11,7 @@ use std::sync::Once;
 use sim_core::Time;
 
 use super::{BackendId, Backends, Balance, Choice, Follows, Picked, Settled, WhenFull};
+use crate::place::Place;
 
 /// `balancer` itself if it can be copied, or else a handle to it that can.
 pub(crate) fn cloneable(balancer: Box<dyn Balance>) -> Box<dyn Balance> {
@@ -69,6 +70,10 @@ impl Balance for Handle {
 
     fn when_full(&self) -> WhenFull {
         self.instance.borrow().balancer.when_full()
+    }
+
+    fn allows(&self, caller: Place, backend: BackendId, backends: &Backends) -> bool {
+        self.instance.borrow().balancer.allows(caller, backend, backends)
     }
 
     fn sent(&mut self, now: Time, picked: Picked, backends: &Backends) {

@@ -191,7 +191,9 @@ impl World {
         } else {
             service.asked += 1;
             let tried = self.requests.tried.get(call.tried);
-            let mut choice = Choice::new(call.key, call.from.region, tried, &mut call.draws).of(call.request);
+            let choice = Choice::new(call.key, call.from.region, tried, &mut call.draws).of(call.request);
+            // A database also lists in `tried` the replicas that must not respond.
+            let mut choice = choice.in_zone(call.from.zone).repeatable(service.data.is_none());
             let pool = &mut service.upstreams[usize::from(call.upstream)].pool;
             let picked = match chosen {
                 None => pool.pick(cx.now, &mut choice),
@@ -201,6 +203,9 @@ impl World {
                 if pool.is_crowded() {
                     let waits_for = pool.waits_for();
                     return self.line_up(cx, id, waits_for);
+                }
+                if service.settings.holds_requests() && chosen.is_none() && !pool.has_backends_in_service() {
+                    return self.line_up(cx, id, None);
                 }
                 service.unserved += 1;
                 if service.versions.is_some() {

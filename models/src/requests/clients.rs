@@ -121,7 +121,7 @@ impl World {
         let service = self.requests.target(self.requests.calls[id].site).1;
         let chosen = if self.servers[service].is_routed() { self.find_upstream(cx, id) } else { None };
         let CallRecord { key, from, upstream, draws, .. } = &mut self.requests.calls[id];
-        let mut choice = Choice::new(*key, from.region, &[], draws);
+        let mut choice = Choice::new(*key, from.region, &[], draws).in_zone(from.zone);
         self.servers[service].place(cx.now, *upstream, chosen, &mut choice)
     }
 

@@ -40,9 +40,10 @@ impl Check<'_> {
                 self.invalid(&path, "`outliers` and `health` cannot both be set, because both eject backends");
             }
         }
-        if let Some(proxy) = service.proxy {
+        if let Some(proxy) = service.filled_proxy() {
             self.model(&format!("{path}.proxy"), proxy.validate());
         }
+        self.routing(&format!("{path}.routing"), service);
         if let Some(shedding) = service.shedding {
             self.model(&format!("{path}.shedding"), shedding.validate());
         }

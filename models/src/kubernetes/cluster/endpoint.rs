@@ -1,17 +1,25 @@
 //! Service endpoints: tracks pod readiness and propagates it to load balancers.
 //!
 //! As in kube-proxy, a service without ready endpoints falls back to terminating pods that are still serving.
+//!
+//! A proxy that [holds requests](crate::balance::Proxy::hold) stops using a pod as soon as it is terminating. This stands
+//! for Knative's queue-proxy, which keeps a pod serving until its deregistration has spread.
 
-use sim_core::SimDuration;
 use sim_core::sim::Cx;
+use sim_core::{Sampler, SimDuration, Time};
 
-use crate::ids::{PodId, ReplicaId};
+use crate::ids::{PodId, ReplicaId, ServiceId};
 use crate::kubernetes::pod::endpoints::{Conditions, EndpointPod};
 use crate::place::Reachability;
 use crate::service::Replica;
 use crate::world::{Due, Event, World};
 
 impl World {
+    /// Sets how long the balancer of `service` takes to learn of a change in a pod, instead of the cluster's lag.
+    pub fn set_endpoint_lag(&mut self, service: ServiceId, lag: Sampler) {
+        self.cluster.endpoint_lags.insert(service, lag);
+    }
+
     /// A pod becomes ready or not.
     pub(crate) fn set_ready(&mut self, cx: &mut Cx<'_, World>, pod: PodId, ready: bool) {
         let record = &mut self.cluster.pods[pod];
@@ -30,22 +38,28 @@ impl World {
         self.announce(cx, pod);
     }
 
-    /// Balancers are told, in time, whether a pod serves.
+    /// Propagates a pod's state to its balancer, after the endpoint lag or the proxy's health checks.
     pub(crate) fn announce(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
-        if cx.now == sim_core::Time::ZERO {
+        if cx.now == Time::ZERO {
             return self.route_now(pod);
         }
         let record = &mut self.cluster.pods[pod];
         let Some(replica) = record.replica else { return };
         if self.servers.checks_of(replica).is_some() {
-            // What is being found out already takes all of it in.
+            // A pending health check result covers this change too.
             return if self.servers[replica].finds_out.is_none() {
                 self.find_out(cx, replica)
             };
         }
-        let lag = self.cluster.settings.endpoint_lag.draw(&mut record.draws) + self.cluster.api_wait();
+        let service = self.servers[replica].service;
+        let own_lag = self.cluster.endpoint_lags.get(&service);
+        if record.deleting.is_some() && own_lag.is_none() && self.servers[service].settings.holds_requests() {
+            return self.update_endpoint(cx.now, replica);
+        }
+        let lag =
+            own_lag.unwrap_or(&self.cluster.settings.endpoint_lag).draw(&mut record.draws) + self.cluster.api_wait();
         if lag == SimDuration::ZERO {
-            self.update_endpoint(replica)
+            self.update_endpoint(cx.now, replica)
         } else {
             _ = cx.after(lag, Event::Endpoint(replica))
         }
@@ -73,21 +87,26 @@ impl World {
         }
     }
 
-    /// Balancers know at once whether a pod serves.
+    /// Propagates a pod's state to its balancer at the start of the run, without lag or slow start.
     pub(crate) fn route_now(&mut self, pod: PodId) {
         if let Some(replica) = self.cluster.pods[pod].replica {
-            self.update_endpoint(replica);
+            self.update_endpoint(Time::ZERO, replica);
         }
     }
 
-    /// The balancer of a replica's service takes it in or out, as things are now.
-    pub(crate) fn update_endpoint(&mut self, id: ReplicaId) {
+    /// Registers or deregisters a replica according to the current state of its pod. Slow start begins at `now`, unless
+    /// that is the start of the run.
+    pub(crate) fn update_endpoint(&mut self, now: Time, id: ReplicaId) {
         self.servers[id].finds_out = None;
         let conditions = self.conditions(id);
         let ready = conditions.is_some_and(|conditions| conditions.ready);
         let replica = &mut self.servers[id];
         let (service, upstream) = (replica.service, replica.upstream);
         let was_ready = std::mem::replace(&mut replica.is_ready_endpoint, ready);
+        if ready && !was_ready && now > Time::ZERO {
+            let backend = replica.backend;
+            self.servers.pool_of(id).begin_slow_start(now, backend);
+        }
         let ready_endpoints = &mut self.servers[service].upstreams[usize::from(upstream)].ready_endpoints;
         let before = *ready_endpoints;
         *ready_endpoints = before + u32::from(ready) - u32::from(was_ready);
@@ -96,8 +115,7 @@ impl World {
         if any_ready == (before > 0) {
             return;
         }
-        // The first one that is ready relieves those that stood in for it; the last one leaves it to them. Of all
-        // others the news is still on its way.
+        // Terminating pods get traffic only while no pod is ready. Changes to other pods arrive after their own lag.
         let may_stand_in = |other: &ReplicaId| {
             let ends = self.conditions(*other).is_some_and(|conditions| conditions.terminating);
             ends && self.servers[*other].upstream == upstream
@@ -119,10 +137,13 @@ impl World {
         }
     }
 
-    /// What is to be said of a replica as an endpoint, if it is one.
+    /// A replica's EndpointSlice conditions, or `None` if it is not an endpoint.
     fn conditions(&self, id: ReplicaId) -> Option<Conditions> {
         let record = &self.cluster.pods[self.servers[id].pod?];
         let (ready, terminating) = match self.servers.checks_of(id) {
+            None if record.deleting.is_some() && self.servers[self.servers[id].service].settings.holds_requests() => {
+                (false, true)
+            }
             None => (record.ready, record.deleting.is_some()),
             Some(_) => (self.servers[id].reachability == Reachability::Listening, false),
         };

@@ -35,6 +35,8 @@ mod survey;
 mod targets;
 mod termination;
 
+use std::collections::BTreeMap;
+
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::dist::{Distribution, Recordings, Sampler};
@@ -68,8 +70,8 @@ pub use scheduling::Pool;
 pub use scraped::Scraped;
 pub use survey::{ClusterGauge, PodState};
 
-use crate::ids::Pod;
 pub use crate::ids::{DefectsId, DeploymentId, PodId, PoolId, ReleaseId, ReplicaSetId};
+use crate::ids::{Pod, ServiceId};
 use crate::kubernetes::api::ApiSettings;
 use crate::kubernetes::node::lifecycle::{Lifecycle, LifecycleSettings};
 use crate::kubernetes::pod::backoff::CrashLoopSettings;
@@ -133,6 +135,8 @@ impl Default for ClusterSettings {
 #[derive(Clone)]
 pub(crate) struct Cluster {
     settings: ClusterSettings,
+    /// The services that override the cluster's endpoint lag.
+    endpoint_lags: BTreeMap<ServiceId, Sampler>,
     replica_sets: Table<ReplicaSetId, ReplicaSet>,
     pods: Slots<PodRecord, Pod>,
     /// What is peculiar about versions.
@@ -224,6 +228,7 @@ impl Cluster {
     pub(crate) fn new(settings: ClusterSettings, seed: Seed) -> Cluster {
         let provider = settings.provider.as_ref().map(Provider::new);
         Cluster {
+            endpoint_lags: BTreeMap::new(),
             lifecycle: Lifecycle::new(settings.lifecycle.clone()),
             api: settings.api.as_ref().map(|api| Api::new(api, seed)),
             decisions: Decisions::new(&settings.control_plane, seed),

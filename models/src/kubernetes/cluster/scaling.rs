@@ -31,6 +31,8 @@ pub(crate) struct Scaling {
     sources: Vec<Source>,
     /// What each source had counted when it was last read.
     counted: Vec<u64>,
+    /// The time integral of each source's backlog when it was last read, in request-nanoseconds.
+    integrals: Vec<u128>,
     asked: Time,
     /// When it is asked next.
     ticket: Option<EventHandle>,
@@ -38,8 +40,8 @@ pub(crate) struct Scaling {
 
 impl Scaling {
     pub(crate) fn new(scale: Box<dyn Scale>, sources: Vec<Source>) -> Scaling {
-        let counted = vec![0; sources.len()];
-        Scaling { scale, sources, counted, asked: Time::ZERO, ticket: None }
+        let (counted, integrals) = (vec![0; sources.len()], vec![0; sources.len()]);
+        Scaling { scale, sources, counted, integrals, asked: Time::ZERO, ticket: None }
     }
 }
 
@@ -168,9 +170,10 @@ impl World {
 
     /// Reads the sources, in thousandths.
     fn read(&self, now: Time, id: ReplicaSetId, scaling: &mut Scaling) -> Vec<Option<i64>> {
-        let seconds = now.since(scaling.asked).as_secs_f64();
+        let elapsed = now.since(scaling.asked);
+        let (seconds, averages) = (elapsed.as_secs_f64(), scaling.scale.averages_backlog());
         scaling.asked = now;
-        let signal = |(source, counted): (&Source, &mut u64)| {
+        let signal = |((source, counted), integral): ((&Source, &mut u64), &mut u128)| {
             let count = match source {
                 Source::OwnRate => self.reached(id),
                 Source::Rate(service) => self.servers[*service].asked,
@@ -180,6 +183,13 @@ impl World {
             };
             let since = count - std::mem::replace(counted, count);
             Some(match source {
+                Source::Waiting(service) if averages => {
+                    let levels = &self.servers[*service].levels;
+                    let total = levels.busy.integral(now) + levels.waiting.integral(now);
+                    let area = total - std::mem::replace(integral, total);
+                    // Rounding up keeps a service with rare, short requests from appearing idle.
+                    (area * 1_000).div_ceil(u128::from(elapsed.as_nanos().max(1))) as i64 + since as i64 * 1_000
+                }
                 Source::Waiting(service) => {
                     let levels = &self.servers[*service].levels;
                     (levels.busy.value() + levels.waiting.value() + since) as i64 * 1_000
@@ -187,7 +197,7 @@ impl World {
                 _ => (since as f64 / seconds * 1_000.0).round() as i64,
             })
         };
-        scaling.sources.iter().zip(&mut scaling.counted).map(signal).collect()
+        scaling.sources.iter().zip(&mut scaling.counted).zip(&mut scaling.integrals).map(signal).collect()
     }
 
     /// Requests that have reached the pods of a replica set since the beginning.

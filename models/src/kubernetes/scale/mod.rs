@@ -7,6 +7,7 @@
 mod bounds;
 mod decision;
 pub mod hpa;
+mod kpa;
 mod predictive;
 mod queue_length;
 mod reading;
@@ -17,6 +18,7 @@ mod unscaled;
 pub use bounds::Bounds;
 pub use decision::{Decision, Forecast, Reason};
 pub use hpa::Hpa;
+pub use kpa::Kpa;
 pub use predictive::{History, Predictive};
 pub use queue_length::QueueLength;
 pub use reading::{PodReading, PodSample, Reading, Signal};
@@ -49,6 +51,12 @@ pub trait Scale: DynClone {
     /// is faster. The default is true.
     fn looks_at_pods(&self) -> bool {
         true
+    }
+
+    /// Whether a [`Signal::Waiting`] of a service is its mean since the last call of [`decide`](Self::decide), rather
+    /// than its current value. The default is false.
+    fn averages_backlog(&self) -> bool {
+        false
     }
 }
 
@@ -161,6 +169,8 @@ strategies! {
         Predictive(Predictive),
         /// KEDA queue scaling: scales on the number of waiting requests, and to zero when there are none.
         QueueLength(QueueLength),
+        /// Knative Pod Autoscaler (KPA): scales on mean concurrent requests, and to zero when there are none.
+        Kpa(Kpa),
     }
 }
 

@@ -1,4 +1,4 @@
-//! The proxy's queue for calls whose replicas are at their connection limit.
+//! The proxy's queue for calls whose replicas are at their connection limit, or that it holds until one is ready.
 
 use sim_core::sim::Cx;
 use sim_core::{EventHandle, SimDuration, Time};
@@ -22,7 +22,7 @@ pub(crate) struct Queued {
 }
 
 impl World {
-    /// An attempt that finds all servers full gets in line, or the one that alone will do.
+    /// Queues an attempt for the backend `waits_for`, or else for the first one with a free slot.
     #[cold]
     pub(super) fn line_up(&mut self, cx: &mut Cx<'_, World>, id: CallId, waits_for: Option<BackendId>) {
         let call = &mut self.requests.calls[id];
@@ -84,13 +84,17 @@ impl World {
         }
     }
 
-    /// A server is out of service: who waits for it alone is sent wherever the balancer wants.
+    /// Balances again the queued attempts that waited for a replica which has left service.
     #[cold]
     pub(crate) fn disperse_line(&mut self, replica: ReplicaId) {
         let (of, service) = self.servers.with_service(replica);
         let backend = of.backend;
-        let line = &mut service.upstreams[usize::from(of.upstream)].line;
-        line.iter_mut().filter(|queued| queued.waits_for == Some(backend)).for_each(|queued| {
+        let upstream = &service.upstreams[usize::from(of.upstream)];
+        if upstream.pool.has_locality() {
+            // If it was the last in its zone, idle replicas in other zones may serve the queue.
+            self.agenda.extend(upstream.replicas.iter().copied().map(Due::ServeLine));
+        }
+        upstream.line.iter().filter(|queued| queued.waits_for == Some(backend)).for_each(|queued| {
             self.agenda.push_back(Due::Reassign(queued.call, queued.attempt));
         });
     }
@@ -104,7 +108,7 @@ impl World {
         }
     }
 
-    /// A server may have room for those in line.
+    /// Sends the first queued attempt that may use `replica`, if that has a free slot.
     #[cold]
     pub(crate) fn serve_line(&mut self, cx: &mut Cx<'_, World>, replica: ReplicaId) {
         let (of, service) = self.servers.with_service(replica);
@@ -114,8 +118,13 @@ impl World {
         let waits =
             |queued: &Queued| calls.get(queued.call).is_some_and(|call| call.awaits(queued.attempt) && call.in_line);
         while upstream.line.pop_front_if(|queued| !waits(queued)).is_some() {}
-        let will_do = |queued: &Queued| queued.waits_for.is_none_or(|only| only == backend) && waits(queued);
-        let Some(place) = upstream.line.iter().position(will_do) else { return };
+        let pool = &mut upstream.pool;
+        let may_use = |queued: &Queued| {
+            queued.waits_for.is_none_or(|only| only == backend)
+                && waits(queued)
+                && (queued.waits_for.is_some() || pool.allows(cx.now, calls[queued.call].from, backend))
+        };
+        let Some(place) = upstream.line.iter().position(may_use) else { return };
         let Some(picked) = upstream.pool.take(cx.now, backend) else { return };
         let queued = upstream.line.remove(place).expect("it was found there");
         service.levels.waiting.fall(cx.now);

@@ -1,0 +1,80 @@
+//! Which replicas of a service receive traffic: same-zone routing, slow start, endpoint lag and holding at zero.
+
+use models::balance::{Balancer, Locality, Proxy, SlowStart};
+use schema_derive::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sim_core::Distribution;
+use sim_core::strategy::CandidateChange;
+
+use super::Service;
+
+/// Which replicas a service's load balancer uses, and how it treats replicas that start or stop.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Routing {
+    /// Same-zone routing: calls prefer replicas near the caller, and `balancer` chooses among those. Default: none.
+    /// Upstream: Kubernetes `trafficDistribution`, Istio `localityLbSetting`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub locality: Option<Locality>,
+    /// Slow start: a newly ready replica receives a gradually rising share of traffic. It requires a round-robin,
+    /// random, least-connections or power-of-two-choices balancer. Default: none. Upstream: Envoy `slow_start_config`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub slow_start: Option<SlowStart>,
+    /// Delay until this service's load balancer registers a ready pod, or deregisters an unready or terminating one.
+    /// Cloud load balancers that target pod addresses can take 10s or more. Default: `cluster.endpoint_lag`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub endpoint_lag: Option<Distribution>,
+}
+
+impl Routing {
+    pub(super) fn is_default(&self) -> bool {
+        *self == Routing::default()
+    }
+}
+
+impl Service {
+    /// The balancer that runs: `balancer`, adapted to slow start if the service uses it.
+    pub fn effective_balancer(&self) -> Balancer {
+        let adapted = self.routing.slow_start.and_then(|_| self.balancer.with_slow_start().ok());
+        adapted.unwrap_or_else(|| self.balancer.clone())
+    }
+
+    /// The proxy, with the default of `hold` resolved.
+    pub fn filled_proxy(&self) -> Option<Proxy> {
+        self.proxy.map(|proxy| Proxy { hold: proxy.hold.or(self.scales_to_zero().then_some(true)), ..proxy })
+    }
+
+    /// Whether autoscaling can leave the service without replicas.
+    fn scales_to_zero(&self) -> bool {
+        self.all_groups().iter().all(|group| {
+            group.autoscaler.as_ref().unwrap_or(&self.autoscaler).limits().is_some_and(|limits| limits.min == 0)
+        })
+    }
+
+    /// Candidate changes to the routing of the service called `name`, with paths relative to the service.
+    pub(super) fn routing_levers(&self, name: &str) -> Vec<CandidateChange> {
+        let mut levers = Vec::new();
+        if self.routing.locality.is_some() {
+            let about = format!("turn off same-zone routing for {name}");
+            levers.push(CandidateChange::new("routing.locality", "None", about).of_choice());
+        }
+        if self.starts_cold() && self.balancer.with_slow_start().is_ok() {
+            let current = self.routing.slow_start.map_or(0.0, |slow_start| slow_start.window.as_secs_f64());
+            for seconds in [60, 180].into_iter().filter(|seconds| f64::from(*seconds) > current) {
+                let about = format!("give new replicas of {name} a slow start of {seconds}s");
+                levers.push(CandidateChange::new("routing.slow_start", format!("(window: \"{seconds}s\")"), about));
+            }
+        }
+        if self.proxy.is_none() && self.scales_to_zero() {
+            let about = format!("hold requests in a proxy while {name} scales from zero");
+            levers.push(CandidateChange::new("proxy", "(queue_timeout: \"5min\")", about));
+        }
+        levers
+    }
+
+    /// Whether new replicas are known to be slower than warm ones.
+    fn starts_cold(&self) -> bool {
+        self.routing.slow_start.is_some()
+    }
+}

@@ -1,0 +1,104 @@
+//! Holding requests at zero replicas, and Knative's autoscaler.
+
+use models::pod::Phase;
+use models::scale::{Kpa, PodReading, Reading, ScaleSurroundings, Settings};
+use sim_core::{SimDuration, Time};
+
+use super::{assert_rejected, failed, is_offered, metric};
+use crate::support::incidents::run;
+
+const KNATIVE: &str = "services.fn.autoscaler=Kpa(target: 1)";
+
+#[test]
+fn no_request_is_lost_while_scaling_from_zero() {
+    for overrides in [&[][..], &[KNATIVE], &["services.fn.proxy.maxconn=None"]] {
+        let results = run("from-zero", overrides);
+        assert_eq!(failed(&results), 0.0, "{overrides:?}");
+        let slowest = metric(&results, "workload", "users", "latency.p999");
+        assert!((10_000.0..15_000.0).contains(&slowest), "{overrides:?}: {slowest} ms");
+    }
+}
+
+#[test]
+fn haproxy_fails_requests_at_once_without_a_server() {
+    let results = run("from-zero", &["services.fn.proxy.hold=false"]);
+    assert_eq!(metric(&results, "workload", "users", "failed.no_backend"), 49.0);
+    assert!(is_offered("from-zero", &["services.fn.proxy=None"], "services.fn.proxy"));
+}
+
+#[test]
+fn held_requests_time_out_and_can_be_cancelled() {
+    for maxconn in ["services.fn.proxy.maxconn=1", "services.fn.proxy.maxconn=None"] {
+        let results = run("from-zero", &[maxconn, "services.fn.proxy.queue_timeout=4s"]);
+        assert!(failed(&results) > 10.0);
+        assert_eq!(failed(&results), metric(&results, "workload", "users", "failed.queue_full"));
+        let results = run("from-zero", &[maxconn, r#"workloads.users.policies=[Timeout("4s")]"#]);
+        assert!(failed(&results) > 10.0);
+        assert_eq!(failed(&results), metric(&results, "workload", "users", "failed.timeout"));
+    }
+}
+
+#[test]
+fn rare_short_requests_keep_one_replica() {
+    let short = r#"services.fn.endpoints.call=[Work("100us")]"#;
+    let results = run("from-zero", &[KNATIVE, short, "services.fn.replicas=1", "workloads.users.rate=0.5/s"]);
+    assert_eq!(metric(&results, "service", "fn", "replicas.mean"), 1.0);
+}
+
+/// The changes of the replica count as (second, count), where pods are ready one second after they are requested.
+fn changes(settings: &Kpa, seconds: u64, concurrency: fn(u64) -> i64) -> Vec<(u64, u32)> {
+    let pod = PodReading {
+        phase: Phase::Running,
+        deleting: false,
+        ready: Some(true),
+        started: None,
+        ready_changed: None,
+        requests: None,
+        sample: None,
+    };
+    let mut autoscaler = settings.build(&ScaleSurroundings::default());
+    let (mut desired, mut changes) = (0, Vec::new());
+    for second in 1..=seconds {
+        let (pods, signals) = (vec![pod; desired as usize], [Some(1_000 * concurrency(second))]);
+        let reading = Reading { desired, current: desired, pods: &pods, signals: &signals };
+        let replicas = autoscaler.decide(Time::ZERO + SimDuration::from_secs(second), &reading).replicas;
+        changes.extend((replicas != desired).then_some((second, replicas)));
+        desired = replicas;
+    }
+    changes
+}
+
+#[test]
+fn the_stable_window_sets_the_count_and_scales_to_zero() {
+    // 70 per replica by default. The last request leaves the 60 s window in second 160.
+    let load = |second| if (11..=100).contains(&second) { 70 } else { 0 };
+    let mut settings = Kpa::default();
+    assert_eq!(changes(&settings, 300, load), [(11, 1), (161, 0)]);
+    settings.retention = SimDuration::from_secs(30);
+    assert_eq!(changes(&settings, 300, load), [(11, 1), (191, 0)]);
+    (settings.retention, settings.scale_down_delay) = (SimDuration::ZERO, SimDuration::from_secs(100));
+    assert_eq!(changes(&settings, 300, load), [(11, 1), (259, 0)]);
+}
+
+#[test]
+fn panic_mode_follows_a_burst_and_does_not_scale_in() {
+    // The 6 s mean is 175, 385 and 595 after 1, 3 and 5 s of the burst. Only the first two are at least twice the ready
+    // replicas, so panic mode ends 60 s after second 103. The count then halves at each evaluation.
+    let load = |second| if (101..=106).contains(&second) { 700 } else { 70 };
+    let expected = [(1, 1), (101, 3), (103, 6), (105, 9), (165, 4), (167, 2), (169, 1)];
+    assert_eq!(changes(&Kpa::default(), 300, load), expected);
+}
+
+#[test]
+fn invalid_settings_are_rejected() {
+    for (settings, message) in [
+        ("target: 0", "at least 0.01"),
+        (r#"stable_window: "2s""#, "from 6s to 1h"),
+        ("panic_threshold: 1", "greater than 1"),
+        (r#"min: 1, retention: "1min""#, "no effect"),
+    ] {
+        assert_rejected("from-zero", &[&format!("services.fn.autoscaler=Kpa({settings})")], message);
+    }
+    let unused = ["services.fn.proxy.maxconn=None", "services.fn.proxy.hold=false"];
+    assert_rejected("from-zero", &unused, "requires `maxconn` or `hold`");
+}
