@@ -140,7 +140,7 @@ impl Env<'_, '_> {
         from: ReplicaId,
         mut chance: RequestRng,
     ) -> Option<ReplicaId> {
-        let region = self.servers[from].settings.place.region;
+        let Place { region, zone, .. } = self.servers[from].settings.place;
         let service = &mut self.servers[service];
         let key = chance.number();
         if service.data.is_some() {
@@ -149,8 +149,12 @@ impl Env<'_, '_> {
             return Some(service.replica(0, backend));
         }
         let upstream = service.versions.as_mut().map_or(0, |versions| versions.choose(key, chance, true));
-        let placed =
-            service.place(self.now, u16::from(upstream), None, &mut Choice::new(key, region, &[], &mut chance));
+        let placed = service.place(
+            self.now,
+            u16::from(upstream),
+            None,
+            &mut Choice::new(key, region, &[], &mut chance).in_zone(zone),
+        );
         // Who scales a service from nothing goes by that.
         service.unserved += u64::from(placed.is_none());
         placed

@@ -59,7 +59,7 @@ impl Assembly<'_> {
                 workers: service.workers,
                 queue: service.queue,
                 discipline: service.discipline,
-                proxy: service.proxy,
+                proxy: service.filled_proxy(),
                 shedding: service.shedding,
                 retry_after: service.retry_after,
                 contention: service.contention,
@@ -69,7 +69,13 @@ impl Assembly<'_> {
             let pool = Pool::new(self.balancer(service, &distances), service.health.clone());
             let maxconn = service.proxy.and_then(|proxy| proxy.maxconn);
             let pool = pool.with_outliers(service.outliers.clone()).with_maxconn(maxconn);
+            let max_weight = service.groups.iter().map(|group| group.weight).max().unwrap_or(1);
+            let pool =
+                pool.with_locality(service.routing.locality).with_slow_start(service.routing.slow_start, max_weight);
             let id = world.add_service(settings, pool);
+            if let Some(lag) = &service.routing.endpoint_lag {
+                world.set_endpoint_lag(id, lag.sampler(&self.inputs.recordings));
+            }
             for of in scenario.components.keys() {
                 if let Some(division) = scenario.division(of).filter(|_| scenario.keeps(service, of)) {
                     let regions = if division.by_region { self.regions_of(service) } else { Vec::new() };
@@ -138,7 +144,7 @@ impl Assembly<'_> {
     }
 
     fn balancer(&self, service: &Service, distances: &[Vec<SimDuration>]) -> Box<dyn Balance> {
-        service.balancer.build(&BuildContext {
+        service.effective_balancer().build(&BuildContext {
             health: service.health.clone(),
             regions: self.scenario.regions.keys().cloned().collect(),
             distances: distances.to_vec(),

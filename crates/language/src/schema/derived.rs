@@ -214,6 +214,7 @@ impl Scenario {
                 service.replicas.get_or_insert(1);
             }
             service.pod = service.filled_pod();
+            service.proxy = service.filled_proxy();
             for group in &mut service.groups {
                 group.autoscaler.get_or_insert_with(|| service.autoscaler.clone());
             }

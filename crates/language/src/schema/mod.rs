@@ -12,6 +12,7 @@ mod levers;
 mod monitoring;
 mod pipeline;
 mod release;
+mod routing;
 mod search;
 mod steps;
 mod task;
@@ -41,6 +42,7 @@ pub use expect::{Bound, During, Expect, LIMIT_DEFAULT};
 pub use monitoring::{Anomaly, BOUNDS_MILLIS, BurnRates, METRICS, Monitoring, Propagation, Silence, Slo, all_metrics};
 pub use pipeline::{Pipeline, Team};
 pub use release::{Leak, Release, UnderLoad, Version, When};
+pub use routing::Routing;
 pub use search::Search;
 pub use steps::{Call, Key, Short, Step, Usage, Way, walk};
 pub use task::Task;
@@ -219,6 +221,9 @@ pub struct Service {
     pub budget: Option<DisruptionBudget>,
     /// Load balancer algorithm that distributes calls over the replicas. Default: RoundRobin.
     pub balancer: Balancer,
+    /// Same-zone routing, slow start and the deregistration lag of the load balancer. Default: none of these.
+    #[serde(skip_serializing_if = "Routing::is_default")]
+    pub routing: Routing,
     /// Reverse proxy in front of the replicas, modelled on HAProxy: a concurrency limit per replica with a queue in the
     /// proxy, and active health checks. Default: none.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -266,6 +271,7 @@ impl Default for Service {
             autoscaler: Autoscaler::default(),
             budget: None,
             balancer: Balancer::RoundRobin(Default::default()),
+            routing: Routing::default(),
             proxy: None,
             health: None,
             outliers: None,
@@ -307,6 +313,7 @@ impl Service {
             Some(_) => ("None", format!("stop ejecting failing replicas of {name}")),
         };
         levers.push(CandidateChange::new("health", health, about).of_choice());
+        levers.extend(self.routing_levers(name));
         if self.autoscaler.limits().is_none() {
             let scale = |path: &str, subject: &str, replicas: u32| {
                 let more = replicas.saturating_add(replicas.div_ceil(2));

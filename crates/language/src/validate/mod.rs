@@ -21,6 +21,7 @@ mod nodes;
 mod pipelines;
 mod recorded_work;
 mod releases;
+mod routing;
 mod run;
 mod scaling;
 mod search;
