@@ -75,6 +75,6 @@ impl Service {
 
     /// Whether new replicas are known to be slower than warm ones.
     fn starts_cold(&self) -> bool {
-        self.routing.slow_start.is_some()
+        self.pod.warm_up.is_some() || self.routing.slow_start.is_some()
     }
 }

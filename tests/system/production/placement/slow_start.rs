@@ -81,7 +81,14 @@ fn unsupported_balancers_and_values_are_rejected() {
 }
 
 #[test]
-fn advise_is_offered_a_longer_window() {
+fn advise_is_offered_slow_start_for_pods_that_warm_up() {
+    let warm_up = r#"services.api.pod.warm_up=(slowdown: 4, duration: "2min")"#;
+    assert!(is_offered("prefer-close", &[warm_up], "services.api.routing.slow_start"));
+    assert!(!is_offered(
+        "prefer-close",
+        &[warm_up, "services.api.balancer=PeakEwma()"],
+        "services.api.routing.slow_start"
+    ));
     assert!(is_offered("slow-start", &[], "services.api.routing.slow_start"));
     assert!(!is_offered("prefer-close", &[], "services.api.routing.slow_start"));
 }
