@@ -190,6 +190,9 @@ struct Bands {
 const START: i64 = 100_000;
 /// How far a recording may be off, in ms.
 const TOLERANCE: i64 = 60;
+/// The time that the recorded client needs to publish or to acknowledge one message, in ms. It decides the order of
+/// events that would otherwise coincide.
+const OVERHEAD: i64 = 1;
 
 fn at(millis: i64) -> Time {
     Time::from_nanos((START + millis) as u64 * 1_000_000)
@@ -252,7 +255,13 @@ impl Play {
     }
 
     fn run(mut self, recorded: &Recorded) -> Result<(), String> {
-        let mut publish: VecDeque<Publication> = self.setting.publish.clone().into();
+        let mut publish: VecDeque<Publication> = VecDeque::new();
+        for batch in &self.setting.publish {
+            for _ in 0..batch.n {
+                let at = publish.back().map_or(batch.at, |last| batch.at.max(last.at + OVERHEAD));
+                publish.push_back(Publication { at, n: 1, ..*batch });
+            }
+        }
         let mut listen: Vec<(i64, usize)> =
             self.setting.consumers.iter().enumerate().map(|(id, consumer)| (consumer.subscribes_at, id)).collect();
         listen.sort_unstable();
@@ -336,7 +345,7 @@ impl Play {
                 continue;
             }
             let Some((tag, message, deliveries)) = self.hands[id].pop_front() else { continue };
-            self.works[id] = Some((tag, now + consumer.work_ms));
+            self.works[id] = Some((tag, now + consumer.work_ms + OVERHEAD));
             self.begun[id] += 1;
             let does = consumer.does.get(&self.begun[id].to_string()).or(consumer.always.as_ref());
             let does = does.map_or("ack", String::as_str).to_owned();
@@ -397,6 +406,8 @@ struct Visibility {
     max_receives: Option<u32>,
     #[serde(default)]
     delay_s: u64,
+    #[serde(default)]
+    fifo: bool,
     events: Vec<Vec<Value>>,
 }
 
@@ -407,6 +418,7 @@ fn visibility(input: &Visibility, expected: &Value) -> Result<(), String> {
     queue.visibility_timeout = Some(hidden_for(input.visibility_timeout_s));
     queue.delivery_delay = SimDuration::from_secs(input.delay_s);
     queue.max_deliveries = input.max_receives;
+    queue.fifo = input.fifo;
     let mut broker = Broker::new(&queue);
     let mut answers = Vec::new();
     for event in &input.events {
@@ -415,7 +427,8 @@ fn visibility(input: &Visibility, expected: &Value) -> Result<(), String> {
         broker.pass(now);
         answers.push(match event[1].as_str().unwrap_or_default() {
             "send" => {
-                same("sent", &broker.publish(now, 0, None), &Some(number(2)? as u32))?;
+                let group = input.events.iter().position(|first| first.get(3) == event.get(3)).unwrap_or(0) as u64;
+                same("sent", &broker.publish_to_group(now, group, 0, None), &Some(number(2)? as u32))?;
                 Value::Null
             }
             "receive" => broker.receive(now).map_or(json!([]), |(message, times)| json!([message, times])),
@@ -520,7 +533,7 @@ struct Death {
     handled_per_s: u64,
     position_saved_every: u32,
     unit: String,
-    consumer_dies_at_s: u64,
+    consumer_dies_at_s: f64,
 }
 
 /// A reader that polls one record at a time.
@@ -539,7 +552,7 @@ fn at_least_once(input: &Death, expected: &Value) -> Result<(), String> {
     group.join(Time::ZERO, 1);
     let start = group.next().ok_or("nobody reads")?;
     group.pass(start);
-    let count = input.handled_per_s * input.consumer_dies_at_s;
+    let count = (input.handled_per_s as f64 * input.consumer_dies_at_s).round() as u64;
     for _ in 0..2 * count {
         log.append(());
     }

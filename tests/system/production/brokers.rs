@@ -1,1 +1,19 @@
 //! Queues and streams under faults, and as their products behave.
+
+mod canaries;
+mod network;
+mod products;
+
+use sim_core::results::Results;
+
+/// The value of a metric.
+#[track_caller]
+fn value(results: &Results, subject: &str, name: &str) -> f64 {
+    let found = results.figures.iter().find(|figure| figure.metric.subject == subject && figure.metric.name == name);
+    found.unwrap_or_else(|| panic!("{}: no {name} of {subject}", results.scenario)).value
+}
+
+#[track_caller]
+fn assert_between(value: f64, low: f64, high: f64) {
+    assert!((low..=high).contains(&value), "{value} is not between {low} and {high}");
+}

@@ -5,14 +5,21 @@
 //! length. Only the head of the queue expires, so a message with a TTL of one second can wait behind one with a TTL of
 //! one minute.
 //!
-//! Source: RabbitMQ 3.10 (`rabbit_amqqueue_process`, `rabbit_fifo`). The visibility timeout follows SQS.
+//! Source: RabbitMQ 3.10 (`rabbit_amqqueue_process`, `rabbit_fifo`), and 4.0 for the priorities of quorum queues
+//! (`rabbit_fifo_q`). The visibility timeout and message groups follow SQS.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use sim_core::{SimDuration, Time};
 
+use super::groups::Groups;
 use super::{Overflow, Queue, QueueType};
+
+/// The highest priority that a quorum queue treats as normal.
+const NORMAL_PRIORITY_MAX: u8 = 4;
+/// The number of high-priority messages that a quorum queue delivers for each normal one.
+const HIGH_PRIORITY_WEIGHT: u8 = 2;
 
 /// What a broker does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,6 +63,7 @@ type Place = (bool, Reverse<u8>, u64);
 #[derive(Clone)]
 struct Message {
     place: Place,
+    group: u64,
     good_until: Option<Time>,
     deliveries: u32,
     /// The delivery with which a consumer has it.
@@ -83,6 +91,10 @@ pub struct Broker {
     messages: BTreeMap<u32, Message>,
     waiting: BTreeMap<Place, u32>,
     hidden: BTreeSet<(Time, u32)>,
+    /// Empty unless the queue is `fifo`.
+    groups: Groups,
+    /// The position of a quorum queue in its cycle of high-priority and normal deliveries.
+    cycle: u8,
     consumers: BTreeMap<u32, Consumer>,
     /// Those that have room, in turn.
     free: BTreeMap<(Reverse<i32>, u64), u32>,
@@ -103,6 +115,8 @@ impl Broker {
             messages: BTreeMap::new(),
             waiting: BTreeMap::new(),
             hidden: BTreeSet::new(),
+            groups: Groups::default(),
+            cycle: 0,
             consumers: BTreeMap::new(),
             free: BTreeMap::new(),
             given: 0,
@@ -112,21 +126,33 @@ impl Broker {
         }
     }
 
-    /// Somebody publishes a message, good for so long unless the queue's own limit is shorter. Its number, the first is 1; none if it is refused.
+    /// Publishes a message that expires after `ttl` or the queue's TTL, whichever is shorter. Returns its number, which
+    /// counts from 1, or `None` if the queue rejects it.
     pub fn publish(&mut self, now: Time, priority: u8, ttl: Option<SimDuration>) -> Option<u32> {
+        self.publish_to_group(now, 0, priority, ttl)
+    }
+
+    /// As [`publish`](Broker::publish), with a message group. Only a `fifo` queue uses the group.
+    pub fn publish_to_group(&mut self, now: Time, group: u64, priority: u8, ttl: Option<SimDuration>) -> Option<u32> {
         let is_full = self.settings.max_length.is_some_and(|max| self.waiting.len() >= max as usize);
         if is_full && self.settings.overflow == Overflow::RejectPublish {
             return None;
         }
         self.published += 1;
         let ttl = self.settings.message_ttl.into_iter().chain(ttl).min();
-        let priority = priority.min(self.settings.max_priority.unwrap_or(0));
+        let priority = match self.settings.queue_type {
+            QueueType::Classic => priority.min(self.settings.max_priority.unwrap_or(0)),
+            QueueType::Quorum => u8::from(priority > NORMAL_PRIORITY_MAX),
+        };
         let place = (true, Reverse(priority), self.give());
         let good_until = ttl.map(|ttl| now + ttl);
-        let message = Message { place, good_until, deliveries: 0, held: None, hidden_until: None };
+        let message = Message { place, group, good_until, deliveries: 0, held: None, hidden_until: None };
         self.messages.insert(self.published, message);
+        if self.settings.fifo {
+            self.groups.add(group, self.published);
+        }
         if self.settings.delivery_delay == SimDuration::ZERO {
-            self.waiting.insert(place, self.published);
+            self.enqueue(self.published);
         } else {
             self.hide(self.published, now + self.settings.delivery_delay);
         }
@@ -157,17 +183,36 @@ impl Broker {
         message
     }
 
-    /// A consumer gives a message back, or was `lost` with it.
+    /// Ends a delivery that failed, or whose consumer was `lost`.
     pub fn fail(&mut self, now: Time, tag: u32, lost: bool) {
         let number = self.answered(tag);
-        if let Some(message) = self.messages.get(&number).filter(|message| message.held == Some(tag)) {
-            if self.is_spent(message) {
+        if let Some(message) = self.messages.get_mut(&number).filter(|message| message.held == Some(tag)) {
+            message.held = None;
+            // SQS learns of a failure only if the consumer changes the message's visibility.
+            let Queue { visibility_timeout, redelivery_delay, .. } = self.settings;
+            if visibility_timeout.is_some_and(|timeout| lost || timeout == redelivery_delay) {
+                return self.deliver(now);
+            }
+            if self.is_spent(&self.messages[&number]) {
                 self.give_up(number, Why::Deliveries);
             } else {
                 self.take_back(now, number, lost);
             }
         }
         self.deliver(now);
+    }
+
+    /// Requeues the messages of a consumer that has [left](Broker::leave) and whose connection is closed.
+    pub(super) fn requeue(&mut self, now: Time, consumer: u32) {
+        let held = self.deliveries.iter().filter(|(_, (_, id))| *id == consumer);
+        for tag in held.map(|(tag, _)| *tag).collect::<Vec<u32>>() {
+            self.fail(now, tag, true);
+        }
+    }
+
+    /// Whether the broker still waits for the outcome of a delivery.
+    pub(super) fn awaits(&self, tag: u32) -> bool {
+        self.deliveries.contains_key(&tag)
     }
 
     /// A consumer refuses a message for good.
@@ -191,11 +236,16 @@ impl Broker {
         }
     }
 
-    /// A message is gone, wherever it is.
+    /// Deletes a message in any state, which unblocks the next one of its group.
     pub fn remove(&mut self, message: u32) {
-        if let Some(Message { place, hidden_until, .. }) = self.messages.remove(&message) {
+        if let Some(Message { place, group, hidden_until, .. }) = self.messages.remove(&message) {
             self.waiting.remove(&place);
             hidden_until.map(|until| self.hidden.remove(&(until, message)));
+            if self.settings.fifo
+                && let Some(next) = self.groups.remove(group, message)
+            {
+                self.enqueue(next);
+            }
         }
     }
 
@@ -214,7 +264,7 @@ impl Broker {
             self.hidden.pop_first();
             let message = self.messages.get_mut(&number).expect("what is hidden is there");
             (message.held, message.hidden_until) = (None, None);
-            self.waiting.insert(message.place, number);
+            self.enqueue(number);
         }
         self.shorten();
         self.expire(now);
@@ -231,6 +281,7 @@ impl Broker {
         self.messages.retain(|_, message| message.held.is_some());
         self.waiting.clear();
         self.hidden.retain(|(_, number)| self.messages.contains_key(number));
+        self.groups.retain(|number| self.messages.contains_key(&number));
     }
 
     /// Whether a message is there.
@@ -238,9 +289,9 @@ impl Broker {
         self.messages.contains_key(&message)
     }
 
-    /// How many messages nobody has, and that somebody could get.
+    /// The number of messages that wait for a consumer, or for an older message of their group.
     pub fn waiting(&self) -> usize {
-        self.waiting.len()
+        self.waiting.len() + self.groups.blocked()
     }
 
     /// How many messages there are.
@@ -256,6 +307,14 @@ impl Broker {
     fn give(&mut self) -> u64 {
         self.given += 1;
         self.given
+    }
+
+    /// Makes a message ready for delivery, unless an older one of its group blocks it.
+    fn enqueue(&mut self, number: u32) {
+        let Message { place, group, .. } = self.messages[&number];
+        if !(self.settings.fifo && self.groups.block(group, number)) {
+            self.waiting.insert(place, number);
+        }
     }
 
     fn hide(&mut self, number: u32, until: Time) {
@@ -288,12 +347,12 @@ impl Broker {
         message
     }
 
-    /// A message that was not done goes back in line, or rests before it does.
+    /// Requeues a failed message after the redelivery delay.
     fn take_back(&mut self, now: Time, number: u32, lost: bool) {
         let comes_first = lost || self.settings.max_deliveries.is_some();
-        let place = (self.settings.queue_type == QueueType::Quorum).then(|| (!comes_first, Reverse(0), self.give()));
+        let priority = if comes_first { Reverse(0) } else { self.messages[&number].place.1 };
+        let place = (self.settings.queue_type == QueueType::Quorum).then(|| (!comes_first, priority, self.give()));
         let message = self.messages.get_mut(&number).expect("what comes back is there");
-        message.held = None;
         message.place = place.unwrap_or(message.place);
         let back = message.place;
         if self.settings.redelivery_delay > SimDuration::ZERO {
@@ -335,16 +394,32 @@ impl Broker {
         }
     }
 
-    /// Takes the next message out of the line.
+    /// The message to deliver next. In every third delivery, a quorum queue prefers an older normal message to one of
+    /// high priority.
+    fn head(&self) -> Option<(Place, u32)> {
+        let (&first, &number) = self.waiting.first_key_value()?;
+        let yields = self.cycle == HIGH_PRIORITY_WEIGHT && first.0 && first.1 != Reverse(0);
+        let normal = if yields { self.waiting.range((true, Reverse(0), 0)..).next() } else { None };
+        Some(normal.filter(|(place, _)| place.2 < first.2).map_or((first, number), |(place, number)| (*place, *number)))
+    }
+
+    /// Takes the next message for delivery, and discards those that have expired or reached the delivery limit.
     fn take(&mut self, now: Time) -> Option<u32> {
         loop {
             self.expire(now);
-            let number = *self.waiting.first_key_value()?.1;
+            let (place, number) = self.head()?;
+            if self.messages[&number].good_until.is_some_and(|until| until <= now) {
+                self.give_up(number, Why::Expired);
+                continue;
+            }
             if self.is_spent(&self.messages[&number]) {
                 self.give_up(number, Why::Deliveries);
                 continue;
             }
-            self.waiting.pop_first();
+            self.waiting.remove(&place);
+            if self.settings.queue_type == QueueType::Quorum && place.0 {
+                self.cycle = (self.cycle + 1) % (HIGH_PRIORITY_WEIGHT + 1);
+            }
             self.delivered += 1;
             let message = self.messages.get_mut(&number).expect("what waits is there");
             message.deliveries += 1;

@@ -5,54 +5,54 @@
 //! it, so delivery is at least once, or at most once with `max_deliveries: 1`. The `broker` module follows RabbitMQ and
 //! SQS.
 //!
-//! Not modelled: broker failures, partitions between the broker and its consumers, rollout analysis based on the
-//! messages that a version consumed, ordered message groups, and consumers of dead letters (they are only counted).
+//! Not modelled: loss of messages when the broker goes down (queues are durable), a limit on its throughput,
+//! consumers of dead letters (they are only counted), and deduplication in FIFO queues.
 
 mod broker;
+mod defaults;
+mod groups;
+mod messages;
+pub(super) mod publisher;
 #[cfg(test)]
 mod tests;
-
-use std::collections::BTreeMap;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::harm::Harm;
 use sim_core::strategy::CandidateChange;
-use sim_core::{SettingsError, forward_check, metric};
-use sim_core::{SimDuration, Time};
+use sim_core::{SettingsError, SimDuration, forward_check, metric};
 
 pub use self::broker::{Act, Broker, Why};
-use super::timer::Timer;
-use super::{
-    AccessContext, Admission, BuildContext, ComponentModel, Env, HarmSignal, Kind, ProcessEvent, Reading, Settings, Use,
-};
-use crate::ids::{ReplicaId, SiteId};
-use crate::outcome::Outcome;
+use self::messages::Messages;
+pub use self::publisher::Publisher;
+use super::{BuildContext, ComponentModel, HarmSignal, Kind, Location, Reading, Settings, Use};
 use crate::support::refuse::refuse;
 
-/// A message queue, modelled on RabbitMQ and SQS.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+/// A message queue, modelled on RabbitMQ 4.1 and, with a `visibility_timeout`, on Amazon SQS (API 2012-11-05).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Queue {
     /// Endpoint that consumes the messages, as "service/endpoint".
     pub to: String,
     /// Maximum number of unacknowledged messages per consumer. To keep all of a consumer's workers busy, set it to at
-    /// least their number. Default: 1. Upstream: RabbitMQ `prefetch_count`.
+    /// least their number. The consumer buffers the rest in memory, whatever the size of its service's `queue`. 0 means
+    /// unlimited, or 2,000 for a quorum queue. Default: 1. Upstream: RabbitMQ `prefetch_count`.
     #[serde(default = "one")]
     pub prefetch: u32,
-    /// Delay before a failed message is redelivered. RabbitMQ uses 0s. Default: 1s.
+    /// Delay before a failed message is redelivered. RabbitMQ uses 0s. Default: 1s; with a `visibility_timeout`, the
+    /// message stays hidden until that expires. Upstream: SQS `ChangeMessageVisibility` after a failure.
     #[serde(default = "a_second")]
     pub redelivery_delay: SimDuration,
     /// Delay before a new message can be delivered. Default: 0s. Upstream: SQS `DelaySeconds`.
     #[serde(default)]
     pub delivery_delay: SimDuration,
     /// Number of failed deliveries after which a message is dead-lettered; equal to RabbitMQ's `delivery-limit` plus 1.
-    /// Default: unlimited. Upstream: SQS `maxReceiveCount`.
+    /// `None` means unlimited. Default: unlimited, or 21 for a quorum queue. Upstream: SQS `maxReceiveCount`.
     #[serde(default)]
     pub max_deliveries: Option<u32>,
-    /// Time after which an unacknowledged message is redelivered, even if its consumer is still processing it. Default:
-    /// never. Upstream: SQS `VisibilityTimeout`.
+    /// Time after which an unacknowledged message is redelivered, even if its consumer is still processing it. The
+    /// messages of a consumer that dies stay hidden until then. Default: never. Upstream: SQS `VisibilityTimeout`.
     #[serde(default)]
     pub visibility_timeout: Option<SimDuration>,
     /// Maximum number of ready messages, excluding those held by consumers. Default: unlimited.
@@ -67,17 +67,28 @@ pub struct Queue {
     #[serde(default)]
     pub message_ttl: Option<SimDuration>,
     /// Enables priorities up to this value: messages from requests with a higher `priority` are delivered first.
-    /// Default: no priorities. Upstream: RabbitMQ `x-max-priority`.
+    /// Only for classic queues. Default: no priorities. Upstream: RabbitMQ `x-max-priority`.
     #[serde(default)]
     pub max_priority: Option<u8>,
     /// Whether one consumer receives all messages while the others stand by. Default: false.
     /// Upstream: RabbitMQ `x-single-active-consumer`.
     #[serde(default)]
     pub single_active_consumer: bool,
-    /// Queue type, which determines where a failed message is requeued. Default: `Classic` (at its original position).
+    /// Queue type, which determines the delivery order and the default of `max_deliveries`. Default: `Classic`.
     /// Upstream: RabbitMQ `x-queue-type`.
     #[serde(default)]
     pub queue_type: QueueType,
+    /// Whether messages with the same request key form a group that is processed in order, one at a time. A message
+    /// that is in flight or has failed blocks its own group and no other. Default: false.
+    /// Upstream: SQS `FifoQueue` and `MessageGroupId`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub fifo: bool,
+    /// Location of the broker. Default: replicated across the zones of the first region that publishes to it.
+    #[serde(default, skip_serializing_if = "Location::is_default")]
+    pub location: Location,
+    /// Behaviour of publishers while the broker is slow or unreachable. Default: requests wait for it.
+    #[serde(default, skip_serializing_if = "Publisher::is_default")]
+    pub publisher: Publisher,
 }
 
 /// Overflow behaviour of a queue that has reached its maximum length.
@@ -90,13 +101,15 @@ pub enum Overflow {
     RejectPublish,
 }
 
-/// RabbitMQ queue type. Only the differences in delivery order are modelled.
+/// RabbitMQ queue type. Only the differences in delivery are modelled.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum QueueType {
     /// Classic queue: a failed message returns to its original position.
     #[default]
     Classic,
-    /// Quorum queue: a failed message goes to the back, or to the front if `max_deliveries` is set or its consumer was
+    /// Quorum queue of RabbitMQ 4.0 to 4.2: a failed message goes to the front, and is dead-lettered after 21
+    /// deliveries. Messages from requests with a `priority` above 4 get two of every three deliveries. With
+    /// `max_deliveries: None`, the default in RabbitMQ 3, a failed message goes to the back unless its consumer was
     /// lost.
     Quorum,
 }
@@ -109,6 +122,9 @@ fn a_second() -> SimDuration {
     SimDuration::from_secs(1)
 }
 
+/// The prefetch count that a quorum queue applies to a consumer that sets none.
+const QUORUM_PREFETCH_MAX: u32 = 2_000;
+
 const PUBLISHED: u8 = 0;
 const DELIVERED: u8 = 1;
 const DELAY: u8 = 2;
@@ -120,6 +136,7 @@ const GIVEN_UP: u8 = 7;
 const EXPIRED: u8 = 8;
 const DROPPED: u8 = 9;
 const REFUSED: u8 = 10;
+const BUFFERED: u8 = 11;
 
 const READINGS: &[Reading] = &[
     Reading { name: "published", kind: Kind::Count("messages"), better: Better::Neither },
@@ -135,9 +152,20 @@ const READINGS: &[Reading] = &[
     Reading { name: "expired", kind: Kind::Count("messages"), better: Better::Lower },
     Reading { name: metric::DROPPED, kind: Kind::Count("messages"), better: Better::Lower },
     Reading { name: "refused", kind: Kind::Count("messages"), better: Better::Lower },
+    publisher::BUFFERED,
+    publisher::UNSENT,
 ];
 
 impl Queue {
+    /// Returns the maximum number of unacknowledged messages per consumer, with a `prefetch` of 0 resolved.
+    pub fn prefetch_limit(&self) -> u32 {
+        match (self.prefetch, self.queue_type) {
+            (0, QueueType::Classic) => u32::MAX,
+            (0, QueueType::Quorum) => QUORUM_PREFETCH_MAX,
+            (limit, _) => limit,
+        }
+    }
+
     /// Whether a message can end without being done.
     fn gives_up(&self) -> bool {
         self.max_deliveries.is_some() || self.max_length.is_some() || self.message_ttl.is_some()
@@ -146,14 +174,13 @@ impl Queue {
 
 impl Settings for Queue {
     fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.prefetch == 0, "prefetch", "must be at least 1");
+        refuse!(self.visibility_timeout == Some(SimDuration::ZERO), "visibility_timeout", "must be greater than 0s");
         refuse!(
             self.redelivery_delay == SimDuration::ZERO && self.max_deliveries.is_none(),
             "redelivery_delay",
             "must be greater than 0s unless `max_deliveries` is set, or a failing message would loop forever"
         );
         refuse!(self.max_deliveries == Some(0), "max_deliveries", "must be at least 1");
-        refuse!(self.visibility_timeout == Some(SimDuration::ZERO), "visibility_timeout", "must be greater than 0s");
         refuse!(self.max_length == Some(0), "max_length", "must be at least 1");
         refuse!(
             self.max_length.is_none() && self.overflow == Overflow::RejectPublish,
@@ -165,16 +192,31 @@ impl Settings for Queue {
         refuse!(
             self.queue_type == QueueType::Quorum && self.max_priority.is_some(),
             "max_priority",
-            "is not supported with `queue_type: Quorum`"
+            "applies only to classic queues; remove it, because a quorum queue always favours priorities above 4"
         );
-        Ok(())
+        let reorders = self.queue_type == QueueType::Quorum || self.max_priority.is_some() || self.max_length.is_some();
+        refuse!(
+            self.fifo && reorders,
+            "fifo",
+            "models SQS, so it cannot be combined with `queue_type: Quorum`, `max_priority` or `max_length`"
+        );
+        self.publisher.validate()
     }
 
     forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let prefetch = self.prefetch.saturating_mul(4);
-        vec![CandidateChange::new("prefetch", prefetch, format!("a prefetch count of {prefetch}"))]
+        let mut levers = Vec::new();
+        if prefetch > 0 {
+            levers.push(CandidateChange::new("prefetch", prefetch, format!("a prefetch count of {prefetch}")));
+        }
+        if self.visibility_timeout == Some(self.redelivery_delay) && self.redelivery_delay > a_second() {
+            let description = "making a failed message visible again after 1s";
+            levers.push(CandidateChange::new("redelivery_delay", "\"1s\"", description));
+        }
+        levers.push(self.publisher.lever());
+        levers
     }
 
     fn uses(&self) -> &'static [Use] {
@@ -187,15 +229,31 @@ impl Settings for Queue {
 
     /// Omits the counters of events that the settings rule out.
     fn readings(&self) -> &'static [Reading] {
-        if self.gives_up() { READINGS } else { &READINGS[..=usize::from(FLUSHED)] }
+        let last = if self.gives_up() { REFUSED } else { FLUSHED };
+        if self.publisher.buffer > 0 { READINGS } else { &READINGS[..=usize::from(last)] }
     }
 
     fn harms(&self) -> Vec<HarmSignal> {
         vec![
-            HarmSignal::backlog(&["waiting", "unacknowledged"], &["published"], "delay"),
-            HarmSignal::every(Harm::DeadLetters, &[metric::DEAD_LETTERS, "expired", metric::DROPPED, "flushed"]),
+            HarmSignal::backlog(&["waiting", "unacknowledged", "buffered"], &["published"], "delay"),
+            HarmSignal::every(
+                Harm::DeadLetters,
+                &[metric::DEAD_LETTERS, "expired", metric::DROPPED, "flushed", "unsent"],
+            ),
             HarmSignal::rate(Harm::Redelivery, &["redelivered"], &["delivered"]),
         ]
+    }
+
+    fn needs_keys(&self) -> bool {
+        self.fifo
+    }
+
+    fn location(&self) -> Option<&Location> {
+        Some(&self.location)
+    }
+
+    fn client_timeout(&self) -> Option<SimDuration> {
+        self.publisher.timeout
     }
 
     fn has_contents(&self) -> bool {
@@ -207,134 +265,6 @@ impl Settings for Queue {
     }
 
     fn build(&self, surroundings: BuildContext) -> Box<dyn ComponentModel> {
-        Box::new(Messages {
-            prefetch: self.prefetch,
-            site: surroundings.sites[0],
-            broker: Broker::new(self),
-            messages: BTreeMap::new(),
-            consumers: BTreeMap::new(),
-            listening: BTreeMap::new(),
-            programs: 0,
-            timer: Timer::default(),
-        })
-    }
-}
-
-#[derive(Clone)]
-struct Messages {
-    prefetch: u32,
-    site: SiteId,
-    broker: Broker,
-    /// Who has published those that are not done, and when.
-    messages: BTreeMap<u32, (AccessContext, Time)>,
-    /// The replicas whose programs listen, by the number of the program.
-    consumers: BTreeMap<u32, ReplicaId>,
-    /// The same the other way round.
-    listening: BTreeMap<ReplicaId, u32>,
-    /// How many programs have listened.
-    programs: u32,
-    /// When the broker looks at the clock.
-    timer: Timer,
-}
-
-impl Messages {
-    /// Carries out what the broker wants.
-    fn act(&mut self, env: &mut Env<'_, '_>) {
-        while let Some(act) = self.broker.next_act() {
-            match act {
-                Act::Deliver { tag, message, consumer, deliveries } => {
-                    let (by, _) = self.messages[&message];
-                    let seed = by.seed.branch(u64::from(deliveries));
-                    env.call(self.site, self.consumers[&consumer], tag, &AccessContext { seed, ..by });
-                    env.emit(DELIVERED, 1);
-                    if deliveries > 1 {
-                        env.emit(REDELIVERED, 1);
-                    }
-                }
-                Act::GiveUp { message, why } => {
-                    self.messages.remove(&message);
-                    let reading = match why {
-                        Why::Deliveries | Why::Rejected => GIVEN_UP,
-                        Why::Expired => EXPIRED,
-                        Why::Overflow => DROPPED,
-                    };
-                    env.emit(reading, 1);
-                }
-            }
-        }
-        self.timer.set(env, self.broker.next(), 0);
-        env.emit(WAITING, self.broker.waiting() as u64);
-        env.emit(UNACKNOWLEDGED, (self.broker.len() - self.broker.waiting()) as u64);
-    }
-}
-
-impl ComponentModel for Messages {
-    fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
-        let message = self.broker.publish(env.now, user.customer.priority, None);
-        if let Some(message) = message {
-            self.messages.insert(message, (*user, env.now));
-        }
-        env.emit(if message.is_some() { PUBLISHED } else { REFUSED }, 1);
-        self.act(env);
-        if message.is_some() { Admission::PassOver } else { Admission::Fail(Outcome::QueueFull) }
-    }
-
-    fn answered(&mut self, env: &mut Env<'_, '_>, tag: u32, outcome: Outcome) {
-        if outcome.is_ok() {
-            let message = self.broker.done(env.now, tag);
-            // Whoever is second has done what was done already.
-            if let Some((_, since)) = self.messages.remove(&message) {
-                env.emit(DELAY, env.now.since(since).as_nanos());
-            }
-        } else {
-            self.broker.fail(env.now, tag, matches!(outcome, Outcome::Reset | Outcome::Refused | Outcome::Lost));
-        }
-        self.act(env);
-    }
-
-    fn wake(&mut self, env: &mut Env<'_, '_>, _: u64) {
-        self.timer.has_rung();
-        self.broker.pass(env.now);
-        self.act(env);
-    }
-
-    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: ProcessEvent) {
-        if program != ProcessEvent::Listens {
-            if let Some(consumer) = self.listening.remove(&replica) {
-                self.consumers.remove(&consumer);
-                self.broker.leave(consumer);
-            }
-        } else if env.is_behind(replica, self.site) {
-            self.programs += 1;
-            self.consumers.insert(self.programs, replica);
-            self.listening.insert(replica, self.programs);
-            self.broker.listen(env.now, self.programs, self.prefetch, 0);
-            self.act(env);
-        }
-    }
-
-    fn unfinished(&self, now: Time) -> Vec<(u8, SimDuration)> {
-        self.messages.values().map(|(_, since)| (DELAY, now.since(*since))).collect()
-    }
-
-    fn backlog(&self) -> u64 {
-        self.broker.len() as u64
-    }
-
-    /// Messages that consumers hold survive.
-    fn flush(&mut self, env: &mut Env<'_, '_>) {
-        let before = self.broker.len();
-        self.broker.flush();
-        env.emit(FLUSHED, (before - self.broker.len()) as u64);
-        self.messages.retain(|message, _| self.broker.has(*message));
-        self.act(env);
-    }
-
-    fn check(&self) {
-        let is_there = self.messages.keys().all(|message| self.broker.has(*message));
-        assert!(
-            is_there && self.messages.len() == self.broker.len(),
-            "what the broker has was published and is not done"
-        );
+        Box::new(Messages::new(self, surroundings.sites[0]))
     }
 }

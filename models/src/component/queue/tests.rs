@@ -101,7 +101,7 @@ fn each_message_is_done_or_given_up() {
 #[test]
 fn settings_that_would_do_nothing_are_refused() {
     for (field, settings) in [
-        ("prefetch", "prefetch: 0"),
+        ("fifo", "fifo: true, queue_type: Quorum"),
         ("redelivery_delay", r#"redelivery_delay: "0s""#),
         ("max_deliveries", "max_deliveries: Some(0)"),
         ("visibility_timeout", r#"visibility_timeout: Some("0s")"#),

@@ -147,7 +147,7 @@ fn sticky_alike(topics: &[u32], members: &[Member]) -> Vec<Vec<Partition>> {
     assigned
 }
 
-/// Members who read different topics: what few can read is dealt first, to whoever has the least.
+/// Members with different subscriptions: topics with few subscribers are assigned first, to the least loaded member.
 fn sticky_unlike(topics: &[u32], members: &[Member]) -> Vec<Vec<Partition>> {
     let readers = |partition: &Partition| {
         let topic = partition.0;
@@ -164,22 +164,28 @@ fn sticky_unlike(topics: &[u32], members: &[Member]) -> Vec<Vec<Partition>> {
             counts[owner] += 1;
         }
     }
-    for partition in &by_readers {
-        if !owners.contains_key(partition) {
-            let least = readers(partition).min_by_key(|&index| counts[index]).expect("somebody reads it");
-            owners.insert(*partition, least);
-            counts[least] += 1;
-        }
+    let unowned: Vec<Partition> = by_readers.iter().filter(|one| !owners.contains_key(one)).copied().collect();
+    for partition in &unowned {
+        let least = readers(partition).min_by_key(|&index| counts[index]).expect("the topic has a subscriber");
+        owners.insert(*partition, least);
+        counts[least] += 1;
     }
-    // Each move brings two numbers closer together, so this ends.
-    while let Some((partition, from, to)) = by_readers.iter().find_map(|partition| {
-        let from = owners[partition];
-        let to = readers(partition).min_by_key(|&index| counts[index]).expect("somebody reads it");
-        (counts[from] > counts[to] + 1).then_some((*partition, from, to))
-    }) {
-        owners.insert(partition, to);
-        counts[from] -= 1;
-        counts[to] += 1;
+    // Partitions without a previous owner move first, because that costs nothing. Each move brings two counts closer
+    // together, so the passes end.
+    for movable in [&unowned, &by_readers] {
+        let mut has_moved = true;
+        while std::mem::take(&mut has_moved) {
+            for partition in movable {
+                let from = owners[partition];
+                let to = readers(partition).min_by_key(|&index| counts[index]).expect("the topic has a subscriber");
+                if counts[from] > counts[to] + 1 {
+                    owners.insert(*partition, to);
+                    counts[from] -= 1;
+                    counts[to] += 1;
+                    has_moved = true;
+                }
+            }
+        }
     }
     let mut assigned = vec![Vec::new(); members.len()];
     for (partition, owner) in owners {

@@ -35,7 +35,7 @@ fn components_are_used_for_what_they_are_there_for() {
     for (from, to) in [
         (r#"Cache(entries: 10)"#, r#"Cache(entries: 0)"#),
         (r#"Queue(to: "packers/pack")"#, r#"Queue(to: "packers/wrap")"#),
-        (r#"Queue(to: "packers/pack")"#, r#"Queue(to: "packers/pack", prefetch: 0)"#),
+        (r#"Queue(to: "packers/pack")"#, r#"Queue(to: "packers/pack", max_length: 0)"#),
         (r#"Use(of: "orders")"#, r#"Use(of: "order")"#),
         (r#"to: "invalidate""#, r#"to: "drop""#),
         (r#"Use(of: "orders")"#, r#"Use(of: "turn")"#),

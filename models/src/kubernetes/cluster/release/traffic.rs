@@ -6,6 +6,9 @@
 //! for the rollout before the load balancer knew, or if there was no pod. Faults of the network, of nodes and of
 //! dependencies that the version calls as before are not attributed to it.
 //!
+//! Each delivery of a message counts as a request to the version that consumes it. Consumers bypass the router, so a
+//! version's share of the messages follows its pods and not its traffic weight.
+//!
 //! Limitation: if a version has a defect, an injected fault with the same symptom cannot be distinguished from it.
 
 use sim_core::sim::Cx;
@@ -13,7 +16,7 @@ use sim_core::{SimDuration, Time};
 
 use super::Deployment;
 use crate::balance::Picked;
-use crate::ids::{CallId, PodId, ReplicaSetId, ServiceId};
+use crate::ids::{CallId, PodId, ReplicaId, ReplicaSetId, ServiceId};
 use crate::kubernetes::cluster::Cluster;
 use crate::outcome::Outcome;
 use crate::requests::call::Blame;
@@ -25,9 +28,27 @@ impl World {
     pub(crate) fn observe(&mut self, now: Time, id: CallId, picked: Picked, outcome: Outcome, latency: SimDuration) {
         let call = &self.requests[id];
         let service = self.requests.target(call.site).1;
-        let is_retry = call.attempts > 1;
-        let replica = &self.servers[self.servers[service].replica(call.upstream, picked.backend)];
-        let (version, pod) = (replica.version, replica.pod);
+        let replica = self.servers[service].replica(call.upstream, picked.backend);
+        self.observe_at(now, id, replica, outcome, latency);
+    }
+
+    /// Records the delivery of a message, if its consumer's service has releases.
+    #[cold]
+    pub(crate) fn observe_delivery(&mut self, now: Time, id: CallId, consumer: ReplicaId, outcome: Outcome) {
+        if self.servers[self.servers[consumer].service].versions.is_none() {
+            return;
+        }
+        self.observe_at(now, id, consumer, outcome, now.since(self.requests[id].sent));
+        // A message whose consumer was replaced goes to another consumer, so the replacement alone does no harm.
+        if self.requests[id].blame == Blame::Change {
+            self.requests[id].blame = Blame::None;
+        }
+    }
+
+    fn observe_at(&mut self, now: Time, id: CallId, replica: ReplicaId, outcome: Outcome, latency: SimDuration) {
+        let is_retry = self.requests[id].attempts > 1;
+        let replica = &self.servers[replica];
+        let (service, version, pod) = (replica.service, replica.version, replica.pod);
         let versions = self.servers[service].versions.as_mut().expect("only what has a router is observed");
         versions.observe(version, is_retry, outcome, latency);
         let late = versions.slow.is_some_and(|slow| latency > slow);

@@ -1,0 +1,47 @@
+//! Warns about stream consumers that keep up only because they process several partitions at once.
+//!
+//! A service has several workers by default, but a Kafka poll loop has one thread. The difference is reported only if
+//! one thread per replica would be saturated.
+
+use models::component::{Component, Stream};
+
+use super::analyses::rounded;
+use super::cycles::Endpoint;
+use super::targets::replicas_max;
+use crate::schema::{Scenario, Service};
+use crate::text::{Code, Problem, key};
+
+/// Whether an endpoint consumes a stream.
+pub(super) fn consumes(scenario: &Scenario, endpoint: Endpoint) -> bool {
+    streams(scenario).any(|(_, consumer)| consumer == endpoint)
+}
+
+/// Returns the warnings, given the peak number of records in progress in each service.
+pub(super) fn warnings(scenario: &Scenario, in_progress: &[f64]) -> Vec<Problem> {
+    let warning = |(index, (name, service)): (usize, (&String, &Service))| {
+        let own = || streams(scenario).filter(|(_, consumer)| consumer.0 == index);
+        let replicas = replicas_max(service);
+        // Each stream has its own poll loop in every replica.
+        let loops: u32 = own().map(|(stream, _)| stream.partitions.min(replicas)).sum();
+        let is_parallel = service.workers != Some(1) && own().any(|(stream, _)| stream.partitions > replicas);
+        (is_parallel && in_progress[index] > f64::from(loops)).then(|| {
+            let message = format!(
+                "{name} relies on processing partitions in parallel: its load needs {} threads, and Kafka's poll loops \
+                 would give it {loops}",
+                rounded(in_progress[index])
+            );
+            Problem::new(Code::Overload, format!("services.{}", key(name)), message).help(
+                "a poll loop has one thread; write `workers: 1` unless the consumer hands records to a thread pool",
+            )
+        })
+    };
+    scenario.services.iter().enumerate().filter_map(warning).collect()
+}
+
+/// All streams, each with the endpoint that consumes it.
+fn streams(scenario: &Scenario) -> impl Iterator<Item = (&Stream, Endpoint)> {
+    scenario.components.values().filter_map(|component| {
+        let Component::Stream(stream) = component else { return None };
+        Some((stream, scenario.resolve(&stream.to).expect("names are known")))
+    })
+}

@@ -1,0 +1,250 @@
+//! A running queue: connects the [`Broker`] to the publishers and to the replicas that consume its messages.
+//!
+//! RabbitMQ pushes messages, so it keeps sending them to a partitioned consumer until the heartbeat timeout closes the
+//! connection and requeues them. SQS consumers poll, so a partitioned one receives nothing, and the messages that it
+//! holds return after their visibility timeout. Consumers reconnect as soon as they can reach the broker.
+
+use std::collections::BTreeMap;
+
+use sim_core::{SimDuration, Time};
+
+use super::publisher::{Outbox, published_at};
+use super::{
+    Act, BUFFERED, Broker, DELAY, DELIVERED, DROPPED, EXPIRED, FLUSHED, GIVEN_UP, PUBLISHED, Queue, REDELIVERED,
+    REFUSED, UNACKNOWLEDGED, WAITING, Why,
+};
+use crate::component::timer::Timer;
+use crate::component::{AccessContext, Admission, ComponentModel, Env, ProcessEvent};
+use crate::ids::{ReplicaId, SiteId};
+use crate::outcome::Outcome;
+
+/// RabbitMQ's default `heartbeat`: it closes a connection that has been silent for this long.
+const HEARTBEAT_TIMEOUT: SimDuration = SimDuration::from_secs(60);
+
+#[derive(Clone)]
+pub(super) struct Messages {
+    prefetch: u32,
+    /// Whether consumers poll for messages, as in SQS.
+    is_polled: bool,
+    site: SiteId,
+    broker: Broker,
+    outbox: Outbox,
+    /// The publisher and time of publication of each message in the broker.
+    messages: BTreeMap<u32, (AccessContext, Time)>,
+    /// The replica of each connected consumer.
+    consumers: BTreeMap<u32, ReplicaId>,
+    /// The running replicas of the consuming service, each with its consumer number while it is connected.
+    running: BTreeMap<ReplicaId, Option<u32>>,
+    /// The consumers that cannot reach the broker, and when their heartbeat timeout expires.
+    silent: BTreeMap<u32, (ReplicaId, Time)>,
+    /// The number of connections so far.
+    connections: u32,
+    timer: Timer,
+}
+
+impl Messages {
+    pub(super) fn new(settings: &Queue, site: SiteId) -> Messages {
+        Messages {
+            prefetch: settings.prefetch_limit(),
+            is_polled: settings.visibility_timeout.is_some(),
+            site,
+            broker: Broker::new(settings),
+            outbox: Outbox::new(&settings.publisher, BUFFERED),
+            messages: BTreeMap::new(),
+            consumers: BTreeMap::new(),
+            running: BTreeMap::new(),
+            silent: BTreeMap::new(),
+            connections: 0,
+            timer: Timer::default(),
+        }
+    }
+
+    /// Hands a message to the broker. Returns false if the queue rejects it.
+    fn publish(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, since: Time) -> bool {
+        let message = self.broker.publish_to_group(env.now, user.key, user.customer.priority, None);
+        if let Some(message) = message {
+            self.messages.insert(message, (*user, since));
+        }
+        env.emit(if message.is_some() { PUBLISHED } else { REFUSED }, 1);
+        self.act(env);
+        message.is_some()
+    }
+
+    fn connect(&mut self, now: Time, replica: ReplicaId) {
+        self.connections += 1;
+        self.consumers.insert(self.connections, replica);
+        self.running.insert(replica, Some(self.connections));
+        self.broker.listen(now, self.connections, self.prefetch, 0);
+    }
+
+    /// Stops deliveries to a consumer.
+    fn unsubscribe(&mut self, consumer: u32) {
+        self.broker.leave(consumer);
+        if let Some(connection) = self.consumers.remove(&consumer).and_then(|replica| self.running.get_mut(&replica)) {
+            *connection = None;
+        }
+    }
+
+    /// Closes the connections whose heartbeat timeout has expired, and requeues their messages.
+    fn close_silent(&mut self, now: Time) {
+        let closed: Vec<u32> = self.silent.iter().filter(|(_, (_, until))| *until <= now).map(|(id, _)| *id).collect();
+        // All of them leave first, so that none receives the messages of another.
+        for consumer in &closed {
+            self.silent.remove(consumer);
+            self.unsubscribe(*consumer);
+        }
+        for consumer in closed {
+            self.broker.requeue(now, consumer);
+        }
+    }
+
+    /// Carries out the broker's decisions and updates the metrics.
+    fn act(&mut self, env: &mut Env<'_, '_>) {
+        while let Some(act) = self.broker.next_act() {
+            match act {
+                Act::Deliver { tag, message, consumer, deliveries } => {
+                    let (by, _) = self.messages[&message];
+                    let seed = by.seed.branch(u64::from(deliveries));
+                    env.call(self.site, self.consumers[&consumer], tag, &AccessContext { seed, ..by });
+                    env.emit(DELIVERED, 1);
+                    if deliveries > 1 {
+                        env.emit(REDELIVERED, 1);
+                    }
+                }
+                Act::GiveUp { message, why } => {
+                    self.messages.remove(&message);
+                    let reading = match why {
+                        Why::Deliveries | Why::Rejected => GIVEN_UP,
+                        Why::Expired => EXPIRED,
+                        Why::Overflow => DROPPED,
+                    };
+                    env.emit(reading, 1);
+                }
+            }
+        }
+        let missed = self.silent.values().map(|(_, until)| *until);
+        self.timer.set(env, missed.chain(self.broker.next()).min(), 0);
+        env.emit(WAITING, self.broker.waiting() as u64);
+        env.emit(UNACKNOWLEDGED, (self.broker.len() - self.broker.waiting()) as u64);
+    }
+}
+
+impl ComponentModel for Messages {
+    fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
+        let since = published_at(env);
+        if self.publish(env, user, since) { Admission::PassOver } else { Admission::Fail(Outcome::QueueFull) }
+    }
+
+    fn unreachable(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, outcome: Outcome) -> Admission {
+        self.outbox.hold(env, user, outcome)
+    }
+
+    fn answered(&mut self, env: &mut Env<'_, '_>, tag: u32, outcome: Outcome) {
+        // A delivery can only be acknowledged on its own connection.
+        if !self.broker.awaits(tag) {
+            return;
+        }
+        if outcome.is_ok() {
+            let message = self.broker.done(env.now, tag);
+            // Only the first acknowledgement of a message that was delivered twice ends its delay.
+            if let Some((_, since)) = self.messages.remove(&message) {
+                env.emit(DELAY, env.now.since(since).as_nanos());
+            }
+        } else {
+            self.broker.fail(env.now, tag, matches!(outcome, Outcome::Reset | Outcome::Refused | Outcome::Lost));
+        }
+        self.act(env);
+    }
+
+    fn wake(&mut self, env: &mut Env<'_, '_>, number: u64) {
+        if number == Outbox::WAKE {
+            for (user, since) in self.outbox.take_arrived(env) {
+                if !self.publish(env, &user, since) {
+                    self.outbox.count_unsent(env, 1);
+                }
+            }
+            return;
+        }
+        self.timer.has_rung();
+        self.close_silent(env.now);
+        self.broker.pass(env.now);
+        self.act(env);
+    }
+
+    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: ProcessEvent) {
+        if program == ProcessEvent::Ended {
+            self.outbox.lose(env, replica);
+        }
+        if matches!(program, ProcessEvent::Leaves | ProcessEvent::Ended) {
+            if let Some(Some(consumer)) = self.running.remove(&replica) {
+                self.unsubscribe(consumer);
+            }
+        } else if program == ProcessEvent::Listens && env.is_behind(replica, self.site) {
+            self.running.insert(replica, None);
+            if env.is_reachable(replica) {
+                self.connect(env.now, replica);
+                self.act(env);
+            }
+        }
+    }
+
+    fn disturbed(&mut self, env: &mut Env<'_, '_>) {
+        self.outbox.retry(env);
+        self.silent.retain(|_, (replica, _)| !env.is_reachable(*replica));
+        let changed: Vec<(ReplicaId, Option<u32>)> = self
+            .running
+            .iter()
+            .map(|(replica, consumer)| (*replica, *consumer))
+            .filter(|(replica, consumer)| env.is_reachable(*replica) != consumer.is_some())
+            .collect();
+        if changed.is_empty() {
+            return;
+        }
+        for &(replica, consumer) in &changed {
+            match consumer {
+                Some(consumer) if self.is_polled => self.unsubscribe(consumer),
+                Some(consumer) if env.is_up() => {
+                    self.silent.entry(consumer).or_insert((replica, env.now + HEARTBEAT_TIMEOUT));
+                }
+                // A broker that goes down loses its connections at once.
+                Some(consumer) => _ = self.silent.insert(consumer, (replica, env.now)),
+                None => {}
+            }
+        }
+        self.close_silent(env.now);
+        for (replica, _) in changed.into_iter().filter(|(_, consumer)| consumer.is_none()) {
+            self.connect(env.now, replica);
+        }
+        self.act(env);
+    }
+
+    fn unfinished(&self, now: Time) -> Vec<(u8, SimDuration)> {
+        let published = self.messages.values().map(|(_, since)| *since).chain(self.outbox.published());
+        published.map(|since| (DELAY, now.since(since))).collect()
+    }
+
+    fn backlog(&self) -> u64 {
+        self.broker.len() as u64
+    }
+
+    fn delivers_messages(&self) -> bool {
+        true
+    }
+
+    /// Messages that consumers hold survive.
+    fn flush(&mut self, env: &mut Env<'_, '_>) {
+        let before = self.broker.len();
+        self.broker.flush();
+        env.emit(FLUSHED, (before - self.broker.len()) as u64);
+        self.messages.retain(|message, _| self.broker.has(*message));
+        self.act(env);
+    }
+
+    fn check(&self) {
+        let is_there = self.messages.keys().all(|message| self.broker.has(*message));
+        assert!(
+            is_there && self.messages.len() == self.broker.len(),
+            "what the broker has was published and is not done"
+        );
+    }
+}

@@ -1,0 +1,206 @@
+//! The publisher's side of a queue or stream: how long it waits for the broker, and the buffer in which it keeps the
+//! messages that it could not send.
+//!
+//! Source: the Kafka 4.0 producer (`max.block.ms`, `buffer.memory`, `delivery.timeout.ms`).
+//!
+//! Not modelled: the memory that the buffer uses, batching, and flushing the buffer during a graceful shutdown.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use schema_derive::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sim_core::figure::Better;
+use sim_core::strategy::CandidateChange;
+use sim_core::{SettingsError, SimDuration, Time};
+
+use crate::component::timer::Timer;
+use crate::component::{AccessContext, Admission, Env, Kind, Reading};
+use crate::ids::ReplicaId;
+use crate::outcome::Outcome;
+use crate::support::refuse::refuse;
+
+/// Behaviour of publishers while the broker is slow or unreachable. By default, a request waits until the broker
+/// confirms its message.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Publisher {
+    /// Maximum time that a request waits for the broker. Then it fails, or leaves its message in the `buffer`.
+    /// Default: until TCP gives up, after about 15min. Upstream: the timeout of RabbitMQ's `waitForConfirms`.
+    pub timeout: Option<SimDuration>,
+    /// Number of messages that each replica keeps in memory after the `timeout`, to send them in the background. They
+    /// are lost if the process exits. Default: 0. Upstream: Kafka `buffer.memory`, in messages.
+    pub buffer: u32,
+    /// Time after which a buffered message is discarded. Default: 2min. Upstream: Kafka `delivery.timeout.ms`.
+    pub buffer_ttl: SimDuration,
+}
+
+impl Default for Publisher {
+    fn default() -> Publisher {
+        Publisher { timeout: None, buffer: 0, buffer_ttl: SimDuration::from_secs(120) }
+    }
+}
+
+/// The metric for the messages in the publishers' buffers.
+pub(in crate::component) const BUFFERED: Reading =
+    Reading { name: "buffered", kind: Kind::Level("messages"), better: Better::Lower };
+/// The metric for the buffered messages that never reached the broker.
+pub(in crate::component) const UNSENT: Reading =
+    Reading { name: "unsent", kind: Kind::Count("messages"), better: Better::Lower };
+
+impl Publisher {
+    /// Returns whether all fields have their defaults.
+    pub fn is_default(&self) -> bool {
+        *self == Publisher::default()
+    }
+
+    pub(in crate::component) fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.timeout == Some(SimDuration::ZERO), "publisher.timeout", "must be greater than 0s");
+        refuse!(
+            self.buffer > 0 && self.timeout.is_none(),
+            "publisher.buffer",
+            "requires a `timeout`, after which a message is buffered"
+        );
+        refuse!(self.buffer_ttl == SimDuration::ZERO, "publisher.buffer_ttl", "must be greater than 0s");
+        refuse!(
+            self.buffer == 0 && self.buffer_ttl != Publisher::default().buffer_ttl,
+            "publisher.buffer_ttl",
+            "requires a `buffer`"
+        );
+        Ok(())
+    }
+
+    /// Returns the change that lets requests continue during a broker outage, or a longer one.
+    pub(in crate::component) fn lever(&self) -> CandidateChange {
+        let buffer = self.buffer.saturating_mul(4).max(10_000);
+        let ttl = SimDuration::from_nanos(self.buffer_ttl.as_nanos().saturating_mul(4));
+        let timeout = self.timeout.unwrap_or(SimDuration::MAX).min(SimDuration::from_millis(10));
+        let value = format!(r#"(timeout: "{timeout}", buffer: {buffer}, buffer_ttl: "{ttl}")"#);
+        CandidateChange::new("publisher", value, format!("a buffer of {buffer} messages in each publisher"))
+    }
+}
+
+/// The buffers of all publishers.
+#[derive(Clone)]
+pub(in crate::component) struct Outbox {
+    settings: Publisher,
+    /// The index of [`BUFFERED`] in the component's readings. [`UNSENT`] follows it.
+    reading: u8,
+    /// By the time at which the message arrives or expires, and then in the order of publication.
+    messages: BTreeMap<(Time, u64), Buffered>,
+    /// The keys of the messages that cannot be sent, and so are due to expire.
+    blocked: BTreeSet<(Time, u64)>,
+    counts: BTreeMap<ReplicaId, u32>,
+    serial: u64,
+    timer: Timer,
+}
+
+#[derive(Clone, Copy)]
+struct Buffered {
+    user: AccessContext,
+    since: Time,
+}
+
+impl Outbox {
+    /// The number with which the outbox wakes its component, which must then call [`Outbox::take_arrived`].
+    pub(in crate::component) const WAKE: u64 = u64::MAX - 1;
+
+    pub(in crate::component) fn new(settings: &Publisher, reading: u8) -> Outbox {
+        let (messages, blocked, counts, timer) = Default::default();
+        Outbox { settings: settings.clone(), reading, messages, blocked, counts, serial: 0, timer }
+    }
+
+    /// Buffers a message whose publication failed with `outcome`, unless the broker rejected it or the buffer is full.
+    pub(in crate::component) fn hold(
+        &mut self,
+        env: &mut Env<'_, '_>,
+        user: &AccessContext,
+        outcome: Outcome,
+    ) -> Admission {
+        let count = self.counts.entry(user.replica).or_default();
+        if outcome == Outcome::Error || *count >= self.settings.buffer {
+            return Admission::Fail(outcome);
+        }
+        *count += 1;
+        self.serial += 1;
+        self.send(env, self.serial, Buffered { user: *user, since: published_at(env) });
+        self.update(env);
+        Admission::PassOver
+    }
+
+    /// Sends the blocked messages again, after the network has changed.
+    pub(in crate::component) fn retry(&mut self, env: &mut Env<'_, '_>) {
+        if self.blocked.is_empty() {
+            return;
+        }
+        for key in std::mem::take(&mut self.blocked) {
+            let message = self.messages.remove(&key).expect("a blocked message is buffered");
+            self.send(env, key.1, message);
+        }
+        self.update(env);
+    }
+
+    /// Discards the expired messages. Returns those that have reached the broker, each with its time of publication.
+    pub(in crate::component) fn take_arrived(&mut self, env: &mut Env<'_, '_>) -> Vec<(AccessContext, Time)> {
+        self.timer.has_rung();
+        let mut arrived = Vec::new();
+        while let Some(entry) = self.messages.first_entry().filter(|entry| entry.key().0 <= env.now) {
+            let (key, message) = entry.remove_entry();
+            if self.blocked.remove(&key) {
+                self.count_unsent(env, 1);
+            } else if env.is_reachable(message.user.replica) {
+                arrived.push((message.user, message.since));
+            } else {
+                self.block(env.now, key.1, message);
+                continue;
+            }
+            *self.counts.get_mut(&message.user.replica).expect("each message is counted") -= 1;
+        }
+        self.update(env);
+        arrived
+    }
+
+    /// Discards the messages of a replica whose process has exited.
+    pub(in crate::component) fn lose(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
+        let Some(count) = self.counts.remove(&replica).filter(|count| *count > 0) else { return };
+        self.messages.retain(|_, message| message.user.replica != replica);
+        self.blocked.retain(|key| self.messages.contains_key(key));
+        self.count_unsent(env, count);
+        self.update(env);
+    }
+
+    /// Records buffered messages that are lost, although their requests have succeeded.
+    pub(in crate::component) fn count_unsent(&self, env: &mut Env<'_, '_>, count: u32) {
+        env.emit(self.reading + 1, u64::from(count));
+    }
+
+    /// The times at which the buffered messages were published.
+    pub(in crate::component) fn published(&self) -> impl Iterator<Item = Time> {
+        self.messages.values().map(|message| message.since)
+    }
+
+    fn send(&mut self, env: &mut Env<'_, '_>, serial: u64, message: Buffered) {
+        let expires = message.since + self.settings.buffer_ttl;
+        let time = if env.is_reachable(message.user.replica) { env.round_trip(&message.user) } else { None };
+        match time.map(|time| env.now + time).filter(|arrives| *arrives <= expires) {
+            Some(arrives) => _ = self.messages.insert((arrives, serial), message),
+            None => self.block(env.now, serial, message),
+        }
+    }
+
+    fn block(&mut self, now: Time, serial: u64, message: Buffered) {
+        let key = ((message.since + self.settings.buffer_ttl).max(now), serial);
+        self.messages.insert(key, message);
+        self.blocked.insert(key);
+    }
+
+    fn update(&mut self, env: &mut Env<'_, '_>) {
+        self.timer.set(env, self.messages.first_key_value().map(|((at, _), _)| *at), Outbox::WAKE);
+        env.emit(self.reading, self.messages.len() as u64);
+    }
+}
+
+/// The time at which the request that a component is handling began to publish its message.
+pub(in crate::component) fn published_at(env: &Env<'_, '_>) -> Time {
+    Time::from_nanos(env.now.as_nanos() - env.time_in_transit().as_nanos())
+}

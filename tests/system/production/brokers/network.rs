@@ -1,0 +1,115 @@
+//! Network faults and outages between brokers and their publishers and consumers.
+
+use sim_core::results::Results;
+
+use super::{assert_between, value};
+use crate::support::{self, incidents};
+
+const STREAM: &str = r#"components.orders=Stream(to: "worker/do", partitions: 6)"#;
+const RABBIT: &str = r#"components.orders=Queue(to: "worker/do", prefetch: 5)"#;
+const SQS: &str = r#"components.orders=Queue(to: "worker/do", prefetch: 5, visibility_timeout: "30s")"#;
+const ALL: [&str; 3] = [STREAM, RABBIT, SQS];
+
+/// Runs 5 messages per second through a broker, with a fault from minute 1 to minute 4.
+fn run(broker: &str, fault: &str, more: &[&str]) -> Results {
+    let fault = format!(r#"faults=[({fault}, when: At("1min"), lasts: "3min")]"#);
+    incidents::run("broker-partition", &[&[broker, &fault, "workloads.users.rate=5/s"], more].concat())
+}
+
+fn delay_s(results: &Results, statistic: &str) -> f64 {
+    value(results, "orders", &format!("delay.{statistic}")) / 1e3
+}
+
+#[test]
+fn partitioned_consumers_receive_nothing_and_then_catch_up() {
+    for broker in ALL {
+        let results = run(broker, r#"what: Partition, target: (service: "worker")"#, &[]);
+        assert_between(delay_s(&results, "p99"), 170.0, 190.0);
+        // 60% of the messages wait for half of the partition on average.
+        assert_between(delay_s(&results, "mean"), 48.0, 62.0);
+    }
+}
+
+#[test]
+fn messages_do_not_cross_a_partition_between_regions() {
+    assert_between(value(&incidents::run("queue-partition", &[]), "jobs", "delay.p99"), 110_000.0, 135_000.0);
+}
+
+#[test]
+fn other_consumers_take_over_from_a_partitioned_one() {
+    let worst = |broker| {
+        let queue = run(broker, r#"what: Partition, target: (service: "worker", count: 1)"#, &[]);
+        delay_s(&queue, "p99")
+    };
+    // Kafka waits for the session timeout, while an SQS consumer just stops polling.
+    assert_between(worst(STREAM), 25.0, 50.0);
+    assert!(worst(SQS) < 1.0);
+    // RabbitMQ fills the prefetch window, and requeues it after the heartbeat timeout.
+    let unlimited = r#"components.orders=Queue(to: "worker/do", prefetch: 0)"#;
+    assert_between(worst(unlimited), 45.0, 62.0);
+}
+
+#[test]
+fn latency_delays_each_poll_and_not_each_record() {
+    let results =
+        run(STREAM, r#"what: Latency(delay: "2s"), target: (component: "orders")"#, &["services.api.workers=None"]);
+    assert_between(delay_s(&results, "p99"), 4.0, 13.0);
+}
+
+#[test]
+fn latency_and_loss_delay_deliveries() {
+    for broker in ALL {
+        for what in [r#"Latency(delay: "1s")"#, r#"Loss("50%")"#] {
+            let results = run(broker, &format!(r#"what: {what}, target: (service: "worker")"#), &[]);
+            assert!(delay_s(&results, "p99") > 0.9, "{broker} {what}");
+        }
+    }
+}
+
+const DOWN: &str = r#"what: LoseNodes, target: (component: "orders")"#;
+
+#[test]
+fn publishes_time_out_while_the_broker_is_down() {
+    for broker in ALL {
+        let results = run(broker, DOWN, &[r#"components.orders.publisher=(timeout: "100ms")"#]);
+        assert_between(value(&results, "orders", "published"), 520.0, 680.0);
+    }
+}
+
+#[test]
+fn buffered_messages_are_sent_after_an_outage_unless_they_expire() {
+    for broker in ALL {
+        let buffered =
+            |more: &str| run(broker, DOWN, &[&format!(r#"components.orders.publisher=(timeout: "10ms", {more})"#)]);
+        let kept = buffered(r#"buffer: 10000, buffer_ttl: "1h""#);
+        assert_eq!(value(&kept, "orders", "unsent"), 0.0);
+        assert_between(delay_s(&kept, "p99"), 170.0, 190.0);
+        // The messages of the first minute outlast the default of two minutes.
+        let expired = buffered("buffer: 10000");
+        assert_between(value(&expired, "orders", "unsent"), 250.0, 350.0);
+        let total = value(&expired, "orders", "published") + value(&expired, "orders", "unsent");
+        assert_eq!(total, value(&kept, "orders", "published"));
+        let full = buffered(r#"buffer: 100, buffer_ttl: "1h""#);
+        assert_between(value(&full, "orders", "published"), 620.0, 780.0);
+    }
+}
+
+#[test]
+fn a_publisher_that_crashes_loses_its_buffer() {
+    let crash = r#"(what: Crash, target: (service: "api"), when: At("90s"))"#;
+    let crash = format!(r#"faults=[({DOWN}, when: At("1min"), lasts: "1min"), {crash}]"#);
+    let results = run(RABBIT, DOWN, &[&crash, r#"components.orders.publisher=(timeout: "10ms", buffer: 1000)"#]);
+    assert_between(value(&results, "orders", "unsent"), 115.0, 185.0);
+}
+
+#[test]
+fn a_broker_outage_fails_unrelated_requests_unless_publishers_stop_waiting() {
+    let failed = |overrides: &[&str]| {
+        let results = support::run("broker-outage", overrides);
+        ["readers", "buyers"].map(|workload| value(&results, workload, "failed"))
+    };
+    assert!(failed(&[])[0] > 2_000.0);
+    let [readers, buyers] = failed(&[r#"components.events.publisher=(timeout: "100ms")"#]);
+    assert!(readers == 0.0 && buyers > 500.0, "{readers} {buyers}");
+    assert_eq!(failed(&[r#"components.events.publisher=(timeout: "10ms", buffer: 10000)"#]), [0.0, 0.0]);
+}
