@@ -102,7 +102,8 @@ impl World {
         let was_resized = self.chaos.has_resized(replica.service);
         if !was_resized {
             assert!(replica.busy <= replica.workers, "{id:?} has more requests in service than workers");
-            assert!(replica.line.len() <= replica.room(), "the queue of {id:?} exceeds its capacity");
+            let fits = replica.line.len() <= replica.room() || self.is_called_by_component(id);
+            assert!(fits, "the queue of {id:?} exceeds its capacity");
         }
         assert!(replica.held() <= replica.held_max, "{id:?} holds more than fits into its memory");
         let served = replica.busy > 0 || replica.is_paused();

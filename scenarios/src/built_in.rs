@@ -12,7 +12,8 @@ macro_rules! embed {
 /// The name and text of each scenario of the library. The public incidents are in [`outages`].
 pub static SCENARIOS: &[(&str, &str)] = embed! { ".ron":
     "ab-test" "active-active" "alerts-that-sleep" "api-overload" "bad-canary" "balancers" "black-friday"
-    "black-friday-100x" "black-friday-by-hand" "blue-green-switch" "bulkhead-saves-checkout" "burn-rates"
+    "black-friday-100x" "black-friday-by-hand" "blue-green-switch" "broker-outage"
+    "bulkhead-saves-checkout" "burn-rates"
     "cache-aware-hotspot" "canary-and-hpa" "cascading-failure" "chaos-monkey" "cold-cache" "cold-model" "cold-start"
     "consumer-lag" "control-plane-down" "cpu-throttling"
     "durability" "ensemble" "failover-loses-writes" "fan-out" "five-nines" "friday-deploy"

@@ -50,6 +50,7 @@ pub(crate) const GLIMPSES: &[(&str, &[&str])] = &[
         ],
     ),
     ("blue-green-switch", &["duration=70s", "replications=2"]),
+    ("broker-outage", &["duration=60s", "replications=2", r#"faults[0].when=At("15s")"#, "faults[0].lasts=20s"]),
     (
         "bulkhead-saves-checkout",
         &["duration=60s", "replications=2", r#"faults[0].when=At("15s")"#, "faults[0].lasts=20s"],

@@ -406,6 +406,12 @@ pub trait ComponentModel: DynClone {
         0
     }
 
+    /// Whether its calls with [`Env::call`] deliver messages. A consumer buffers those even if its request queue is
+    /// full, and rollout analysis counts them as requests.
+    fn delivers_messages(&self) -> bool {
+        false
+    }
+
     /// Called when a fault destroys all data that the component holds.
     fn flush(&mut self, _env: &mut Env<'_, '_>) {}
 

@@ -11,6 +11,7 @@ use sim_core::{EventHandle, RequestRng, SimDuration, Time};
 
 use crate::balance::{Choice, Picked, Settled};
 use crate::chaos::{Message, Side};
+use crate::component::ComponentModel;
 pub use crate::ids::{Call, CallId};
 use crate::ids::{ComponentId, PodId, PolicyId, ReplicaId, SiteId, TaskId, WorkloadId};
 use crate::outcome::Outcome;
@@ -22,6 +23,7 @@ use crate::requests::setback::{Kind, Repeat};
 use crate::requests::task::TaskRecord;
 use crate::requests::workload::Customer;
 use crate::support::slots::ListId;
+use crate::support::table::Table;
 use crate::world::{Due, Event, Fact, IN_FLIGHT_MAX, Transit, World};
 pub(crate) use line::Queued;
 
@@ -425,6 +427,8 @@ impl World {
             if service.versions.is_some() {
                 self.observe(cx.now, id, picked, outcome, latency);
             }
+        } else if let Some(consumer) = call.consumer(&self.components) {
+            self.observe_delivery(cx.now, id, consumer, outcome);
         }
     }
 
@@ -530,6 +534,12 @@ impl CallRecord {
             keeps_to: false,
             confidence: u8::MAX,
         }
+    }
+
+    /// The replica that receives this call, if the call delivers a message of a queue or stream.
+    pub(crate) fn consumer(&self, components: &Table<ComponentId, Box<dyn ComponentModel>>) -> Option<ReplicaId> {
+        let Origin::Component { component, to, .. } = self.origin else { return None };
+        components[component].delivers_messages().then_some(to)
     }
 
     /// Whether it still waits for this attempt.

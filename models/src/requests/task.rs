@@ -216,7 +216,9 @@ impl World {
             return self.run(cx, id);
         }
         task.in_line = true;
-        if replica.line.len() >= replica.room() {
+        // A consumer's client library buffers all the messages that it has prefetched.
+        let is_message = |call: &CallRecord| call.consumer(&self.components).is_some();
+        if replica.line.len() >= replica.room() && !self.requests.calls.get(task.call).is_some_and(is_message) {
             let least = match replica.line.make_room(task.customer.priority) {
                 Some(least) => {
                     replica.line.push(id, task.customer.priority);

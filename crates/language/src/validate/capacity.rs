@@ -18,6 +18,7 @@ use sim_core::{Distribution, SimDuration, Time};
 
 use super::analyses::rounded;
 use super::cycles::{Endpoint, calls};
+use super::poll_loops;
 use super::targets::replicas_max;
 use crate::inputs::Inputs;
 use crate::schema::{Call, Scenario, Service, Step, Way, Workload};
@@ -35,6 +36,7 @@ pub fn overloads(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     let order = callees_first(scenario);
     let piece = scenario.duration / PIECES;
     let mut worst = vec![(SimDuration::ZERO, Load::default()); scenario.services.len()];
+    let mut polling = vec![0.0_f64; worst.len()];
     let mut before = Vec::new();
     for begin in (0..PIECES).map(|index| piece * index) {
         let rates: Vec<f64> = scenario.workloads.values().map(|workload| workload.rate_from(begin, piece)).collect();
@@ -46,7 +48,8 @@ pub fn overloads(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
         // If all went well, more would be asked further down than is certain.
         let most = traffic(vec![1.0; worst.len()]).loads();
         let share = most.iter().map(|load| (1.0 / load.utilisation).min(1.0)).collect();
-        for (worst, load) in worst.iter_mut().zip(traffic(share).loads()) {
+        for ((worst, polling), load) in worst.iter_mut().zip(&mut polling).zip(traffic(share).loads()) {
+            *polling = polling.max(load.polling);
             if load.utilisation > worst.1.utilisation {
                 *worst = (begin, load);
             }
@@ -54,7 +57,8 @@ pub fn overloads(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
         before = rates;
     }
     let overloaded = scenario.services.iter().zip(worst).filter(|(_, (_, load))| load.utilisation > UTILISATION_MAX);
-    overloaded.map(|((name, service), (begin, load))| warning(name, service, begin, load)).collect()
+    let saturated = overloaded.map(|((name, service), (begin, load))| warning(name, service, begin, load));
+    saturated.chain(poll_loops::warnings(scenario, &polling)).collect()
 }
 
 fn warning(name: &str, service: &Service, begin: SimDuration, load: Load) -> Problem {
@@ -112,6 +116,8 @@ struct Load {
     utilisation: f64,
     /// Whether its models could do more if they were asked for more at once.
     waits_for_models: bool,
+    /// The mean number of stream records in progress, over all replicas.
+    polling: f64,
 }
 
 /// What an endpoint does for a request, on average.
@@ -159,10 +165,14 @@ impl<'a> Traffic<'a> {
             }
         }
         let mut needed = vec![(0.0, Visit::default()); self.share.len()];
+        let mut polling = vec![0.0; self.share.len()];
         for at in self.order.iter().rev() {
             let Some(&rate) = asked.get(at) else { continue };
             let (visit, (requests, all)) = (&visits[at], &mut needed[at.0]);
             *requests += rate;
+            if poll_loops::consumes(self.scenario, *at) {
+                polling[at.0] += rate * visit.time;
+            }
             all.work += rate * visit.work;
             all.time += rate * visit.time;
             for (gpus, time) in &visit.models {
@@ -172,7 +182,7 @@ impl<'a> Traffic<'a> {
                 *asked.entry(*callee).or_default() += rate * self.share[at.0] * times;
             }
         }
-        let load = |(service, (asked, all)): (&Service, (f64, Visit<'_>))| {
+        let load = |((service, (asked, all)), polling): ((&Service, (f64, Visit<'_>)), f64)| {
             let replicas = f64::from(replicas_max(service));
             let workers = service.workers.map_or(0.0, |workers| all.time / (replicas * f64::from(workers)));
             let cores = service.usable_cores().map_or(0.0, |cores| all.work / (replicas * cores));
@@ -181,10 +191,11 @@ impl<'a> Traffic<'a> {
             Load {
                 asked,
                 utilisation,
+                polling,
                 waits_for_models: models > 0.0 && models < utilisation && workers == utilisation,
             }
         };
-        self.scenario.services.values().zip(needed).map(load).collect()
+        self.scenario.services.values().zip(needed).zip(polling).map(load).collect()
     }
 
     fn resolve(&self, to: &str) -> Endpoint {

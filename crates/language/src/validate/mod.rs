@@ -19,6 +19,7 @@ mod monitoring;
 mod nesting;
 mod nodes;
 mod pipelines;
+mod poll_loops;
 mod recorded_work;
 mod releases;
 mod routing;

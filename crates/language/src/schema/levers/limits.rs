@@ -171,7 +171,7 @@ impl Scenario {
             Component::Lock(lock) => vec![lock.timeout.map(|timeout| lengthen("timeout", "timeout", timeout))],
             Component::Queue(queue) => vec![
                 queue.visibility_timeout.map(|timeout| lengthen("visibility_timeout", "visibility timeout", timeout)),
-                (queue.prefetch > 1).then(|| change("prefetch", "1".to_owned(), "lower", "prefetch count")),
+                (queue.prefetch != 1).then(|| change("prefetch", "1".to_owned(), "lower", "prefetch count")),
                 queue.max_deliveries.map(|most| raise("max_deliveries", "delivery limit", most)),
                 queue.max_deliveries.map(|_| lengthen("redelivery_delay", "redelivery delay", queue.redelivery_delay)),
                 queue.max_length.map(|most| raise("max_length", "maximum length", most)),

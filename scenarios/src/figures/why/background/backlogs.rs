@@ -180,8 +180,13 @@ impl<'a> Inquiry<'a> {
             Component::Queue(Queue { single_active_consumer: true, .. }) if running > 1.5 => {
                 of_component("single consumer", format!("{at} delivers to a single active consumer")).with(idle)
             }
-            Component::Queue(Queue { prefetch, .. }) if busy >= 0.8 * running * f64::from(*prefetch) => {
+            Component::Queue(queue) if busy >= 0.8 * running * f64::from(queue.prefetch_limit()) => {
+                let prefetch = queue.prefetch_limit();
                 of_component("prefetch", format!("the prefetch of {at} ({prefetch}) limits its consumers")).with(idle)
+            }
+            Component::Queue(Queue { fifo: true, .. }) => {
+                let claim = format!("each message group of {at} is processed one message at a time");
+                of_component("message groups", claim).with(idle).certain_if(false)
             }
             Component::Stream(Stream { partitions, .. }) if busy >= 0.8 * f64::from(*partitions) => {
                 let claim = format!("the partition count of {at} ({partitions}) limits its consumers");

@@ -18,7 +18,10 @@ impl Inquiry<'_> {
     pub(super) fn why_redelivered(&self, id: ComponentId) -> Chain {
         let Some(service) = consumer(self.layout, id) else { return Chain::default() };
         let ((at, settings), consumer) = (self.settings_of(id), name(self.layout, Part::Service(service)));
-        let (recent, sites) = (self.looking_back(LOOKBACK), self.deliveries(id));
+        // A failed SQS message returns only after its visibility timeout.
+        let hidden = if let Component::Queue(queue) = settings { queue.visibility_timeout } else { None };
+        let recent = self.looking_back(LOOKBACK + hidden.unwrap_or_default().as_secs_f64());
+        let sites = self.deliveries(id);
         let (failed, again) = (recent.failed_attempts(&sites), self.redeliveries(id).0);
         let of_service = |kind, claim| self.found(kind, Part::Service(service), claim);
         match settings {
@@ -148,12 +151,15 @@ impl Inquiry<'_> {
     pub(super) fn why_discarded(&self, id: ComponentId) -> Chain {
         let (at, settings) = self.settings_of(id);
         let finding = |kind, claim| self.found(kind, Part::Component(id), claim);
-        let reasons = [metric::DEAD_LETTERS, "expired", metric::DROPPED, metric::SKIPPED, "flushed"];
+        let reasons = [metric::DEAD_LETTERS, "expired", metric::DROPPED, metric::SKIPPED, "flushed", "unsent"];
         let reason =
             ranked(reasons.map(|reason| (reason, self.count_of(id, reason)))).first().map(|(reason, _)| *reason);
         let calls = || self.explain_calls(&self.deliveries(id));
         match (reason, settings) {
             (Some("flushed"), _) => finding("flush", format!("a fault destroyed the contents of {at}")).root(),
+            (Some("unsent"), _) => {
+                finding("unsent", format!("publishers lose buffered messages before they reach {at}")).root()
+            }
             (Some(metric::DEAD_LETTERS), Component::Queue(Queue { max_deliveries: Some(limit), .. })) => {
                 finding("delivery limit", format!("messages reach the max_deliveries of {at} ({limit})"))
                     .because(self.why_redelivered(id))
