@@ -12,7 +12,7 @@
 //! stays down until an operator replaces it (`council/replacement.rs`). Likewise, etcd refuses to start a member that
 //! "has already been bootstrapped".
 //!
-//! Not modelled: network faults between members other than partitions, and slow machines.
+//! Not modelled: network faults between members other than partitions and latency, and slow machines.
 
 mod replacement;
 
@@ -101,6 +101,10 @@ pub struct ConsensusGroup {
     replacing: VecDeque<Replacement>,
     /// Whom each member cannot reach.
     cuts: Vec<Members>,
+    /// The one-way latency between each pair of members without faults.
+    distances: Vec<Vec<SimDuration>>,
+    /// The latency that faults add between two members, if any.
+    delays: Vec<(MemberId, MemberId, SimDuration)>,
     /// When the members are to be looked at again.
     wake: Option<(Time, EventHandle)>,
 }
@@ -132,7 +136,18 @@ impl ConsensusGroup {
         let (troubles, cuts) = (Vec::new(), vec![Members::NONE; places.len()]);
         let leader = leader(&members, &cuts);
         let (places, replacing) = (places.clone(), VecDeque::new());
-        ConsensusGroup { group: members, places, leader, troubles, blank: Members::NONE, replacing, cuts, wake: None }
+        ConsensusGroup {
+            group: members,
+            places,
+            leader,
+            troubles,
+            blank: Members::NONE,
+            replacing,
+            cuts,
+            distances: distances.clone(),
+            delays: Vec::new(),
+            wake: None,
+        }
     }
 
     /// Lets the members catch up with the world, to the next thing that is up to their owner.
@@ -168,7 +183,7 @@ impl ConsensusGroup {
     /// Whether nothing befalls them at present.
     pub(crate) fn is_well(&self) -> bool {
         let is_whole = self.blank.is_empty() && self.replacing.is_empty();
-        is_whole && self.troubles.is_empty() && self.cuts.iter().all(|cut| cut.is_empty())
+        is_whole && self.troubles.is_empty() && self.delays.is_empty() && self.cuts.iter().all(|cut| cut.is_empty())
     }
 
     /// Whether messages get from one member to another.
@@ -306,6 +321,16 @@ impl ConsensusGroup {
         if let Some(heir) = voters.iter().filter(can).max_by_key(has) {
             self.step(id, Input::Transfer(heir));
         }
+    }
+
+    /// Replaces the latency that faults add between members. Returns whether it changed.
+    fn delay(&mut self, delays: Vec<(MemberId, MemberId, SimDuration)>) -> bool {
+        let before = std::mem::replace(&mut self.delays, delays);
+        let reset = before.iter().map(|&(one, other, _)| (one, other, SimDuration::ZERO));
+        for (one, other, added) in reset.chain(self.delays.iter().copied()) {
+            self.group.set_distance(one, other, self.distances[one.index()][other.index()] + added);
+        }
+        before != self.delays
     }
 
     /// Whom each member cannot reach from now on. True if that is news.
@@ -453,6 +478,24 @@ impl World {
         cuts.reverse();
         self.change_councils(cx, |_, council| council.cut(cuts.pop().expect("one for each council")));
         self.disturb_components(cx);
+    }
+
+    /// Applies latency faults to the messages between members. Each direction gets half of the added round trip.
+    pub(crate) fn delay_members(&mut self, cx: &mut Cx<'_, World>) {
+        let links = self.chaos.links();
+        let delays = |(of, council): (ConsensusGroupId, &ConsensusGroup)| {
+            let side = |member: MemberId| Side::Member(of, member, council.place(member));
+            let added = |from, to| links.mean_latency(side(from), side(to), &self.servers, &self.cluster);
+            let pairs =
+                council.ids().flat_map(|one| council.ids().skip(one.index() + 1).map(move |other| (one, other)));
+            let delays = pairs.map(|(one, other)| (one, other, (added(one, other) + added(other, one)) / 2));
+            delays.filter(|(.., delay)| *delay > SimDuration::ZERO).collect()
+        };
+        let mut delays: Vec<Vec<_>> = self.councils().map(delays).collect();
+        if self.councils().zip(&delays).any(|((_, council), delays)| council.delays != *delays) {
+            delays.reverse();
+            self.change_councils(cx, |_, council| council.delay(delays.pop().expect("one for each group")));
+        }
     }
 
     /// Tells what one would learn of each member who asked it now.

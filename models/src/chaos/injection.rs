@@ -283,6 +283,7 @@ impl World {
         self.chaos.hosts.restore(id);
         self.reopen_places(cx, &injection);
         self.free_members(cx, id);
+        self.delay_members(cx);
         for &node in &injection.nodes {
             self.find_node(cx, node, id);
         }

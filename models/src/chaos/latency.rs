@@ -1,7 +1,7 @@
 //! Network latency injection, like `tc netem delay`, Toxiproxy's latency toxic or Netflix's Latency Monkey.
 //!
 //! Each affected message draws its own extra delay, so the distribution expresses both delay and jitter. By default
-//! only one direction is affected, so a call is delayed once.
+//! only one direction is affected, so a call is delayed once. Messages between Raft members get the mean delay.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -46,6 +46,10 @@ impl Settings for Latency {
         true
     }
 
+    fn befalls_members(&self) -> bool {
+        true
+    }
+
     fn distribution(&self) -> Option<&Distribution> {
         Some(&self.delay)
     }
@@ -66,8 +70,9 @@ struct Slower {
 }
 
 impl Disrupt for Slower {
-    fn inject(&mut self, world: &mut World, _: &mut Cx<'_, World>, injection: &mut Injection) {
+    fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
         let disturbance = Disturbance::Latency { delay: self.delay.clone(), share: self.share };
         world.chaos.disturb(injection, self.both_ways, disturbance);
+        world.delay_members(cx);
     }
 }

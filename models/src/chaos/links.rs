@@ -281,6 +281,20 @@ impl World {
 }
 
 impl Links {
+    /// The mean latency that rules add to messages in one direction.
+    pub(crate) fn mean_latency(&self, from: Side, to: Side, servers: &Servers, cluster: &Cluster) -> SimDuration {
+        const SAMPLES: u32 = 256;
+        let added = |rule: &Rule| {
+            let Disturbance::Latency { delay, share } = &rule.disturbance else { return None };
+            let is_between = |from, to| rule.is_between(from, to, servers, cluster);
+            (is_between(from, to) || rule.both_ways && is_between(to, from)).then(|| {
+                let mut draws = RequestRng::new(rule.fault);
+                (0..SAMPLES).map(|_| delay.draw(&mut draws).scale(share / f64::from(SAMPLES))).sum::<SimDuration>()
+            })
+        };
+        self.rules.iter().filter_map(added).sum()
+    }
+
     /// Whether an operation on a remote component fails with an injected error.
     pub(crate) fn injects_error(
         &self,

@@ -454,10 +454,10 @@ impl World {
         self.chaos.for_components().1.insert(id, host);
     }
 
-    /// Handles the timer of a request on its way to a remote component.
-    pub(crate) fn continue_transit(&mut self, cx: &mut Cx<'_, World>, token: u64) {
-        let id = self.chaos.for_components().2.destination(token);
-        self.ask_component(cx, id, |component, env| env.continue_transit(component, token));
+    /// Limits how long the clients of a remote component or a store wait to reach it. Call this before the simulation
+    /// starts.
+    pub fn set_client_timeout(&mut self, id: ComponentId, timeout: SimDuration) {
+        self.chaos.for_components().2.set_timeout(id, timeout);
     }
 
     /// Components learn of the replicas that no pod runs: they have listened all along.

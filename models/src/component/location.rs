@@ -7,7 +7,6 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::SimDuration;
 
 use crate::place::{NodeId, Place, RegionId, ZoneId};
 
@@ -43,8 +42,6 @@ pub struct Host {
     pub zones: Vec<ZoneId>,
     /// Whether uses take the network's round trip even without faults.
     pub adds_distance: bool,
-    /// How long a client waits to reach the component.
-    pub timeout: Option<SimDuration>,
 }
 
 impl Host {

@@ -2,7 +2,7 @@
 
 use language::schema::{SteadyState, Target};
 use models::chaos::{self, BuildContext};
-use models::component::Host;
+use models::component::{Component, Host};
 use models::place::{NodeId, RegionId, ZoneId};
 use models::world::World;
 use sim_core::SimDuration;
@@ -33,6 +33,11 @@ impl Assembly<'_> {
 
     fn locate_components(&self, world: &mut World) {
         for (name, component) in &self.scenario.components {
+            let timeout =
+                if let Component::Store(store) = component { Some(store.timeout) } else { component.client_timeout() };
+            if let Some(timeout) = timeout {
+                world.set_client_timeout(self.layout.component(name), timeout);
+            }
             let Some(location) = component.location() else { continue };
             let mut host = Host::default();
             if let Some(region) = self.scenario.region_of_component(name) {
@@ -43,7 +48,6 @@ impl Assembly<'_> {
                 host.zones = vec![host.zones.get(usize::from(zone)).copied().unwrap_or(ZoneId(zone))];
             }
             host.adds_distance = !location.is_default();
-            host.timeout = component.client_timeout();
             world.locate_component(self.layout.component(name), host);
         }
     }

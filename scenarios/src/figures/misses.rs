@@ -113,6 +113,7 @@ impl Judge<'_> {
         };
         match (self.spec.what.hits(), self.spec.what.names()) {
             (Hits::Named, Named::Emptied(component)) => self.is_idle_component(component),
+            _ if target.component.as_deref().is_some_and(|name| self.is_idle_remote(name)) => true,
             (Hits::Pods, _) => {
                 !firing.hit.is_empty()
                     && firing.hit.len() == firing.victims as usize
@@ -155,6 +156,10 @@ impl Judge<'_> {
             Caller::Component(_) => [a, b].contains(&site.callee),
             Caller::Workload(_) | Caller::Probes => false,
         })
+    }
+
+    fn is_idle_remote(&self, name: &str) -> bool {
+        self.layout.scenario.components[name].location().is_some() && self.is_idle_component(name)
     }
 
     fn is_idle_component(&self, name: &str) -> bool {

@@ -49,8 +49,8 @@ pub enum Code {
     StartOrder = 19,
     /// The scenario contains placeholder values marked `// guess`. This is a warning; the run uses them as written.
     Guess = 20,
-    /// A rule queries a metric that is not simulated, or the Alertmanager configuration uses an unsupported setting.
-    /// This is a warning; the rest of the monitoring still works.
+    /// Something is not simulated: a metric that a rule queries, an Alertmanager setting, or the effect of a fault on
+    /// its target. This is a warning; the rest of the scenario still works.
     Unmeasured = 21,
 }
 

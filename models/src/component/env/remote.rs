@@ -28,14 +28,20 @@ const DRAWS: u64 = 1 << 48;
 pub(crate) struct Transits {
     /// By task.
     pending: BTreeMap<u64, Transit>,
+    /// How long the clients of each component wait.
+    timeouts: BTreeMap<ComponentId, SimDuration>,
     /// The time in transit of the request that a component is handling.
     elapsed: SimDuration,
 }
 
 impl Transits {
-    /// The component to which the request with this timer token is addressed.
-    pub(super) fn destination(&self, token: u64) -> ComponentId {
-        self.pending[&token].component
+    pub(super) fn set_timeout(&mut self, id: ComponentId, timeout: SimDuration) {
+        self.timeouts.insert(id, timeout);
+    }
+
+    /// The component to which a task's request is on its way, if it is.
+    pub(crate) fn destination(&self, task: TaskId) -> Option<ComponentId> {
+        self.pending.get(&task.word()).map(|transit| transit.component)
     }
 }
 
@@ -114,8 +120,8 @@ impl Env<'_, '_> {
         transit.map(|transit| self.cancel(transit.timer)).is_some()
     }
 
-    /// Handles the timer of a request in transit.
-    pub(super) fn continue_transit(&mut self, model: &mut dyn ComponentModel, token: u64) {
+    /// Handles the timer of a request in transit. Returns what its task does next.
+    pub(crate) fn continue_transit(&mut self, model: &mut dyn ComponentModel, token: u64) -> Admission {
         let Transit { user, sent, next, .. } = self.transits.pending.remove(&token).expect("its timer was pending");
         let admission = match next {
             Next::Arrive if self.is_reachable(user.replica) => self.deliver(sent, |env| model.enter(env, &user)),
@@ -125,6 +131,7 @@ impl Env<'_, '_> {
         if admission != Admission::Wait {
             self.resume(user.task, admission);
         }
+        admission
     }
 
     /// Sends the blocked requests whose links have recovered, oldest first.
@@ -189,7 +196,7 @@ impl Env<'_, '_> {
                 }
             }
         };
-        let timeout = self.hosts.get(self.id).and_then(|host| host.timeout);
+        let timeout = self.transits.timeouts.get(&self.id).copied();
         let (at, next) = match timeout.map(|timeout| sent + timeout) {
             Some(deadline) if deadline <= at => (deadline, Next::Fail(Outcome::Timeout)),
             _ => (at, next),

@@ -145,7 +145,7 @@ impl Requests {
 }
 
 impl World {
-    /// A task comes to a step that uses a component. False if it does not go on now.
+    /// Starts a step that uses a component. Returns false if the task waits or has failed.
     pub(super) fn enter_component(&mut self, cx: &mut Cx<'_, World>, id: TaskId) -> bool {
         let task = &mut self.requests.tasks[id];
         let (component, user) = task.user(id, task.at, &self.requests.plan.ops[task.at as usize]);
@@ -153,11 +153,32 @@ impl World {
         let answer = self.ask_component(cx, component, |component, env| env.admit(component, &user));
         self.requests.leave_door(id, answer);
         match answer {
-            Admission::Wait => self.note(id, WaitOrFailure::Wait(Kind::Wait, cx.now), Some(component)),
+            Admission::Wait => self.note_wait(cx.now, id, component),
             Admission::Fail(_) => self.note(id, WaitOrFailure::Failure(Kind::Rejected), Some(component)),
             Admission::GoIn | Admission::PassOver => {}
         }
         self.follow(cx, id, answer)
+    }
+
+    /// Records whether a task waits for the network or for the component itself.
+    fn note_wait(&mut self, now: Time, id: TaskId, component: ComponentId) {
+        let kind = if self.chaos.for_components().2.destination(id).is_some() { Kind::Network } else { Kind::Wait };
+        self.note(id, WaitOrFailure::Wait(kind, now), Some(component));
+    }
+
+    /// Handles the timer of a request on its way to a remote component.
+    pub(crate) fn continue_transit(&mut self, cx: &mut Cx<'_, World>, token: u64) {
+        let id = TaskId::from_word(token);
+        let component = self.chaos.for_components().2.destination(id).expect("the request is in transit");
+        let kind = match self.ask_component(cx, component, |component, env| env.continue_transit(component, token)) {
+            Admission::Wait => return self.note_wait(cx.now, id, component),
+            Admission::GoIn | Admission::PassOver => return,
+            Admission::Fail(Outcome::Timeout | Outcome::Lost) => Kind::Network,
+            Admission::Fail(Outcome::Refused) => Kind::Certificate,
+            Admission::Fail(Outcome::Error) => Kind::Error,
+            Admission::Fail(_) => Kind::Rejected,
+        };
+        self.note(id, WaitOrFailure::Failure(kind), Some(component));
     }
 
     /// A task has done the steps inside. False if that is its end.

@@ -1,0 +1,205 @@
+//! Warns about faults that cannot affect their targets, and about traffic that a network fault does not reach.
+//!
+//! These warnings follow from the scenario's text. Faults that merely found no victim are reported after the run.
+
+use models::chaos::{Disruption, Hits};
+use models::component::Component;
+use models::component::database::replication::Replication;
+use models::policy::CallPolicy;
+
+use crate::layout::{Caller, Layout, each_call};
+use crate::schema::{Fault, Scenario, Service, Step, Target, split_reference, walk};
+use crate::text::{Code, Problem};
+
+/// Returns a warning for each fault that can have no effect, or whose effect is only partly modelled. The scenario must
+/// be valid.
+pub fn ineffective_faults(scenario: &Scenario) -> Vec<Problem> {
+    if scenario.faults.is_empty() {
+        return Vec::new();
+    }
+    let layout = Layout::of(scenario);
+    let mut calls = Calls::default();
+    each_call(scenario, &mut |caller, to, policies| {
+        calls.links.push((caller, split_reference(to).0.to_owned()));
+        calls.have_deadlines |= policies.iter().any(|policy| matches!(policy, CallPolicy::Deadline(_)));
+    });
+    let mut problems = Vec::new();
+    for (index, fault) in scenario.faults.iter().enumerate() {
+        let judge = Judge { scenario, layout: &layout, calls: &calls, fault };
+        let (path, kind) = (format!("faults[{index}].what"), fault.what.name());
+        if let Some((reason, help)) = judge.no_effect() {
+            problems.push(Problem::new(Code::Unmeasured, path, format!("{kind} has no effect: {reason}")).help(help));
+        } else if let Some((name, help)) = judge.unaffected_replication() {
+            let message = format!("the effect of {kind} on the replication of {name} is not modelled");
+            problems.push(Problem::new(Code::Unmeasured, path, message).help(help));
+        } else if let Some(name) = judge.unaffected_pool() {
+            let message = format!("{kind} does not affect calls on the open connections of {name:?}");
+            let help = match fault.what {
+                Disruption::DnsFailure(_) => "pools resolve no names in the model; use Partition to cut them off",
+                _ => "add a Disconnect fault to make the pool open new connections",
+            };
+            problems.push(Problem::new(Code::Unmeasured, path, message).help(help));
+        }
+    }
+    problems
+}
+
+/// Whether a component orders writes by the clocks of its replicas.
+fn has_timestamps(component: &Component) -> bool {
+    matches!(component, Component::Database(database) if matches!(database.replication, Replication::Quorum(_)))
+}
+
+/// The calls of a scenario.
+#[derive(Default)]
+struct Calls {
+    /// The caller and the called service.
+    links: Vec<(Caller, String)>,
+    have_deadlines: bool,
+}
+
+struct Judge<'a> {
+    scenario: &'a Scenario,
+    layout: &'a Layout<'a>,
+    calls: &'a Calls,
+    fault: &'a Fault,
+}
+
+impl Judge<'_> {
+    /// The reason why the fault can have no effect, and advice.
+    fn no_effect(&self) -> Option<(&'static str, &'static str)> {
+        let Fault { what, target, from, .. } = self.fault;
+        if let Some(name) = target.component.as_ref().or(from.component.as_ref()) {
+            return self.no_effect_on_component(name);
+        }
+        let (is_inert, reason, help) = match what {
+            Disruption::DiskStress(_) => (
+                !self.has_step(|step| matches!(step, Step::Sleep(_))),
+                "it slows down `Sleep` steps, and the target has none",
+                "model disk I/O as a `Sleep` step, or use Slow",
+            ),
+            Disruption::Slow(_) | Disruption::CpuStress(_) => (
+                !self.has_step(|step| matches!(step, Step::Work(_) | Step::RecordedWork))
+                    && !self.uses(|used| used.footprint().is_some() || used.divides(1).is_some()),
+                "it slows down `Work` steps, and the target has none",
+                "use DiskStress for `Sleep` steps, or Latency",
+            ),
+            Disruption::ClockSkew(_) => (
+                !self.calls.have_deadlines && !self.uses(has_timestamps),
+                "the target's clock matters only for deadlines and writes to a `Quorum` database, and there are none",
+                "add a `Deadline` policy to a call, or target a Store: `target: (component: …)`",
+            ),
+            Disruption::Disconnect(_) => (
+                !self.any_service(|name, _| self.has_connections(name)),
+                "the target has no persistent connections",
+                "add a Pool, or a workload with `clients`; use Crash to reset requests in flight",
+            ),
+            Disruption::Duplication(_) | Disruption::ExpiredCertificate(_) if target.workload.is_some() => {
+                (true, "it affects requests, and a workload receives only responses", "put the workload in `from`")
+            }
+            Disruption::DnsFailure(_) | Disruption::ExpiredCertificate(_) => (
+                target.service.is_some() && !self.any_service(|name, _| self.is_called(name)),
+                "no workload or service calls the target",
+                "consumers connect to their broker; use ExpiredCertificate or Partition with `target: (component: …)`",
+            ),
+            _ => return None,
+        };
+        is_inert.then_some((reason, help))
+    }
+
+    fn no_effect_on_component(&self, name: &str) -> Option<(&'static str, &'static str)> {
+        let Fault { what, from, .. } = self.fault;
+        let uses = |steps: &Vec<Step>| self.scenario.uses(steps, name).next().is_some();
+        let is_used = self.scenario.services.values().any(|service| service.endpoints.values().any(uses));
+        if self.scenario.components[name].location().is_some() && !is_used {
+            return Some(("no endpoint uses the component", "add a `Use` step, or remove the fault"));
+        }
+        let is_source = from.component.is_some() && matches!(what, Disruption::ExpiredCertificate(_));
+        is_source.then_some(("a component opens no connections", "put the component in `target`"))
+    }
+
+    /// A pool whose connections to the target service bypass a fault of name resolution or of the handshake.
+    fn unaffected_pool(&self) -> Option<&String> {
+        let Fault { what, target, .. } = self.fault;
+        let service = target.service.as_deref()?;
+        let (name, _) = self.scenario.components.iter().find(|(_, pool)| pool.connects_to() == Some(service))?;
+        matches!(what, Disruption::DnsFailure(_) | Disruption::ExpiredCertificate(_)).then_some(name)
+    }
+
+    /// A replicated component whose internal traffic the fault selects but does not affect, and advice.
+    fn unaffected_replication(&self) -> Option<(String, &'static str)> {
+        let Fault { what, target, from, .. } = self.fault;
+        let is_lossy = matches!(what, Disruption::Loss(_) | Disruption::Reordering(_) | Disruption::Bandwidth(_));
+        if what.hits() != Hits::Messages || !(is_lossy || matches!(what, Disruption::Latency(_))) {
+            return None;
+        }
+        self.scenario.components.iter().find_map(|(name, component)| {
+            let help = if let Some(group) = component.group() {
+                let seats = self.layout.seats(group);
+                let selects = |side: &Target| {
+                    let others = Target { component: None, region: None, zone: None, ..side.clone() };
+                    let region = side.region.as_deref().map(|region| self.layout.region(region));
+                    others == Target::default()
+                        && side.component.as_ref().is_none_or(|wanted| wanted == name)
+                        && (region.is_none() || seats.iter().flatten().any(|seat| Some(seat.0) == region))
+                };
+                (is_lossy && group.members > 1 && selects(target) && selects(from))
+                    .then_some("only Latency and Partition affect the messages between its members")
+            } else {
+                let selects = |side: &Target| {
+                    let mut services = self.services(side).into_iter().map(|(_, service)| service);
+                    side.workload.is_none()
+                        && side.component.is_none()
+                        && services.any(|host| self.scenario.keeps(host, name) && self.is_replicated(host, name, side))
+                };
+                (selects(target) && selects(from)).then_some("only Partition affects the messages between its replicas")
+            };
+            help.map(|help| (format!("{name:?}"), help))
+        })
+    }
+
+    /// Whether `host` keeps several copies of each shard of a database, some of them in the region of `side`.
+    fn is_replicated(&self, host: &Service, database: &str, side: &Target) -> bool {
+        let shards = self.scenario.division(database).map_or(1, |division| u32::from(division.shards));
+        host.replica_count() > shards
+            && side.region.as_deref().is_none_or(|region| self.scenario.regions_with(host).contains(&region))
+    }
+
+    /// The services whose pods a selector can match.
+    fn services(&self, selector: &Target) -> Vec<(&String, &Service)> {
+        let is_labelled = !selector.labels.is_empty() || selector.version.is_some();
+        let sets = is_labelled.then(|| self.layout.labelled(selector));
+        let matches = |name: &String| {
+            let id = self.layout.service(name);
+            selector.service.as_ref().is_none_or(|wanted| wanted == name)
+                && sets.as_ref().is_none_or(|sets| self.layout.pods_of(id).any(|set| sets.contains(&set)))
+        };
+        self.scenario.services.iter().filter(|(name, _)| matches(name)).collect()
+    }
+
+    fn any_service(&self, test: impl Fn(&str, &Service) -> bool) -> bool {
+        self.services(&self.fault.target).into_iter().any(|(name, service)| test(name, service))
+    }
+
+    fn has_step(&self, test: impl Fn(&Step) -> bool) -> bool {
+        self.any_service(|_, service| {
+            let mut found = false;
+            service.endpoints.values().for_each(|steps| walk("", steps, &mut |_, step| found |= test(step)));
+            found
+        })
+    }
+
+    fn uses(&self, test: impl Fn(&Component) -> bool) -> bool {
+        self.has_step(|step| matches!(step, Step::Use(usage) if test(&self.scenario.components[&usage.of])))
+    }
+
+    fn is_called(&self, service: &str) -> bool {
+        let mut links = self.calls.links.iter();
+        links.any(|(caller, to)| to == service && matches!(caller, Caller::Workload(_) | Caller::Service(_)))
+    }
+
+    fn has_connections(&self, service: &str) -> bool {
+        let mut clients = self.scenario.workloads.values().filter(|workload| workload.clients.is_some());
+        self.scenario.components.values().any(|component| component.connects_to() == Some(service))
+            || clients.any(|workload| workload.targets().iter().any(|(_, to)| split_reference(to).0 == service))
+    }
+}
