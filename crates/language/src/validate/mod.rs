@@ -15,6 +15,7 @@ mod components;
 mod cycles;
 mod expect;
 mod faults;
+mod ineffective;
 mod monitoring;
 mod nesting;
 mod nodes;
@@ -47,6 +48,7 @@ pub use alerts::unmeasured;
 pub use budgets::strict_budgets;
 pub use capacity::overloads;
 pub use cycles::deadlocks;
+pub use ineffective::ineffective_faults;
 pub use nesting::{NestedUse, nested_use};
 
 /// Returns all errors in `scenario`. `inputs` holds the data files that it refers to.

@@ -22,6 +22,10 @@ use crate::measure::reading::ReadingMeter;
 impl Inquiry<'_> {
     /// Adds what is behind waits or rejections at a component.
     pub(super) fn explain_component(&self, chain: &mut Chain, id: ComponentId, kind: Kind) {
+        // These requests never reached the component, so its load does not explain them.
+        if matches!(kind, Kind::Network | Kind::Certificate | Kind::Error) {
+            return;
+        }
         let component = &self.layout.scenario.components[usize::from(id.0)];
         let server = component.connects_to().map(|name| self.layout.service(name));
         if self.explain_deadlock(chain, id) || server.is_some_and(|to| self.explain_connecting(chain, id, to)) {

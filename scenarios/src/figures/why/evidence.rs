@@ -62,6 +62,7 @@ impl Inquiry<'_> {
             Kind::Error => format!("{at} returns errors"),
             Kind::Wait => format!("requests wait for {at}"),
             Kind::Rejected => format!("{at} rejects requests"),
+            Kind::Network if matches!(setback.at, Part::Component(_)) => format!("{at} is down or hard to reach"),
             Kind::Network => format!("the network between {caller} and {at} delays or drops messages"),
             Kind::Distance => format!("calls from {caller} to {at} cross regions"),
             Kind::Unresolved => format!("DNS lookups for {at} fail"),
