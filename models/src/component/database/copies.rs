@@ -209,8 +209,8 @@ impl ShardReplicas {
         }
     }
 
-    /// The last write.
-    fn last(&self) -> Position {
+    /// The position of the last write.
+    pub(super) fn last(&self) -> Position {
         self.settled + self.log.len() as Position
     }
 
@@ -509,6 +509,23 @@ impl ShardReplicas {
     pub fn missing(&self, now: Time, id: CopyId) -> u64 {
         let Some(copy) = &self.copies[id.index()] else { return self.last() };
         if self.leader == Some(id) { 0 } else { self.last() - copy.received(now) }
+    }
+
+    /// The number of writes made after `time`, among those that the log still holds.
+    pub(super) fn written_after(&self, time: Time) -> u64 {
+        (self.log.len() - self.log.partition_point(|entry| entry.at <= time)) as u64
+    }
+
+    /// Makes a copy forget the writes after `position`. If it is the leader, its followers discard them too. Returns
+    /// the number of acknowledged writes that are lost.
+    pub(super) fn roll_back(&mut self, now: Time, id: CopyId, position: Position) -> u64 {
+        if self.leader == Some(id) {
+            return self.cut_off(position.min(self.last()));
+        }
+        if let Some(copy) = &mut self.copies[id.index()] {
+            (copy.settled, copy.coming) = (position.min(copy.received(now)), VecDeque::new());
+        }
+        0
     }
 
     /// Who wrote the oldest of the acknowledged writes that were lost last, if that is still known.

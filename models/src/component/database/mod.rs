@@ -18,6 +18,7 @@ pub mod failover;
 pub mod forms;
 mod members;
 pub mod merge;
+mod persistence;
 pub mod replication;
 mod restore;
 pub mod rows;
@@ -39,6 +40,7 @@ use sim_core::{SettingsError, forward_check, metric};
 
 pub use self::backup::Backup;
 pub use self::forms::Migration;
+pub use self::persistence::Persistence;
 
 use self::backup::Backups;
 use self::forms::SchemaVersions;
@@ -167,6 +169,12 @@ impl Settings for Database {
         refuse!(self.copy_rate.count() == 0, "copy_rate", "must be at least 1B");
         refuse!(self.iops == Some(0), "iops", "must be at least 1; omit it for no limit");
         self.backup.iter().try_for_each(Backup::validate).map_err(|error| error.within("backup"))?;
+        refuse!(
+            self.backup.is_some()
+                && matches!(&self.replication, Replication::Leader(leader) if leader.persistence == Some(Persistence::Off)),
+            "backup",
+            "requires data on disk, but `replication.persistence` is `Off`; use `Snapshots()`"
+        );
         self.replication.validate().map_err(|error| error.within("replication"))
     }
 
@@ -252,6 +260,7 @@ impl Settings for Database {
             timer: Timer::default(),
             written_anew: None,
             is_lost: false,
+            is_dropped: false,
         };
         let count = self.sharding.shards(regions.len() as u16);
         let data = shards::Data {
@@ -335,6 +344,8 @@ struct Shard {
     written_anew: Option<BTreeSet<u64>>,
     /// Whether they are away, and somebody could restore them.
     is_lost: bool,
+    /// Whether its tables were dropped and no backup has them. Requests fail until an operator recreates them.
+    is_dropped: bool,
 }
 
 impl Shard {
@@ -514,10 +525,10 @@ impl Data {
         self.waiting.insert(user.task.word(), Waiting { user: *user, since: env.now });
     }
 
-    /// The copy that a task reads or writes, unless the data are away or have a form that its version does not know.
+    /// The copy that a task reads or writes, unless the data is unavailable or its schema does not suit the task.
     fn copy(&self, env: &Env<'_, '_>, user: &AccessContext) -> Option<CopyId> {
-        let Shard { members, is_lost, .. } = &self.shards[usize::from(env.shard(user.replica).1)];
-        let is_away = *is_lost || self.archive.as_ref().is_some_and(Archive::is_restoring);
+        let Shard { members, is_lost, is_dropped, .. } = &self.shards[usize::from(env.shard(user.replica).1)];
+        let is_away = *is_lost || *is_dropped || self.archive.as_ref().is_some_and(Archive::is_restoring);
         members.on(user.replica).filter(|_| !is_away && self.fits(env, user))
     }
 
@@ -586,12 +597,15 @@ impl Data {
         env.resume(user.task, answer(outcome));
     }
 
-    /// Sees to what is due on a shard.
+    /// Processes everything that is due on a shard.
     fn look(&mut self, env: &mut Env<'_, '_>, number: u16) {
         let is_serving = |shard: &&Shard| shard.replication.is_serving(env.now, &shard.members);
         let serving = Serving { serving: self.shards.iter().filter(is_serving).count(), all: self.shards.len() };
         let Shard { members, replication, .. } = &mut self.shards[usize::from(number)];
         let ended = replication.look(env, members, serving);
+        if replication.take_emptied() {
+            self.restart_empty(env, number);
+        }
         ended.into_iter().for_each(|(writer, outcome)| self.end(env, writer, outcome));
         self.is_stopped = self.shards.iter().any(|shard| shard.replication.stops_all(env.now));
         self.set_timer(env, number);
@@ -791,7 +805,11 @@ impl ComponentModel for Data {
                 let Some(copy) = members.on(replica) else { return };
                 match program {
                     ProcessEvent::Leaves => replication.hand_over(env, members, copy),
-                    ProcessEvent::Leads => replication.elected(env, members, Some(copy)),
+                    ProcessEvent::Leads if replication.accepts_lock(env, members, copy, self.settings.record_size) => {
+                        env.tell_elected(replica);
+                        replication.elected(env, members, Some(copy));
+                    }
+                    ProcessEvent::Leads => _ = env.depose(replica),
                     _ => replication.elected(env, members, None),
                 }
             }
@@ -820,7 +838,7 @@ impl ComponentModel for Data {
         self.survey(env);
     }
 
-    /// Somebody drops its tables.
+    /// Drops all tables.
     fn flush(&mut self, env: &mut Env<'_, '_>) {
         self.lose(env, 0..self.shards.len() as u16, true);
         self.tell_records(env);

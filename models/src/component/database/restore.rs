@@ -4,6 +4,9 @@
 //! ends. Lost data for which a backup exists stays unavailable until an operator restores it. A restore returns all
 //! shards to the same point in time, and a broken backup is only discovered when its restore ends.
 //!
+//! Dropped tables fail requests whether or not a backup exists. A restore that finds no usable backup recreates them
+//! empty.
+//!
 //! Not modelled: the number of records at the restored point in time.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -181,8 +184,11 @@ impl Data {
         }
     }
 
-    /// A backup begins, if all data are there.
+    /// Starts a backup, if all data is available.
     fn back_up(&mut self, env: &mut Env<'_, '_>) {
+        if self.shards.iter().any(|shard| shard.is_dropped) {
+            return;
+        }
         let held = self.keys.held();
         let shards = (0..).zip(&self.shards).zip(&held).filter(|(_, held)| held.records > 0);
         let source = |((number, shard), _): ((u16, &Shard), _)| {
@@ -205,7 +211,8 @@ impl Data {
         self.copying(self.largest() + what.replayed / self.shards.len() as u64) + verify
     }
 
-    /// The data of these shards are lost. Where there is a backup they stay away until it is restored, and otherwise the shards begin with nothing.
+    /// Loses the data of these shards. If a backup exists, the data is unavailable until it is restored. Otherwise the
+    /// shards start empty, or without tables if those were dropped `by_mistake`.
     pub(super) fn lose(&mut self, env: &mut Env<'_, '_>, shards: Range<u16>, by_mistake: bool) {
         let now = env.now;
         if let Some(archive) = &mut self.archive {
@@ -220,15 +227,27 @@ impl Data {
                 return;
             }
         }
-        shards.for_each(|shard| self.destroy(env, shard));
+        for number in shards {
+            self.destroy(env, number);
+            self.shards[usize::from(number)].is_dropped |= by_mistake;
+        }
     }
 
-    /// Nobody can bring back the data of a shard: it begins with nothing, and whoever was copying it too.
+    /// Empties a shard whose leader restarted without any data. The shard keeps serving requests.
+    pub(super) fn restart_empty(&mut self, env: &mut Env<'_, '_>, number: u16) {
+        let held = self.keys.held()[usize::from(number)].records;
+        let shard = &mut self.shards[usize::from(number)];
+        env.emit(DESTROYED, shard.records(held));
+        shard.written_anew = Some(BTreeSet::new());
+        self.tell_records(env);
+    }
+
+    /// Empties a shard permanently, including the replicas that were copying it.
     fn destroy(&mut self, env: &mut Env<'_, '_>, number: u16) {
         let held = self.keys.held()[usize::from(number)].records;
         let shard = &mut self.shards[usize::from(number)];
         shard.is_lost = false;
-        env.emit(DESTROYED, held);
+        env.emit(DESTROYED, if shard.is_dropped { 0 } else { held });
         shard.replication.begin_anew(env.now);
         shard.written_anew = Some(BTreeSet::new());
     }
@@ -254,10 +273,11 @@ impl Data {
         if let Some(found) = found {
             return self.later(env, self.takes(&found), Due::Backup(Step::Restored));
         }
-        // There is none left: what is lost is lost.
+        // No usable backup is left, so the operator recreates the tables empty.
         archive.loss = None;
         let lost = (0..self.shards.len() as u16).filter(|shard| self.shards[usize::from(*shard)].is_lost);
         lost.collect::<Vec<_>>().into_iter().for_each(|shard| self.destroy(env, shard));
+        self.shards.iter_mut().for_each(|shard| shard.is_dropped = false);
         self.tell_records(env);
     }
 
@@ -274,7 +294,7 @@ impl Data {
         archive.loss = None;
         let lost = archive.backups.go_back(env.now, found.to);
         self.forms.go_back(found.to.at);
-        self.shards.iter_mut().for_each(|shard| shard.is_lost = false);
+        self.shards.iter_mut().for_each(|shard| (shard.is_lost, shard.is_dropped) = (false, false));
         self.tell_records(env);
         env.emit(self.lost, lost);
         self.tell_of_backups(env, RPO, found.loses.as_nanos());

@@ -2,12 +2,24 @@
 //!
 //! A failed leader's lease must expire before another replica takes over. A leader that cannot renew its lease steps
 //! down before it expires. See [`Store`](crate::component::Store).
+//!
+//! The store offers a free lock to the replicas in turn, and [`LeaderRace`] decides whether each accepts it. A replica
+//! declines if it lags by more than `maximum_lag_on_failover`, or if it can reach a replica that has more of the log.
+//! The lag is measured against the position that the leader last published, so a failover can also lose the writes made
+//! since then.
+//!
+//! Source: `is_lagging` and `_is_healthiest_node` in ha.py of Patroni 4.
+//!
+//! Not modelled: `synchronous_mode`, failsafe mode, failover priorities, timeline checks and `patronictl failover`.
+
+use std::collections::BTreeMap;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{RequestRng, Time};
+use sim_core::{Bytes, Draw, RequestRng, SimDuration, Time};
 
 use super::{Promote, Settings, Verdict, View};
+use crate::component::database::CopyId;
 
 /// Name of the `Store` component that holds the leader lock.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -30,5 +42,48 @@ struct UpToOthers;
 impl Promote for UpToOthers {
     fn look(&mut self, _: Time, _: &View<'_>, _: &mut RequestRng) -> Verdict {
         Verdict::Never
+    }
+}
+
+/// Patroni's default `maximum_lag_on_failover`.
+const MAXIMUM_LAG: Bytes = Bytes::new(1 << 20);
+
+/// How often the leader publishes its log position: Patroni's default `loop_wait`.
+const PUBLISH_EVERY: SimDuration = SimDuration::from_secs(10);
+
+/// The choice of a successor, from the end of one leader's term to the start of the next.
+#[derive(Clone, Debug)]
+pub(crate) struct LeaderRace {
+    maximum_lag: Bytes,
+    published_at: Time,
+    /// When each replica was last offered the lock.
+    offers: BTreeMap<CopyId, Time>,
+}
+
+impl LeaderRace {
+    /// Starts a race when the leader's term ends. A leader that shuts down gracefully publishes its final position.
+    pub(crate) fn new(now: Time, maximum_lag: Option<Bytes>, is_graceful: bool, draws: &mut RequestRng) -> LeaderRace {
+        let age = if is_graceful { SimDuration::ZERO } else { PUBLISH_EVERY.scale(draws.unit()) };
+        LeaderRace {
+            maximum_lag: maximum_lag.unwrap_or(MAXIMUM_LAG),
+            published_at: Time::from_nanos(now.as_nanos().saturating_sub(age.as_nanos())),
+            offers: BTreeMap::new(),
+        }
+    }
+
+    /// When the former leader last published its log position.
+    pub(crate) fn published_at(&self) -> Time {
+        self.published_at
+    }
+
+    /// Whether `copy` accepts the lock. `lag` is its distance in bytes from the published position, and `ahead` lists
+    /// the followers that it can reach and that have more of the log.
+    pub(crate) fn accepts(&mut self, now: Time, copy: CopyId, lag: u64, ahead: &[CopyId]) -> bool {
+        let previous = self.offers.insert(copy, now);
+        // A replica that had no turn between two turns of this one cannot reach the store. Patroni ignores it, because
+        // its member key has expired.
+        let competes =
+            |other: &CopyId| previous.is_none_or(|previous| self.offers.get(other).is_some_and(|at| *at >= previous));
+        lag <= self.maximum_lag.count() && !ahead.iter().any(competes)
     }
 }

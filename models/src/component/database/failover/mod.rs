@@ -17,6 +17,7 @@ use dyn_clone::DynClone;
 use sim_core::{RequestRng, SettingsError, Time, strategies};
 
 pub use after::After;
+pub(super) use lease::LeaderRace;
 pub use lease::Lease;
 pub use manual::Manual;
 pub use raft::Raft;
@@ -31,11 +32,11 @@ strategies! {
         Manual(Manual),
         /// Promotes the most up-to-date follower after a fixed delay, like an operator or a managed service.
         After(After),
-        /// Promotes the replica that acquires a lock in a `Store`, like Patroni for PostgreSQL.
+        /// Promotes the most up-to-date follower when the leader's lock in a `Store` expires, like Patroni 4.
         Lease(Lease),
         /// Raft election among the replicas after the election timeout, as in etcd, CockroachDB and TiKV.
         Raft(Raft),
-        /// Redis Cluster failover: the masters agree that the leader has failed, then vote for a replica.
+        /// Redis Cluster 7.0 failover: the masters agree that the leader has failed, then vote for a replica.
         RedisCluster(RedisCluster),
     }
 }

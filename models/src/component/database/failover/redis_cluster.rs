@@ -27,7 +27,8 @@ use super::bus::until_failed;
 use super::{Promote, Settings, Verdict, View};
 use crate::component::database::CopyId;
 
-/// Redis Cluster failover. Fields are named after the settings in redis.conf.
+/// Redis Cluster failover, as in Redis 7.0. Fields are named after the settings in redis.conf. A master that restarts
+/// before the failover keeps its role, with only the data that `persistence` saved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RedisCluster {

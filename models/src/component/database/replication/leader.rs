@@ -12,13 +12,14 @@ use serde::{Deserialize, Serialize};
 use sim_core::figure::Better;
 use sim_core::order::Order;
 use sim_core::strategy::CandidateChange;
-use sim_core::{RequestRng, SimDuration, Time};
+use sim_core::{Bytes, RequestRng, SimDuration, Time};
 use sim_core::{SettingsError, forward_check, metric};
 
 use super::super::CopyId;
 use super::super::copies::{Commit, Following, ShardReplicas, State, Synchronous};
-use super::super::failover::{After, Candidate, Failover, Promote, Verdict, View};
+use super::super::failover::{After, Candidate, Failover, LeaderRace, Promote, Verdict, View};
 use super::super::members::Members;
+use super::super::persistence::{Persistence, SavedData};
 use super::{Ended, Read, Replicate, Serving, Settings, Write};
 use crate::component::database::restore::{OF_BACKUPS, and_of_backups};
 use crate::component::database::{COMMON, OF_ROWS};
@@ -46,6 +47,28 @@ pub struct Leader {
     pub reads: Reads,
     /// Failover strategy, used when the leader fails. Default: `After("30s")`.
     pub failover: Failover,
+    /// With `Lease` failover, the largest lag at which a follower is promoted. Each write counts as `record_size`. The
+    /// lag is measured against the position that the leader publishes every 10s, so later writes can be lost too. If
+    /// all followers lag by more, the shard waits for its leader to return. Default: 1MiB.
+    /// Upstream: Patroni 4 `maximum_lag_on_failover`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub maximum_lag_on_failover: Option<Bytes>,
+    /// The data that a replica still has after a restart. A leader that restarts before a failover makes its followers
+    /// discard the rest. Default: `Snapshots()` with `RedisCluster` failover, as in Redis 7.0, and otherwise
+    /// `AppendOnly`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub persistence: Option<Persistence>,
+}
+
+impl Leader {
+    /// Returns the persistence in effect, whose default depends on the failover strategy.
+    pub fn effective_persistence(&self) -> Persistence {
+        match (&self.persistence, &self.failover) {
+            (Some(persistence), _) => persistence.clone(),
+            (None, Failover::RedisCluster(_)) => Persistence::of_redis(),
+            (None, _) => Persistence::AppendOnly,
+        }
+    }
 }
 
 impl Default for Leader {
@@ -57,6 +80,8 @@ impl Default for Leader {
             apply: SimDuration::from_micros(50),
             reads: Reads::default(),
             failover: Failover::After(After(SimDuration::from_secs(30))),
+            maximum_lag_on_failover: None,
+            persistence: None,
         }
     }
 }
@@ -102,6 +127,12 @@ impl Settings for Leader {
         );
         refuse!(!waits && self.commit == Commit::Applied, "commit", "`Applied` requires `synchronous` followers");
         refuse!(!waits && self.patience.is_some(), "patience", "requires `synchronous` followers");
+        refuse!(
+            self.maximum_lag_on_failover.is_some() && self.failover.elected_by().is_none(),
+            "maximum_lag_on_failover",
+            "requires `Lease` failover"
+        );
+        self.persistence.iter().try_for_each(Persistence::validate).map_err(|error| error.within("persistence"))?;
         self.failover.validate().map_err(|error| error.within("failover"))
     }
 
@@ -126,6 +157,9 @@ impl Settings for Leader {
         }
         if self.synchronous == Synchronous::Nobody {
             levers.push(CandidateChange::new("synchronous", "Any(1)", "synchronous replication to one follower"));
+        }
+        if self.effective_persistence() != Persistence::AppendOnly {
+            levers.push(CandidateChange::new("persistence", "AppendOnly", "an append-only file"));
         }
         levers
     }
@@ -162,6 +196,9 @@ impl Settings for Leader {
             looks_at: None,
             serves_from: Time::ZERO,
             ended: Vec::new(),
+            race: None,
+            saved: self.effective_persistence().build(),
+            is_emptied: false,
         })
     }
 }
@@ -182,14 +219,20 @@ struct Led {
     serves_from: Time,
     /// Whose leader has lost its place before it had acknowledged their writes.
     ended: Vec<Ended>,
+    /// The choice of a successor, while no replica holds the leader lock.
+    race: Option<LeaderRace>,
+    /// What the replicas have on disk, if a restart loses the rest.
+    saved: Option<SavedData>,
+    /// Whether a replica without any data has become the leader, and the database has not been told yet.
+    is_emptied: bool,
 }
 
 impl Led {
-    /// Copies are as the world has them now.
+    /// Updates the state of each copy from that of its replica and the network.
     fn relate(&mut self, env: &mut Env<'_, '_>, members: &Members) {
         let leader = self.copies.leader();
-        // Links matter while there is somebody at their other end. A leader that comes back does so last, and then sends what is missing;
-        // one that dies does so first, and sends nothing more.
+        // A leader that returns is updated last, so that it sends the missing writes. One that dies is updated first,
+        // so that it sends nothing more.
         let sends = leader.filter(|leader| members.get(*leader).is_some_and(|leader| leader.is_up));
         if sends.is_none() && std::mem::take(&mut self.is_ending) {
             self.copies.deliver(env.now);
@@ -207,9 +250,38 @@ impl Led {
                 .and_then(|leader| members.get(leader))
                 .map_or(SimDuration::ZERO, |leader| env.travel(leader.place, member.place));
             self.copies.place(id, way, env.slowness(member.replica));
+            self.stop_or_restart(env, id, state);
             let lost = self.copies.set_state(env.now, id, state);
             self.tell_lost(env, lost);
         }
+        if let Some(saved) = &mut self.saved
+            && let Some(leader) = leader.filter(|leader| self.copies.state(*leader) == State::Up)
+        {
+            for id in self.copies.ids().filter(|id| self.copies.state(*id) == State::Up) {
+                self.is_emptied |= saved.take_empty(id) && id == leader;
+            }
+        }
+    }
+
+    /// Applies the persistence setting to a copy that is about to enter `state`. Writes are lost at the restart, not at
+    /// the crash, because a failover in between keeps them.
+    fn stop_or_restart(&mut self, env: &mut Env<'_, '_>, id: CopyId, state: State) {
+        let Some(saved) = &mut self.saved else { return };
+        if state != State::Down {
+            if let Some(position) = saved.restart(env.now, id, self.copies.leader() == Some(id)) {
+                let lost = self.copies.roll_back(env.now, id, position);
+                self.tell_lost(env, lost);
+            }
+        } else if self.copies.state(id) != State::Down {
+            let last = self.copies.last();
+            saved.stop(env.now, id, last - self.copies.missing(env.now, id), last);
+        }
+    }
+
+    /// Starts the race for the leader lock, unless it is under way.
+    fn start_race(&mut self, now: Time) -> &mut LeaderRace {
+        let maximum_lag = self.settings.maximum_lag_on_failover;
+        self.race.get_or_insert_with(|| LeaderRace::new(now, maximum_lag, self.is_ending, &mut self.draws))
     }
 
     /// Whether the leader is there, and reaches half of the others at least.
@@ -239,6 +311,7 @@ impl Led {
         (self.serves_from, self.lost_since, self.looks_at, self.is_ending) = (promoted.at, None, None, false);
         self.ended.extend(self.copies.take_waiting().map(|writer| (writer, Outcome::Error)));
         self.elects = self.settings.failover.build();
+        self.race = None;
         self.relate(env, members);
         env.point_to(members.get(copy).expect("who is promoted is there").replica);
     }
@@ -264,6 +337,7 @@ impl Replicate for Led {
 
     fn leave(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId) {
         self.copies.remove(env.now, copy);
+        self.saved.iter_mut().for_each(|saved| saved.remove(copy));
         self.relate(env, members);
     }
 
@@ -278,14 +352,43 @@ impl Replicate for Led {
         }
     }
 
+    fn accepts_lock(&mut self, env: &Env<'_, '_>, members: &Members, copy: CopyId, record_size: Bytes) -> bool {
+        let (now, leader) = (env.now, self.copies.leader());
+        if leader == Some(copy) {
+            return true;
+        }
+        if !self.copies.is_whole(now, copy) {
+            return false;
+        }
+        let missing = self.copies.missing(now, copy);
+        let is_ahead = |other: &CopyId| {
+            leader != Some(*other)
+                && self.copies.is_whole(now, *other)
+                && self.copies.missing(now, *other) < missing
+                && members.are_in_touch(env, copy, *other)
+        };
+        let ahead: Vec<CopyId> = self.copies.ids().filter(is_ahead).collect();
+        let published_at = self.start_race(now).published_at();
+        let lag = missing.saturating_sub(self.copies.written_after(published_at));
+        self.start_race(now).accepts(now, copy, lag.saturating_mul(record_size.count()), &ahead)
+    }
+
+    fn take_emptied(&mut self) -> bool {
+        std::mem::take(&mut self.is_emptied)
+    }
+
     fn elected(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: Option<CopyId>) {
         match copy {
             Some(copy) => self.promote(env, members, copy),
-            None => self.serves_from = Time::MAX,
+            None => {
+                self.serves_from = Time::MAX;
+                self.start_race(env.now);
+            }
         }
     }
 
     fn hand_over(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId) {
+        self.saved.iter_mut().for_each(|saved| saved.shut_down(copy));
         if self.copies.leader() != Some(copy) {
             return;
         }
@@ -328,6 +431,9 @@ impl Replicate for Led {
         if self.copies.leader() != Some(copy) || self.serves_from > env.now {
             // It only reads.
             return Write::Fails(Outcome::Error);
+        }
+        if let Some(saved) = &mut self.saved {
+            saved.write(env.now, self.copies.last());
         }
         if self.copies.write(env.now, user.key, user.task.word()) { Write::At(env.now) } else { Write::Later }
     }

@@ -6,7 +6,7 @@ mod quorum;
 
 use dyn_clone::DynClone;
 use sim_core::strategy::CandidateChange;
-use sim_core::{RequestRng, SettingsError, SimDuration, Time, strategies};
+use sim_core::{Bytes, RequestRng, SettingsError, SimDuration, Time, strategies};
 
 pub use leader::{Leader, Reads};
 pub use quorum::Quorum;
@@ -89,6 +89,17 @@ pub trait Replicate: DynClone {
 
     /// Called when the state of a replica, or the connectivity between replicas, may have changed.
     fn changed(&mut self, env: &mut Env<'_, '_>, members: &Members);
+
+    /// Called when a store offers the leader lock to a replica. Returns whether it accepts. Each write adds
+    /// `record_size` to the log.
+    fn accepts_lock(&mut self, _env: &Env<'_, '_>, _members: &Members, _copy: CopyId, _record_size: Bytes) -> bool {
+        true
+    }
+
+    /// Whether a leader without any data has emptied the shard since the last call.
+    fn take_emptied(&mut self) -> bool {
+        false
+    }
 
     /// Called when a store elects a replica as leader (`Some`), or deposes the leader (`None`).
     fn elected(&mut self, _env: &mut Env<'_, '_>, _members: &Members, _copy: Option<CopyId>) {}
