@@ -33,6 +33,7 @@
 use sim_core::queue::Queue;
 use sim_core::{Distribution, Draw, EventHandle, Recordings, RequestRng, Sampler, Seed, SimDuration, Time};
 
+use super::blocking::MainLoop;
 use super::configuration::{Configuration, MemberId, Members};
 use super::journal::{Loss, WriteId};
 use super::member::{Input, Member, Output, Role};
@@ -179,10 +180,17 @@ impl Clock {
 
     #[inline]
     fn shows(&self, now: Time) -> Time {
+        // A paused clock has `since` in the future.
+        let now = now.max(self.since);
         match self.rate == 1.0 {
             true => self.showed + now.since(self.since),
             false => self.showed + now.since(self.since).scale(self.rate),
         }
+    }
+
+    /// Stops the clock from `now` for `span`. This replaces any earlier pause.
+    fn pause(&mut self, now: Time, span: SimDuration) {
+        (self.showed, self.since) = (self.shows(now), now + span);
     }
 
     /// When it will show `time`, or a little later.
@@ -204,6 +212,7 @@ pub struct Host {
     wake: Option<EventHandle>,
     /// By how much its disk is slower than it should be.
     disk_slowness: f64,
+    main_loop: MainLoop,
 }
 
 impl Host {
@@ -234,6 +243,8 @@ pub struct Group<W = ()> {
     /// How long disks take for each of [`Disk`].
     disks: [Sampler; 3],
     disk_draws: RequestRng,
+    /// Whether a member's main loop waits for its syncs.
+    blocks_on_sync: bool,
     rests: bool,
     heartbeat: SimDuration,
     /// When the first heartbeat was left out, if the group rests.
@@ -283,7 +294,14 @@ impl<W: Watch> Group<W> {
             let voters = if is_voter { Members::first(settings.voters) } else { Members::NONE };
             let id = MemberId(index as u8);
             let member = Member::new(id, settings.raft, Configuration::of(voters), RequestRng::new(number));
-            Host { member, is_up: false, clock: Clock::RIGHT, wake: None, disk_slowness: 1.0 }
+            Host {
+                member,
+                is_up: false,
+                clock: Clock::RIGHT,
+                wake: None,
+                disk_slowness: 1.0,
+                main_loop: MainLoop::default(),
+            }
         };
         let hosts: Vec<Host> = (0..count).map(|index| host(index, draws.next_u64())).collect();
         let sampler = |distribution: &Distribution| distribution.sampler(&Recordings::default());
@@ -306,6 +324,7 @@ impl<W: Watch> Group<W> {
             disks: [&settings.write, &settings.sync, settings.sync_candidate.as_ref().unwrap_or(&settings.sync)]
                 .map(sampler),
             disk_draws: RequestRng::new(draws.next_u64()),
+            blocks_on_sync: false,
             rests: settings.rests,
             heartbeat: settings.raft.heartbeat,
             resting: None,
@@ -349,6 +368,16 @@ impl<W: Watch> Group<W> {
     /// Who watched, at the end.
     pub fn into_watch(self) -> W {
         self.watch
+    }
+
+    /// Makes each member's main loop wait for its syncs from now on, as in etcd (see `blocking.rs`).
+    pub(crate) fn block_on_sync(&mut self) {
+        self.blocks_on_sync = true;
+    }
+
+    /// Whether a member's main loop is waiting for a sync that takes longer than the heartbeat interval.
+    pub(crate) fn is_stalled(&self, id: MemberId) -> bool {
+        self.hosts[id.index()].main_loop.wait().is_some_and(|wait| wait > self.heartbeat)
     }
 
     // ---- Running
@@ -422,7 +451,30 @@ impl<W: Watch> Group<W> {
                 }
             }
             Event::Written { id, write } => self.step(id, Input::Written(write)),
-            Event::Synced { id, write } => self.step(id, Input::Synced(write)),
+            Event::Synced { id, write } => {
+                if self.blocks_on_sync {
+                    self.unblock(id, write);
+                }
+                self.step(id, Input::Synced(write));
+            }
+        }
+    }
+
+    /// Makes a member's main loop wait for a sync that starts now.
+    fn block(&mut self, id: MemberId, write: WriteId, takes: SimDuration) {
+        let host = &mut self.hosts[id.index()];
+        if host.main_loop.block(write, takes) && takes > self.heartbeat {
+            host.clock.pause(self.now, takes - self.heartbeat);
+        }
+    }
+
+    /// Carries out the outputs that were waiting for a sync.
+    fn unblock(&mut self, id: MemberId, write: WriteId) {
+        for output in self.hosts[id.index()].main_loop.release(write) {
+            match output {
+                Output::Send(to, message) => self.send(id, to, message),
+                for_owner => self.for_owner.push_back((id, for_owner)),
+            }
         }
     }
 
@@ -481,6 +533,9 @@ impl<W: Watch> Group<W> {
             self.watch.before(self.now, &host.member, &input);
             host.member.step(host.clock.shows(self.now), input, &mut outputs);
             self.watch.after(self.now, &self.hosts, id, &outputs);
+            if self.blocks_on_sync && self.hosts[id.index()].main_loop.wait().is_some() {
+                self.hosts[id.index()].main_loop.hold(&mut outputs);
+            }
             for output in outputs.drain(..) {
                 match output {
                     Output::Send(to, message) => self.send(id, to, message),
@@ -492,6 +547,9 @@ impl<W: Watch> Group<W> {
                         let is_candidate = self.hosts[id.index()].member.role() == Role::Candidate;
                         let delay = self.disk(id, if is_candidate { Disk::SyncCandidate } else { Disk::Sync });
                         self.queue.push(self.now + delay, Event::Synced { id, write });
+                        if self.blocks_on_sync {
+                            self.block(id, write, delay);
+                        }
                     }
                     Output::Wake(at) => self.wake_at(id, at),
                     for_owner => self.for_owner.push_back((id, for_owner)),
@@ -556,6 +614,9 @@ impl<W: Watch> Group<W> {
         host.is_up = false;
         if let Some(wake) = host.wake.take() {
             self.queue.cancel(wake);
+        }
+        if std::mem::take(&mut host.main_loop).wait().is_some() {
+            host.clock.pause(self.now, SimDuration::ZERO);
         }
         host.member.crash(loss);
         self.for_owner.retain(|(of, _)| *of != id);

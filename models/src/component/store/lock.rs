@@ -7,7 +7,8 @@
 //!
 //! The replicas of a service with an elected leader campaign as soon as they accept requests. Callers' load balancers
 //! learn the result immediately. A leader that shuts down gracefully resigns. One that dies has no successor until its
-//! lease expires.
+//! lease expires. A replica that its database finds unfit to lead releases the lock, and campaigns again after a third
+//! of the lease.
 //!
 //! As in etcd, no lease expires while the store has no Raft leader, and a new Raft leader resets all leases. A
 //! service's leader does not rely on this. It steps down if renewal fails at both one third and two thirds of its
@@ -52,6 +53,8 @@ struct Claim {
     missed: u32,
     /// Whether its holder led a service, and does not dare to any more.
     has_stepped_down: bool,
+    /// Whether its holder declined to lead, and campaigns again once the claim has ended.
+    has_declined: bool,
     /// When its lease is looked at again.
     looks: Option<EventHandle>,
 }
@@ -80,7 +83,15 @@ impl Members {
     /// Somebody has a place in a line.
     pub(super) fn join(&mut self, env: &mut Env<'_, '_>, id: u64, client: Client, has_left: bool) {
         let holder = if has_left { Holder::Left } else { Holder::Lives };
-        let claim = Claim { client, holder, until: Time::MAX, missed: 0, has_stepped_down: false, looks: None };
+        let claim = Claim {
+            client,
+            holder,
+            until: Time::MAX,
+            missed: 0,
+            has_stepped_down: false,
+            has_declined: false,
+            looks: None,
+        };
         self.locks.claims.insert(id, claim);
         self.locks.lines.entry(client.key).or_default().push_back(id);
         self.grant(env, client.key);
@@ -131,12 +142,14 @@ impl Members {
             env.cancel(ticket);
         }
         env.emit(EXPIRED, u64::from(claim.holder != Holder::Left));
-        let Claim { client, holder, .. } = claim;
+        let Claim { client, holder, has_declined, .. } = claim;
         self.locks.lines.get_mut(&client.key).expect("a claim has a line").retain(|other| *other != id);
         if client.does == CAMPAIGN {
             env.depose(client.replica);
             if holder == Holder::Lives {
                 self.call(env, client);
+            } else if has_declined {
+                self.call_after(env, client, self.settings.lease / 3);
             }
         }
         self.grant(env, client.key);
@@ -214,26 +227,43 @@ impl Members {
         env.elect(replica);
     }
 
-    /// A program is about to end in an orderly way: if it leads its service, it gives that back at once.
+    /// Releases the lock of a replica that no longer leads, unless this store deposed it.
+    pub(super) fn decline(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
+        let is_own = |claim: &Claim| claim.client.does == CAMPAIGN && claim.client.replica == replica;
+        let holds = |claim: &Claim| claim.holder == Holder::Lives && claim.until < Time::MAX && !claim.has_stepped_down;
+        if let Some((&id, claim)) = self.locks.claims.iter_mut().find(|(_, claim)| is_own(claim) && holds(claim)) {
+            claim.has_declined = true;
+            self.let_go(env, id);
+        }
+    }
+
+    /// Withdraws a replica that shuts down gracefully from its election. If it leads, it releases the lock at once.
     pub(super) fn resign(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
         let is_own = |claim: &Claim| claim.client.does == CAMPAIGN && claim.client.replica == replica;
         let own = self.locks.claims.iter().filter(|(_, claim)| is_own(claim));
         let own: Vec<u64> = own.map(|(id, _)| *id).collect();
         own.into_iter().for_each(|id| self.let_go(env, id));
+        self.stop_campaigning(env, replica);
     }
 
-    /// A program has ended: its leases are kept alive by nobody, and it leads no more.
+    /// Called when a replica's process has ended: its leases are no longer renewed, and it no longer leads.
     pub(super) fn die(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
         let own = self.locks.claims.values_mut().filter(|claim| claim.client.replica == replica);
         own.filter(|claim| claim.holder == Holder::Lives).for_each(|claim| claim.holder = Holder::Dead(env.now));
         if self.electorates.contains(&env.upstream(replica).0) {
             env.depose(replica);
-            let is_own = |client: &Client| client.task.is_none() && client.replica == replica;
-            let campaigns =
-                self.operations.iter().filter(|(_, one)| is_own(&one.client) && one.stage != Stage::Abandoned);
-            let campaigns: Vec<u64> = campaigns.map(|(id, _)| *id).collect();
-            campaigns.into_iter().for_each(|id| self.give_up(env, id));
+            self.stop_campaigning(env, replica);
         }
+    }
+
+    /// Cancels a replica's pending and planned campaigns.
+    fn stop_campaigning(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
+        let is_own = |client: &Client| client.task.is_none() && client.replica == replica;
+        let claims = self.locks.claims.values_mut().filter(|claim| is_own(&claim.client));
+        claims.for_each(|claim| claim.has_declined = false);
+        let campaigns = self.operations.iter().filter(|(_, one)| is_own(&one.client) && one.stage != Stage::Abandoned);
+        let campaigns: Vec<u64> = campaigns.map(|(id, _)| *id).collect();
+        campaigns.into_iter().for_each(|id| self.give_up(env, id));
     }
 
     /// Whether a task is inside rather than waiting for an answer.

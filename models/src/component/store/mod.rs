@@ -12,6 +12,9 @@
 //! after 7 s and the client must decide whether a retry is safe. Reads follow the group's `reads` setting, except that
 //! `peek` returns the member's local state immediately (etcd's serializable reads).
 //!
+//! A member that waits for its disk sends and applies nothing (`raft/blocking.rs`), so a slow disk on the leader delays
+//! every operation and can cause an election. The writes that such a leader accepted are not retried, and time out.
+//!
 //! A value is the index of the write that produced it, which is enough to detect stale reads.
 //!
 //! Not modelled: member capacity, value sizes, range queries, transactions and watches. Messages between clients and
@@ -43,7 +46,7 @@ use crate::raft::check::Rule;
 use crate::raft::{Index, Input, MemberId, Output, Payload, Role, Term};
 use crate::support::refuse::refuse;
 
-/// A key-value store replicated with Raft, modelled on etcd.
+/// A key-value store replicated with Raft, modelled on etcd 3.4.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Store {
@@ -58,6 +61,11 @@ pub struct Store {
     /// Whether to check Raft's safety properties and the linearizability of client operations. This only adds the
     /// `violations` metric. Default: false.
     pub check: bool,
+    /// Whether a member stops sending heartbeats and entries, applying writes and serving reads while it waits for a
+    /// disk sync of more than 1ms. A slow disk on the leader then delays every operation, and causes an election if a
+    /// sync outlasts the election timeout. With false, syncs run in the background. Default: true, as in etcd 3.4.
+    #[serde(skip_serializing_if = "Clone::clone")]
+    pub blocking_sync: bool,
 }
 
 /// How a follower of a store handles a write.
@@ -79,6 +87,7 @@ impl Default for Store {
             timeout: SimDuration::from_secs(7),
             lease: SimDuration::from_secs(60),
             check: false,
+            blocking_sync: true,
         }
     }
 }
@@ -165,7 +174,10 @@ impl Settings for Store {
     fn build(&self, surroundings: BuildContext) -> Box<dyn ComponentModel> {
         let mut council = surroundings.council.expect("a store has members");
         council.checked = self.check;
-        let council = ConsensusGroup::new(&council, surroundings.seed);
+        let mut council = ConsensusGroup::new(&council, surroundings.seed);
+        if self.blocking_sync {
+            council.block_on_sync();
+        }
         let reached: Vec<Index> = council.ids().map(|id| council.member(id).applied()).collect();
         Box::new(Members {
             settings: self.clone(),
@@ -241,6 +253,8 @@ struct Operation {
     message: Option<EventHandle>,
     /// The last place in a log where a leader has put it; 0 if none did.
     place: Index,
+    /// The leader that last accepted it.
+    accepted_by: Option<MemberId>,
     /// Its entry, as soon as it has taken effect.
     entry: Option<Index>,
     /// What a read has to see: the last write that was acknowledged before it was asked for.
@@ -291,8 +305,13 @@ const PATIENCE: u64 = 20;
 const SNAPSHOT_EVERY: Index = 10_000;
 
 impl Members {
-    /// Somebody wants something.
+    /// Starts an operation now.
     fn call(&mut self, env: &mut Env<'_, '_>, client: Client) {
+        self.call_after(env, client, SimDuration::ZERO);
+    }
+
+    /// Starts an operation whose first message is sent after `delay`.
+    fn call_after(&mut self, env: &mut Env<'_, '_>, client: Client, delay: SimDuration) {
         self.called += 1;
         let id = self.called;
         let timeout = match client.task {
@@ -302,11 +321,12 @@ impl Members {
         let operation = Operation {
             client,
             since: env.now,
-            gives_up: env.after(timeout, id * KINDS + GIVES_UP),
+            gives_up: env.after(delay + timeout, id * KINDS + GIVES_UP),
             member: None,
             stage: Stage::Asks,
             message: None,
             place: 0,
+            accepted_by: None,
             entry: None,
             due: self.acknowledged.get(&client.key).copied().unwrap_or(0),
             seen: 0,
@@ -318,16 +338,18 @@ impl Members {
         if let Some(histories) = self.histories.as_mut().filter(|_| matches!(client.does, GET | PUT)) {
             histories.called(id, client.key);
         }
-        self.ask(env, id, SimDuration::ZERO);
+        self.ask(env, id, delay);
     }
 
-    /// The client turns to the nearest member that it reaches, after a while.
+    /// Sends an operation to the nearest reachable member after a delay. Among equally near members, one that is
+    /// stalled on its disk is chosen last.
     fn ask(&mut self, env: &mut Env<'_, '_>, id: u64, after: SimDuration) {
         let replica = self.operations[&id].client.replica;
         let (from, council) = (env.place(replica), &self.council);
         let is_there =
             |member: &MemberId| council.is_up(*member) && env.reaches(replica, *member, council.place(*member));
-        let nearest = council.ids().filter(is_there).min_by_key(|member| env.travel(from, council.place(*member)));
+        let rank = |member: &MemberId| (env.travel(from, council.place(*member)), council.is_stalled(*member));
+        let nearest = council.ids().filter(is_there).min_by_key(rank);
         self.turn_to(env, id, nearest, after);
     }
 
@@ -358,13 +380,15 @@ impl Members {
     /// A member does what it can for somebody who has asked it.
     fn start_operation(&mut self, env: &mut Env<'_, '_>, id: u64) {
         let operation = &self.operations[&id];
-        let Operation { entry, member, client, .. } = *operation;
+        let Operation { entry, member, client, accepted_by, .. } = *operation;
         let member = member.expect("a member was asked");
         let leader = self.council.member(member).leader();
         match client.does {
             PEEK => self.answer(env, id),
             GET => self.council.step(member, Input::Read(id)),
             _ if entry.is_some_and(|entry| entry <= self.reached[member.index()]) => self.answer(env, id),
+            // The stalled leader is still connected, so nothing signals that the write needs a retry.
+            _ if accepted_by.is_some_and(|by| self.council.is_stalled(by) && self.council.reaches(member, by)) => {}
             _ if self.leads(member) => self.propose(member, id),
             // Without a leader it waits for the next.
             _ => leader.into_iter().for_each(|leader| self.pass_on(env, id, member, leader)),
@@ -377,6 +401,7 @@ impl Members {
         let last = self.council.member(leader).log().last_index();
         let operation = self.operations.get_mut(&id).expect("who asks is there");
         operation.place = last.max(operation.place);
+        operation.accepted_by = Some(leader);
     }
 
     fn leads(&self, member: MemberId) -> bool {
@@ -645,7 +670,8 @@ impl ComponentModel for Members {
             ProcessEvent::Listens => self.campaign(env, replica),
             ProcessEvent::Leaves => self.resign(env, replica),
             ProcessEvent::Ended => self.die(env, replica),
-            ProcessEvent::Leads | ProcessEvent::Follows => {}
+            ProcessEvent::Follows => self.decline(env, replica),
+            ProcessEvent::Leads => {}
         }
     }
 
