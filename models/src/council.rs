@@ -175,6 +175,16 @@ impl ConsensusGroup {
         self.group.hosts()[id.index()].is_up()
     }
 
+    /// Makes each member's main loop wait for its disk syncs, as in etcd.
+    pub(crate) fn block_on_sync(&mut self) {
+        self.group.block_on_sync();
+    }
+
+    /// Whether a member is waiting for a disk sync that takes longer than the heartbeat interval.
+    pub(crate) fn is_stalled(&self, id: MemberId) -> bool {
+        self.group.is_stalled(id)
+    }
+
     /// The injections that members suffer from.
     pub(crate) fn injections(&self) -> impl Iterator<Item = InjectionId> {
         self.troubles.iter().map(|(injection, ..)| *injection)

@@ -338,12 +338,11 @@ impl Env<'_, '_> {
         (service, upstream)
     }
 
-    /// A replica leads its upstream from now on.
+    /// Makes a replica the leader of its upstream. Its database reports the election, or declines it with `depose`.
     pub(super) fn elect(&mut self, replica: ReplicaId) {
         let backend = self.servers[replica].backend;
         self.servers.pool_of(replica).elect(Some(backend));
         self.agenda.push_back(Due::Tell(replica, ProcessEvent::Leads));
-        self.tell_elected(replica);
     }
 
     /// Who connects to the servers of this replica's shard finds it from now on.

@@ -224,7 +224,7 @@ impl Inquiry<'_> {
         Evidence::Share { share, of: format!("of its replicas are {state} on average") }
     }
 
-    fn is_pod_of(&self, affected: Affected, id: ServiceId) -> bool {
+    pub(super) fn is_pod_of(&self, affected: Affected, id: ServiceId) -> bool {
         matches!(affected, Affected::Pod(set, _) if self.layout.pods[usize::from(set.0)].service == id)
     }
 

@@ -2,6 +2,7 @@
 
 use language::layout::Caller;
 use models::chaos::{Hits, Named};
+use models::component::database::Persistence;
 use models::component::database::replication::Replication;
 use models::component::{Component, ComponentId};
 use models::requests::setback::Part;
@@ -24,7 +25,15 @@ impl Inquiry<'_> {
         let recent = self.looking_back(LOOKBACK);
         let hosts = self.hosts(id);
         let outage = || hosts.iter().find_map(|host| recent.outage(*host)).map(Finding::root).unwrap_or_default();
+        let is_volatile = |replication: &Replication| match replication {
+            Replication::Leader(leader) => leader.effective_persistence() != Persistence::AppendOnly,
+            _ => false,
+        };
         match settings {
+            Component::Database(database) if is_volatile(&database.replication) && !recent.has_election(&hosts) => {
+                let claim = format!("a leader of {at} restarted without its unsaved data and kept its role");
+                finding("restart without persistence", claim).or_deeper(outage())
+            }
             Component::Database(_) if self.count_of(id, metric::DESTROYED) > self.count_of(id, metric::LOST) => {
                 finding("lost replicas", format!("a shard of {at} lost all of its replicas")).or_deeper(outage())
             }
@@ -85,6 +94,14 @@ impl Inquiry<'_> {
             Some(self.found("network", Part::Component(id), claim).certain_if(false).root())
         };
         symptom.or_deeper(cause.or_else(cut_off).unwrap_or_default())
+    }
+
+    /// Whether one of these services elected a leader during the period.
+    fn has_election(&self, services: &[ServiceId]) -> bool {
+        let within = self.time(self.during.start)..=self.time(self.during.end);
+        self.measure.cluster.elected.0.iter().any(|(time, pod)| {
+            within.contains(&time.as_secs_f64()) && services.iter().any(|service| self.is_pod_of(*pod, *service))
+        })
     }
 
     /// Whether a restore from a backup finished during the incident.
