@@ -96,7 +96,8 @@ fn a_queue_moves_to_other_zones_when_its_zone_loses_its_last_replica() {
     ]);
     // The first zone serves under 20 of the 30 req/s, so it has a queue when its replica is deregistered.
     assert!(metric(&results, "workload", "users", "latency.p99") > 1_000.0);
-    assert!(results.metric("workload", "users", "unfinished").is_none_or(|unfinished| unfinished.value == 0.0));
+    // Only the requests in progress are left at the end, not that queue of about 50.
+    assert!(results.metric("workload", "users", "unfinished").is_none_or(|unfinished| unfinished.value < 10.0));
     assert_eq!(failed(&results), 0.0);
 }
 
