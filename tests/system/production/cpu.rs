@@ -2,7 +2,9 @@
 
 use sim_core::results::{Results, Verdict};
 
-use crate::support::{self, incidents::run};
+use crate::support;
+use crate::support::incidents::run;
+use crate::support::scratch::Scratch;
 
 fn metric(results: &Results, kind: &str, subject: &str, name: &str) -> f64 {
     results.metric(kind, subject, name).unwrap_or_else(|| panic!("{subject}.{name} is missing")).value
@@ -103,6 +105,7 @@ fn throttling_fires_the_usual_alert() {
 #[test]
 fn the_library_scenarios_show_their_root_cause_and_fix() {
     for (name, root, fix) in [
+        ("cold-start", "warm-up at api", r#"services.api.routing.slow_start=(window: "60s")"#),
         ("cpu-throttling", "cpu limit at index", "services.index.pod.cpu_limit=None"),
         (
             "noisy-neighbour",
@@ -114,5 +117,20 @@ fn the_library_scenarios_show_their_root_cause_and_fix() {
         assert_eq!(results.checks[0].verdict, Verdict::Fail, "{name}");
         assert!(chain(&results).ends_with(root), "{name}: {}", chain(&results));
         assert_eq!(support::run(name, &[fix]).checks[0].verdict, Verdict::Pass, "{name}");
+    }
+}
+
+#[test]
+fn advise_finds_the_usual_fixes() {
+    let scratch = Scratch::new("cpu-advice", "empty", "");
+    for (name, fix) in [
+        ("cpu-throttling", "services.index.pod.cpu_limit="),
+        ("noisy-neighbour", "services.api.pod.cpu="),
+        ("cold-start", "services.api.routing.slow_start="),
+    ] {
+        let output = scratch.run(&["advise", name, "-q", "--runs", "100", "--format", "json"]);
+        let advice: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+        let mut fixes = advice["cures"].as_array().unwrap().iter().filter(|cure| cure["meets_slo"] == true);
+        assert!(fixes.any(|cure| cure["set"][0].as_str().unwrap().starts_with(fix)), "{name}: {advice:#}");
     }
 }
