@@ -18,7 +18,7 @@ use sim_core::{SimDuration, Time};
 
 use crate::balance::each;
 use crate::case::Case;
-use crate::json::{Plain, read};
+use crate::json::{Plain, parameters, parameters_except, read};
 
 pub(crate) fn queues(file: &str) -> Vec<Case> {
     let name = |Plain { id, kind, input, .. }: &Plain| {
@@ -30,10 +30,10 @@ pub(crate) fn queues(file: &str) -> Vec<Case> {
         "assignor/roundrobin" => assignor(Assignor::RoundRobin, input, expected),
         "assignor/sticky" => assignor(Assignor::Sticky, input, expected),
         "assignor/cooperative-sticky" => assignor(Assignor::CooperativeSticky, input, expected),
-        "rabbitmq" => Play::new(read(input)?)?.run(&read(expected)?),
-        "visibility-timeout" => visibility(&read(input)?, expected),
-        "lag" => lag(&read(input)?, &read(expected)?),
-        "at-least-once" => at_least_once(&read(input)?, expected),
+        "rabbitmq" => Play::new(parameters(input)?)?.run(&read(expected)?),
+        "visibility-timeout" => visibility(&parameters(input)?, expected),
+        "lag" => lag(&parameters(input)?, &read(expected)?),
+        "at-least-once" => at_least_once(&parameters_except(input, &["model"])?, expected),
         _ => Err(format!("no queue of kind {kind:?}")),
     })
 }

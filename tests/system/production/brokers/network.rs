@@ -1,5 +1,6 @@
 //! Network faults and outages between brokers and their publishers and consumers.
 
+use sim_core::harm::Harm;
 use sim_core::results::Results;
 
 use super::{assert_between, value};
@@ -59,7 +60,7 @@ fn latency_delays_each_poll_and_not_each_record() {
 #[test]
 fn latency_and_loss_delay_deliveries() {
     for broker in ALL {
-        for what in [r#"Latency(delay: "1s")"#, r#"Loss("50%")"#] {
+        for what in [r#"Latency(delay: "1s")"#, r#"Loss(share: "50%")"#] {
             let results = run(broker, &format!(r#"what: {what}, target: (service: "worker")"#), &[]);
             assert!(delay_s(&results, "p99") > 0.9, "{broker} {what}");
         }
@@ -112,4 +113,17 @@ fn a_broker_outage_fails_unrelated_requests_unless_publishers_stop_waiting() {
     let [readers, buyers] = failed(&[r#"components.events.publisher=(timeout: "100ms")"#]);
     assert!(readers == 0.0 && buyers > 500.0, "{readers} {buyers}");
     assert_eq!(failed(&[r#"components.events.publisher=(timeout: "10ms", buffer: 10000)"#]), [0.0, 0.0]);
+}
+
+#[test]
+fn a_backlog_is_traced_to_the_unreachable_broker() {
+    let root = |results: &Results| {
+        let backlog = results.troubles.iter().find(|incident| incident.harm() == Harm::Backlog).expect("a backlog");
+        backlog.why.chain.last().expect("a cause").kind.clone()
+    };
+    assert_eq!(root(&run(STREAM, r#"what: Partition, target: (service: "worker")"#, &[])), "unreachable broker");
+    for broker in ALL {
+        let buffer = r#"components.orders.publisher=(timeout: "10ms", buffer: 10000, buffer_ttl: "1h")"#;
+        assert_eq!(root(&run(broker, DOWN, &[buffer])), "unreachable broker");
+    }
 }
