@@ -70,7 +70,7 @@ impl<'a> Inquiry<'a> {
 
         let (again, delivered) = self.redeliveries(id);
         let is_failing = self.failed_attempts(&self.deliveries(id)) >= again / 2.0;
-        if again >= WASTED * delivered && !is_failing {
+        if again > 0.0 && again >= WASTED * delivered && !is_failing {
             return symptom.because(self.why_redelivered(id));
         }
         if let Some(chain) = self.rebalance_after_failure(id, service) {
@@ -91,6 +91,9 @@ impl<'a> Inquiry<'a> {
         }
         if !fault.0.chain.is_empty() {
             return symptom.because(fault);
+        }
+        if let Some(outage) = self.broker_outage(id, service) {
+            return symptom.because(outage.root());
         }
         let limit = self.consumer_limit(id, service);
         if let Some(dependency) = self.saturated_dependency(service).filter(|_| surge.is_none()) {

@@ -55,11 +55,40 @@ impl Inquiry<'_> {
                 let cause = period.explain_links(failures, None, &period.reached_from(&[service]));
                 of_service("failed delivery", claim).because(cause)
             }
+            Component::Queue(_) => {
+                let claim = format!("replicas of {consumer} lose their connection to {at} before they acknowledge");
+                of_service("lost connection", claim).because(recent.explain_calls(&sites))
+            }
             _ => {
                 let claim = format!("replicas of {consumer} lose partitions of {at} before they commit their offsets");
                 of_service("rebalance", claim).because(recent.explain_calls(&sites))
             }
         }
+    }
+
+    /// The fault that keeps messages from consumers with spare capacity: one that targets the broker, or a partition
+    /// that can separate a stream from its consumers.
+    pub(super) fn broker_outage(&self, id: ComponentId, consumer: ServiceId) -> Option<Finding> {
+        let ((at, settings), service) = (self.settings_of(id), name(self.layout, Part::Service(consumer)));
+        if self.utilisation(consumer, &self.during) >= 0.9 {
+            return None;
+        }
+        let has_stopped = matches!(settings, Component::Stream(_)) && self.reading(id, "stopped") > 0.0;
+        let strikes: Vec<_> = self.layout.scenario.strikes().collect();
+        let (from, until) = (self.time(self.during.start), self.time(self.during.end));
+        let record = self.measure.chaos.injections.iter().rfind(|record| {
+            let strike = &strikes[usize::from(record.fault.0)];
+            let sides = [strike.target, strike.from];
+            let targets_broker = sides.iter().any(|side| side.component.as_deref() == Some(at));
+            let may_separate = strike.kind == "Partition"
+                && sides.iter().all(|side| side.service.as_deref().is_none_or(|name| name == service));
+            (targets_broker || has_stopped && may_separate)
+                && record.begun.as_secs_f64() <= until
+                && record.ended.is_none_or(|ended| ended.as_secs_f64() >= from)
+        })?;
+        let claim =
+            format!("{at} is down or hard to reach (fault {})", self.layout.faults[usize::from(record.fault.0)]);
+        Some(self.found("unreachable broker", Part::Component(id), claim).certain_if(false))
     }
 
     /// Whether a service completed almost nothing, although it had work.
