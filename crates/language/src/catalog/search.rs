@@ -18,6 +18,8 @@ const ALIASES: &[(&[&str], &[&str])] = &[
     (&["probe", "livenessProbe", "readinessProbe", "startupProbe"], &["Probes", "ProbeSettings"]),
     (&["HorizontalPodAutoscaler"], &["Hpa"]),
     (&["KEDA"], &["QueueLength"]),
+    (&["Knative"], &["Kpa"]),
+    (&["trafficDistribution", "localityLbSetting"], &["Locality"]),
     (&["LoadBalancer"], &["Balancer"]),
     (&["OperatorAction"], &[OPERATOR_ACTION]),
 ];
