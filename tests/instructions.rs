@@ -17,10 +17,11 @@ mod paths;
 mod skip;
 
 /// A world, two lengths in milliseconds, and the instructions that a request took when this was last changed.
-const RECORDED: [(&str, [u64; 2], u64); 4] = [
+const RECORDED: [(&str, [u64; 2], u64); 5] = [
     ("fleet", [100, 300], 2_830),
     ("fleet-guarded", [100, 300], 4_550),
     ("fleet-apart", [100, 300], 3_610),
+    ("fleet-limited", [100, 300], 3_680),
     ("worldcup98", [20_000, 60_000], 3_210),
 ];
 
@@ -33,6 +34,7 @@ fn world(name: &str) -> Loaded {
         "fleet" => paths::fleet(),
         "fleet-guarded" => paths::fleet_guarded(),
         "fleet-apart" => paths::fleet_apart(),
+        "fleet-limited" => paths::fleet_limited(),
         _ => scenarios::load(path, &["sample_every=2s".to_owned()]).expect("the scenario is valid"),
     }
 }

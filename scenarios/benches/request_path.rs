@@ -57,6 +57,7 @@ fn main() {
         Path::requests("fleet", paths::fleet()),
         Path::requests("fleet-guarded", paths::fleet_guarded()),
         Path::requests("fleet-apart", paths::fleet_apart()),
+        Path::requests("fleet-limited", paths::fleet_limited()),
         Path::requests("worldcup98", world_cup),
     ];
     all.retain(|path| chosen.is_empty() || chosen.iter().any(|name| name == path.name));

@@ -45,6 +45,13 @@ pub(crate) fn fleet_guarded() -> Loaded {
     parse(&FLEET.replacen(r#"policies: [Timeout("1s")]"#, stack, 1))
 }
 
+/// The same with CPU limits, and four pods on each node.
+pub(crate) fn fleet_limited() -> Loaded {
+    let nodes = r#"nodes: { "pool": (count: 250, cpu: "16", memory: "64GiB") }, services: {"#;
+    let pod = r#"workers: 4, pod: (cpu: "3500m", cpu_limit: "3500m"),"#;
+    parse(&FLEET.replacen("services: {", nodes, 1).replacen("workers: 4,", pod, 1))
+}
+
 fn parse(text: &str) -> Loaded {
     scenarios::parse(&Source::new("request path", text), Path::new("")).expect("the scenario is valid")
 }

@@ -142,11 +142,8 @@ impl<'a> Inquiry<'a> {
             (kind, Part::Component(id)) => self.explain_component(chain, id, kind),
             (kind, Part::Service(id))
                 if (is_overload(kind) || kind == Kind::SlowServer) && self.explain_warm_up(chain, id) => {}
-            (kind, Part::Service(id)) if is_overload(kind) => {
-                if !self.explain_neighbour(chain, id) {
-                    self.explain_overload(chain, id);
-                }
-            }
+            (kind, Part::Service(id)) if is_overload(kind) && self.explain_neighbour(chain, id) => {}
+            (kind, Part::Service(id)) if is_overload(kind) => self.explain_overload(chain, id),
             (Kind::NoBackend | Kind::Refused | Kind::Reset, Part::Service(id)) => _ = self.explain_missing(chain, id),
             (Kind::Throttled | Kind::NoConnection, Part::Service(id)) => {
                 let sites = last.site.filter(|_| last.kind == Kind::Throttled);
