@@ -96,6 +96,11 @@ impl Judge<'_> {
             Disruption::Duplication(_) | Disruption::ExpiredCertificate(_) if target.workload.is_some() => {
                 (true, "it affects requests, and a workload receives only responses", "put the workload in `from`")
             }
+            Disruption::Duplication(_) => (
+                target.service.is_some() && !self.any_service(|name, _| self.is_called(name) || self.has_queue(name)),
+                "no workload, service or queue sends requests to the target",
+                "the consumers of a Stream fetch records by offset; use Crash to make them process records again",
+            ),
             Disruption::DnsFailure(_) | Disruption::ExpiredCertificate(_) => (
                 target.service.is_some() && !self.any_service(|name, _| self.is_called(name)),
                 "no workload or service calls the target",
@@ -195,6 +200,12 @@ impl Judge<'_> {
     fn is_called(&self, service: &str) -> bool {
         let mut links = self.calls.links.iter();
         links.any(|(caller, to)| to == service && matches!(caller, Caller::Workload(_) | Caller::Service(_)))
+    }
+
+    /// Whether a component other than a stream sends requests to the service.
+    fn has_queue(&self, service: &str) -> bool {
+        let mut senders = self.scenario.components.values().filter(|one| !matches!(one, Component::Stream(_)));
+        senders.any(|sender| sender.calls().iter().any(|(_, to)| split_reference(to).0 == service))
     }
 
     fn has_connections(&self, service: &str) -> bool {
