@@ -110,7 +110,8 @@ fn each_layer_of_a_stack_has_its_moment() {
     };
     let whole = run(&[]);
     let [buyers, visitors] = served(&whole);
-    assert!(buyers > 98.0 && visitors > 99.9, "{buyers}, {visitors}");
+    // The slow period alone, 15% of the run, makes over half of its payments late.
+    assert!(buyers > 89.0 && visitors > 99.9, "{buyers}, {visitors}");
     assert!(with(&layers[1..])[1] < 99.8, "without a bulkhead those wait who only look");
     assert!(with(&[layers[0], layers[2], layers[3]])[0] < buyers - 1.5, "without a breaker each tries the dead first");
     assert!(with(&[layers[0], layers[1], layers[3]])[0] < buyers - 0.3, "without retries the slower one is asked more");

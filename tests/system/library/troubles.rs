@@ -62,7 +62,7 @@ const WORST: &[(&str, Option<Worst>)] = &[
     ("release-strategies", Some(("blue-green-customers", 28.0, 58.0, 4.7, "error at blue-green"))),
     ("replica-lag", None),
     ("request-from-india", None),
-    ("resilience-stack", Some(("buyers", 540.0, 720.0, 11.0, "open breaker at provider < paused server at provider"))),
+    ("resilience-stack", Some(("buyers", 900.0, 1085.0, 57.0, "slow server at provider"))),
     ("restore-drill", Some(("visitors", 73_200.0, 75_900.0, 95.0, "rejected at orders"))),
     ("retry-storm", Some(("clients", 26.0, END, 99.2, "overload at server < traffic at clients, metastable"))),
     ("retry-storm-survives", Some(("clients", 32.0, 37.0, 38.0, "overload at server < traffic at clients"))),
