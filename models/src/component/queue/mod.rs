@@ -215,7 +215,7 @@ impl Settings for Queue {
             let description = "making a failed message visible again after 1s";
             levers.push(CandidateChange::new("redelivery_delay", "\"1s\"", description));
         }
-        levers.push(self.publisher.lever());
+        levers.extend(self.publisher.levers());
         levers
     }
 

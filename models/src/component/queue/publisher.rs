@@ -70,13 +70,18 @@ impl Publisher {
         Ok(())
     }
 
-    /// Returns the change that lets requests continue during a broker outage, or a longer one.
-    pub(in crate::component) fn lever(&self) -> CandidateChange {
+    /// Returns the changes that stop requests from waiting during a broker outage: failing fast, and buffering.
+    pub(in crate::component) fn levers(&self) -> Vec<CandidateChange> {
         let buffer = self.buffer.saturating_mul(4).max(10_000);
         let ttl = SimDuration::from_nanos(self.buffer_ttl.as_nanos().saturating_mul(4));
         let timeout = self.timeout.unwrap_or(SimDuration::MAX).min(SimDuration::from_millis(10));
         let value = format!(r#"(timeout: "{timeout}", buffer: {buffer}, buffer_ttl: "{ttl}")"#);
-        CandidateChange::new("publisher", value, format!("a buffer of {buffer} messages in each publisher"))
+        let mut levers =
+            vec![CandidateChange::new("publisher", value, format!("a buffer of {buffer} messages in each publisher"))];
+        if self.timeout.is_none() {
+            levers.push(CandidateChange::new("publisher", r#"(timeout: "500ms")"#, "a publish timeout of 500ms"));
+        }
+        levers
     }
 }
 

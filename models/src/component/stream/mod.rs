@@ -162,7 +162,7 @@ impl Settings for Stream {
         if self.session_timeout > missed && missed > self.heartbeat_interval {
             levers.push(CandidateChange::new("session_timeout", format!("\"{missed}\""), "a shorter session timeout"));
         }
-        levers.push(self.publisher.lever());
+        levers.extend(self.publisher.levers());
         levers
     }
 
