@@ -288,7 +288,7 @@ impl Env<'_, '_> {
     /// How many times as fast as usual a replica's processor is, and its GPUs.
     pub(super) fn speeds(&self, replica: ReplicaId) -> (f64, f64) {
         let settings = &self.servers[replica].settings;
-        (settings.speed, settings.gpu_speed)
+        (settings.speed * self.servers.cpu_share(replica), settings.gpu_speed)
     }
 
     /// Whether somebody still waits for what a task does; nobody does for an errand, which is done all the same.

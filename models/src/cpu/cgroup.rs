@@ -104,17 +104,20 @@ impl<J: Copy + Ord> Cgroup<J> {
         if self.is_throttled { 0 } else { self.full_rate().min(self.max_rate) }
     }
 
+    /// The counters after another `nanos` at the current rate.
+    pub(super) fn counters_after(&self, nanos: u64) -> Counters {
+        let mut counters = self.counters;
+        counters.used += u128::from(nanos) * u128::from(self.rate);
+        let denied = u128::from(nanos) * u128::from(self.full_rate().min(self.max_rate).saturating_sub(self.rate));
+        *(if self.is_throttled { &mut counters.throttled } else { &mut counters.starved }) += denied;
+        counters
+    }
+
     /// Runs the threads for `nanos` at the current rate.
     pub(super) fn run(&mut self, nanos: u64) {
-        let (nanos, full) = (u128::from(nanos), self.full_rate());
-        self.counters.used += nanos * u128::from(self.rate);
-        if self.rate == full {
-            self.clock += nanos << FRACTION_BITS;
-            return;
-        }
-        self.clock += (nanos << FRACTION_BITS).saturating_mul(u128::from(self.rate)) / u128::from(full);
-        let denied = nanos * u128::from(full.min(self.max_rate) - self.rate);
-        *(if self.is_throttled { &mut self.counters.throttled } else { &mut self.counters.starved }) += denied;
+        self.counters = self.counters_after(nanos);
+        let (time, full) = (u128::from(nanos) << FRACTION_BITS, self.full_rate());
+        self.clock += if self.rate == full { time } else { time.saturating_mul(self.rate.into()) / u128::from(full) };
     }
 
     /// Starts a new period or throttles the group, as `now` requires. The group must have jobs.

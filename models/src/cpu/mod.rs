@@ -240,7 +240,7 @@ impl Cpus {
         for Host { scheduler, members, .. } in &mut self.hosts {
             pods.clear();
             for (slot, member) in (0..).zip(members).filter_map(|(slot, member)| Some((slot, member.as_mut()?))) {
-                let counters = scheduler.group(slot).counters;
+                let counters = scheduler.counters(now, slot);
                 let usage = CpuUsage::between(&std::mem::replace(&mut member.sampled, counters), &counters);
                 pods.push((member.service, usage));
             }

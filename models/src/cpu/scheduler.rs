@@ -5,7 +5,7 @@
 
 use sim_core::{SimDuration, Time};
 
-use super::cgroup::Cgroup;
+use super::cgroup::{Cgroup, Counters};
 
 /// The index of a group on its node.
 pub(super) type Slot = u32;
@@ -44,6 +44,11 @@ impl<J: Copy + Ord> Scheduler<J> {
 
     pub(super) fn group(&self, slot: Slot) -> &Cgroup<J> {
         &self.groups[slot as usize]
+    }
+
+    /// The counters of a group at `now`.
+    pub(super) fn counters(&self, now: Time, slot: Slot) -> Counters {
+        self.group(slot).counters_after(now.since(self.updated).as_nanos())
     }
 
     /// A group, to be changed at `now`. Call [`Scheduler::plan`] afterwards.

@@ -12,7 +12,7 @@ use sim_core::{Draw, RequestRng, SimDuration, Time};
 use crate::cpu::Job;
 use crate::ids::{CallId, ReplicaId, ServiceId, SiteId, WorkloadId};
 pub use crate::ids::{Task, TaskId};
-use crate::kubernetes::cluster::PodEvent;
+use crate::kubernetes::cluster::{Container, PodEvent};
 use crate::network::Route;
 use crate::outcome::Outcome;
 use crate::place::{Reachability, RegionId};
@@ -422,8 +422,8 @@ impl World {
             Job::Startup { is_last } => started.extend(is_last.then_some(replica)),
         });
         for pod in started.into_iter().filter_map(|replica| self.servers[replica].pod) {
-            // A pod that is terminating never listens.
-            if self.cluster[pod].deleting.is_none() {
+            // A container that is being stopped never listens.
+            if self.cluster[pod].container == Container::Running {
                 self.cluster.schedule_pod(cx, pod, SimDuration::ZERO, PodEvent::Listen);
             }
         }

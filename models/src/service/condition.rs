@@ -124,6 +124,12 @@ impl Replica {
         self.condition.as_ref().is_some_and(|condition| condition.stopped.is_some())
     }
 
+    /// If the process is paused, sets the cores that it uses once it continues, and returns true.
+    pub(super) fn defer_busy_cores(&mut self, cores: u64) -> bool {
+        let stopped = self.condition.as_mut().and_then(|condition| condition.stopped.as_mut());
+        stopped.map(|(_, busy)| *busy = cores).is_some()
+    }
+
     /// How long a wait without the processor takes.
     #[inline]
     pub(crate) fn sleep(&self, span: SimDuration) -> SimDuration {

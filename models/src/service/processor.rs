@@ -89,12 +89,10 @@ impl Servers {
         self.reschedule(cx, cgroup);
     }
 
-    /// Runs a start-up that takes `duration` on all the cores that the replica shares, or else on those that it
-    /// requests.
+    /// Runs a start-up that takes `duration` on each whole core that the pod requests and can use, or else on one.
     pub(crate) fn start_up(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId, cgroup: CgroupId, duration: SimDuration) {
-        let replica = &self.replicas[id];
-        let requested = self.cpus.spec(cgroup).request.as_milli().div_ceil(1_000).min(replica.workers.into()) as u32;
-        let threads = replica.shared_cores.unwrap_or(requested).clamp(1, STARTUP_THREADS_MAX);
+        let usable = self.replicas[id].cores().unwrap_or(u32::MAX).min(STARTUP_THREADS_MAX);
+        let threads = (self.cpus.spec(cgroup).request.as_milli() / 1_000).clamp(1, usable.into());
         for thread in 1..=threads {
             self.cpus.start(cx.now, cgroup, Job::Startup { is_last: thread == threads }, duration);
         }
@@ -121,7 +119,9 @@ impl Servers {
     /// Sets the CPU usage of a replica that has no control group.
     pub(crate) fn set_busy_cores(&mut self, now: Time, id: ReplicaId, cores: u64) {
         let (replica, service) = self.with_service(id);
-        replica.set_usage(now, &mut service.levels.working, (cores, 0));
+        if !replica.defer_busy_cores(cores) {
+            replica.set_usage(now, &mut service.levels.working, (cores, 0));
+        }
     }
 
     /// Leaves a replica's control group, if it has one, the fraction `left` of its CPU. 0 pauses it.
@@ -153,6 +153,14 @@ impl Servers {
         let (service, slowed) = (replica.service, work.scale(factor));
         self.cpus.count_warm_up(service, slowed.saturating_sub(work));
         slowed
+    }
+
+    /// The fraction of its cores that a replica can use on average under its CPU limit.
+    pub(crate) fn cpu_share(&self, id: ReplicaId) -> f64 {
+        let replica = &self.replicas[id];
+        let limit = replica.cgroup.and_then(|cgroup| self.cpus.spec(cgroup).limit);
+        let cores = f64::from(replica.cores().unwrap_or(1));
+        limit.map_or(1.0, |limit| (limit.as_milli() as f64 / 1e3 / cores).min(1.0))
     }
 
     /// Brings the CPU usage gauges up to date, before they are read.

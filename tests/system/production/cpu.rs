@@ -76,8 +76,9 @@ fn a_busy_start_up_stretches_under_a_limit() {
         let results = run("idle-limit", &[&pod, crash, "services.proxy.discipline=Sharing(cores: 2)"]);
         results.troubles[0].failed as f64
     };
-    // One request arrives per second, and 20 CPU seconds take 100 s at 200m.
-    assert_near(downtime("200m") - downtime("2"), 90.0, 0.02);
+    // One request arrives per second, and 10 CPU seconds take 50 s at 200m.
+    assert_near(downtime("200m") - downtime("2"), 40.0, 0.03);
+    assert_eq!(downtime("1100m"), downtime("2"));
 }
 
 #[test]
@@ -133,4 +134,29 @@ fn advise_finds_the_usual_fixes() {
         let mut fixes = advice["cures"].as_array().unwrap().iter().filter(|cure| cure["meets_slo"] == true);
         assert!(fixes.any(|cure| cure["set"][0].as_str().unwrap().starts_with(fix)), "{name}: {advice:#}");
     }
+}
+
+#[test]
+fn the_end_of_a_start_up_does_not_save_a_container_that_failed_its_liveness_probe() {
+    let pod = r#"services.proxy.pod=(startup: "10s", startup_busy: true, termination: (pre_stop: "20s"))"#;
+    let probe = r#"services.proxy.probes=(liveness: (period: "1s", failure_threshold: 2))"#;
+    let crash = r#"faults=[(what: Crash, target: (service: "proxy"), when: At("10s"))]"#;
+    assert!(metric(&run("idle-limit", &[pod, probe, crash]), "workload", "users", "ok_share") < 5.0);
+}
+
+#[test]
+fn a_pause_during_a_start_up_leaves_no_cpu_usage_behind() {
+    let pod = r#"services.proxy.pod=(startup: "10s", startup_busy: true)"#;
+    let faults = r#"faults=[
+        (what: Crash, target: (service: "proxy"), when: At("10s")),
+        (what: Pause, target: (service: "proxy"), when: At("15s"), lasts: "20s"),
+    ]"#;
+    let results = run("idle-limit", &[pod, faults, "services.proxy.discipline=Fifo", "services.proxy.workers=4"]);
+    assert!(metric(&results, "service", "proxy", "cpu") < 5.0);
+}
+
+#[test]
+fn jobs_that_outlast_the_run_count_as_starved() {
+    let results = run("node-cpu", &["duration=10s", r#"services.api.endpoints.get=[Work("1h")]"#]);
+    assert_near(metric(&results, "service", "api", "cpu.starved"), 100.0 * 15.0 / 16.0, 0.01);
 }

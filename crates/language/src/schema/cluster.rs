@@ -125,8 +125,8 @@ pub struct Pod {
     pub pull: Option<Distribution>,
     /// Startup time: from container start until the process accepts connections. Default: 0s.
     pub startup: Option<Distribution>,
-    /// Whether startup is CPU work, such as class loading. It then takes `startup` at full speed, and longer under a
-    /// CPU limit or on a saturated node. Default: false.
+    /// Whether startup is CPU work, such as class loading. It then keeps the pod's cores busy for `startup`, and takes
+    /// longer if a CPU limit below one core or a saturated node holds it back. Default: false.
     pub startup_busy: bool,
     /// Warm-up after each start, such as JIT compilation: `(slowdown: 4, duration: "2min")`. The pods that exist at
     /// time zero are warm. Default: none.

@@ -257,6 +257,7 @@ impl<'a> Traffic<'a> {
                 let made = if component.connects_to().is_none() { component.calls() } else { Vec::new() };
                 visit.calls.extend(made.into_iter().map(|(_, to)| (self.resolve(to), reach)));
                 if let Some((most, least)) = component.capacity(self.tokens) {
+                    let speed = if component.footprint().is_some() { speed } else { speed * service.cpu_share() };
                     let gpus = self.scenario.host(&usage.of).map_or(usage.of.as_str(), |(host, _)| host);
                     *visit.models.entry(gpus).or_default() += reach / most / speed;
                     visit.time += reach * least / speed;
