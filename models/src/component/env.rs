@@ -24,7 +24,7 @@ use crate::raft::check::Rule;
 use crate::requests::Requests;
 use crate::requests::call::{CallRecord, Origin};
 use crate::requests::connections::{ConnectionId, Connections};
-use crate::service::{Discipline, Replica, Servers};
+use crate::service::{Replica, Servers};
 use crate::world::{Due, Event, Fact, World};
 
 /// A component's access to the simulation: timers, metrics, waiting tasks and outgoing calls.
@@ -278,10 +278,8 @@ impl Env<'_, '_> {
     /// How many times as long as on an idle server work takes that a replica does beside its requests.
     pub(super) fn slowness(&self, replica: ReplicaId) -> f64 {
         let replica = &self.servers[replica];
-        let crowd = match self.servers[replica.service].settings.discipline {
-            Discipline::Sharing { cores } => (f64::from(replica.busy + 1) / f64::from(cores)).max(1.0),
-            _ => 1.0,
-        };
+        let cores = self.servers[replica.service].shared_cores();
+        let crowd = cores.map_or(1.0, |cores| (f64::from(replica.busy + 1) / f64::from(cores)).max(1.0));
         crowd / replica.settings.speed
     }
 
