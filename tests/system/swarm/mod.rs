@@ -7,6 +7,7 @@
 mod author;
 mod chaos;
 mod cluster;
+mod extras;
 mod fuzz;
 mod mutant;
 
@@ -174,5 +175,13 @@ fn random_clusters_hold_together() {
     try_all(CLUSTER_SEEDS, |seed| {
         let mut cluster = Cluster::new(seed);
         (cluster.scenario(), cluster.promise)
+    });
+}
+
+#[test]
+fn random_scenarios_hold_together_with_cpu_routing_and_remote_components() {
+    try_all(SEEDS / 3, |seed| {
+        let text = if seed % 2 == 0 { Author::new(seed).scenario() } else { Cluster::new(seed).scenario() };
+        (extras::extend(seed, &text), Promise::None)
     });
 }

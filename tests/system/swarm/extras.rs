@@ -1,0 +1,63 @@
+//! Adds settings for CPU, routing and remote components to a generated scenario.
+//!
+//! They are drawn apart from the rest, so that a seed gives the same system with and without them.
+
+use std::path::Path;
+
+use models::component::Component;
+use scenarios::text::Source;
+use sim_core::{Draw, RequestRng};
+
+const OF_SERVICES: &[&str] = &[
+    "cores=1",
+    "pod.cpu_limit=1",
+    r#"pod=(cpu_limit: "200m", startup: "3s", startup_busy: true)"#,
+    "pod.startup_busy=true",
+    r#"pod.warm_up=(slowdown: 4, duration: "20s")"#,
+    "routing.locality=PreferClose",
+    "routing.locality=Failover",
+    r#"routing.slow_start=(window: "20s")"#,
+    "routing.endpoint_lag=3s",
+    r#"proxy=(hold: true, queue_timeout: "20s")"#,
+];
+const OF_QUEUES: &[&str] = &["fifo=true", "prefetch=0"];
+const OF_BROKERS: &[&str] = &[r#"publisher=(timeout: "1s")"#, r#"publisher=(timeout: "1s", buffer: 20)"#];
+const FAULTS: &[&str] = &["Partition", "LoseNodes", "Pause", r#"Errors("30%")"#, r#"Loss("30%")"#];
+
+/// The scenario with a random choice of those additions that are valid in it.
+pub(super) fn extend(seed: u64, text: &str) -> String {
+    let mut rng = RequestRng::new(seed);
+    let load = |source: &Source| scenarios::parse(source, Path::new(".")).ok();
+    let mut source = Source::new("swarm", text);
+    let scenario = load(&source).expect("a generated scenario is valid").scenario;
+    let mut overrides = Vec::new();
+    for name in scenario.services.keys() {
+        overrides.extend(OF_SERVICES.iter().map(|setting| format!("services.{name}.{setting}")));
+    }
+    let mut faults = Vec::new();
+    for (name, component) in &scenario.components {
+        let settings = match component {
+            Component::Queue(_) => [OF_QUEUES, OF_BROKERS].concat(),
+            Component::Stream(_) => OF_BROKERS.to_vec(),
+            Component::Cache(_) | Component::Lock(_) => Vec::new(),
+            _ => continue,
+        };
+        overrides.extend(settings.iter().map(|setting| format!("components.{name}.{setting}")));
+        faults.extend(FAULTS.iter().map(|what| (what, name)));
+    }
+    for (what, name) in faults {
+        let (index, at) = ((rng.unit() * 3.0) as usize, scenario.duration.scale(rng.unit()).as_nanos() / 1_000_000);
+        let fault = format!(r#"(what: {what}, target: (component: "{name}"), when: At("{at}ms"), lasts: "5s")"#);
+        overrides.push(if scenario.faults.is_empty() {
+            format!("faults=[{fault}]")
+        } else {
+            format!("faults[{index}]={fault}")
+        });
+    }
+    for change in overrides.iter().filter(|_| rng.chance(0.2)) {
+        if let Some(changed) = source.set(change).ok().filter(|changed| load(changed).is_some()) {
+            source = changed;
+        }
+    }
+    source.text().to_owned()
+}
