@@ -21,7 +21,7 @@ use sim_core::sim::Cx;
 use sim_core::{Cores, EventHandle, SimDuration, Time};
 
 pub use history::CpuUsage;
-pub use settings::{CpuSettings, WarmUp};
+pub use settings::{CpuSettings, ProcessWarmUp};
 
 use self::cgroup::{CORE, Cgroup, Counters, Quota};
 use self::history::History;

@@ -8,7 +8,7 @@ use sim_core::{Cores, SettingsError, SimDuration, Time};
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
-pub struct WarmUp {
+pub struct ProcessWarmUp {
     /// How many times as much CPU time a request needs when the process starts to listen. The factor falls linearly
     /// to 1.
     pub slowdown: f64,
@@ -16,7 +16,7 @@ pub struct WarmUp {
     pub duration: SimDuration,
 }
 
-impl WarmUp {
+impl ProcessWarmUp {
     /// Says what is wrong with the settings, if anything.
     pub fn validate(&self) -> Result<(), SettingsError> {
         if !(self.slowdown > 1.0 && self.slowdown <= 1_000.0) {
@@ -48,5 +48,5 @@ pub struct CpuSettings {
     /// The cores that the requests of a pod share. `None` leaves that to the service's discipline.
     pub cores: Option<u32>,
     /// The slowdown after each start.
-    pub warm_up: Option<WarmUp>,
+    pub warm_up: Option<ProcessWarmUp>,
 }

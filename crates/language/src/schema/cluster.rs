@@ -4,7 +4,7 @@ use models::api::ApiSettings;
 use models::cluster::{MetricsSettings, ProviderSettings};
 use models::cluster_autoscaler::ClusterAutoscalerSettings;
 use models::council::RaftGroup;
-use models::cpu::WarmUp;
+use models::cpu::ProcessWarmUp;
 use models::node::lifecycle::LifecycleSettings;
 use models::pod::Resources;
 use models::pod::backoff::CrashLoopSettings;
@@ -131,7 +131,7 @@ pub struct Pod {
     /// Warm-up after each start, such as JIT compilation: `(slowdown: 4, duration: "2min")`. The pods that exist at
     /// time zero are warm. Default: none.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub warm_up: Option<WarmUp>,
+    pub warm_up: Option<ProcessWarmUp>,
     /// Startup dependencies: services that must be reachable when startup finishes. Otherwise the process exits and is
     /// restarted with backoff (CrashLoopBackOff). Default: none.
     pub needs: Vec<String>,
