@@ -90,7 +90,8 @@ fn is_repeated_rollout(prepared: &Prepared, set: &[String], changed: &Scenario) 
 /// The description and the overrides of every change that a scenario offers.
 #[inline]
 pub(super) fn offered(scenario: &Scenario) -> Vec<(String, Vec<String>)> {
-    let all = scenario.levers().into_iter().map(|change| vec![change]).chain(scenario.raised_limits());
+    let changes = scenario.levers().into_iter().chain(scenario.cpu_share_changes());
+    let all = changes.map(|change| vec![change]).chain(scenario.raised_limits());
     let describe = |changes: Vec<CandidateChange>| {
         let about: Vec<&str> = changes.iter().map(|change| change.about.as_str()).collect();
         (about.join(", and "), overrides(&changes))

@@ -42,6 +42,9 @@ pub(super) fn by_cause(prepared: &Prepared, baseline: &Results) -> Ordered {
     let (plan, scenario) = (&prepared.plan, &prepared.scenarios[0].scenario);
     let (parts, chain) = (parts_by_path(scenario), involved(scenario, baseline));
     let limits: Vec<Vec<String>> = scenario.raised_limits().iter().map(|changes| overrides(changes)).collect();
+    let shares: Vec<Vec<String>> = scenario.cpu_share_changes().chunks(1).map(overrides).collect();
+    let mut causes = baseline.troubles.iter().flat_map(|incident| &incident.why.chain);
+    let is_starved = causes.any(|cause| cause.kind == "node cpu");
     // Traffic cannot be changed, so the first part that it overloads counts as the root too.
     let root = chain.iter().position(|name| !scenario.workloads.contains_key(name)).unwrap_or(0);
     let priority = |point: usize| {
@@ -49,10 +52,13 @@ pub(super) fn by_cause(prepared: &Prepared, baseline: &Results) -> Ordered {
         let part = part_of(&settings[0], &parts);
         let place = chain.iter().position(|name| Some(name.as_str()) == part);
         // A component has few settings, and most of them are limits.
-        let is_limit = limits.contains(settings) || part.is_some_and(|name| scenario.components.contains_key(name));
+        let is_share = shares.contains(settings);
+        let is_limit =
+            is_share || limits.contains(settings) || part.is_some_and(|name| scenario.components.contains_key(name));
         let priority = match (place, part) {
             // The user's own changes are labelled with their override.
             _ if settings.contains(label) => Priority::Own,
+            _ if is_share && !is_starved => Priority::Unrelated,
             (Some(place), _) if place <= root => Priority::AtRoot,
             (Some(_), _) if is_limit => Priority::LimitOnChain,
             (Some(_), _) => Priority::OnChain,

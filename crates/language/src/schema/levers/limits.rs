@@ -54,6 +54,26 @@ impl Scenario {
         all
     }
 
+    /// Returns the candidates that change how pods share a saturated node, with full paths.
+    pub fn cpu_share_changes(&self) -> Vec<CandidateChange> {
+        let mut all = Vec::new();
+        for (name, service) in self.services.iter().filter(|_| !self.nodes.is_empty()) {
+            let Some(request) = service.pod.cpu.filter(|cpu| *cpu > Cores::default()) else { continue };
+            let mut set = |field: &str, cores: Cores, about: String| {
+                let change = CandidateChange::new(field, format!("\"{cores}\""), about);
+                all.push(change.below(&format!("services.{}.pod", key(name))));
+            };
+            let more = Cores::milli(request.as_milli().saturating_mul(FACTOR.into()));
+            if service.pod.cpu_limit.is_none_or(|limit| more <= limit) {
+                set("cpu", more, format!("raise the CPU request of {name} to {more}"));
+            }
+            if service.pod.cpu_limit.is_none() {
+                set("cpu_limit", request, format!("limit {name} to its CPU request of {request}"));
+            }
+        }
+        all
+    }
+
     /// Raises the replicas, workers, connections, CPU and memory of a service.
     fn capacity_limits(&self, name: &str, service: &Service) -> Vec<Changes> {
         let mut all = vec![more_replicas(name, service, 2), more_replicas(name, service, FACTOR)];
@@ -80,17 +100,6 @@ impl Scenario {
         }
         if let Some(cores) = service.cores.map(|cores| cores.saturating_mul(FACTOR)) {
             raise("cores", cores.to_string(), format!("raise the cores of {name} to {cores} per replica"));
-        }
-        // On a saturated node, pods share the CPU by their requests.
-        if let Some(request) = service.pod.cpu.filter(|cpu| !self.nodes.is_empty() && *cpu > Cores::default()) {
-            let more = Cores::milli(request.as_milli().saturating_mul(FACTOR.into()));
-            if service.pod.cpu_limit.is_none_or(|limit| more <= limit) {
-                raise("pod.cpu", format!("\"{more}\""), format!("raise the CPU request of {name} to {more}"));
-            }
-            if service.pod.cpu_limit.is_none() {
-                let about = format!("limit {name} to its CPU request of {request}");
-                raise("pod.cpu_limit", format!("\"{request}\""), about);
-            }
         }
         if let Some(memory) = &service.memory {
             let limit = Bytes::new(memory.limit.count().saturating_mul(FACTOR.into()));
