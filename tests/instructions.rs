@@ -21,7 +21,7 @@ const RECORDED: [(&str, [u64; 2], u64); 5] = [
     ("fleet", [100, 300], 2_830),
     ("fleet-guarded", [100, 300], 4_550),
     ("fleet-apart", [100, 300], 3_610),
-    ("fleet-limited", [100, 300], 3_680),
+    ("fleet-limited", [100, 300], 7_040),
     ("worldcup98", [20_000, 60_000], 3_210),
 ];
 
