@@ -478,6 +478,11 @@ impl Chaos {
         &self.links
     }
 
+    /// Whether a task's request is on its way to a remote component.
+    pub(crate) fn is_in_transit(&self, task: crate::ids::TaskId) -> bool {
+        self.transits.destination(task).is_some()
+    }
+
     /// The network between replicas and remote components.
     pub(crate) fn for_components(&mut self) -> (&mut Links, &mut Hosts, &mut Transits) {
         (&mut self.links, &mut self.hosts, &mut self.transits)

@@ -137,7 +137,8 @@ impl World {
         match self.requests.at_door(id) {
             _ if replica.is_paused() => Some(self.setback_on(of, Kind::Paused)),
             Some(component) => {
-                Some(DegradationCause { at: Part::Component(component), ..self.setback_on(of, Kind::Wait) })
+                let kind = if self.chaos.is_in_transit(id) { Kind::Network } else { Kind::Wait };
+                Some(DegradationCause { at: Part::Component(component), ..self.setback_on(of, kind) })
             }
             None => replica.is_slow().then(|| self.setback_on(of, Kind::SlowServer)),
         }

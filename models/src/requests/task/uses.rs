@@ -162,7 +162,7 @@ impl World {
 
     /// Records whether a task waits for the network or for the component itself.
     fn note_wait(&mut self, now: Time, id: TaskId, component: ComponentId) {
-        let kind = if self.chaos.for_components().2.destination(id).is_some() { Kind::Network } else { Kind::Wait };
+        let kind = if self.chaos.is_in_transit(id) { Kind::Network } else { Kind::Wait };
         self.note(id, WaitOrFailure::Wait(kind, now), Some(component));
     }
 

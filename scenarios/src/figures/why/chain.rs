@@ -167,8 +167,14 @@ impl<'a> Inquiry<'a> {
 
     /// Moves a network cause to the calling service if calls into that suffer too: it is what the links have in common.
     fn locate_network_fault(&self, chain: &mut Chain, last: &DegradationCause) {
-        let Some(Caller::Service(caller)) = last.site.map(|site| self.layout.sites[usize::from(site.0)].caller) else {
-            return;
+        let caller = match (last.at, last.site.map(|site| self.layout.sites[usize::from(site.0)].caller)) {
+            // The user of a component is the previous link.
+            (Part::Component(_), _) => match chain.causes.iter().rev().nth(1) {
+                Some((_, Part::Service(user))) => *user,
+                _ => return,
+            },
+            (_, Some(Caller::Service(caller))) => caller,
+            _ => return,
         };
         let at = Part::Service(caller);
         let mut causes = self.steps().iter().flat_map(|step| &step.holders).filter_map(|(holder, _)| holder.kept_by);

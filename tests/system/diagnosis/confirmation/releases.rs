@@ -60,6 +60,9 @@ fn a_release_that_is_slow_without_failing_is_blamed() {
 fn the_verdict_on_a_poison_record_includes_the_harm_to_messages_and_data() {
     let said = summary(&run("poison-record", &[]));
     let (_, verdict) = said.split_once("billing v2: promoted").expect("the release has a verdict");
-    assert!(verdict.starts_with("; triggered ") && !said.contains("no requests affected"), "{said}");
+    assert!(
+        verdict.starts_with(", 993 requests affected; triggered ") && !said.contains("no requests affected"),
+        "{said}"
+    );
     assert!(verdict.contains("repeated operations in charges") && verdict.contains("backlog in events"), "{said}");
 }
