@@ -105,7 +105,7 @@ use sim_core::{Distribution, Recordings, Rng, Sampler, SettingsError, SimDuratio
 
 use crate::component::Transits;
 pub use crate::ids::{AlertId, CheckId, FaultId, InjectionId};
-use crate::ids::{ComponentId, ReleaseId, ServiceId, WorkloadId};
+use crate::ids::{ComponentId, ReleaseId, ServiceId, TaskId, WorkloadId};
 use crate::support::table::Table;
 use crate::world::World;
 
@@ -479,7 +479,7 @@ impl Chaos {
     }
 
     /// Whether a task's request is on its way to a remote component.
-    pub(crate) fn is_in_transit(&self, task: crate::ids::TaskId) -> bool {
+    pub(crate) fn is_in_transit(&self, task: TaskId) -> bool {
         self.transits.destination(task).is_some()
     }
 

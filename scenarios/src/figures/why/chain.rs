@@ -178,8 +178,18 @@ impl<'a> Inquiry<'a> {
         };
         let at = Part::Service(caller);
         let mut causes = self.steps().iter().flat_map(|step| &step.holders).filter_map(|(holder, _)| holder.kept_by);
-        if causes.any(|cause| cause.kind == Kind::Network && cause.at == at) {
-            let root = Cause { at: name(self.layout, at).to_owned(), ..chain.root().clone() };
+        let is_to_component = matches!(last.at, Part::Component(_));
+        // A component that is down does not delay its user's calls to services.
+        let is_other_call = |cause: &DegradationCause| {
+            let from = cause.site.map(|site| self.layout.sites[usize::from(site.0)].caller);
+            is_to_component && from == Some(Caller::Service(caller)) && matches!(cause.at, Part::Service(_))
+        };
+        if causes.any(|cause| cause.kind == Kind::Network && (cause.at == at || is_other_call(&cause))) {
+            let (user, other) = (name(self.layout, at), name(self.layout, last.at));
+            let mut root = Cause { at: user.to_owned(), ..chain.root().clone() };
+            if is_to_component {
+                root.claim = format!("the network between {user} and {other} delays or drops messages");
+            }
             chain.replace_root(root, at);
         }
     }
