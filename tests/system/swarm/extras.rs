@@ -10,7 +10,7 @@ use sim_core::{Draw, RequestRng};
 
 const OF_SERVICES: &[&str] = &[
     "cores=1",
-    "pod.cpu_limit=1",
+    r#"pod.cpu_limit="1""#,
     r#"pod=(cpu_limit: "200m", startup: "3s", startup_busy: true)"#,
     "pod.startup_busy=true",
     r#"pod.warm_up=(slowdown: 4, duration: "20s")"#,
@@ -27,7 +27,7 @@ const FAULTS: &[&str] = &["Partition", "LoseNodes", "Pause", r#"Errors("30%")"#,
 /// The scenario with a random choice of those additions that are valid in it.
 pub(super) fn extend(seed: u64, text: &str) -> String {
     let mut rng = RequestRng::new(seed);
-    let load = |source: &Source| scenarios::parse(source, Path::new(".")).ok();
+    let load = |source: &Source| scenarios::parse(&Source::new("swarm", source.text()), Path::new(".")).ok();
     let mut source = Source::new("swarm", text);
     let scenario = load(&source).expect("a generated scenario is valid").scenario;
     let mut overrides = Vec::new();

@@ -34,10 +34,8 @@ fn who_is_asked_for_too_much_is_told() {
     // Whoever publishes does not wait, and still the messages come.
     assert_eq!(warnings(&[("Call(to: \"mailer\")", "Use(of: \"mails\")")]), [told]);
     assert_eq!(warnings(&[("workers: 4", "workers: None, discipline: Sharing(cores: 1)")]), [told]);
-    // A quarter of four cores is a quarter of the speed; whoever waits for mails holds up others.
-    let slower =
-        "mailer is saturated: load 113 req/s, capacity 23 req/s; for 20% headroom, use 13 replicas instead of 2";
-    assert_eq!(warnings(&[("workers: 4", "workers: 4, pod: (cpu_limit: \"1\")")]), [slower]);
+    // A limit of one core gives the capacity of one core, whatever the number of workers.
+    assert_eq!(warnings(&[("workers: 4", "workers: 4, pod: (cpu_limit: \"1\")")]), [told]);
 }
 
 #[test]
