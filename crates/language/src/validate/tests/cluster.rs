@@ -84,10 +84,10 @@ fn pods() {
        |                        ^^^ at services.shop.pod.cpu
 
     error[E007]: `cores` must be at least 1
-      --> shop.ron:29:28
+      --> shop.ron:29:35
        |
     29 |             workers: None, cores: 0,
-       |                            ^^^^^ at services.stock.cores
+       |                                   ^ at services.stock.cores
 
     error[E007]: the memory request must be at most the service's `memory.limit` (512MiB), found 1GiB
       --> shop.ron:17:53
