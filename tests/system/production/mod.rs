@@ -2,7 +2,11 @@
 
 mod brokers;
 mod conformance;
+mod connections;
+mod containers;
 mod cpu;
 mod datastores;
 mod faults;
 mod placement;
+mod stateful;
+mod wire;
