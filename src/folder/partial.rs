@@ -114,12 +114,24 @@ fn lock(folder: &Path) -> io::Result<Option<File>> {
         Err(TryLockError::WouldBlock) => return Ok(None),
         locked => locked?,
     }
-    if !path.exists() {
+    file.write_all(ABOUT.as_bytes())?;
+    // Another process may have removed the folder before it was locked, and created a new one with the same name.
+    if !same_file(&file, &path)? {
         return Ok(None);
     }
-    file.write_all(ABOUT.as_bytes())?;
     fs::create_dir(folder.join(NEW))?;
     Ok(Some(file))
+}
+
+/// Whether `path` still names the open file.
+fn same_file(file: &File, path: &Path) -> io::Result<bool> {
+    let Ok(named) = fs::metadata(path) else { return Ok(false) };
+    let open = file.metadata()?;
+    #[cfg(unix)]
+    let identity = |file: &fs::Metadata| std::os::unix::fs::MetadataExt::ino(file);
+    #[cfg(not(unix))]
+    let identity = |file: &fs::Metadata| file.created().ok();
+    Ok(identity(&open) == identity(&named))
 }
 
 /// Removes the partial folders for `place` whose process is dead. Where it was killed between taking old results
@@ -139,7 +151,7 @@ fn clear_abandoned(place: &Path) -> io::Result<()> {
             let _ = fs::remove_dir(&folder);
             continue;
         };
-        if !is_ours(&folder) || lock.try_lock().is_err() {
+        if !is_ours(&folder) || lock.try_lock().is_err() || !same_file(&lock, &folder.join(LOCK))? {
             continue;
         }
         let old = folder.join(OLD);
