@@ -4,7 +4,7 @@
 //! counts the work that a permanently runnable thread would have received. A job ends when the clock has advanced by
 //! the job's work (Kleinrock, Queueing Systems II, section 4.4).
 
-use std::cmp::Reverse;
+use std::cmp::Ordering;
 use std::collections::BinaryHeap;
 
 use sim_core::{SimDuration, Time};
@@ -38,128 +38,242 @@ pub(super) struct Counters {
     pub(super) starved: u128,
 }
 
+/// A runnable thread. The one that ends first is the greatest.
+#[derive(Clone, Copy, Debug)]
+struct Thread<J> {
+    /// The clock value at which its work is done.
+    end: u128,
+    /// Breaks ties in order of start.
+    sequence: u64,
+    job: J,
+}
+
+impl<J> Ord for Thread<J> {
+    fn cmp(&self, other: &Self) -> Ordering {
+        (other.end, other.sequence).cmp(&(self.end, self.sequence))
+    }
+}
+
+impl<J> PartialOrd for Thread<J> {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+
+    // The heap compares with this, and the default takes several times as many instructions.
+    fn le(&self, other: &Self) -> bool {
+        self.end > other.end || self.end == other.end && self.sequence >= other.sequence
+    }
+}
+
+impl<J> PartialEq for Thread<J> {
+    fn eq(&self, other: &Self) -> bool {
+        self.sequence == other.sequence
+    }
+}
+
+impl<J> Eq for Thread<J> {}
+
+/// A group is brought up to date only when its threads or its rate change, with [`Cgroup::advance`].
 #[derive(Clone, Debug)]
 pub(super) struct Cgroup<J> {
     pub(super) weight: u64,
-    /// The CPU rate that the node gives the group.
-    pub(super) rate: u64,
-    pub(super) counters: Counters,
     /// The highest rate that its threads can use together.
     pub(super) max_rate: u64,
-    pub(super) quota: Option<Quota>,
-    /// The value of `counters.used` when the current period began.
-    used_before: u128,
+    /// The rate that the group asks of its node.
+    pub(super) demand: u64,
+    /// The rate that the node gives the group.
+    pub(super) rate: u64,
+    /// When a job ends, the quota is spent or the period ends, at that rate.
+    pub(super) due: Time,
+    /// Whether its threads were running below full speed at the latest [`Cgroup::report_delayed`].
+    pub(super) is_slow: bool,
+    /// Whether it is in its scheduler's list of groups with jobs.
+    pub(super) is_runnable: bool,
+    updated: Time,
+    counters: Counters,
+    quota: Option<Quota>,
+    /// The value of `counters.used` at which the quota of the current period is spent.
+    used_max: u128,
     is_throttled: bool,
     clock: u128,
-    /// Each job with the clock value at which it ends. The sequence number breaks ties.
-    jobs: BinaryHeap<Reverse<(u128, u64, J)>>,
+    threads: BinaryHeap<Thread<J>>,
     sequence: u64,
 }
 
-impl<J: Copy + Ord> Cgroup<J> {
+impl Quota {
+    /// The runtime in the unit of [`Counters::used`].
+    fn allowance(&self) -> u128 {
+        u128::from((self.runtime + SLACK).as_nanos()) * u128::from(CORE)
+    }
+}
+
+/// Converts a difference of clock values to time, rounding up.
+#[inline]
+fn duration_of(work: u128) -> SimDuration {
+    SimDuration::from_nanos(u64::try_from(work.div_ceil(1 << FRACTION_BITS)).unwrap_or(u64::MAX))
+}
+
+impl<J: Copy> Cgroup<J> {
     pub(super) fn new(weight: u64, max_rate: u64, quota: Option<Quota>) -> Cgroup<J> {
         Cgroup {
             weight,
-            rate: 0,
-            counters: Counters::default(),
             max_rate,
+            demand: 0,
+            rate: 0,
+            due: Time::MAX,
+            is_slow: false,
+            is_runnable: false,
+            updated: Time::ZERO,
+            counters: Counters::default(),
             quota,
-            used_before: 0,
+            used_max: quota.map_or(u128::MAX, |quota| quota.allowance()),
             is_throttled: false,
             clock: 0,
-            jobs: BinaryHeap::new(),
+            threads: BinaryHeap::new(),
             sequence: 0,
         }
     }
 
     pub(super) fn is_idle(&self) -> bool {
-        self.jobs.is_empty()
+        self.threads.is_empty()
     }
 
+    /// The CPU time that the group may use in each period.
+    pub(super) fn runtime(&self) -> Option<SimDuration> {
+        self.quota.map(|quota| quota.runtime)
+    }
+
+    /// Changes the quota, if the group has one, starting with the current period.
+    pub(super) fn set_runtime(&mut self, runtime: SimDuration) {
+        let Some(quota) = &mut self.quota else { return };
+        let used_before = self.used_max - quota.allowance();
+        quota.runtime = runtime;
+        self.used_max = used_before + quota.allowance();
+    }
+
+    #[inline]
     pub(super) fn push(&mut self, job: J, work: SimDuration) {
         self.sequence += 1;
-        self.jobs.push(Reverse((self.clock + (u128::from(work.as_nanos()) << FRACTION_BITS), self.sequence, job)));
+        let end = self.clock + (u128::from(work.as_nanos()) << FRACTION_BITS);
+        self.threads.push(Thread { end, sequence: self.sequence, job });
     }
 
     pub(super) fn clear(&mut self) {
-        self.jobs.clear();
+        self.threads.clear();
     }
 
     /// Removes a job whose work is done, if there is one.
+    #[inline]
     pub(super) fn pop_finished(&mut self) -> Option<J> {
-        let &Reverse((end, _, job)) = self.jobs.peek()?;
-        (end <= self.clock).then(|| {
-            self.jobs.pop();
-            job
-        })
+        if self.threads.peek()?.end <= self.clock { self.threads.pop().map(|thread| thread.job) } else { None }
     }
 
     /// The rate at which every thread would have a core of its own.
+    #[inline]
     fn full_rate(&self) -> u64 {
-        self.jobs.len() as u64 * CORE
+        self.threads.len() as u64 * CORE
     }
 
-    /// The rate that the group asks of its node.
-    pub(super) fn demand(&self) -> u64 {
-        if self.is_throttled { 0 } else { self.full_rate().min(self.max_rate) }
-    }
-
-    /// The counters after another `nanos` at the current rate.
-    pub(super) fn counters_after(&self, nanos: u64) -> Counters {
-        let mut counters = self.counters;
-        counters.used += u128::from(nanos) * u128::from(self.rate);
-        let denied = u128::from(nanos) * u128::from(self.full_rate().min(self.max_rate).saturating_sub(self.rate));
+    /// The counters at `now`, if the rate has not changed.
+    pub(super) fn counters(&self, now: Time) -> Counters {
+        let (mut counters, nanos) = (self.counters, u128::from(now.since(self.updated).as_nanos()));
+        counters.used += nanos * u128::from(self.rate);
+        let denied = nanos * u128::from(self.full_rate().min(self.max_rate).saturating_sub(self.rate));
         *(if self.is_throttled { &mut counters.throttled } else { &mut counters.starved }) += denied;
         counters
     }
 
-    /// Runs the threads for `nanos` at the current rate.
-    pub(super) fn run(&mut self, nanos: u64) {
-        self.counters = self.counters_after(nanos);
-        let (time, full) = (u128::from(nanos) << FRACTION_BITS, self.full_rate());
-        self.clock += if self.rate == full { time } else { time.saturating_mul(self.rate.into()) / u128::from(full) };
+    /// The counters at the group's latest change.
+    pub(super) fn latest_counters(&self) -> &Counters {
+        &self.counters
     }
 
-    /// Starts a new period or throttles the group, as `now` requires. The group must have jobs.
-    pub(super) fn enforce_quota(&mut self, now: Time) {
+    /// Runs the threads until `now` at the current rate.
+    #[inline(always)]
+    pub(super) fn advance(&mut self, now: Time) {
+        let nanos = u128::from(now.since(self.updated).as_nanos());
+        if self.rate == self.full_rate() {
+            self.counters.used += nanos * u128::from(self.rate);
+            self.clock += nanos << FRACTION_BITS;
+        } else if nanos > 0 {
+            self.advance_slowly(now, nanos);
+        }
+        self.updated = now;
+    }
+
+    #[inline(never)]
+    fn advance_slowly(&mut self, now: Time, nanos: u128) {
+        self.counters = self.counters(now);
+        if self.rate > 0 {
+            self.clock += (nanos << FRACTION_BITS).saturating_mul(self.rate.into()) / u128::from(self.full_rate());
+        }
+    }
+
+    /// Enforces the quota, and updates the demand.
+    #[inline(always)]
+    pub(super) fn update_demand(&mut self) {
+        if let Some(quota) = &self.quota
+            && (self.updated >= quota.period_end || self.counters.used >= self.used_max)
+            && !self.is_idle()
+        {
+            self.enforce_quota();
+        }
+        self.demand = if self.is_throttled { 0 } else { self.full_rate().min(self.max_rate) };
+    }
+
+    /// Starts a new period if the current one has ended, and otherwise throttles the group.
+    #[inline(never)]
+    fn enforce_quota(&mut self) {
         let Some(quota) = &mut self.quota else { return };
-        if now >= quota.period_end {
-            let elapsed = now.since(quota.period_end).as_nanos() / quota.period.as_nanos() + 1;
+        if self.updated >= quota.period_end {
+            let elapsed = self.updated.since(quota.period_end).as_nanos() / quota.period.as_nanos() + 1;
             quota.period_end = quota.period_end + quota.period * elapsed;
             // The kernel's period timer stops only after a whole period without work, and counts that period too.
             self.counters.periods += if self.counters.periods == 0 { 1 } else { elapsed.min(2) };
-            (self.used_before, self.is_throttled) = (self.counters.used, false);
-        } else if !self.is_throttled && self.quota_left() == 0 {
+            (self.used_max, self.is_throttled) = (self.counters.used + quota.allowance(), false);
+        } else if !self.is_throttled {
             self.is_throttled = true;
             self.counters.throttled_periods += 1;
         }
     }
 
-    fn quota_left(&self) -> u128 {
-        let runtime = self.quota.map_or(SimDuration::MAX, |quota| quota.runtime + SLACK);
-        (u128::from(runtime.as_nanos()) * u128::from(CORE)).saturating_sub(self.counters.used - self.used_before)
+    /// Sets the rate, and with it the time at which the group is due.
+    #[inline(always)]
+    pub(super) fn set_rate(&mut self, rate: u64) {
+        self.rate = rate;
+        let Some(first) = self.threads.peek() else { return self.due = Time::MAX };
+        let work = first.end.saturating_sub(self.clock);
+        let mut next = if rate == self.full_rate() { duration_of(work) } else { self.slowed_duration_of(work) };
+        if let Some(quota) = &self.quota
+            && self.max_rate > 0
+        {
+            next = next.min(quota.period_end.since(self.updated));
+            let left = self.used_max.saturating_sub(self.counters.used);
+            if u128::from(next.as_nanos()) * u128::from(rate) > left {
+                next = SimDuration::from_nanos(left.div_ceil(rate.into()) as u64);
+            }
+        }
+        self.due = self.updated + next;
     }
 
-    /// The nanoseconds from `now` until a job ends, the quota is spent or the period ends, at the current rate.
-    pub(super) fn next_change(&self, now: Time) -> Option<u64> {
-        let job = self.next_end();
-        let Some(quota) = self.quota.filter(|_| self.max_rate > 0) else { return job };
-        let next = quota.period_end.since(now).as_nanos().min(job.unwrap_or(u64::MAX));
-        let (left, rate) = (self.quota_left(), u128::from(self.rate));
-        Some(if u128::from(next) * rate > left { left.div_ceil(rate) as u64 } else { next })
+    #[inline(never)]
+    fn slowed_duration_of(&self, work: u128) -> SimDuration {
+        match work.checked_mul(self.full_rate().into()) {
+            Some(0) => SimDuration::ZERO,
+            // One more nanosecond makes up for the truncation in `advance_slowly`.
+            Some(all) if self.rate > 0 => duration_of(all / u128::from(self.rate)) + SimDuration::from_nanos(1),
+            _ => SimDuration::MAX,
+        }
     }
 
-    fn next_end(&self) -> Option<u64> {
-        let &Reverse((end, ..)) = self.jobs.peek()?;
-        let (work, full) = (end.saturating_sub(self.clock), self.full_rate());
-        let nanos = |time: u128| u64::try_from(time.div_ceil(1 << FRACTION_BITS)).unwrap_or(u64::MAX);
-        match self.rate {
-            0 => None,
-            rate if rate == full => Some(nanos(work)),
-            rate => {
-                let nanos = work.checked_mul(u128::from(full)).map_or(u64::MAX, |all| nanos(all / u128::from(rate)));
-                // One more nanosecond makes up for the truncation in `run`.
-                Some(nanos.saturating_add(u64::from(nanos > 0)))
+    /// If the threads have just dropped below full speed, passes each to `delayed`, with the time at which it would
+    /// end at full speed.
+    #[inline(always)]
+    pub(super) fn report_delayed(&mut self, mut delayed: impl FnMut(J, Time)) {
+        let is_slow = self.rate < self.full_rate();
+        if !std::mem::replace(&mut self.is_slow, is_slow) && is_slow {
+            for thread in &self.threads {
+                delayed(thread.job, self.updated + duration_of(thread.end.saturating_sub(self.clock)));
             }
         }
     }

@@ -36,7 +36,7 @@ const PERIOD: SimDuration = SimDuration::from_millis(100);
 const QUOTA_MIN: SimDuration = SimDuration::from_millis(1);
 
 /// What a runnable thread works on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Job {
     Task(TaskId),
     /// The start-up of the process. It is complete when the last of its threads ends.
@@ -82,7 +82,8 @@ struct Host {
     scheduler: Scheduler<Job>,
     /// By slot.
     members: Vec<Option<Member>>,
-    timer: Option<EventHandle>,
+    /// The pending event, and the time and group that it is for.
+    timer: Option<(EventHandle, (Time, Slot))>,
 }
 
 /// The CPUs of all nodes that have control groups.
@@ -93,6 +94,23 @@ pub(crate) struct Cpus {
     /// The host of each shared node that has pods.
     by_node: Vec<Option<u32>>,
     history: History,
+    /// Tasks whose threads have dropped below full speed, each with the time at which it would otherwise be done.
+    delayed: Vec<(TaskId, Time)>,
+}
+
+impl Host {
+    #[inline(always)]
+    fn set_timer(&mut self, cx: &mut Cx<'_, World>, next: Option<(Time, Slot)>) {
+        if let Some((event, pending)) = self.timer {
+            if Some(pending) == next {
+                return;
+            }
+            cx.cancel(event);
+        }
+        self.timer = next.map(|(due, slot)| {
+            (cx.after(due.since(cx.now), Event::Share(member(&self.members, slot).replica)), (due, slot))
+        });
+    }
 }
 
 impl CgroupSpec {
@@ -149,7 +167,8 @@ impl Cpus {
     pub(crate) fn remove(&mut self, id: CgroupId) {
         let Host { scheduler, members, .. } = &mut self.hosts[id.host as usize];
         let member = members[id.slot as usize].take().expect("a control group is removed once");
-        self.history.add(member.service, CpuUsage::between(&member.sampled, &scheduler.group(id.slot).counters));
+        self.history
+            .add(member.service, CpuUsage::between(&member.sampled, scheduler.group(id.slot).latest_counters()));
         if scheduler.remove(id.slot) {
             self.free.push(id.host);
             member.spec.node.into_iter().for_each(|(node, _)| self.by_node[node.0 as usize] = None);
@@ -157,9 +176,13 @@ impl Cpus {
     }
 
     /// Makes a thread runnable. Call [`Cpus::reschedule`] afterwards.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn start(&mut self, now: Time, id: CgroupId, job: Job, work: SimDuration) {
-        self.hosts[id.host as usize].scheduler.start(now, id.slot, job, work);
+        let group = self.hosts[id.host as usize].scheduler.change(now, id.slot);
+        group.push(job, work);
+        if let (true, Job::Task(task)) = (group.is_slow, job) {
+            self.delayed.push((task, now + work));
+        }
     }
 
     /// Ends all threads of a group. Returns whether it had any; if so, call [`Cpus::reschedule`].
@@ -173,45 +196,67 @@ impl Cpus {
     }
 
     /// Leaves a group the fraction `left` of its CPU; 0 pauses it. Returns whether that is a change; if so, call
-    /// [`Cpus::reschedule`] unless the group has no threads.
+    /// [`Cpus::reschedule`].
     pub(crate) fn restrict(&mut self, now: Time, id: CgroupId, left: f64) -> bool {
         let (max_rate, runtime) = self.spec(id).limits(left);
         let scheduler = &mut self.hosts[id.host as usize].scheduler;
         let group = scheduler.group(id.slot);
-        let is_changed = (group.max_rate, group.quota.map(|quota| quota.runtime)) != (max_rate, runtime);
+        let is_changed = (group.max_rate, group.runtime()) != (max_rate, runtime);
         if is_changed {
             let group = scheduler.change(now, id.slot);
             group.max_rate = max_rate;
-            group.quota = group.quota.zip(runtime).map(|(quota, runtime)| Quota { runtime, ..quota });
+            runtime.into_iter().for_each(|runtime| group.set_runtime(runtime));
         }
         is_changed
     }
 
-    /// Handles the timer of a group's node, and passes each job that has ended to `done`. Call [`Cpus::reschedule`]
-    /// afterwards.
-    #[inline]
-    pub(crate) fn finish(&mut self, now: Time, id: CgroupId, mut done: impl FnMut(ReplicaId, Job)) {
-        let Host { scheduler, members, timer } = &mut self.hosts[id.host as usize];
-        *timer = None;
-        scheduler.finish(now, |slot, job| done(member(members, slot).replica, job));
+    /// Handles the timer of a group's node. Returns the group that was due, and its job that has ended, if one has.
+    /// Call [`Cpus::reschedule`] for that group afterwards.
+    #[inline(always)]
+    pub(crate) fn finish(&mut self, now: Time, id: CgroupId) -> (CgroupId, Option<Job>) {
+        let Host { scheduler, timer, .. } = &mut self.hosts[id.host as usize];
+        let (_, (_, slot)) = timer.take().expect("a node's timer is pending until it is handled");
+        (CgroupId { slot, ..id }, scheduler.change(now, slot).pop_finished())
     }
 
-    /// Divides the cores of a group's node anew, reports the usage of its replicas, and sets the node's timer.
-    #[inline]
+    /// Divides the cores of a node anew after a change of one group, reports the usage of each replica that is
+    /// affected, and sets the node's timer.
+    #[inline(always)]
     pub(crate) fn reschedule(&mut self, cx: &mut Cx<'_, World>, id: CgroupId, mut uses: impl FnMut(ReplicaId, Usage)) {
-        let Host { scheduler, members, timer } = &mut self.hosts[id.host as usize];
-        if let Some(timer) = timer.take() {
-            cx.cancel(timer);
+        let host = &mut self.hosts[id.host as usize];
+        host.scheduler.plan(
+            cx.now,
+            id.slot,
+            #[inline(always)]
+            |slot, group| {
+                group.report_delayed(|job, on_time| {
+                    if let Job::Task(task) = job {
+                        self.delayed.push((task, on_time));
+                    }
+                });
+                // A core that the pod shares with a CPU stressor counts as fully used.
+                let usage = match (group.rate / CORE, (group.rate % CORE) as u32) {
+                    (cores, 1..) if group.rate == group.max_rate => (cores + 1, 0),
+                    usage => usage,
+                };
+                uses(member(&host.members, slot).replica, usage);
+            },
+        );
+        host.set_timer(cx, host.scheduler.next());
+    }
+
+    /// Removes a task whose thread has dropped below full speed, with the time at which it would otherwise be done.
+    #[inline]
+    pub(crate) fn pop_delayed(&mut self) -> Option<(TaskId, Time)> {
+        self.delayed.pop()
+    }
+
+    /// Makes a node's timer due at once if there are delayed tasks, for a caller that cannot handle them itself.
+    pub(crate) fn wake_for_delayed(&mut self, cx: &mut Cx<'_, World>, id: CgroupId) {
+        let host = &mut self.hosts[id.host as usize];
+        if let Some((_, slot)) = host.scheduler.next().filter(|_| !self.delayed.is_empty()) {
+            host.set_timer(cx, Some((cx.now, slot)));
         }
-        let next = scheduler.plan(|slot, group| {
-            // A core that the pod shares with a CPU stressor counts as fully used.
-            let usage = match group.rate == group.max_rate {
-                true => (group.rate.div_ceil(CORE), 0),
-                false => (group.rate / CORE, (group.rate % CORE) as u32),
-            };
-            uses(member(members, slot).replica, usage);
-        });
-        *timer = next.map(|(after, slot)| cx.after(after, Event::Share(member(members, slot).replica)));
     }
 
     pub(crate) fn spec(&self, id: CgroupId) -> &CgroupSpec {
@@ -221,12 +266,12 @@ impl Cpus {
     /// Whether the threads of a group compete for CPU time, with each other or with those of other groups.
     pub(crate) fn is_scarce(&self, id: CgroupId) -> bool {
         let (spec, group) = (self.spec(id), self.hosts[id.host as usize].scheduler.group(id.slot));
-        spec.cores.is_some() || spec.limit.is_some() || group.rate < group.demand()
+        spec.cores.is_some() || spec.limit.is_some() || group.rate < group.demand
     }
 
-    /// The statistics of a group since it was created.
+    /// The statistics of a group from its creation to its latest change.
     pub(crate) fn usage(&self, id: CgroupId) -> CpuUsage {
-        CpuUsage::between(&Counters::default(), &self.hosts[id.host as usize].scheduler.group(id.slot).counters)
+        CpuUsage::between(&Counters::default(), self.hosts[id.host as usize].scheduler.group(id.slot).latest_counters())
     }
 
     /// Counts CPU time that a request needs in addition because its process is warming up.
@@ -240,7 +285,7 @@ impl Cpus {
         for Host { scheduler, members, .. } in &mut self.hosts {
             pods.clear();
             for (slot, member) in (0..).zip(members).filter_map(|(slot, member)| Some((slot, member.as_mut()?))) {
-                let counters = scheduler.counters(now, slot);
+                let counters = scheduler.group(slot).counters(now);
                 let usage = CpuUsage::between(&std::mem::replace(&mut member.sampled, counters), &counters);
                 pods.push((member.service, usage));
             }

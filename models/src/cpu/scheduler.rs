@@ -1,11 +1,12 @@
 //! The CPU scheduler of one node: a state machine that divides its cores among control groups.
 //!
 //! A group gets what its threads can use while the node has cores to spare. Otherwise the groups share the cores in
-//! proportion to their weights, and what one leaves unused goes to the others.
+//! proportion to their weights, and what one leaves unused goes to the others. While the node has cores to spare, a
+//! change in one group therefore needs no update of the others.
 
-use sim_core::{SimDuration, Time};
+use sim_core::Time;
 
-use super::cgroup::{Cgroup, Counters};
+use super::cgroup::Cgroup;
 
 /// The index of a group on its node.
 pub(super) type Slot = u32;
@@ -16,14 +17,15 @@ pub(super) struct Scheduler<J> {
     capacity: u64,
     groups: Vec<Cgroup<J>>,
     free: Vec<Slot>,
-    /// The groups that had jobs at the latest [`Scheduler::plan`], or got one since.
+    /// The groups that had jobs at their latest [`Scheduler::plan`].
     runnable: Vec<Slot>,
-    updated: Time,
+    /// The sum of the groups' demands.
+    demand: u64,
 }
 
-impl<J: Copy + Ord> Scheduler<J> {
+impl<J: Copy> Scheduler<J> {
     pub(super) fn new(capacity: u64) -> Scheduler<J> {
-        Scheduler { capacity, groups: Vec::new(), free: Vec::new(), runnable: Vec::new(), updated: Time::ZERO }
+        Scheduler { capacity, groups: Vec::new(), free: Vec::new(), runnable: Vec::new(), demand: 0 }
     }
 
     pub(super) fn add(&mut self, group: Cgroup<J>) -> Slot {
@@ -46,81 +48,56 @@ impl<J: Copy + Ord> Scheduler<J> {
         &self.groups[slot as usize]
     }
 
-    /// The counters of a group at `now`.
-    pub(super) fn counters(&self, now: Time, slot: Slot) -> Counters {
-        self.group(slot).counters_after(now.since(self.updated).as_nanos())
-    }
-
-    /// A group, to be changed at `now`. Call [`Scheduler::plan`] afterwards.
+    /// A group, to be changed at `now`. Call [`Scheduler::plan`] for it afterwards.
+    #[inline(always)]
     pub(super) fn change(&mut self, now: Time, slot: Slot) -> &mut Cgroup<J> {
-        self.advance(now);
-        &mut self.groups[slot as usize]
+        let group = &mut self.groups[slot as usize];
+        group.advance(now);
+        group
     }
 
-    /// Makes a thread with this much work runnable. Call [`Scheduler::plan`] afterwards.
-    pub(super) fn start(&mut self, now: Time, slot: Slot, job: J, work: SimDuration) {
-        self.change(now, slot).push(job, work);
-        if !self.runnable.contains(&slot) {
-            self.runnable.push(slot);
+    /// Divides the cores anew after a change of one group. Shows that group, and each other whose rate has changed,
+    /// to `rated`.
+    #[inline(always)]
+    pub(super) fn plan(&mut self, now: Time, slot: Slot, mut rated: impl FnMut(Slot, &mut Cgroup<J>)) {
+        let group = &mut self.groups[slot as usize];
+        match (group.is_runnable, group.is_idle()) {
+            (false, false) => self.runnable.push(slot),
+            (true, true) => self.runnable.retain(|other| *other != slot),
+            _ => {}
         }
+        group.is_runnable = !group.is_idle();
+        let (was_saturated, earlier) = (self.demand > self.capacity, group.demand);
+        group.update_demand();
+        self.demand = self.demand - earlier + group.demand;
+        if was_saturated || self.demand > self.capacity {
+            return self.share_by_weight(now, slot, &mut rated);
+        }
+        group.set_rate(group.demand);
+        rated(slot, group);
     }
 
-    /// Removes the jobs whose work is done by `now`. Call [`Scheduler::plan`] afterwards.
-    pub(super) fn finish(&mut self, now: Time, mut done: impl FnMut(Slot, J)) {
-        self.advance(now);
-        for &slot in &self.runnable {
-            while let Some(job) = self.groups[slot as usize].pop_finished() {
-                done(slot, job);
-            }
-        }
+    /// The group that is due first, and when. Change and plan it at that time.
+    #[inline]
+    pub(super) fn next(&self) -> Option<(Time, Slot)> {
+        self.runnable.iter().map(|&slot| (self.group(slot).due, slot)).min_by_key(|(due, _)| *due)
     }
 
-    /// Divides the cores anew, and shows each group whose rate may have changed to `rated`.
-    ///
-    /// Returns when [`Scheduler::finish`] must be called next, and the group that needs it.
-    pub(super) fn plan(&mut self, mut rated: impl FnMut(Slot, &Cgroup<J>)) -> Option<(SimDuration, Slot)> {
-        let (now, groups) = (self.updated, &mut self.groups);
-        let mut demand = 0;
-        self.runnable.retain(|&slot| {
-            let group = &mut groups[slot as usize];
-            if group.is_idle() {
-                group.rate = 0;
-                rated(slot, group);
-                return false;
-            }
-            group.enforce_quota(now);
-            group.rate = group.demand();
-            demand += group.rate;
-            true
-        });
-        if demand > self.capacity {
-            self.share_by_weight();
-        }
-        let mut next: Option<(u64, Slot)> = None;
-        for &slot in &self.runnable {
-            let group = &self.groups[slot as usize];
-            rated(slot, group);
-            if let Some(after) = group.next_change(now).filter(|after| next.is_none_or(|(first, _)| *after < first)) {
-                next = Some((after, slot));
-            }
-        }
-        next.map(|(after, slot)| (SimDuration::from_nanos(after), slot))
-    }
-
-    /// Lowers the rates, which hold the demands, to their weighted max-min fair shares.
-    fn share_by_weight(&mut self) {
+    /// Gives the groups their weighted max-min fair shares.
+    #[inline(never)]
+    fn share_by_weight(&mut self, now: Time, changed: Slot, rated: &mut impl FnMut(Slot, &mut Cgroup<J>)) {
         let groups = || self.runnable.iter().map(|slot| &self.groups[*slot as usize]);
         // The fair share is `spare / weights` per unit of weight. It rises as groups that need less drop out.
         let (mut spare, mut weights) = (self.capacity, groups().map(|group| group.weight).sum::<u64>());
         let needs_more = |group: &Cgroup<J>, spare: u64, weights: u64| {
-            u128::from(group.rate) * u128::from(weights) > u128::from(spare) * u128::from(group.weight)
+            u128::from(group.demand) * u128::from(weights) > u128::from(spare) * u128::from(group.weight)
         };
         loop {
             let (mut next_spare, mut next_weights) = (self.capacity, 0);
             for group in groups() {
                 match needs_more(group, spare, weights) {
                     true => next_weights += group.weight,
-                    false => next_spare -= group.rate,
+                    false => next_spare -= group.demand,
                 }
             }
             if next_weights == weights {
@@ -128,18 +105,17 @@ impl<J: Copy + Ord> Scheduler<J> {
             }
             (spare, weights) = (next_spare, next_weights);
         }
-        for &slot in &self.runnable {
+        for slot in self.runnable.iter().copied().filter(|slot| *slot != changed).chain([changed]) {
             let group = &mut self.groups[slot as usize];
-            if needs_more(group, spare, weights) {
-                group.rate = ((u128::from(spare) * u128::from(group.weight) / u128::from(weights)) as u64).max(1);
+            let rate = match needs_more(group, spare, weights) {
+                true => ((u128::from(spare) * u128::from(group.weight) / u128::from(weights)) as u64).max(1),
+                false => group.demand,
+            };
+            if slot == changed || rate != group.rate {
+                group.advance(now);
+                group.set_rate(rate);
+                rated(slot, group);
             }
-        }
-    }
-
-    fn advance(&mut self, now: Time) {
-        let nanos = now.since(std::mem::replace(&mut self.updated, now)).as_nanos();
-        if nanos > 0 {
-            self.runnable.iter().for_each(|slot| self.groups[*slot as usize].run(nanos));
         }
     }
 }

@@ -25,18 +25,26 @@ fn simulate(cores: u64, groups: &[Group], jobs: &[Job]) -> (Vec<f64>, Scheduler<
         });
         scheduler.add(Cgroup::new(weight, threads * CORE, quota));
     }
-    let (mut ends, mut started, mut timer) = (vec![f64::NAN; jobs.len()], 0, None);
+    let (mut ends, mut started, mut timer) = (vec![f64::NAN; jobs.len()], 0, scheduler.next());
     loop {
         let start = jobs.get(started).map(|(start, ..)| at(*start));
-        let Some(now) = start.into_iter().chain(timer).min() else { return (ends, scheduler) };
-        if timer == Some(now) {
-            scheduler.finish(now, |_, job| ends[job] = now.as_secs_f64() * 1e3);
-        } else {
-            let (_, group, work) = jobs[started];
-            scheduler.start(now, group, started, SimDuration::from_nanos((work * 1e6) as u64));
-            started += 1;
-        }
-        timer = scheduler.plan(|_, _| {}).map(|(after, _)| now + after);
+        let Some(now) = start.into_iter().chain(timer.map(|(due, _)| due)).min() else { return (ends, scheduler) };
+        let slot = match timer {
+            Some((due, slot)) if due == now => {
+                if let Some(job) = scheduler.change(now, slot).pop_finished() {
+                    ends[job] = now.as_secs_f64() * 1e3;
+                }
+                slot
+            }
+            _ => {
+                let (_, slot, work) = jobs[started];
+                scheduler.change(now, slot).push(started, SimDuration::from_nanos((work * 1e6) as u64));
+                started += 1;
+                slot
+            }
+        };
+        scheduler.plan(now, slot, |_, _| {});
+        timer = scheduler.next();
     }
 }
 
@@ -92,7 +100,7 @@ fn quotas_give_the_cpu_of_the_kernel_documentation_examples() {
         let used = 8.0 * 20_000.0 / ends[7];
         assert!((used / cores - 1.0).abs() < 0.01, "{quota} ms per {period} ms gives {used} cores");
         // A CPU-bound group is throttled in every period but its last.
-        let counters = scheduler.group(0).counters;
+        let counters = scheduler.group(0).latest_counters();
         assert_eq!(counters.throttled_periods + 1, counters.periods);
     }
 }
@@ -120,8 +128,9 @@ fn a_group_that_needs_less_than_its_share_leaves_the_rest_to_the_others() {
 fn work_that_outlasts_all_time_never_ends() {
     let mut scheduler = Scheduler::new(CORE);
     let slot = scheduler.add(Cgroup::new(1, u64::MAX, None));
-    (0..2).for_each(|job| scheduler.start(Time::ZERO, slot, job, SimDuration::from_nanos(u64::MAX - 1)));
-    assert_eq!(scheduler.plan(|_, _| {}), Some((SimDuration::MAX, slot)));
+    (0..2).for_each(|job| scheduler.change(Time::ZERO, slot).push(job, SimDuration::from_nanos(u64::MAX - 1)));
+    scheduler.plan(Time::ZERO, slot, |_, _| {});
+    assert_eq!(scheduler.next(), Some((Time::MAX, slot)));
 }
 
 #[test]

@@ -9,7 +9,7 @@ use hearing::{Heard, JoinState};
 use sim_core::sim::Cx;
 use sim_core::{Draw, RequestRng, SimDuration, Time};
 
-use crate::cpu::Job;
+use crate::cpu::{CgroupId, Job};
 use crate::ids::{CallId, ReplicaId, ServiceId, SiteId, WorkloadId};
 pub use crate::ids::{Task, TaskId};
 use crate::kubernetes::cluster::{Container, PodEvent};
@@ -262,7 +262,7 @@ impl World {
         self.nested_starts -= 1;
     }
 
-    /// A task whose work on a shared processor has ended goes on, unless its server died just now.
+    /// Continues a task from the agenda, unless its replica has failed in the meantime.
     pub(crate) fn go_on(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
         if self.requests.tasks.get(id).is_some() {
             self.run(cx, id);
@@ -379,10 +379,7 @@ impl World {
         let work = if is_warming_up { self.servers.while_warming_up(cx.now, of, work) } else { work };
         match cgroup {
             None => _ = cx.after(work, Event::Step(id)),
-            Some(cgroup) => {
-                self.servers.start_job(cx, cgroup, Job::Task(id), work);
-                self.note(id, WaitOrFailure::Wait(Kind::Contention, cx.now + work), None);
-            }
+            Some(cgroup) => self.start_thread(cx, id, cgroup, work),
         }
         self.note_longer(id, Kind::Contention, usual, crowded);
         self.note_longer(id, Kind::SlowServer, crowded, work);
@@ -399,7 +396,7 @@ impl World {
         }
         let task = &mut self.requests.tasks[id];
         task.at += 1;
-        if works && self.fast_path && self.finish_fast_path(cx, id) {
+        if works && self.fast_path && self.finish_fast_path(cx, id, true) {
             return;
         }
         let task = &mut self.requests.tasks[id];
@@ -411,21 +408,42 @@ impl World {
         self.run(cx, id);
     }
 
-    /// Continues the tasks and start-ups whose CPU work has ended on a replica's node.
+    /// Gives a task's CPU work to the scheduler of its node.
+    #[inline(never)]
+    fn start_thread(&mut self, cx: &mut Cx<'_, World>, id: TaskId, cgroup: CgroupId, work: SimDuration) {
+        self.servers.start_job(cx, cgroup, Job::Task(id), work);
+        self.note_delayed_threads();
+    }
+
+    #[inline(always)]
+    fn note_delayed_threads(&mut self) {
+        while let Some((task, on_time)) = self.servers.cpus.pop_delayed() {
+            self.note(task, WaitOrFailure::Wait(Kind::Contention, on_time), None);
+        }
+    }
+
+    /// Handles the CPU timer of a replica's node, and continues the task or start-up whose work has ended.
+    #[inline(never)]
     pub(crate) fn share(&mut self, cx: &mut Cx<'_, World>, of: ReplicaId) {
-        let mut started = Vec::new();
-        self.servers.finish_jobs(cx, of, |replica, job| match job {
-            Job::Task(done) => {
-                self.requests.tasks[done].at += 1;
-                self.agenda.push_back(Due::Run(done));
+        let job = self.servers.finish_job(cx, of);
+        self.note_delayed_threads();
+        match job {
+            Some(Job::Task(id)) => {
+                self.requests.tasks[id].at += 1;
+                self.requests.note_running(cx.now, id);
+                if !(self.fast_path && self.finish_fast_path(cx, id, false)) {
+                    self.run(cx, id);
+                }
             }
-            Job::Startup { is_last } => started.extend(is_last.then_some(replica)),
-        });
-        for pod in started.into_iter().filter_map(|replica| self.servers[replica].pod) {
-            // A container that is being stopped never listens.
-            if self.cluster[pod].container == Container::Running {
-                self.cluster.schedule_pod(cx, pod, SimDuration::ZERO, PodEvent::Listen);
+            Some(Job::Startup { is_last: true }) => {
+                // A container that is being stopped never listens.
+                if let Some(pod) = self.servers[of].pod
+                    && self.cluster[pod].container == Container::Running
+                {
+                    self.cluster.schedule_pod(cx, pod, SimDuration::ZERO, PodEvent::Listen);
+                }
             }
+            _ => {}
         }
     }
 

@@ -415,7 +415,7 @@ impl Replica {
         self.held_max = common.requests_max(taken, self.connected);
     }
 
-    /// Whether it does work as it comes: a healthy program of normal speed, with a core for each worker.
+    /// Whether its requests can take the fast path: it is healthy, warm and of normal speed.
     #[inline(always)]
     pub(crate) fn is_plain(&self) -> bool {
         self.reachability == Reachability::Listening
@@ -425,7 +425,6 @@ impl Replica {
             && self.settings.speed.to_bits() == 1_f64.to_bits()
             && self.settings.error_rate.to_bits() == 0
             && self.held_max == u32::MAX
-            && self.cgroup.is_none()
             && self.warming_since.is_none()
     }
 

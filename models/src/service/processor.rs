@@ -45,19 +45,33 @@ impl Replica {
     ///
     /// The gauges count whole cores. A fraction of a core is added when it ends, as one core for that fraction of the
     /// time.
-    #[inline]
+    #[inline(always)]
     fn set_usage(&mut self, now: Time, total: &mut TimeWeighted, (cores, fraction): Usage) {
+        if self.part_core.1 | fraction > 0 {
+            self.set_part_core(now, total, fraction);
+        }
+        let earlier = self.working.value();
+        if cores == earlier + 1 {
+            total.rise(now);
+            self.working.rise(now);
+        } else if cores + 1 == earlier {
+            total.fall(now);
+            self.working.fall(now);
+        } else if cores != earlier {
+            total.set(now, total.value() - earlier + cores);
+            self.working.set(now, cores);
+        }
+    }
+
+    #[inline(never)]
+    fn set_part_core(&mut self, now: Time, total: &mut TimeWeighted, fraction: u32) {
         let (since, earlier) = std::mem::replace(&mut self.part_core, (now, fraction));
         if earlier > 0 {
             let until = since + now.since(since).scale(f64::from(earlier) / 1e6);
-            for gauge in [&mut self.working, &mut *total] {
+            for gauge in [&mut self.working, total] {
                 gauge.rise(since);
                 gauge.fall(until);
             }
-        }
-        if cores != self.working.value() {
-            total.set(now, total.value() - self.working.value() + cores);
-            self.working.set(now, cores);
         }
     }
 }
@@ -82,8 +96,8 @@ impl Servers {
         self.replicas[id].cgroup.take().into_iter().for_each(|cgroup| self.cpus.remove(cgroup));
     }
 
-    /// Starts a thread in a control group.
-    #[inline]
+    /// Starts a thread in a control group. The caller must then record the delayed tasks.
+    #[inline(always)]
     pub(crate) fn start_job(&mut self, cx: &mut Cx<'_, World>, cgroup: CgroupId, job: Job, work: SimDuration) {
         self.cpus.start(cx.now, cgroup, job, work);
         self.reschedule(cx, cgroup);
@@ -96,21 +110,23 @@ impl Servers {
         for thread in 1..=threads {
             self.cpus.start(cx.now, cgroup, Job::Startup { is_last: thread == threads }, duration);
         }
-        self.reschedule(cx, cgroup);
+        self.reschedule_and_wake(cx, cgroup);
     }
 
-    /// Handles the CPU timer of a replica's node, and passes each job that has ended there to `done`.
-    #[inline]
-    pub(crate) fn finish_jobs(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId, done: impl FnMut(ReplicaId, Job)) {
+    /// Handles the CPU timer of a replica's node, and returns the job of that replica that has ended, if one has. The
+    /// caller must then record the delayed tasks.
+    #[inline(always)]
+    pub(crate) fn finish_job(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId) -> Option<Job> {
         let cgroup = self.replicas[id].cgroup.expect("only a control group with threads sets a CPU timer");
-        self.cpus.finish(cx.now, cgroup, done);
-        self.reschedule(cx, cgroup);
+        let (due, job) = self.cpus.finish(cx.now, cgroup);
+        self.reschedule(cx, due);
+        job
     }
 
     /// Ends all CPU work of a replica.
     pub(crate) fn stop_jobs(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId) {
         match self.replicas[id].cgroup {
-            Some(cgroup) if self.cpus.stop(cx.now, cgroup) => self.reschedule(cx, cgroup),
+            Some(cgroup) if self.cpus.stop(cx.now, cgroup) => self.reschedule_and_wake(cx, cgroup),
             Some(_) => {}
             None => self.set_busy_cores(cx.now, id, 0),
         }
@@ -129,16 +145,29 @@ impl Servers {
         if let Some(cgroup) = self.replicas[id].cgroup
             && self.cpus.restrict(cx.now, cgroup, left)
         {
-            self.reschedule(cx, cgroup);
+            self.reschedule_and_wake(cx, cgroup);
         }
     }
 
+    /// Reschedules a node, and leaves the tasks that this delays to its timer.
+    #[inline(never)]
+    fn reschedule_and_wake(&mut self, cx: &mut Cx<'_, World>, cgroup: CgroupId) {
+        self.reschedule(cx, cgroup);
+        self.cpus.wake_for_delayed(cx, cgroup);
+    }
+
+    #[inline(always)]
     fn reschedule(&mut self, cx: &mut Cx<'_, World>, cgroup: CgroupId) {
         let (Servers { services, replicas, cpus }, now) = (self, cx.now);
-        cpus.reschedule(cx, cgroup, |id, usage| {
-            let replica = &mut replicas[id];
-            replica.set_usage(now, &mut services[replica.service].levels.working, usage);
-        });
+        cpus.reschedule(
+            cx,
+            cgroup,
+            #[inline(always)]
+            |id, usage| {
+                let replica = &mut replicas[id];
+                replica.set_usage(now, &mut services[replica.service].levels.working, usage);
+            },
+        );
     }
 
     /// The CPU time that `work` takes on a replica that may still be warming up.

@@ -41,8 +41,8 @@ impl World {
         self.dispatch(cx, id, replica);
     }
 
-    /// A task has reached its replica: if that has a free worker and the task begins with work, it is at it.
-    /// False if something else is to be seen to.
+    /// Starts a task that has reached its replica, if a worker is free and the first step is CPU work. Returns false
+    /// if the task needs the general path.
     #[inline(always)]
     pub(super) fn start_fast_path(&mut self, cx: &mut Cx<'_, World>, id: TaskId) -> bool {
         let World { requests, servers, .. } = self;
@@ -54,22 +54,28 @@ impl World {
         }
         let crowd = service.settings.contention * u64::from(replica.busy);
         let work = sampler.draw(&mut task.draws) + crowd;
-        task.working = true;
         replica.busy += 1;
         replica.taken += 1;
-        replica.working.rise(cx.now);
         service.levels.busy.rise(cx.now);
-        service.levels.working.rise(cx.now);
-        let (service, replica) = (replica.service, task.replica);
-        cx.emit(Fact::Started { service, replica, call: task.call, waited: SimDuration::ZERO });
-        cx.after(work, Event::Step(id));
+        let waited = SimDuration::ZERO;
+        cx.emit(Fact::Started { service: replica.service, replica: task.replica, call: task.call, waited });
+        match replica.cgroup {
+            None => {
+                task.working = true;
+                replica.working.rise(cx.now);
+                service.levels.working.rise(cx.now);
+                cx.after(work, Event::Step(id));
+            }
+            Some(cgroup) => self.start_thread(cx, id, cgroup, work),
+        }
         self.note_longer(id, Kind::Contention, SimDuration::ZERO, crowd);
         true
     }
 
-    /// A task's work is done: if that was its last step, its answer sets out. False if something else is to be seen to.
+    /// Sends the response of a task whose CPU work is done, if that was its last step. `own_core` says that the work
+    /// ran outside a control group. Returns false if the task needs the general path.
     #[inline(always)]
-    pub(super) fn finish_fast_path(&mut self, cx: &mut Cx<'_, World>, id: TaskId) -> bool {
+    pub(super) fn finish_fast_path(&mut self, cx: &mut Cx<'_, World>, id: TaskId, own_core: bool) -> bool {
         let World { requests, servers, transits, chaos, .. } = self;
         let &TaskRecord { call, attempt, replica: of, route, at, quality, .. } = &requests.tasks[id];
         let (replica, service) = servers.with_service(of);
@@ -78,8 +84,10 @@ impl World {
         if !is_last || !replica.is_plain() || chaos.links().are_disturbed() || matches!(transit, Transit::Drawn) {
             return false;
         }
-        replica.working.fall(cx.now);
-        service.levels.working.fall(cx.now);
+        if own_core {
+            replica.working.fall(cx.now);
+            service.levels.working.fall(cx.now);
+        }
         replica.busy -= 1;
         service.levels.busy.fall(cx.now);
         let others_wait = !replica.line.is_empty();
