@@ -1,7 +1,11 @@
 //! The outcomes of a call.
 
+mod detail;
+
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+pub use detail::{DependencyStatus, ErrorClass, ErrorDetail, ErrorStatuses, validate_status};
 
 use crate::support::labelled::labelled;
 

@@ -49,6 +49,7 @@ pub(crate) fn breakers(file: &str) -> Vec<Case> {
             slow: SimDuration::from_millis(case.slow_ms),
             wait: SimDuration::from_millis(case.open_wait_ms),
             trials: case.permitted_half_open,
+            ..CircuitBreaker::default()
         };
         let mut breaker = Breaker::new(settings, Time::ZERO);
         for event in &case.events {

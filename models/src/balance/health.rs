@@ -11,10 +11,11 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SimDuration, Time};
+use sim_core::{SettingsError, SimDuration, Time};
 
 use super::BackendId;
-use crate::outcome::Outcome;
+use crate::outcome::{ErrorDetail, Outcome, validate_status};
+use crate::support::refuse::refuse;
 
 /// Passive health checks, as in nginx: temporarily ejects replicas whose calls fail.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -28,16 +29,35 @@ pub struct PassiveHealth {
     /// Which outcomes count as failures. Default: `NoAnswer`, which corresponds to `error timeout` in nginx. Upstream:
     /// nginx `proxy_next_upstream`.
     pub counts: FailureKind,
+    /// Statuses of responses that also count as failures, such as `[502, 503]`. Default: none. Upstream: nginx
+    /// `proxy_next_upstream http_503`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub statuses: Vec<u16>,
 }
 
 impl Default for PassiveHealth {
     fn default() -> PassiveHealth {
-        PassiveHealth { max_fails: 1, fail_timeout: SimDuration::from_secs(10), counts: FailureKind::NoAnswer }
+        PassiveHealth {
+            max_fails: 1,
+            fail_timeout: SimDuration::from_secs(10),
+            counts: FailureKind::NoAnswer,
+            statuses: Vec::new(),
+        }
     }
 }
 
 impl PassiveHealth {
-    /// Whether this end of a call counts against the backend.
+    /// Validates the settings.
+    pub fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(
+            self.counts == FailureKind::Any && !self.statuses.is_empty(),
+            "statuses",
+            "has no effect with `counts: Any`, which includes every status"
+        );
+        self.statuses.iter().try_for_each(|status| validate_status(*status)).map_err(|error| error.under("statuses"))
+    }
+
+    /// Whether an outcome counts as a failure of the backend, whatever its status.
     pub(crate) fn is_failure(&self, outcome: Outcome) -> bool {
         match self.counts {
             FailureKind::NoAnswer => {
@@ -130,11 +150,12 @@ impl HealthRecords {
         self.shut_out_if_due(id)
     }
 
-    /// A call to the backend ended. True if it is shut out now or was before.
-    pub(crate) fn settled(&mut self, now: Time, id: BackendId, outcome: Outcome) -> bool {
+    /// Records the outcome of a call. Returns whether the backend is ejected, or was until now.
+    pub(crate) fn settled(&mut self, now: Time, id: BackendId, outcome: Outcome, detail: Option<ErrorDetail>) -> bool {
         let now = whole_seconds(now);
         let record = &mut self.records[id.index()];
-        if self.settings.is_failure(outcome) {
+        let is_listed = matches!(detail, Some(ErrorDetail::Status(status)) if self.settings.statuses.contains(&status));
+        if is_listed || self.settings.is_failure(outcome) {
             record.fails = record.fails.saturating_add(1);
             record.failed_at = now;
             record.checked_at = now;

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use super::BackendId;
-use crate::outcome::Outcome;
+use crate::outcome::{ErrorClass, ErrorDetail, Outcome};
 use crate::support::refuse::refuse;
 
 /// Envoy outlier detection: temporarily ejects replicas that perform far worse than the rest.
@@ -22,6 +22,10 @@ pub struct Outliers {
     /// Number of consecutive failures that ejects a replica; 0 disables this rule. Default: 5. Upstream: Envoy
     /// `consecutive_5xx`.
     pub in_a_row: u32,
+    /// Number of consecutive gateway errors that ejects a replica: status 502, 503 or 504, or no response. If omitted,
+    /// this rule is disabled. Upstream: Envoy `consecutive_gateway_failure`, Istio `consecutiveGatewayErrors`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gateway_errors: Option<u32>,
     /// Interval between sweeps, which compare success rates and return ejected replicas. Default: 10s. Upstream: Envoy
     /// `outlier_detection.interval`.
     pub interval: SimDuration,
@@ -56,6 +60,7 @@ impl Default for Outliers {
     fn default() -> Outliers {
         Outliers {
             in_a_row: 5,
+            gateway_errors: None,
             interval: SimDuration::from_secs(10),
             ejection: SimDuration::from_secs(30),
             ejection_max: SimDuration::from_secs(300),
@@ -72,6 +77,13 @@ impl Default for Outliers {
 impl Outliers {
     /// Says what is wrong with the settings, if anything.
     pub fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.gateway_errors == Some(0), "gateway_errors", "must be at least 1");
+        refuse!(
+            self.in_a_row > 0 && self.gateway_errors.is_some_and(|count| count >= self.in_a_row),
+            "gateway_errors",
+            "has no effect unless it is less than `in_a_row` ({}), or `in_a_row` is 0",
+            self.in_a_row
+        );
         refuse!(self.interval == SimDuration::ZERO, "interval", "must be longer than 0s");
         refuse!(self.ejection == SimDuration::ZERO, "ejection", "must be longer than 0s");
         refuse!(
@@ -95,6 +107,7 @@ impl Outliers {
 #[derive(Clone, Copy, Debug, Default)]
 struct Record {
     in_a_row: u32,
+    gateway_errors: u32,
     /// In this interval.
     requests: u32,
     failures: u32,
@@ -249,22 +262,28 @@ impl OutlierRecords {
     }
 
     /// Records the outcome of a call, and returns whether it ejected the backend.
-    pub(crate) fn settled(&mut self, now: Time, id: BackendId, outcome: Outcome) -> bool {
+    pub(crate) fn settled(&mut self, now: Time, id: BackendId, outcome: Outcome, detail: Option<ErrorDetail>) -> bool {
         let record = &mut self.records[id.index()];
         if outcome == Outcome::Cancelled || record.ejected.is_some() {
             return false;
         }
         record.requests += 1;
-        if !outcome.is_failure() {
-            record.in_a_row = 0;
+        // Envoy counts only 5xx responses and missing responses, so a replica that sheds load with 429 stays in.
+        let Some(detail) = detail.filter(|detail| *detail != ErrorDetail::Status(429)) else {
+            (record.in_a_row, record.gateway_errors) = (0, 0);
             return false;
-        }
+        };
         record.failures += 1;
         record.in_a_row += 1;
-        if record.in_a_row != self.settings.in_a_row {
+        record.gateway_errors = if ErrorClass::GatewayError.contains(detail) { record.gateway_errors + 1 } else { 0 };
+        if Some(record.gateway_errors) == self.settings.gateway_errors {
+            record.gateway_errors = 0;
+            record.in_a_row %= self.settings.in_a_row.max(1);
+        } else if record.in_a_row == self.settings.in_a_row {
+            record.in_a_row = 0;
+        } else {
             return false;
         }
-        record.in_a_row = 0;
         self.apply_due_update(now);
         let is_ejected = self.eject(now, id.index());
         if is_ejected {

@@ -13,6 +13,7 @@ use super::{
     BackendId, Backends, Balance, Choice, Follows, Locality, Outliers, PassiveHealth, Picked, Settled, SlowStart,
     WhenFull,
 };
+use crate::outcome::ErrorDetail;
 use crate::place::{Place, Reachability};
 
 /// Backends, their balancer, and their health as their calls show it.
@@ -325,17 +326,29 @@ impl Pool {
         picked
     }
 
-    /// Takes in how a picked call ended. Panics if that call was not in flight.
+    /// Records how a picked call ended. Panics if that call was not in flight.
     #[inline(always)]
     pub fn settle(&mut self, now: Time, picked: Picked, settled: Settled) {
+        self.settle_with(now, picked, settled, || ErrorDetail::of(settled.outcome));
+    }
+
+    /// As [`settle`](Self::settle), with the detail of a failure. Only health checks and outlier detection ask for it.
+    #[inline(always)]
+    pub(crate) fn settle_with(
+        &mut self,
+        now: Time,
+        picked: Picked,
+        settled: Settled,
+        detail: impl Fn() -> Option<ErrorDetail>,
+    ) {
         self.backends.disconnect(picked.backend);
         if let Some(health) = &mut self.health
-            && health.settled(now, picked.backend, settled.outcome)
+            && health.settled(now, picked.backend, settled.outcome, detail())
         {
             self.reopen(picked.backend);
         }
         if let Some(outliers) = &mut self.outliers
-            && outliers.settled(now, picked.backend, settled.outcome)
+            && outliers.settled(now, picked.backend, settled.outcome, detail())
         {
             self.reopen(picked.backend);
         }

@@ -26,7 +26,7 @@ use sim_core::strategy::CandidateChange;
 use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Admit, CallContext, Effect, Policy, Report, Settings, Settle, Turn};
-use crate::outcome::Outcome;
+use crate::outcome::{ErrorClass, ErrorDetail, Outcome};
 use crate::reading::{Kind, Reading};
 use crate::support::refuse::refuse;
 
@@ -53,6 +53,10 @@ pub struct CircuitBreaker {
     /// Number of trial calls allowed in the half-open state. Default: 10. Upstream: resilience4j
     /// `permittedNumberOfCallsInHalfOpenState`.
     pub trials: u32,
+    /// Class of errors that count as failures, such as `GatewayError`. Other errors count as successes, but a call that
+    /// finds no replica is always a failure. Default: all errors. Upstream: resilience4j `recordFailurePredicate`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub counts: Option<ErrorClass>,
 }
 
 /// The window of calls that a circuit breaker evaluates.
@@ -79,6 +83,7 @@ impl Default for CircuitBreaker {
             slow: minute,
             wait: minute,
             trials: 10,
+            counts: None,
         }
     }
 }
@@ -90,12 +95,12 @@ impl Settings for CircuitBreaker {
             "window",
             "the size must be at least 1"
         );
-        let CircuitBreaker { window, wait, trials, .. } = *self;
+        let CircuitBreaker { window, wait, trials, counts, .. } = *self;
         refuse!(
             matches!(window, Window::InARow(_))
-                && *self != CircuitBreaker { window, wait, trials, ..Default::default() },
+                && *self != CircuitBreaker { window, wait, trials, counts, ..Default::default() },
             "window",
-            "InARow can only be combined with `wait` and `trials`"
+            "InARow can only be combined with `wait`, `trials` and `counts`"
         );
         refuse!(self.minimum_calls == 0, "minimum_calls", "must be at least 1");
         refuse!(self.failures == Ratio::ZERO, "failures", "must be greater than 0%");
@@ -104,7 +109,7 @@ impl Settings for CircuitBreaker {
         refuse!(self.slow_calls > Ratio::ONE, "slow_calls", "must be at most 100%, found {}", self.slow_calls);
         refuse!(self.wait == SimDuration::ZERO, "wait", "must be longer than 0s");
         refuse!(self.trials == 0, "trials", "must be at least 1");
-        Ok(())
+        counts.map_or(Ok(()), ErrorClass::validate).map_err(|error| error.under("counts"))
     }
 
     forward_check!();
@@ -356,11 +361,23 @@ impl Policy for Breaker {
     }
 
     fn settle(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome) -> Settle {
+        if let Some(detail) = ErrorDetail::of(outcome) {
+            return self.settle_error(now, call, outcome, detail);
+        }
         let before = self.state;
         match outcome {
             Outcome::Cancelled => self.called_off(),
-            _ => self.ended(now, outcome.is_failure(), now.since(Time::ZERO + call.memo.span)),
+            _ => self.ended(now, false, now.since(Time::ZERO + call.memo.span)),
         }
+        self.tell(before, call);
+        Settle::Deliver(outcome)
+    }
+
+    fn settle_error(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome, detail: ErrorDetail) -> Settle {
+        let before = self.state;
+        let counts =
+            detail == ErrorDetail::NoReplica || self.settings.counts.is_none_or(|class| class.contains(detail));
+        self.ended(now, counts, now.since(Time::ZERO + call.memo.span));
         self.tell(before, call);
         Settle::Deliver(outcome)
     }

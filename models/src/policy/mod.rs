@@ -47,7 +47,7 @@ pub use retry::{CapAt, Jitter, Memory, Retry};
 pub use timeout::Timeout;
 
 use crate::ids::CallId;
-use crate::outcome::Outcome;
+use crate::outcome::{ErrorDetail, Outcome};
 use crate::reading::Reading;
 
 /// A resilience policy: a layer around calls. See the [module documentation](self) for the contract.
@@ -66,6 +66,18 @@ pub trait Policy: DynClone {
 
     /// Called when an attempt that this layer admitted or retried ends. Returns what to do with the outcome.
     fn settle(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome) -> Settle;
+
+    /// Called instead of [`settle`](Self::settle) when the attempt failed, with the status or the transport error. The
+    /// default ignores the detail and calls `settle`. A policy that wraps another must forward this method.
+    fn settle_error(
+        &mut self,
+        now: Time,
+        call: &mut CallContext<'_>,
+        outcome: Outcome,
+        _detail: ErrorDetail,
+    ) -> Settle {
+        self.settle(now, call, outcome)
+    }
 
     /// Called when the timer that this layer set for the call expires. The default does nothing.
     fn wake(&mut self, _now: Time, _call: &mut CallContext<'_>) -> Wake {
@@ -93,6 +105,21 @@ pub trait Policy: DynClone {
 }
 
 dyn_clone::clone_trait_object!(Policy);
+
+/// Calls [`Policy::settle_error`] if the outcome has a detail, and otherwise [`Policy::settle`].
+#[inline]
+pub(crate) fn settle(
+    policy: &mut dyn Policy,
+    now: Time,
+    call: &mut CallContext<'_>,
+    outcome: Outcome,
+    detail: Option<ErrorDetail>,
+) -> Settle {
+    match detail {
+        Some(detail) => policy.settle_error(now, call, outcome, detail),
+        None => policy.settle(now, call, outcome),
+    }
+}
 
 /// The current values of a policy's metrics. Each array follows the order of [`Settings::readings`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

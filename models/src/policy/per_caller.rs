@@ -10,7 +10,7 @@ use std::ops::Add;
 use sim_core::Time;
 
 use super::{Admit, CallContext, CallState, Policy, Report, Settle, Wake};
-use crate::outcome::Outcome;
+use crate::outcome::{ErrorDetail, Outcome};
 
 /// An instance for each caller.
 #[derive(Clone)]
@@ -51,6 +51,10 @@ impl Policy for PerCaller {
 
     fn settle(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome) -> Settle {
         self.of(call).settle(now, call, outcome)
+    }
+
+    fn settle_error(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome, detail: ErrorDetail) -> Settle {
+        self.of(call).settle_error(now, call, outcome, detail)
     }
 
     fn wake(&mut self, now: Time, call: &mut CallContext<'_>) -> Wake {

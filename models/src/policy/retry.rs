@@ -9,6 +9,7 @@
 //! - gRPC A6: ±20% jitter, applied after the cap.
 //! - resilience4j: the cap is applied after the jitter.
 //! - nginx's `proxy_next_upstream`: `elsewhere`, without backoff.
+//! - Envoy's `retry_on`: see [`ErrorClass`].
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -18,7 +19,7 @@ use sim_core::{Draw, Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use super::budget::{Budget, BudgetBalance};
 use super::{Admit, CallContext, FastPathHint, Policy, Report, Settings, Settle, To};
-use crate::outcome::Outcome;
+use crate::outcome::{ErrorClass, ErrorDetail, Outcome};
 use crate::reading::{Kind, Reading};
 use crate::support::refuse::refuse;
 
@@ -49,6 +50,10 @@ pub struct Retry {
     /// Outcomes that are retried. Default: Error, QueueFull, Shed, Timeout, Refused, Reset, Lost, NoBackend and
     /// Dependency. Upstream: gRPC `retryPolicy.retryableStatusCodes`.
     pub on: Vec<Outcome>,
+    /// Classes of errors that are retried, instead of `on`, such as `[ConnectFailure, Status(503)]`. Default: none, so
+    /// `on` applies. Upstream: Envoy `retry_on` and nginx `proxy_next_upstream`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub retry_on: Vec<ErrorClass>,
     /// Number of retries sent to the same replica before the balancer picks again, as in HAProxy before a redispatch.
     /// Default: 0.
     pub same_server: u32,
@@ -118,6 +123,7 @@ impl Default for Retry {
                 Outcome::NoBackend,
                 Outcome::Dependency,
             ],
+            retry_on: Vec::new(),
             same_server: 0,
             elsewhere: false,
             retry_after: true,
@@ -170,6 +176,12 @@ impl Settings for Retry {
             "must list only failures, not Ok, Degraded, Wrong, Invalid or Cancelled"
         );
         refuse!(
+            !self.retry_on.is_empty() && self.on != Retry::default().on,
+            "retry_on",
+            "set either `on` or `retry_on`, not both"
+        );
+        self.retry_on.iter().try_for_each(|class| class.validate()).map_err(|error| error.under("retry_on"))?;
+        refuse!(
             self.same_server >= self.attempts.max(1),
             "same_server",
             "{} must be at most the number of retries that `attempts` allows ({})",
@@ -207,6 +219,16 @@ impl Settings for Retry {
                 format!("\"{wait}\""),
                 format!("raise the initial retry backoff to {wait}"),
             ));
+        }
+        let covers = |detail| self.retry_on.iter().any(|class| class.contains(detail));
+        let wider = [
+            (ErrorDetail::Reset, ErrorClass::NoResponse, "also retry calls that get no response"),
+            (ErrorDetail::Status(503), ErrorClass::Status(503), "also retry responses with status 503"),
+        ];
+        for (_, class, about) in wider.into_iter().filter(|(detail, ..)| !self.retry_on.is_empty() && !covers(*detail))
+        {
+            let classes = [&self.retry_on[..], &[class]].concat();
+            levers.push(CandidateChange::new("retry_on", format!("{classes:?}"), about));
         }
         if !self.elsewhere {
             levers.push(CandidateChange::new("elsewhere", true, "retry on another replica").of_choice());
@@ -251,27 +273,10 @@ impl Retrying {
         }
         self.purses.get_mut(index)
     }
-}
 
-impl Policy for Retrying {
-    fn habit(&self) -> FastPathHint {
-        let is_simple = self.settings.memory == Memory::PerCall && self.settings.budget.is_none();
-        if is_simple { FastPathHint::Passes } else { FastPathHint::None }
-    }
-
-    fn admit(&mut self, now: Time, call: &mut CallContext<'_>) -> Admit {
-        if let Some(purse) = self.purse(call.client) {
-            purse.began(now);
-        }
-        if self.settings.memory == Memory::PerClient {
-            call.memo.span = self.last_by_client.get(call.client as usize).copied().unwrap_or(SimDuration::ZERO);
-        }
-        Admit::Pass
-    }
-
-    fn settle(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome) -> Settle {
+    /// Retries a retryable outcome if attempts and budget remain, and otherwise delivers it.
+    fn decide(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome, is_retried: bool) -> Settle {
         call.memo.count += 1;
-        let is_retried = self.retried[outcome as usize];
         let may = is_retried && call.memo.count < self.settings.attempts;
         let mut pays = may;
         if let Some(purse) = self.purse(call.client) {
@@ -305,6 +310,38 @@ impl Policy for Retrying {
             false => To::Any,
         };
         Settle::Retry { after, to, is_told: self.settings.retry_after }
+    }
+}
+
+impl Policy for Retrying {
+    fn habit(&self) -> FastPathHint {
+        let is_simple = self.settings.memory == Memory::PerCall && self.settings.budget.is_none();
+        if is_simple { FastPathHint::Passes } else { FastPathHint::None }
+    }
+
+    fn admit(&mut self, now: Time, call: &mut CallContext<'_>) -> Admit {
+        if let Some(purse) = self.purse(call.client) {
+            purse.began(now);
+        }
+        if self.settings.memory == Memory::PerClient {
+            call.memo.span = self.last_by_client.get(call.client as usize).copied().unwrap_or(SimDuration::ZERO);
+        }
+        Admit::Pass
+    }
+
+    fn settle(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome) -> Settle {
+        match ErrorDetail::of(outcome) {
+            Some(detail) => self.settle_error(now, call, outcome, detail),
+            None => self.decide(now, call, outcome, false),
+        }
+    }
+
+    fn settle_error(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome, detail: ErrorDetail) -> Settle {
+        let is_retried = match &self.settings.retry_on[..] {
+            [] => self.retried[outcome as usize],
+            classes => classes.iter().any(|class| class.contains(detail)),
+        };
+        self.decide(now, call, outcome, is_retried)
     }
 
     fn report(&self) -> Option<Report> {

@@ -1,7 +1,8 @@
 //! Compiles endpoints and call sites into the plan that requests execute.
 
-use language::schema::{Call, Key, Short, Step, Usage, Way};
+use language::schema::{Call, Key, Short, Step, Usage, Way, walk};
 use models::component::Component;
+use models::outcome::Outcome;
 use models::policy::{CallPolicy, Timeout};
 use models::requests::plan::{Asks, By, Plan, SiteId, Step as Compiled, Wanted};
 use models::service::ServiceId;
@@ -21,6 +22,17 @@ pub(super) struct Planned {
     pub(super) components: Vec<Vec<SiteId>>,
 }
 
+/// The status of each step that responds with an error, depth first.
+fn answer_statuses(steps: &[Step]) -> Vec<Option<u16>> {
+    let mut statuses = Vec::new();
+    walk("", steps, &mut |_, step| match step {
+        Step::Fail(status) => statuses.push(Some(*status)),
+        Step::Answer(Outcome::Error) => statuses.push(None),
+        _ => {}
+    });
+    statuses
+}
+
 impl Assembly<'_> {
     /// Adds endpoints and call sites in the order of the layout.
     pub(super) fn plan(&self) -> Planned {
@@ -28,11 +40,14 @@ impl Assembly<'_> {
         let mut plan = Plan::default();
         for (index, service) in services.values().enumerate() {
             service.endpoints.keys().for_each(|_| _ = plan.endpoint(ServiceId(index as u16)));
+            plan.set_statuses(ServiceId(index as u16), service.statuses);
         }
         for (name, service) in services {
             for (endpoint, steps) in &service.endpoints {
-                let steps = self.steps(&mut plan, steps);
-                plan.define(self.layout.endpoint(&format!("{name}/{endpoint}")), steps);
+                let id = self.layout.endpoint(&format!("{name}/{endpoint}"));
+                let compiled = self.steps(&mut plan, steps);
+                plan.define(id, compiled);
+                plan.set_answer_statuses(id, &answer_statuses(steps));
             }
         }
         let mut entries = Vec::new();
@@ -92,6 +107,7 @@ impl Assembly<'_> {
                 Compiled::Predict(Skill::new(accuracy.fraction(), correlation.fraction()))
             }
             Step::Answer(outcome) => Compiled::Answer(*outcome),
+            Step::Fail(_) => Compiled::Answer(Outcome::Error),
             Step::Branch(ways) => self.branch(plan, By::Chance, ways),
             Step::ByDifficulty { ways, mistakes } => {
                 self.branch(plan, By::Difficulty { mistakes: mistakes.fraction() }, ways)

@@ -123,7 +123,16 @@ impl TrialFault {
         if let Some((what, target)) = self.fault(&loaded.scenario) {
             let lasts = (!matches!(what, Disruption::Flush(_))).then_some(LASTS);
             let when = Schedule::At(At(strike));
-            scenario.faults.push(Fault { name: None, what, target, from: Target::default(), when, lasts, until: None });
+            scenario.faults.push(Fault {
+                name: None,
+                what,
+                target,
+                from: Target::default(),
+                when,
+                lasts,
+                until: None,
+                status: None,
+            });
         }
         let problems = validate::validate(&scenario, &loaded.inputs);
         (!problems.iter().any(|problem| problem.path.starts_with("faults"))).then_some((scenario, strike))

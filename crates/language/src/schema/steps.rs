@@ -92,6 +92,8 @@ pub enum Step {
     ByLength(Vec<Short>),
     /// Ends the request with this outcome: Ok, Degraded, Invalid (a client error) or Error.
     Answer(Outcome),
+    /// Ends the request with an error that has this HTTP status: 429, or from 500 to 599.
+    Fail(u16),
     /// Performs an operation on one of `components`, such as a cache read. The component decides whether the nested
     /// steps run.
     Use(Usage),
@@ -222,7 +224,7 @@ impl Step {
                 of
             }
             Step::Work(_) | Step::RecordedWork | Step::Sleep(_) | Step::Predict { .. } | Step::Answer(_) => &[],
-            Step::Branch(_) | Step::ByDifficulty { .. } | Step::ByLength(_) | Step::Use(_) => &[],
+            Step::Branch(_) | Step::ByDifficulty { .. } | Step::ByLength(_) | Step::Use(_) | Step::Fail(_) => &[],
         }
     }
 

@@ -244,6 +244,7 @@ impl<'a> Traffic<'a> {
                 visit.answered += if outcome.is_ok() { reach } else { 0.0 };
                 0.0
             }
+            Step::Fail(_) => 0.0,
             // How long prompts are is not certain.
             Step::ByLength(_) => reach,
             Step::Branch(ways) | Step::ByDifficulty { ways, .. } => {

@@ -30,6 +30,7 @@ impl Check<'_> {
         }
         for (index, fault) in scenario.faults.iter().enumerate() {
             self.surroundings(&format!("faults[{index}].what"), fault);
+            self.status(&format!("faults[{index}].status"), fault);
         }
         self.waits();
         self.at_most("steady_state", "checks", scenario.steady_state.len(), CHECKS_MAX);
@@ -39,6 +40,24 @@ impl Check<'_> {
         if scenario.guard && (scenario.steady_state.is_empty() || scenario.faults.is_empty()) {
             let missing = if scenario.faults.is_empty() { "faults" } else { "steady_state" };
             self.invalid("guard", format!("`guard` requires at least one entry in `{missing}`"));
+        }
+    }
+
+    /// Checks that a fault with a `status` injects errors into the responses of a service.
+    fn status(&mut self, path: &str, fault: &Fault) {
+        let Some(status) = fault.status else { return };
+        if !matches!(fault.what, Disruption::Errors(_) | Disruption::BrownOut(_) | Disruption::Script(_)) {
+            self.invalid(
+                path,
+                format!("{} injects no error responses; use Errors, BrownOut or Script", fault.what.name()),
+            );
+        } else if fault.target.component.is_some() {
+            self.invalid(
+                path,
+                "a component's errors have no HTTP status; set `statuses.error` of the service that uses it",
+            );
+        } else {
+            self.model(path, models::outcome::validate_status(status));
         }
     }
 

@@ -22,6 +22,10 @@ impl Check<'_> {
         } else if service.cores.is_some() && matches!(service.discipline, models::service::Discipline::Sharing { .. }) {
             self.invalid(&format!("{path}.cores"), "set either `cores` or `discipline: Sharing(cores: …)`, not both");
         }
+        self.model(&format!("{path}.statuses"), service.statuses.validate());
+        if let Some(health) = &service.health {
+            self.model(&format!("{path}.health"), health.validate());
+        }
         if let Some(outliers) = &service.outliers {
             let path = format!("{path}.outliers");
             self.model(&path, outliers.validate());
@@ -65,14 +69,15 @@ impl Check<'_> {
             self.invalid(path, "a service must have at least one endpoint");
         }
         for (name, steps) in &service.endpoints {
-            // The path of the step after the latest `Answer`, which is unreachable.
-            let mut behind = String::new();
+            // The path of the step after the latest `Answer` or `Fail`, which is unreachable.
+            let (mut behind, mut last) = (String::new(), "");
             walk(&format!("{path}.endpoints.{}", key(name)), steps, &mut |path, step| {
                 if path == behind {
-                    self.invalid(path, "unreachable step: the preceding `Answer` ends the request");
+                    self.invalid(path, format!("unreachable step: the preceding `{last}` ends the request"));
                 }
-                if matches!(step, Step::Answer(_)) {
+                if matches!(step, Step::Answer(_) | Step::Fail(_)) {
                     behind = following(path);
+                    last = if let Step::Fail(_) = step { "Fail" } else { "Answer" };
                 }
                 self.step(path, step);
             });

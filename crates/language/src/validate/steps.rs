@@ -36,6 +36,7 @@ impl Check<'_> {
                     self.invalid(path, message);
                 }
             }
+            Step::Fail(status) => self.model(path, models::outcome::validate_status(*status)),
             Step::Vote { of, enough, weights, .. } => self.vote(path, of, *enough, weights),
             Step::Cascade { of, caught, false_alarms } => {
                 self.made(&format!("{path}.of"), of);

@@ -20,7 +20,7 @@ use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Setting
 use crate::ids::{CallId, ReplicaId, ReplicaSetId, ServiceId, SiteId};
 use crate::kubernetes::cluster::Source;
 use crate::kubernetes::scale::Scale;
-use crate::outcome::Outcome;
+use crate::outcome::{ErrorDetail, Outcome};
 use crate::policy::{Admit, CallContext, CallState, FastPathHint, Policy, Report, Settle, Wake};
 use crate::service::Shedding;
 use crate::support::refuse::refuse;
@@ -282,6 +282,29 @@ impl Exchange {
             stays
         });
     }
+
+    /// Settles a call on the policy that admitted it.
+    fn settle_where_admitted(
+        &mut self,
+        now: Time,
+        call: &mut CallContext<'_>,
+        outcome: Outcome,
+        detail: Option<ErrorDetail>,
+    ) -> Settle {
+        let number = self.passed.get(&call.id).copied().unwrap_or(0);
+        let settled = crate::policy::settle(self.get(number), now, call, outcome, detail);
+        // A cancelled call ends here, whatever the policy returns.
+        if (outcome == Outcome::Cancelled || matches!(settled, Settle::Deliver(_)))
+            && self.passed.remove(&call.id).is_some()
+            && let Some(other) = self.others.get_mut(&number)
+        {
+            other.open -= 1;
+            if other.open == 0 && number != self.latest()[0] {
+                self.tidy();
+            }
+        }
+        settled
+    }
 }
 
 impl Policy for Exchange {
@@ -308,19 +331,11 @@ impl Policy for Exchange {
     }
 
     fn settle(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome) -> Settle {
-        let number = self.passed.get(&call.id).copied().unwrap_or(0);
-        let settled = self.get(number).settle(now, call, outcome);
-        // A call that is ended from outside is not asked again, whatever the answer.
-        if (outcome == Outcome::Cancelled || matches!(settled, Settle::Deliver(_)))
-            && self.passed.remove(&call.id).is_some()
-            && let Some(other) = self.others.get_mut(&number)
-        {
-            other.open -= 1;
-            if other.open == 0 && number != self.latest()[0] {
-                self.tidy();
-            }
-        }
-        settled
+        self.settle_where_admitted(now, call, outcome, None)
+    }
+
+    fn settle_error(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome, detail: ErrorDetail) -> Settle {
+        self.settle_where_admitted(now, call, outcome, Some(detail))
     }
 
     fn wake(&mut self, now: Time, call: &mut CallContext<'_>) -> Wake {

@@ -1,0 +1,160 @@
+//! Carries the [`ErrorDetail`] of a failing attempt from where it fails to its caller's policies and load balancer.
+//!
+//! Events carry only an [`Outcome`], so the detail waits beside the call until that outcome arrives. A successful call
+//! never touches this state.
+
+use sim_core::Draw;
+
+use super::Requests;
+use super::call::Origin;
+use crate::chaos::Chaos;
+use crate::ids::{CallId, FaultId, InjectionId, TaskId};
+use crate::outcome::{ErrorDetail, ErrorStatuses, Outcome};
+use crate::service::{Effect, Servers};
+
+/// Separates the draw that attributes an error to a fault from the task's other draws.
+const ATTRIBUTION: u64 = 1 << 43;
+
+/// The details of failures that have not reached their callers yet, by the call's slot.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Details {
+    pending: Vec<Option<(CallId, Outcome, ErrorDetail)>>,
+    /// The detail of a fork that has just ended, until the call that sent it takes it.
+    from_fork: Option<ErrorDetail>,
+    /// The status of the errors that each fault injects, if it gives one.
+    injected: Vec<(FaultId, u16)>,
+}
+
+impl Details {
+    pub(crate) fn set_fault_status(&mut self, fault: FaultId, status: u16) {
+        self.injected.push((fault, status));
+    }
+
+    /// Sets the detail of the call's current attempt. It applies only if the attempt ends with `outcome`.
+    #[cold]
+    pub(crate) fn set(&mut self, id: CallId, outcome: Outcome, detail: ErrorDetail) {
+        if self.pending.len() <= id.index() {
+            self.pending.resize(id.index() + 1, None);
+        }
+        self.pending[id.index()] = Some((id, outcome, detail));
+    }
+
+    fn pending(&self, id: CallId, outcome: Outcome) -> Option<ErrorDetail> {
+        let (call, expected, detail) = (*self.pending.get(id.index())?)?;
+        (call == id && expected == outcome).then_some(detail)
+    }
+
+    /// Returns the detail of an attempt that ends with `outcome`, or `None` if that is not a failure.
+    #[inline]
+    pub(crate) fn get(&self, id: CallId, outcome: Outcome) -> Option<ErrorDetail> {
+        if outcome == Outcome::Ok { None } else { self.pending(id, outcome).or(ErrorDetail::of(outcome)) }
+    }
+
+    /// As [`get`](Self::get), and clears the detail for the next attempt.
+    #[cold]
+    pub(crate) fn take(&mut self, id: CallId, outcome: Outcome) -> Option<ErrorDetail> {
+        let detail = self.get(id, outcome);
+        self.clear(id);
+        detail
+    }
+
+    /// Returns the detail of the fork that has just ended with `outcome`.
+    pub(super) fn take_from_fork(&mut self, outcome: Outcome) -> Option<ErrorDetail> {
+        self.from_fork.take().or(ErrorDetail::of(outcome))
+    }
+
+    fn clear(&mut self, id: CallId) {
+        if let Some(pending) = self.pending.get_mut(id.index()) {
+            *pending = None;
+        }
+    }
+}
+
+impl Requests {
+    /// The call that still waits for a task, and the statuses of the task's service.
+    fn responding(&self, id: TaskId) -> Option<(CallId, ErrorStatuses)> {
+        let task = self.tasks.get(id)?;
+        let call = self.calls.get(task.call).filter(|call| call.awaits(task.attempt))?;
+        Some((task.call, self.plan.statuses(self.plan.sites[call.site].service)))
+    }
+
+    /// Sets the status of a task's response, if it fails with `outcome`.
+    #[cold]
+    pub(super) fn set_status(&mut self, id: TaskId, outcome: Outcome, status: u16) {
+        if let Some((call, _)) = self.responding(id) {
+            self.details.set(call, outcome, ErrorDetail::Status(status));
+        }
+    }
+
+    /// Gives a failed response its service's status for `outcome`, unless it already has a status.
+    #[cold]
+    pub(super) fn default_status(&mut self, id: TaskId, outcome: Outcome) {
+        let (Some((call, statuses)), Some(detail)) = (self.responding(id), ErrorDetail::of(outcome)) else { return };
+        if matches!(self.details.pending(call, outcome), Some(ErrorDetail::Status(_))) {
+            return;
+        }
+        let status = match outcome {
+            Outcome::Error => statuses.error,
+            Outcome::QueueFull | Outcome::Shed => statuses.overload,
+            // A task that fails at a component ends with the component's outcome, such as `Timeout`.
+            _ => statuses.dependency.translate(detail),
+        };
+        self.details.set(call, outcome, ErrorDetail::Status(status));
+    }
+
+    /// Clears the status of a task that has recovered from a failure.
+    #[cold]
+    pub(super) fn clear_status(&mut self, id: TaskId) {
+        if let Some((call, _)) = self.responding(id) {
+            self.details.clear(call);
+        }
+    }
+
+    /// Gives a task's error the status of the fault that caused it, if that has one.
+    #[cold]
+    pub(super) fn set_injected_status(&mut self, id: TaskId, servers: &Servers, chaos: &Chaos) {
+        let task = &self.tasks[id];
+        let Some(condition) = &servers[task.replica].condition else { return };
+        let unit = task.draws.branch(ATTRIBUTION).unit();
+        let injection = cause_of_error(condition.effects(), condition.base().error_rate, unit);
+        let fault = injection.and_then(|injection| chaos.fault_of(injection));
+        if let Some(&(_, status)) = self.details.injected.iter().find(|(known, _)| Some(*known) == fault) {
+            self.set_status(id, Outcome::Error, status);
+        }
+    }
+
+    /// Passes the detail of a failed call to the call that forked it, or to the task that made it.
+    #[cold]
+    pub(super) fn pass_detail_up(&mut self, origin: Origin, detail: ErrorDetail) {
+        match origin {
+            Origin::Fork(..) => self.details.from_fork = Some(detail),
+            Origin::Task(id, step) if self.tasks.get(id).is_some_and(|task| task.is_at(step)) => {
+                if let Some((_, statuses)) = self.responding(id) {
+                    self.set_status(id, Outcome::Dependency, statuses.dependency.translate(detail));
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+/// The injection that caused an error, or `None` for the replica's own `error_rate`.
+///
+/// One draw decides whether a response fails at the combined rate. `unit`, from 0 to 1, then picks a cause as if the
+/// injections were applied in turn.
+fn cause_of_error(effects: &[(InjectionId, Effect)], own_rate: f64, unit: f64) -> Option<InjectionId> {
+    let mut passes = 1.0 - own_rate;
+    for (injection, effect) in effects {
+        match effect {
+            Effect::Script(script, given) if *given > 0 && script.fails(given - 1) => return Some(*injection),
+            Effect::Errors(rate) => passes *= 1.0 - rate,
+            _ => {}
+        }
+    }
+    let (drawn, mut left) = (unit * (1.0 - passes), 1.0);
+    effects.iter().find_map(|(injection, effect)| {
+        let Effect::Errors(rate) = effect else { return None };
+        left *= 1.0 - rate;
+        (drawn < 1.0 - left).then_some(*injection)
+    })
+}
