@@ -91,6 +91,11 @@ impl Injection {
 }
 
 impl Chaos {
+    /// The fault of an active injection.
+    pub(crate) fn fault_of(&self, id: InjectionId) -> Option<FaultId> {
+        self.active.iter().find(|injection| injection.id == id).map(|injection| injection.fault)
+    }
+
     /// Whether any fault acts on machines.
     pub(crate) fn is_about_nodes(&self) -> bool {
         let mut kinds = self.faults.iter().map(|fault| fault.hits);
@@ -104,6 +109,11 @@ impl World {
     /// Call this before the world starts.
     pub fn add_fault(&mut self, fault: Fault) -> FaultId {
         self.chaos.faults.push(fault)
+    }
+
+    /// Sets the HTTP status of the errors that a fault injects into responses.
+    pub fn set_fault_status(&mut self, fault: FaultId, status: u16) {
+        self.requests.details.set_fault_status(fault, status);
     }
 
     /// Lets a broken check of the steady state end all chaos, if it breaks while a fault is active.

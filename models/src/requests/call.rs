@@ -14,7 +14,7 @@ use crate::chaos::{Message, Side};
 use crate::component::ComponentModel;
 pub use crate::ids::{Call, CallId};
 use crate::ids::{ComponentId, PodId, PolicyId, ReplicaId, SiteId, TaskId, WorkloadId};
-use crate::outcome::Outcome;
+use crate::outcome::{ErrorDetail, Outcome};
 use crate::place::{Place, RegionId};
 use crate::policy::{Admit, CallContext, CallState, Effect, FastPathHint, Settle, To, Wake};
 use crate::requests::Requests;
@@ -302,8 +302,10 @@ impl World {
 
     /// An end climbs up through the open layers until one retries or the call is over.
     pub(super) fn settle(&mut self, cx: &mut Cx<'_, World>, id: CallId, mut outcome: Outcome) {
+        let mut detail = None;
         if outcome.is_failure() {
             self.note_failure(cx.now, id, outcome);
+            detail = self.requests.details.take(id, outcome);
         }
         let call = &mut self.requests.calls[id];
         let site = &mut self.requests.plan.sites[call.site];
@@ -315,8 +317,8 @@ impl World {
             let settled = match habit {
                 FastPathHint::Passes | FastPathHint::Wakes(_) if outcome.is_ok() => Settle::Deliver(outcome),
                 _ => {
-                    let settled =
-                        policy.settle(cx.now, &mut passage(id, call, state, &mut self.requests.effects), outcome);
+                    let context = &mut passage(id, call, state, &mut self.requests.effects);
+                    let settled = crate::policy::settle(&mut **policy, cx.now, context, outcome, detail);
                     follow(
                         &mut self.agenda,
                         &mut self.requests.effects,
@@ -329,7 +331,9 @@ impl World {
                 Settle::Wait => return,
                 Settle::Deliver(delivered) => {
                     stop_timer(cx, state);
-                    outcome = delivered;
+                    if delivered != outcome {
+                        (outcome, detail) = (delivered, ErrorDetail::of(delivered));
+                    }
                 }
                 Settle::Retry { after, to, is_told } => {
                     let layer = call.open;
@@ -360,6 +364,9 @@ impl World {
         }
         if call.forks > 0 {
             self.end_forks(cx, id, 0);
+        }
+        if let Some(detail) = detail {
+            self.requests.pass_detail_up(self.requests.calls[id].origin, detail);
         }
         self.finish_call(cx, id, outcome);
     }
@@ -420,7 +427,9 @@ impl World {
             let service = &mut self.servers[service];
             let latency = cx.now.since(call.sent);
             let settled = Settled { outcome, latency, from: call.from.region };
-            service.upstreams[usize::from(call.upstream)].pool.settle(cx.now, picked, settled);
+            let details = &self.requests.details;
+            let pool = &mut service.upstreams[usize::from(call.upstream)].pool;
+            pool.settle_with(cx.now, picked, settled, || details.get(id, outcome));
             if service.settings.proxy.is_some() {
                 self.agenda.push_back(Due::ServeLine(service.replica(call.upstream, picked.backend)));
             }

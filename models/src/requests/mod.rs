@@ -9,6 +9,7 @@
 pub mod call;
 pub mod clients;
 pub(crate) mod connections;
+mod details;
 pub mod plan;
 pub mod setback;
 pub mod task;
@@ -19,6 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use self::call::{CallRecord, Layer};
 use self::connections::Connections;
+use self::details::Details;
 use self::plan::Plan;
 use self::setback::{DegradationCause, StateLog, Trail};
 use self::task::TaskRecord;
@@ -57,6 +59,8 @@ pub(crate) struct Requests {
     failures: BTreeMap<(SiteId, DegradationCause), u64>,
     is_troubled: bool,
     begun_at_census: u64,
+    /// The statuses and transport errors of attempts that are failing.
+    pub(crate) details: Details,
     /// Why replicas did not serve, over time.
     states: StateLog,
     /// Keys that customers have added, whatever their workload.
@@ -132,6 +136,7 @@ impl Requests {
             failures: BTreeMap::new(),
             is_troubled: false,
             begun_at_census: 0,
+            details: Details::default(),
             states: StateLog::default(),
             new_keys: 0,
             connections: Connections::default(),

@@ -8,7 +8,7 @@ use sim_core::{KeySampler, Lane, RequestRng, SimDuration};
 
 use crate::ids::{ComponentId, ServiceId};
 pub use crate::ids::{EndpointId, PolicyId, SiteId};
-use crate::outcome::Outcome;
+use crate::outcome::{ErrorStatuses, Outcome};
 use crate::policy::{FastPathHint, Policy};
 use crate::support::table::Table;
 
@@ -126,6 +126,8 @@ pub(crate) enum Op {
     // Before it the endpoint has so many other judgements: what its chance goes by.
     Predict(Skill, u32),
     Answer(Outcome),
+    // An error response with this HTTP status.
+    Fail(u16),
     // Up to where each way goes: a cumulative share, or tokens; and where it begins.
     Branch(By, u32, Box<[(f64, Position)]>),
     Jump(Position),
@@ -230,6 +232,8 @@ pub struct Plan {
     calls: u32,
     uses: u32,
     judgements: u32,
+    /// By service. Services beyond its end have the defaults.
+    statuses: Vec<ErrorStatuses>,
 }
 
 impl Plan {
@@ -274,6 +278,27 @@ impl Plan {
         (self.calls, self.uses, self.judgements) = (0, 0, 0);
         self.append(steps);
         self.ops.push(Op::End);
+    }
+
+    /// Gives HTTP statuses to the `Answer(Error)` steps of a defined endpoint.
+    ///
+    /// `statuses` has one entry per such step, depth first. With `None`, the step has its service's status for errors.
+    pub fn set_answer_statuses(&mut self, endpoint: EndpointId, statuses: &[Option<u16>]) {
+        let ops = self.ops[self.endpoints[endpoint].start as usize..].iter_mut();
+        for (op, status) in ops.filter(|op| matches!(op, Op::Answer(Outcome::Error) | Op::Fail(_))).zip(statuses) {
+            *op = status.map_or(Op::Answer(Outcome::Error), Op::Fail);
+        }
+    }
+
+    /// Sets the HTTP statuses of a service's failed responses.
+    pub fn set_statuses(&mut self, service: ServiceId, statuses: ErrorStatuses) {
+        let index = usize::from(service.0);
+        self.statuses.resize(self.statuses.len().max(index + 1), ErrorStatuses::default());
+        self.statuses[index] = statuses;
+    }
+
+    pub(crate) fn statuses(&self, service: ServiceId) -> ErrorStatuses {
+        self.statuses.get(usize::from(service.0)).copied().unwrap_or_default()
     }
 
     /// Where a task begins that was to begin here, on a server that answers some endpoints with others.

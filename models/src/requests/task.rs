@@ -306,6 +306,10 @@ impl World {
                     task.at += 1;
                 }
                 &Op::Answer(outcome) => return self.finish_task(cx, id, outcome),
+                &Op::Fail(status) => {
+                    self.requests.set_status(id, Outcome::Error, status);
+                    return self.finish_task(cx, id, Outcome::Error);
+                }
                 &Op::Branch(by, number, ref ways) => {
                     let at = match by {
                         By::Chance => task.draws.unit(),
@@ -351,7 +355,10 @@ impl World {
                             None => return,
                         },
                     };
-                    let outcome = if outcome.is_ok() { self.requests.tasks[id].quality } else { outcome };
+                    if outcome.is_ok() {
+                        return self.finish_task(cx, id, self.requests.tasks[id].quality);
+                    }
+                    self.requests.set_injected_status(id, &self.servers, &self.chaos);
                     return self.finish_task(cx, id, outcome);
                 }
             }
@@ -565,8 +572,12 @@ impl World {
 
     /// A task has ended, unless it failed inside of a component that has an answer: its worker takes up the next.
     fn finish_task(&mut self, cx: &mut Cx<'_, World>, id: TaskId, outcome: Outcome) {
-        if !outcome.is_ok() && self.fall_back_on_components(cx, id, outcome) {
-            return self.run(cx, id);
+        if !outcome.is_ok() {
+            if self.fall_back_on_components(cx, id, outcome) {
+                self.requests.clear_status(id);
+                return self.run(cx, id);
+            }
+            self.requests.default_status(id, outcome);
         }
         let of = self.requests.tasks[id].replica;
         self.answer(cx, id, outcome);

@@ -65,6 +65,11 @@ impl Condition {
         &self.base
     }
 
+    /// The active effects, in the order of their injection.
+    pub(crate) fn effects(&self) -> &[(InjectionId, Effect)] {
+        &self.effects
+    }
+
     /// Whether nothing is left of it.
     pub(crate) fn is_over(&self) -> bool {
         self.effects.is_empty() && self.owed.is_empty()

@@ -15,16 +15,19 @@ impl Assembly<'_> {
         self.locate_components(world);
         let changes = self.changes(distances);
         let surroundings = BuildContext { changes, ..self.layout.chaos_surroundings(self.inputs) };
-        for (strike, title) in self.scenario.strikes().zip(&self.layout.faults) {
+        for (index, (strike, title)) in self.scenario.strikes().zip(&self.layout.faults).enumerate() {
             // By what it is, not by where it stands: another fault before it changes nothing.
             let mut fault = chaos::Fault::new(title, strike.what, strike.when, &surroundings, self.seed);
             (fault.target, fault.from) = (self.target(strike.target), self.target(strike.from));
             fault.lasts = strike.lasts;
             let fault = fault.until(strike.until, &surroundings);
-            world.add_fault(match strike.people {
+            let id = world.add_fault(match strike.people {
                 Some((act, takes)) => fault.by_people(act, takes.sampler(&self.inputs.recordings)),
                 None => fault,
             });
+            if let Some(status) = self.scenario.faults.get(index).and_then(|fault| fault.status) {
+                world.set_fault_status(id, status);
+            }
         }
         if self.scenario.guard {
             world.guard_chaos();

@@ -36,6 +36,10 @@ pub struct Fault {
     /// Condition that clears the fault before `lasts` elapses. Default: none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Trigger>,
+    /// HTTP status of the errors that `Errors`, `BrownOut` or `Script` injects: 429, or from 500 to 599. Default: the
+    /// service's `statuses.error`. Upstream: Istio `fault.abort.httpStatus`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub status: Option<u16>,
 }
 
 impl Fault {

@@ -22,6 +22,7 @@ use models::balance::{Balancer, Outliers, PassiveHealth, Proxy};
 use models::component::Component;
 pub use models::council::RaftGroup;
 use models::network::{NetworkSettings, Region};
+use models::outcome::ErrorStatuses;
 use models::pod::budget::DisruptionBudget;
 use models::policy::CallPolicy;
 use models::requests::tokens::Tokens;
@@ -205,6 +206,9 @@ pub struct Service {
     pub memory: Option<Memory>,
     /// Baseline error rate: the percentage of responses that are errors. Default: 0%.
     pub error_rate: Ratio,
+    /// HTTP statuses of failed responses, on which callers' policies select. Default: 503 for overload, otherwise 500.
+    #[serde(skip_serializing_if = "ErrorStatuses::is_default")]
+    pub statuses: ErrorStatuses,
     /// Whether all replicas refuse connections. Default: false.
     pub down: bool,
     /// Pod template: resource requests and limits, scheduling constraints, startup and termination. If omitted, all its
@@ -265,6 +269,7 @@ impl Default for Service {
             connections: None,
             memory: None,
             error_rate: Ratio::ZERO,
+            statuses: ErrorStatuses::default(),
             down: false,
             pod: Pod::default(),
             probes: Probes::default(),

@@ -82,18 +82,21 @@ impl World {
     /// A fork has ended by itself: the layer that sent it decides what that means for its call.
     #[cold]
     pub(super) fn fork_ended(&mut self, cx: &mut Cx<'_, World>, id: CallId, layer: u8, outcome: Outcome, blame: Blame) {
+        let detail = self.requests.details.take_from_fork(outcome);
         let call = &mut self.requests.calls[id];
         call.blame = call.blame.max(blame);
         let at = usize::from(layer);
         let state = &mut self.requests.layers[id.index() * self.requests.depth + at];
         let policy = &mut self.requests.plan.sites[call.site].policies[at].policy;
-        match policy.settle(cx.now, &mut passage(id, call, state, &mut self.requests.effects), outcome) {
+        let context = &mut passage(id, call, state, &mut self.requests.effects);
+        match crate::policy::settle(&mut **policy, cx.now, context, outcome, detail) {
             Settle::Wait => {}
-            Settle::Deliver(outcome) => {
+            Settle::Deliver(delivered) => {
                 stop_timer(cx, state);
                 self.close(cx, id, layer + 1, Outcome::Cancelled);
                 self.requests.calls[id].open = layer;
-                self.settle(cx, id, outcome);
+                detail.into_iter().for_each(|detail| self.requests.details.set(id, outcome, detail));
+                self.settle(cx, id, delivered);
             }
             Settle::Retry { to, .. } => self.fork(cx, id, layer, to == To::Another),
         }

@@ -73,6 +73,9 @@ impl World {
     pub(super) fn answer(&mut self, cx: &mut Cx<'_, World>, id: TaskId, outcome: Outcome) {
         if outcome.is_failure() {
             self.note_answer(id, outcome);
+            if outcome.is_refusal() {
+                self.requests.default_status(id, outcome);
+            }
         }
         self.abandon_components(cx, id);
         self.leave_place(id);
