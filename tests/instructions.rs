@@ -21,12 +21,14 @@ const RECORDED: [(&str, [u64; 2], u64); 5] = [
     ("fleet", [100, 300], 2_830),
     ("fleet-guarded", [100, 300], 4_550),
     ("fleet-apart", [100, 300], 3_610),
-    ("fleet-limited", [100, 300], 7_040),
+    ("fleet-limited", [100, 300], 3_600),
     ("worldcup98", [20_000, 60_000], 3_210),
 ];
 
-/// So much more is a failure, in percent; so much less is to be written down.
+/// An increase of more than this percentage fails the test.
 const TOLERANCE: u64 = 3;
+/// The highest cost of CPU limits on shared nodes, as a percentage of the cost of the same fleet without them.
+const CPU_MODEL_MAX: u64 = 130;
 
 fn world(name: &str) -> Loaded {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios/worldcup98.ron");
@@ -65,11 +67,15 @@ fn main() -> ExitCode {
         skip::report("instructions", "valgrind is not installed").unwrap();
         return ExitCode::SUCCESS;
     }
-    let mut has_risen = false;
+    let (mut has_risen, mut fleet) = (false, 0);
     for (name, [short, long], recorded) in RECORDED {
         let (short, long) = (measure(name, short), measure(name, long));
         let each = (long.0 - short.0) / (long.1 - short.1);
-        let rises = each * 100 > recorded * (100 + TOLERANCE);
+        if name == "fleet" {
+            fleet = each;
+        }
+        let rises =
+            each * 100 > recorded * (100 + TOLERANCE) || name == "fleet-limited" && each * 100 > fleet * CPU_MODEL_MAX;
         let falls = each * 100 < recorded * (100 - TOLERANCE);
         let note = if rises {
             ": MORE"

@@ -21,11 +21,12 @@ pub(super) struct Scheduler<J> {
     runnable: Vec<Slot>,
     /// The sum of the groups' demands.
     demand: u64,
+    next: Option<(Time, Slot)>,
 }
 
 impl<J: Copy> Scheduler<J> {
     pub(super) fn new(capacity: u64) -> Scheduler<J> {
-        Scheduler { capacity, groups: Vec::new(), free: Vec::new(), runnable: Vec::new(), demand: 0 }
+        Scheduler { capacity, groups: Vec::new(), free: Vec::new(), runnable: Vec::new(), demand: 0, next: None }
     }
 
     pub(super) fn add(&mut self, group: Cgroup<J>) -> Slot {
@@ -71,16 +72,27 @@ impl<J: Copy> Scheduler<J> {
         group.update_demand();
         self.demand = self.demand - earlier + group.demand;
         if was_saturated || self.demand > self.capacity {
-            return self.share_by_weight(now, slot, &mut rated);
+            self.share_by_weight(now, slot, &mut rated);
+            return self.find_next();
         }
         group.set_rate(group.demand);
         rated(slot, group);
+        match self.next {
+            Some((due, _)) if group.due < due => self.next = Some((group.due, slot)),
+            Some((_, first)) if first != slot => {}
+            _ => self.find_next(),
+        }
     }
 
     /// The group that is due first, and when. Change and plan it at that time.
     #[inline]
     pub(super) fn next(&self) -> Option<(Time, Slot)> {
-        self.runnable.iter().map(|&slot| (self.group(slot).due, slot)).min_by_key(|(due, _)| *due)
+        self.next
+    }
+
+    #[inline]
+    fn find_next(&mut self) {
+        self.next = self.runnable.iter().map(|&slot| (self.group(slot).due, slot)).min_by_key(|(due, _)| *due);
     }
 
     /// Gives the groups their weighted max-min fair shares.

@@ -230,8 +230,8 @@ impl Requests {
         trail.calls.clear();
     }
 
-    /// A task goes on with its steps.
-    #[inline]
+    /// Records that a task continues with its steps.
+    #[inline(always)]
     pub(super) fn note_running(&mut self, now: Time, id: TaskId) {
         if self.trail(self.tasks[id].call).is_some()
             && let Some(call) = self.waiting_for(id)
