@@ -181,7 +181,7 @@ impl World {
         self.chaos.faults[injection.fault].disruption = disruption;
     }
 
-    /// The next injection of a fault, with its victims.
+    /// Creates the next injection of a fault, and selects its victims.
     fn new_injection(&mut self, cx: &mut Cx<'_, World>, id: FaultId) -> Injection {
         let fault = &self.chaos.faults[id];
         let (hits, target, from) = (fault.hits, fault.target.clone(), fault.from.clone());
@@ -195,6 +195,15 @@ impl World {
                 members = self.first_members(cx, &target, hits, count.map_or(usize::MAX, |count| count as usize));
             }
             Hits::Named | Hits::Members | Hits::Seats => {}
+            Hits::Pods if fault.disruption.selects_failed() => {
+                let stuck = self.cluster.stuck_pods_in(&target);
+                pods = target.draw(stuck, chance, |pod| self.cluster.identity_of_pod(pod), &mut rng);
+            }
+            Hits::Nodes if fault.disruption.selects_failed() => {
+                let mut down = self.cluster.nodes_in(&target, true);
+                down.retain(|node| !self.cluster[*node].alive);
+                nodes = target.draw(down, chance, |node| self.cluster.identity_of_node(node), &mut rng);
+            }
             Hits::Pods | Hits::Messages | Hits::Calls => {
                 pods = target.draw(
                     self.cluster.pods_in(&target),
@@ -204,7 +213,7 @@ impl World {
                 );
             }
             Hits::Nodes => {
-                // What is down already stays down until this is over, unless it is only about some.
+                // A fault that takes all matching nodes also keeps those down that have already failed.
                 let down = !target.is_drawn() && chance.is_none();
                 nodes = target.draw(
                     self.cluster.nodes_in(&target, down),

@@ -159,6 +159,12 @@ pub trait Disrupt: DynClone {
 
     /// Undoes the injection when it ends. It is not called for an [instantaneous](Settings::at_once) fault.
     fn revert(&mut self, _world: &mut World, _cx: &mut Cx<'_, World>, _injection: &Injection) {}
+
+    /// Returns whether victims are selected among the targets that have failed, as for a repair: nodes that are down,
+    /// and pods that are not ready or on such a node. The default is false.
+    fn selects_failed(&self) -> bool {
+        false
+    }
 }
 
 dyn_clone::clone_trait_object!(Disrupt);

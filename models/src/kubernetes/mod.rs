@@ -11,3 +11,4 @@ pub mod node;
 pub mod pod;
 pub mod scale;
 pub mod schedule;
+pub mod stateful;

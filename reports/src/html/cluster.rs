@@ -113,7 +113,17 @@ enum Cell {
     Name,
 }
 
-const LOGS: [Log; 8] = [
+const LOGS: [Log; 9] = [
+    Log {
+        name: "holdups",
+        title: "StatefulSet pods that could not run",
+        note: "",
+        columns: &[
+            ("t_s", "from", Cell::Instant),
+            ("until_s", "until", Cell::Instant),
+            ("details", "reason", Cell::Name),
+        ],
+    },
     Log {
         name: "unplaced",
         title: "Unschedulable pods at the end of the run",

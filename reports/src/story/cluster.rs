@@ -23,6 +23,7 @@ pub(crate) fn sentences(results: &Results) -> Vec<String> {
     sentences.extend(slow_provider(results));
     sentences.extend(leaderless(results));
     sentences.extend(unschedulable(results));
+    sentences.extend(held_up(results));
     sentences.extend(healing(&cluster::healed(results)));
     sentences.extend(cost(results));
     sentences
@@ -108,6 +109,20 @@ fn unschedulable(results: &Results) -> Vec<String> {
     };
     let more = rest(rows.len(), LISTED_MAX, "deployment", "left with unschedulable pods");
     rows.iter().take(LISTED_MAX).filter_map(sentence).chain(more).collect()
+}
+
+/// "From 0:02:00 to the end of the run, pod db-1 is not replaced while its node is unreachable."
+fn held_up(results: &Results) -> Vec<String> {
+    let rows = cluster::log(results, "holdups").map_or(&[][..], |table| &table.rows);
+    let sentence = |row: &Vec<String>| {
+        let [from, until, _, reason, details] = row.as_slice() else { return None };
+        let from = words::clock(from.parse().ok()?);
+        let is_stuck = until.is_empty() && reason != "volume_attachment";
+        is_stuck.then(|| format!("From {from} to the end of the run, {details}."))
+    };
+    let all: Vec<String> = rows.iter().filter_map(sentence).collect();
+    let more = rest(all.len(), LISTED_MAX, "pod", "held up");
+    all.into_iter().take(LISTED_MAX).chain(more).collect()
 }
 
 /// "Self-healing: 58 of 60 pods replaced (node lost), 5 min 43 s on average."

@@ -31,7 +31,7 @@ impl Assembly<'_> {
                 cluster::Version::Earlier(pods)
             };
             let at = release.when.map(|When::At(at)| Time::ZERO + at);
-            let rollout = release.rollout.clone().or_else(|| service.rollout.clone()).unwrap_or_default();
+            let rollout = release.rollout.clone().unwrap_or_else(|| service.filled_rollout());
             let migration = self.scenario.migration(release).map(|how| (self.layout.component(&how.of), how.clone()));
             let added = cluster::Release { at, version, rollout, slow: release.slow, migration, again };
             let (_, added) = world.add_release(head, added);

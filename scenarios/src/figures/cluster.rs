@@ -314,6 +314,7 @@ pub(super) fn tables(layout: &Layout<'_>, replication: &Replication) -> Vec<Tabl
         Table::new("scaling", "t_s,deployment,from,to,reason", scalings.collect()),
         chaos::faults(layout, replication),
     ];
+    tables.extend(super::holdups::table(layout, replication));
     if !scenario.actions.is_empty() {
         tables.push(chaos::actions(layout, replication));
     }

@@ -11,6 +11,7 @@ use models::raft::check::Rule;
 use models::raft::{MemberId, Role, Term};
 use models::scale::Reason;
 use models::service::ServiceId;
+use models::stateful::Holdup;
 use models::world::{Fact, World};
 use sim_core::stats::Welford;
 use sim_core::{SimDuration, Time};
@@ -61,6 +62,8 @@ pub(crate) struct ClusterMeter {
     pub(crate) refusals: Vec<RefusedEvictions>,
     /// The replica set of each pod that is not ready at the end of the run, with the reason.
     pub(crate) unready: Vec<(ReplicaSetId, Unready)>,
+    /// The periods in which pods of StatefulSets could not run.
+    pub(crate) holdups: Vec<Holdup>,
 }
 
 /// What was seen of those who lead a council.
@@ -252,6 +255,7 @@ impl ClusterMeter {
     /// Reads what holds up drains and rollouts at the end of the run.
     pub(super) fn finish(&mut self, world: &World) {
         self.refusals = world.refused_evictions().to_vec();
+        self.holdups = world.holdups().to_vec();
         self.unready = world.unready_pods().collect();
     }
 

@@ -44,6 +44,7 @@ impl Check<'_> {
                 let help = "make each group a separate service, or use `replicas` and `regions` instead";
                 self.advise(Code::InvalidValue, format!("{path}.service"), message, help);
             }
+            self.stateful_rollout(&format!("{path}.rollout"), service, release.rollout.as_ref());
             let rollout = release.rollout.as_ref().or(service.rollout.as_ref());
             if scenario.keeps_data(service) && rollout.is_some_and(|rollout| rollout.routes()) {
                 let message = "a service that hosts a database cannot use a rollout that routes traffic by version";

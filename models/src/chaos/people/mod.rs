@@ -8,6 +8,7 @@
 
 mod end;
 mod load;
+mod remediate;
 mod replace;
 mod reshard;
 mod restore;
@@ -20,6 +21,7 @@ use sim_core::strategies;
 
 pub use end::End;
 pub use load::Load;
+pub use remediate::{DeleteNodes, ForceDeletePods, OutOfService};
 pub use replace::Replace;
 pub use reshard::Reshard;
 pub use restore::Restore;
@@ -58,6 +60,12 @@ strategies! {
         Restore(Restore),
         /// Ends all active injections of the named fault.
         End(End),
+        /// Taints the target nodes that are down out-of-service, which frees their pods and volumes.
+        OutOfService(OutOfService),
+        /// Deletes the target nodes that are down, and so their pods. Volumes are freed 6 minutes later.
+        DeleteNodes(DeleteNodes),
+        /// Force-deletes the target pods that are not ready or whose node is down.
+        ForceDeletePods(ForceDeletePods),
     }
 }
 

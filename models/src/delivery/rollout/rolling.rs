@@ -4,6 +4,8 @@
 //! Every ready pod gets traffic, so a defective version that becomes ready ends up serving all of it. As in Kubernetes,
 //! a missed progress deadline is only reported. `undo` models a pipeline that runs `kubectl rollout undo` when the
 //! deadline is missed or a check fails.
+//!
+//! For a StatefulSet it only tracks progress and decides on a rollback. The StatefulSet controller replaces the pods.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -21,8 +23,8 @@ use crate::support::refuse::refuse;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Rolling {
-    /// The maximum number of pods above the desired count. Percentages round up. Default: 25%.
-    /// Upstream: Kubernetes `spec.strategy.rollingUpdate.maxSurge`.
+    /// The maximum number of pods above the desired count. Percentages round up. It must be 0 for a StatefulSet.
+    /// Default: 25%. Upstream: Kubernetes `spec.strategy.rollingUpdate.maxSurge`.
     pub max_surge: Amount,
     /// The maximum number of unavailable pods. Percentages round down. Default: 25%.
     /// Upstream: Kubernetes `spec.strategy.rollingUpdate.maxUnavailable`.
@@ -62,6 +64,16 @@ impl Default for Rolling {
 }
 
 impl Rolling {
+    /// The default update of a StatefulSet: one pod at a time, without surge.
+    pub fn in_place() -> Rolling {
+        Rolling { max_surge: Amount::Count(0), max_unavailable: Amount::Count(1), ..Rolling::default() }
+    }
+
+    /// Creates the rollout of a StatefulSet, which pauses once at most `held_back` pods have the old version.
+    pub(crate) fn build_for_stateful_set(&self, held_back: u32) -> Box<dyn RollOut> {
+        Box::new(RollingUpdate::new(self, Some(held_back)))
+    }
+
     /// One sync of the deployment controller towards `new`: its size, and those of the old sets, newest first.
     pub fn sync(&self, replicas: u32, new: &SetView, old: &[SetView]) -> (u32, Vec<u32>) {
         let (surge, _) = sync::fenceposts(self.max_surge, self.max_unavailable, replicas);
@@ -123,14 +135,7 @@ impl Settings for Rolling {
     }
 
     fn build(&self) -> Box<dyn RollOut> {
-        Box::new(RollingUpdate {
-            settings: self.clone(),
-            replicas: None,
-            progress: Progress::default(),
-            undone: None,
-            judged: 0,
-            run: None,
-        })
+        Box::new(RollingUpdate::new(self, None))
     }
 }
 
@@ -138,6 +143,8 @@ impl Settings for Rolling {
 #[derive(Clone)]
 struct RollingUpdate {
     settings: Rolling,
+    /// For a StatefulSet, the number of pods that its controller does not update.
+    held_back: Option<u32>,
     /// The number wanted at the last look.
     replicas: Option<u32>,
     progress: Progress,
@@ -157,12 +164,15 @@ impl RollOut for RollingUpdate {
         let (new, old) = self.sides(view);
         let rescaled = self.replicas.replace(view.replicas).is_some_and(|before| before != view.replicas);
         let settings = &self.settings;
-        let (grown, mut older) =
-            if rescaled { settings.scaled(view, &new, &old) } else { settings.sync(view.replicas, &new, &old) };
+        let (grown, mut older) = match self.held_back {
+            Some(_) => (new.spec, old.iter().map(|set| set.spec).collect()),
+            None if rescaled => settings.scaled(view, &new, &old),
+            None => settings.sync(view.replicas, &new, &old),
+        };
         let other = older.remove(self.other(older.len() - 1));
         let (stable, canary) = if self.undone.is_some() { (grown, other) } else { (other, grown) };
         let complete = status(&new, &old).is_complete(view.replicas);
-        // A watch goes on for as long as it has been told to, and there is something to go back from.
+        // An analysis runs to its end even after the update is complete, and can still roll it back.
         let watched = self.run.as_ref().and_then(Run::next);
         let stalls = self.progress.expires(now, self.settings.progress_deadline).filter(|_| !complete);
         Plan {
@@ -174,6 +184,7 @@ impl RollOut for RollingUpdate {
                 (None, true) => Phase::Promoted,
                 (Some(_), true) => Phase::RolledBack,
                 _ if late => Phase::Stalled,
+                (None, false) if self.is_held(view) => Phase::Paused,
                 (None, false) => Phase::Progressing,
                 (Some(_), false) => Phase::Aborting,
             },
@@ -186,6 +197,19 @@ impl RollOut for RollingUpdate {
 }
 
 impl RollingUpdate {
+    fn new(settings: &Rolling, held_back: Option<u32>) -> RollingUpdate {
+        let (settings, progress) = (settings.clone(), Progress::default());
+        RollingUpdate { settings, held_back, replicas: None, progress, undone: None, judged: 0, run: None }
+    }
+
+    /// Whether a StatefulSet has updated all the pods that it may, and all its pods are available.
+    fn is_held(&self, view: &View<'_>) -> bool {
+        let Some(held_back @ 1..) = self.held_back else { return false };
+        let (new, old) = self.sides(view);
+        let status = status(&new, &old);
+        status.updated >= view.replicas.saturating_sub(held_back) && status.available >= view.replicas
+    }
+
     /// The set that shall grow, and those that shall go, newest first: an undone version is newer than
     /// what came before it.
     fn sides(&self, view: &View<'_>) -> (SetView, Vec<SetView>) {
@@ -223,8 +247,12 @@ impl RollingUpdate {
         }
     }
 
-    /// Whether nothing has got better for too long.
+    /// Whether the progress deadline has passed. It does not run while the update is held.
     fn is_late(&mut self, now: Time, view: &View<'_>) -> bool {
+        if self.is_held(view) {
+            self.progress.restart();
+            return false;
+        }
         let (new, old) = self.sides(view);
         let status = status(&new, &old);
         self.progress.is_late(now, status, self.settings.progress_deadline, status.is_complete(view.replicas))

@@ -5,7 +5,7 @@
 use sim_core::sim::Cx;
 use sim_core::{SimDuration, Time};
 
-use super::{Cluster, ReplicaSet};
+use super::{Cluster, RefusedEvictions, ReplicaSet, Unready};
 use crate::ids::{PodId, ReplicaSetId};
 use crate::kubernetes::cluster_autoscaler::LONG_TERMINATING_EXTRA;
 use crate::kubernetes::incident::{Action, Affected, Cause, Incident, Recovery};
@@ -17,6 +17,17 @@ use crate::world::{Event, Fact, World};
 pub(super) const RETRY: SimDuration = SimDuration::from_secs(5);
 
 impl World {
+    /// The periods in which disruption budgets refused evictions, in order of their start.
+    pub fn refused_evictions(&self) -> &[RefusedEvictions] {
+        self.cluster.refusals.periods()
+    }
+
+    /// The replica set of each pod that is not ready, with the reason. Terminating pods count only if they belong to a
+    /// StatefulSet and their node is down.
+    pub fn unready_pods(&self) -> impl Iterator<Item = (ReplicaSetId, Unready)> {
+        self.cluster.unready_pods(&self.servers)
+    }
+
     /// A node takes no more pods, and those on it are to go.
     pub(crate) fn drain(&mut self, cx: &mut Cx<'_, World>, id: NodeId, cause: Cause) {
         let node = self.cluster.node(id);
@@ -38,12 +49,13 @@ impl World {
                 continue;
             }
             let (replica_set, phase, ready) = (record.replica_set, record.phase, record.ready);
-            let budget = self.cluster.budget(replica_set);
+            let (service, budget) = (self.cluster.replica_sets[replica_set].service, self.cluster.budget(replica_set));
             if let Some(budget) = budget.filter(|budget| !{ *budget }.evict(phase, ready)) {
                 refused = true;
-                self.note_refusal(cx.now, id, replica_set, budget);
+                let unready = self.cluster.main_unready(&self.servers, service);
+                self.cluster.refusals.refuse(cx.now, id, service, budget, unready);
             } else {
-                self.note_eviction(cx.now, replica_set);
+                self.cluster.refusals.allow(cx.now, service);
                 self.mark_for_deletion(cx, pod, Some(incident.cause));
             }
         }
@@ -89,7 +101,7 @@ impl World {
         cx.after(notice, Event::Remove(id));
     }
 
-    /// A node leaves the cluster, and what is on it dies.
+    /// Removes a node from the cluster, and kills the pods that are still on it.
     pub(crate) fn remove_node(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
         let node = self.cluster.node(id);
         if node.removed {
@@ -107,9 +119,12 @@ impl World {
             scheduler.remove_node(cx.now, id);
         }
         for pod in self.cluster.node(id).pods.clone() {
+            if self.cluster.nodes[id].alive {
+                self.cluster.strand_volume(pod, id);
+            }
             self.end_container(cx, pod, None);
             self.delete_pod(cx, pod, Some(cause));
-            // On a machine that was silent it would wait for the kubelet's word.
+            // On a node that is down, it would otherwise wait for the kubelet.
             if self.cluster.pods.get(pod).is_some() {
                 self.remove_pod(cx, pod);
             }

@@ -9,6 +9,7 @@ use super::{Cluster, Command};
 use crate::ids::{InjectionId, PodId, PoolId, ReplicaSetId};
 use crate::kubernetes::incident::{Action, Affected, Cause, Incident, Recovery};
 use crate::kubernetes::node::lifecycle::{Effect, LEASE_RENEW_INTERVAL, NodeView};
+use crate::kubernetes::node::remediation::Remedy;
 use crate::kubernetes::pod::Resources;
 use crate::place::{NodeId, Place, Reachability};
 use crate::support::table::Id;
@@ -85,7 +86,7 @@ impl World {
         }
     }
 
-    /// A machine loses its power, or its network: what runs there is gone, and nobody is told.
+    /// Takes a node down. Its containers stop without notice to callers or the control plane.
     pub(crate) fn lose_node(&mut self, cx: &mut Cx<'_, World>, id: NodeId) -> bool {
         let node = self.cluster.node(id);
         if !node.alive || node.removed {
@@ -97,32 +98,97 @@ impl World {
         node.incident = Some(incident);
         for index in 0..self.cluster.node(id).pods.len() {
             let pod = self.cluster.node(id).pods[index];
+            self.cluster.strand_volume(pod, id);
             self.end_container(cx, pod, None);
+            self.queue_sync(self.cluster.pods[pod].replica_set);
         }
         true
     }
 
-    /// A machine is back: its kubelet ends what was to end, and starts the rest again.
+    /// Brings a node back. Its kubelet removes the terminating pods and restarts the others.
     pub(crate) fn revive_node(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
+        let was_fenced = self.cluster.remediation.forget(id);
+        let node = &self.cluster.nodes[id];
+        // A dedicated node is retired with its pod, but its machine still returns and unmounts the volume.
+        if !node.removed || node.pool.is_none() && !was_fenced {
+            self.release_volumes(cx, id);
+        }
         let node = self.cluster.node(id);
         if node.alive || node.removed {
             return;
         }
         (node.alive, node.changed) = (true, cx.now);
-        if node.ready {
+        let is_ready = node.ready;
+        if is_ready {
             self.cluster.node_recovered(cx, id, true);
         }
         for pod in self.cluster.node(id).pods.clone() {
             if let Some(replica) = self.cluster.pods[pod].replica {
                 self.set_reachability(cx, replica, Reachability::Refusing);
-                // It knows nothing of the connections that pools still believe to have.
+                // The rebooted node has lost the connections that pools still hold.
                 self.cut_connections(cx, replica);
             }
+            self.queue_sync(self.cluster.pods[pod].replica_set);
             self.after_container(cx, pod);
+            if self.cluster.pod(pod).is_some() && self.cluster.awaits_volume(pod) {
+                self.cluster.launch(cx, pod);
+            }
+        }
+        if was_fenced && is_ready {
+            self.cluster.set_schedulable(cx.now, id, true);
+            self.schedule(cx);
         }
     }
 
-    /// The node lifecycle controller looks at the leases.
+    /// Taints a node that is down out-of-service: evicts its pods, and allows its volumes to be detached.
+    pub(crate) fn take_out_of_service(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
+        self.cluster.remediation.taint(id);
+        self.cluster.set_schedulable(cx.now, id, false);
+        self.release_volumes(cx, id);
+        self.evict_all(cx, id);
+    }
+
+    fn release_volumes(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
+        for pod in self.cluster.release_volumes(cx, id) {
+            self.queue_sync(self.cluster.pods[pod].replica_set);
+        }
+    }
+
+    /// Removes a pod without waiting for its kubelet.
+    pub(crate) fn force_delete(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
+        let is_alive = self.cluster.pods[pod].node.map(|node| self.cluster.nodes[node].alive);
+        if is_alive == Some(true) {
+            return self.evict_at_once(cx, pod, Cause::Killed);
+        }
+        self.delete_pod(cx, pod, Some(if is_alive.is_some() { Cause::NodeLost } else { Cause::Killed }));
+        if self.cluster.pod(pod).is_some() {
+            self.remove_pod(cx, pod);
+        }
+    }
+
+    /// Runs automatic remediation and the pod garbage collector for the nodes that are down.
+    fn remediate(&mut self, cx: &mut Cx<'_, World>) {
+        let Cluster { nodes, remediation, settings, .. } = &mut self.cluster;
+        let down = nodes.entries().filter(|(_, node)| !node.alive && !node.removed);
+        let down: Vec<(NodeId, bool)> = down.map(|(id, node)| (id, !node.ready)).collect();
+        for (id, remedy) in remediation.step(cx.now, &settings.lifecycle, &down) {
+            match remedy {
+                Remedy::OutOfService => self.take_out_of_service(cx, id),
+                Remedy::CollectPods => {
+                    for pod in self.cluster.node(id).pods.clone() {
+                        match self.cluster.pods[pod].deleting {
+                            Some(_) => self.remove_pod(cx, pod),
+                            // It was bound after the taint.
+                            None => self.mark_for_deletion(cx, pod, Some(Cause::NodeLost)),
+                        }
+                    }
+                }
+                Remedy::Remove => self.remove_node(cx, id),
+            }
+        }
+    }
+
+    /// Runs the node lifecycle controller, which checks the leases of all nodes.
     pub(crate) fn monitor_nodes(&mut self, cx: &mut Cx<'_, World>) {
         let again = self.cluster.settings.lifecycle.monitor_period;
         if self.cluster.are_controllers_cut_off() {
@@ -148,18 +214,17 @@ impl World {
                 Effect::Taint { .. } | Effect::Untaint { .. } | Effect::Zone { .. } => {}
             }
         }
+        self.remediate(cx);
         cx.after(again, Event::MonitorNodes);
     }
 
-    /// What the control plane believes of a node; its pods are ready only if it is.
+    /// Sets the Ready condition of a node. Its pods are ready only if it is.
     fn set_node_ready(&mut self, cx: &mut Cx<'_, World>, id: NodeId, ready: bool) {
         let node = self.cluster.node(id);
         if std::mem::replace(&mut node.ready, ready) == ready {
             return;
         }
-        if let Some(scheduler) = &mut self.cluster.scheduler {
-            scheduler.set_ready(cx.now, id, ready);
-        }
+        self.cluster.set_schedulable(cx.now, id, ready);
         match ready {
             true => self.cluster.node_recovered(cx, id, true),
             false => cx.emit(Fact::NodeLost { node: id }),
@@ -189,6 +254,18 @@ impl World {
 }
 
 impl Cluster {
+    /// Deletes the Node object of a node that is down. The pod garbage collector removes it later.
+    pub(crate) fn delete_node_object(&mut self, now: Time, id: NodeId) {
+        self.remediation.delete(id);
+        self.set_schedulable(now, id, false);
+    }
+
+    fn set_schedulable(&mut self, now: Time, id: NodeId, is_schedulable: bool) {
+        if let Some(scheduler) = &mut self.scheduler {
+            scheduler.set_ready(now, id, is_schedulable);
+        }
+    }
+
     /// A machine for a pod that is to have its own.
     pub(crate) fn own_node(&mut self, now: Time, place: Place) -> NodeId {
         let nodes = &mut self.nodes;

@@ -4,12 +4,12 @@
 
 use sim_core::Time;
 
-use super::PodRecord;
+use super::{Cluster, PodRecord};
 use crate::ids::{PodId, ReplicaSetId, ServiceId};
 use crate::kubernetes::incident::{Action, Cause};
 use crate::kubernetes::pod::budget::BudgetStatus;
 use crate::place::{NodeId, Reachability};
-use crate::world::World;
+use crate::service::Servers;
 
 /// The most periods of refused evictions that are recorded.
 const REFUSALS_MAX: usize = 10_000;
@@ -57,22 +57,26 @@ impl RefusedEvictions {
     }
 }
 
-impl World {
-    /// The periods in which disruption budgets refused evictions, in order of their start.
-    pub fn refused_evictions(&self) -> &[RefusedEvictions] {
-        &self.cluster.refusals
+impl Cluster {
+    pub(super) fn unready_pods(&self, servers: &Servers) -> impl Iterator<Item = (ReplicaSetId, Unready)> {
+        let pods = self.pods.ids().map(|id| (id, &self.pods[id]));
+        // A terminating pod of a StatefulSet blocks its replacement.
+        let is_stuck = |pod: &PodRecord| {
+            pod.node.is_some_and(|node| !self.nodes[node].alive) && self.stateful_set(pod.replica_set).is_some()
+        };
+        let unready = pods.filter(move |(_, pod)| !pod.ready && (pod.is_active() || is_stuck(pod)));
+        unready.map(move |(id, pod)| (pod.replica_set, self.why_unready(servers, id, pod)))
     }
 
-    /// The replica set of each pod that is not ready and not terminating, with the reason.
-    pub fn unready_pods(&self) -> impl Iterator<Item = (ReplicaSetId, Unready)> {
-        let pods = self.cluster.pods.ids().map(|id| (id, &self.cluster.pods[id]));
-        let unready = pods.filter(|(_, pod)| pod.is_active() && !pod.ready);
-        unready.map(|(id, pod)| (pod.replica_set, self.why_unready(id, pod)))
+    /// The unready pod of a service whose reason matters most.
+    pub(super) fn main_unready(&self, servers: &Servers, service: ServiceId) -> Option<(ReplicaSetId, Unready)> {
+        let own = self.unready_pods(servers).filter(|(set, _)| self.replica_sets[*set].service == service);
+        own.min_by_key(|(_, why)| *why)
     }
 
-    fn why_unready(&self, id: PodId, pod: &PodRecord) -> Unready {
-        let Some(replica) = pod.replica.map(|replica| &self.servers[replica]) else {
-            return if self.cluster.waits_for_node(id) { Unready::Unschedulable } else { Unready::Starting };
+    fn why_unready(&self, servers: &Servers, id: PodId, pod: &PodRecord) -> Unready {
+        let Some(replica) = pod.replica.map(|replica| &servers[replica]) else {
+            return if self.waits_for_node(id) { Unready::Unschedulable } else { Unready::Starting };
         };
         let restart = pod.incident.filter(|incident| incident.action == Action::Restart);
         match (replica.reachability, restart) {
@@ -84,24 +88,41 @@ impl World {
             _ => Unready::Starting,
         }
     }
+}
 
-    /// Records that a pod's budget has allowed its eviction.
-    pub(super) fn note_eviction(&mut self, now: Time, replica_set: ReplicaSetId) {
-        let service = self.cluster.replica_sets[replica_set].service;
-        let last = self.cluster.refusals.iter_mut().rfind(|period| period.service == service);
-        if let Some(period) = last.filter(|period| period.is_open(now)) {
+/// The history of refused evictions.
+#[derive(Clone, Debug, Default)]
+pub(super) struct RefusalLog {
+    periods: Vec<RefusedEvictions>,
+}
+
+impl RefusalLog {
+    pub(super) fn periods(&self) -> &[RefusedEvictions] {
+        &self.periods
+    }
+
+    fn open_period(&mut self, now: Time, service: ServiceId) -> Option<&mut RefusedEvictions> {
+        self.periods.iter_mut().rfind(|period| period.service == service).filter(|period| period.is_open(now))
+    }
+
+    /// Records that the budget of a service has allowed an eviction.
+    pub(super) fn allow(&mut self, now: Time, service: ServiceId) {
+        if let Some(period) = self.open_period(now, service) {
             period.is_resolved = true;
         }
     }
 
-    /// Records that a pod's budget has refused its eviction from `node`.
-    pub(super) fn note_refusal(&mut self, now: Time, node: NodeId, replica_set: ReplicaSetId, budget: BudgetStatus) {
-        let sets = &self.cluster.replica_sets;
-        let service = sets[replica_set].service;
-        let unready = self.unready_pods().filter(|(set, _)| sets[*set].service == service).min_by_key(|(_, why)| *why);
-        let refusals = &mut self.cluster.refusals;
-        let has_room = refusals.len() < REFUSALS_MAX;
-        match refusals.iter_mut().rfind(|period| period.service == service).filter(|period| period.is_open(now)) {
+    /// Records that the budget of a service has refused an eviction from `node`.
+    pub(super) fn refuse(
+        &mut self,
+        now: Time,
+        node: NodeId,
+        service: ServiceId,
+        budget: BudgetStatus,
+        unready: Option<(ReplicaSetId, Unready)>,
+    ) {
+        let has_room = self.periods.len() < REFUSALS_MAX;
+        match self.open_period(now, service) {
             Some(period) => {
                 (period.last, period.budget) = (now, budget);
                 // A pod that waited long for a node and is now starting was held up by the wait.
@@ -112,7 +133,7 @@ impl World {
                     period.nodes.push(node);
                 }
             }
-            None if has_room => refusals.push(RefusedEvictions {
+            None if has_room => self.periods.push(RefusedEvictions {
                 service,
                 nodes: vec![node],
                 first: now,

@@ -5,13 +5,13 @@ use sim_core::dist::Sampler;
 use sim_core::sim::Cx;
 use sim_core::{Rng, SimDuration};
 
-use super::{Cluster, Command};
+use super::{Cluster, Command, Pool};
 use crate::ids::PoolId;
 use crate::kubernetes::cluster_autoscaler::{
-    self, Action, ClusterAutoscaler, ClusterAutoscalerSettings, NodeView, Starting, View,
+    self, Action, ClusterAutoscaler, ClusterAutoscalerSettings, NodeView, Starting, View, Zones,
 };
 use crate::kubernetes::incident::Cause;
-use crate::place::NodeId;
+use crate::place::{NodeId, ZoneId};
 use crate::world::{Event, Fact, World};
 
 /// How nodes of a pool come and go.
@@ -39,8 +39,33 @@ pub(crate) struct NodeScaling {
     autoscaler: ClusterAutoscaler,
     scan_interval: SimDuration,
     /// Nodes that were asked for and have not come.
-    starting: Vec<(u32, Starting)>,
+    starting: Vec<Order>,
     asked: u32,
+    /// The scale-ups for one zone that the control plane has yet to apply: pool, node count and index of the place.
+    zonal: Vec<(PoolId, u32, usize)>,
+}
+
+/// A node that is being provisioned.
+#[derive(Clone, Copy)]
+struct Order {
+    number: u32,
+    node: Starting,
+    /// The index among the places of its pool, if it is needed in one zone.
+    place: Option<usize>,
+}
+
+impl Pool {
+    /// The index of one place in each zone that is not `lost`.
+    fn open_places(&self, lost: &[ZoneId]) -> Vec<usize> {
+        let mut seen = lost.to_vec();
+        let is_new = |index: &usize| {
+            let zone = self.places[*index].0.zone;
+            let is_new = !seen.contains(&zone);
+            seen.extend(is_new.then_some(zone));
+            is_new
+        };
+        (0..self.places.len()).filter(is_new).collect()
+    }
 }
 
 impl World {
@@ -59,7 +84,8 @@ impl World {
         });
         let autoscaler = ClusterAutoscaler::new(settings, pools.collect(), scheduler.filters(), ties);
         let scan_interval = settings.scan_interval;
-        self.cluster.node_scaling = Some(NodeScaling { autoscaler, scan_interval, starting: Vec::new(), asked: 0 });
+        self.cluster.node_scaling =
+            Some(NodeScaling { autoscaler, scan_interval, starting: Vec::new(), asked: 0, zonal: Vec::new() });
     }
 
     /// A spot node is wanted back.
@@ -72,7 +98,7 @@ impl World {
         }
     }
 
-    /// The cluster autoscaler looks.
+    /// Runs one scan of the cluster autoscaler, and issues its commands.
     pub(crate) fn scale_nodes(&mut self, cx: &mut Cx<'_, World>) {
         let cluster = &mut self.cluster;
         let (Some(scaling), Some(scheduler)) = (&mut cluster.node_scaling, &cluster.scheduler) else { return };
@@ -86,10 +112,26 @@ impl World {
                 deleting: node.leaving,
             })
             .collect();
-        let starting: Vec<Starting> = scaling.starting.iter().map(|(_, starting)| *starting).collect();
+        let starting: Vec<Starting> = scaling.starting.iter().map(|order| order.node).collect();
         let pending: Vec<_> = scheduler.unplaced().collect();
         let view = View { cluster: scheduler.cluster(), nodes: &nodes, starting: &starting, pending: &pending };
-        let actions = scaling.autoscaler.step(cx.now, &view);
+        let mut open = Vec::new();
+        if pending.iter().any(|pod| scheduler.cluster().is_pinned(pod.class)) {
+            for (id, pool) in cluster.pools.entries() {
+                open.extend(pool.open_places(&cluster.lost_zones).into_iter().map(|place| (id, place)));
+            }
+        }
+        let pools = &cluster.pools;
+        let labels = |pool: PoolId, place: usize| pools[pool].places[place].1.as_slice();
+        let zone_of = |order: &Order| order.place.map_or(&[][..], |at| labels(PoolId(order.node.pool.0 as u16), at));
+        let zones = Zones {
+            open: open.iter().map(|&(id, at)| (cluster_autoscaler::PoolId(id.0.into()), labels(id, at))).collect(),
+            starting: scaling.starting.iter().map(zone_of).collect(),
+        };
+        let (actions, zone) = scaling.autoscaler.step_in_zones(cx.now, &view, &zones);
+        if let (Some(zone), Some(&Action::Add { count, .. })) = (zone, actions.last()) {
+            scaling.zonal.push((open[zone].0, count, open[zone].1));
+        }
         cx.after(scaling.scan_interval, Event::ScaleNodes);
         for action in actions {
             match action {
@@ -105,18 +147,19 @@ impl World {
         }
     }
 
-    /// A node that was asked for has come, if anybody still waits for it and there is one to be had.
+    /// Adds a provisioned node, unless the autoscaler has given up on it or its zone or pool is unavailable.
     pub(crate) fn deliver_node(&mut self, cx: &mut Cx<'_, World>, pool: PoolId, order: u32) {
         let scaling = self.cluster.node_scaling.as_mut().expect("only the autoscaler asks for nodes");
-        let Some(index) = scaling.starting.iter().position(|(other, _)| *other == order) else { return };
-        let places = &self.cluster.pools[pool].places;
+        let Some(index) = scaling.starting.iter().position(|other| other.number == order) else { return };
+        let (place, places) = (scaling.starting[index].place, &self.cluster.pools[pool].places);
+        let places = place.map_or(&places[..], |at| &places[at..=at]);
         let no_place = places.iter().all(|(place, _)| self.cluster.lost_zones.contains(&place.zone));
         if no_place || self.cluster.lost_pools.contains(&pool) {
-            // It comes when machines can be had again, unless it has been given up by then.
+            // It is delivered when the outage ends.
             return self.cluster.overdue.push((pool, order));
         }
         scaling.starting.remove(index);
-        let node = self.cluster.add_node(cx.now, pool);
+        let node = self.cluster.add_node(cx.now, pool, place);
         self.cluster.lease(cx, node);
         self.schedule(cx);
     }
@@ -170,18 +213,20 @@ impl Cluster {
     fn give_up(&mut self, pool: cluster_autoscaler::PoolId, count: u32) {
         let scaling = self.node_scaling.as_mut().expect("it has looked");
         let mut left = count;
-        scaling.starting.retain(|(_, starting)| {
-            let goes = starting.pool == pool && left > 0;
+        scaling.starting.retain(|order| {
+            let goes = order.node.pool == pool && left > 0;
             left -= u32::from(goes);
             !goes
         });
     }
 
-    /// Nodes of a pool are asked for.
+    /// Requests nodes of a pool from the provider. Returns false if it has none left.
     pub(crate) fn order_nodes(&mut self, cx: &mut Cx<'_, World>, pool: PoolId, count: u32) -> bool {
         let scaling = self.node_scaling.as_mut().expect("only the autoscaler asks for nodes");
         let id = cluster_autoscaler::PoolId(u32::from(pool.0));
-        let starting = scaling.starting.iter().filter(|(_, starting)| starting.pool == id).count();
+        let starting = scaling.starting.iter().filter(|order| order.node.pool == id).count();
+        let zonal = scaling.zonal.iter().position(|&(of, nodes, _)| (of, nodes) == (pool, count));
+        let place = zonal.map(|index| scaling.zonal.remove(index).2);
         let available = self.pools[pool].available(count, starting as u32);
         if available < count {
             scaling.autoscaler.failed(cx.now, id);
@@ -191,7 +236,7 @@ impl Cluster {
         for _ in 0..available {
             let order = scaling.asked;
             scaling.asked += 1;
-            scaling.starting.push((order, Starting { pool: id, since: cx.now }));
+            scaling.starting.push(Order { number: order, node: Starting { pool: id, since: cx.now }, place });
             let launched = self.provider.as_mut().map_or(SimDuration::ZERO, |provider| provider.launch(cx.now));
             cx.emit(Fact::Launched { after: launched });
             cx.after(launched + provision.delay.draw(&mut provision.rng), Event::Deliver { pool, order });

@@ -1,13 +1,16 @@
 //! Replica sets: pods created from one template. The controller adds and removes pods to reach the desired count.
+//!
+//! The replica sets of a StatefulSet only hold its pods. The controller in `stateful.rs` adds and removes them.
 
 use std::collections::VecDeque;
 
 use sim_core::dist::Sampler;
 use sim_core::sim::Cx;
-use sim_core::{Draw, RequestRng, Time};
+use sim_core::{Draw, RequestRng, SimDuration, Time};
 
 use super::pod::Container;
 use super::probing::Probing;
+use super::stateful::Decision;
 use super::{Cluster, Command, Needs, PodRecord, ProbeTemplate, Scaling};
 use crate::chaos::Occurrence;
 use crate::ids::{DefectsId, DeploymentId, PodId, ReplicaSetId, ServiceId};
@@ -17,8 +20,10 @@ use crate::kubernetes::pod::budget::DisruptionBudget;
 use crate::kubernetes::pod::termination::Termination;
 use crate::kubernetes::pod::{Phase, Resources};
 use crate::kubernetes::schedule::{BudgetId, ClassId};
+use crate::kubernetes::stateful::{Holdup, StatefulSet};
 use crate::place::{Place, RegionId, ZoneId};
-use crate::world::World;
+use crate::support::slots::SlotId;
+use crate::world::{Due, World};
 
 /// What all pods of a replica set have in common.
 #[derive(Clone, Debug)]
@@ -135,13 +140,52 @@ impl World {
         })
     }
 
-    /// The pods that are there when the run begins.
+    /// Makes a replica set, with all later versions of it, a StatefulSet. `min_ready` is its `minReadySeconds` while no
+    /// release is in progress. Its releases are rolling updates without surge, whichever strategy they name.
+    ///
+    /// Call this before the world starts.
+    pub fn set_stateful(&mut self, id: ReplicaSetId, settings: StatefulSet, min_ready: SimDuration) {
+        self.cluster.stateful.add(id, settings, min_ready);
+    }
+
+    /// The periods in which pods of StatefulSets could not run, in order of their start.
+    pub fn holdups(&self) -> &[Holdup] {
+        self.cluster.stateful.holdups()
+    }
+
+    /// Queues a sync of the StatefulSet that a replica set belongs to, if any.
+    pub(crate) fn queue_sync(&mut self, id: ReplicaSetId) {
+        self.agenda.extend(self.cluster.queue_sync(id).map(Due::SyncStatefulSet));
+    }
+
+    /// Runs the controller of a StatefulSet, and issues its commands.
+    pub(crate) fn sync_stateful_set(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId) {
+        for decision in self.cluster.sync_stateful_set(cx, id) {
+            match decision {
+                Decision::Create(replica_set) => {
+                    self.cluster.replica_sets[replica_set].creating += 1;
+                    self.command(cx, Command::Create { replica_set });
+                }
+                Decision::Delete(pod) => self.mark_for_deletion(cx, pod, None),
+            }
+        }
+    }
+
+    /// Handles the timer of a pod that waits for its volume.
+    pub(crate) fn wake_volume(&mut self, cx: &mut Cx<'_, World>, token: u64) {
+        let pod = SlotId::from_word(token);
+        self.cluster.continue_launch(cx, pod);
+        self.queue_sync(self.cluster.pods[pod].replica_set);
+    }
+
+    /// Creates the pods that run at time zero.
     pub(crate) fn start_replica_sets(&mut self, cx: &mut Cx<'_, World>, stopped: &dyn Fn() -> bool) {
         for id in self.cluster.replica_sets.ids() {
             for _ in 0..self.cluster.replica_sets[id].desired {
                 let pod = self.new_pod(cx.now, id);
                 if !self.cluster.await_node(cx.now, pod) {
                     self.place_by_itself(cx, pod);
+                    self.cluster.mount_volume(pod);
                     self.begin_running(cx, pod);
                 }
             }
@@ -157,11 +201,12 @@ impl World {
         }
     }
 
-    /// Something about its pods has changed: where there are releases, one may have waited for it.
+    /// Notifies the rollout and the StatefulSet of a replica set that its pods have changed.
     pub(crate) fn touch(&mut self, id: ReplicaSetId) {
         if let Some(deployment) = self.cluster.replica_sets[id].deployment {
             self.queue_look(deployment);
         }
+        self.queue_sync(id);
     }
 
     /// A replica set shall have so many replicas.
@@ -177,10 +222,13 @@ impl World {
         changed
     }
 
-    /// The replica set controller compares what is with what shall be.
+    /// Issues the commands that bring a replica set to its desired size.
     pub(crate) fn reconcile(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId) {
+        if self.cluster.stateful_set(id).is_some() {
+            return self.queue_sync(id);
+        }
         let replica_set = &mut self.cluster.replica_sets[id];
-        // What is still to be created can be left undone; see `create_pod`.
+        // `create_pod` skips pending creations that are no longer needed.
         let (have, coming, desired) = (replica_set.staying(), replica_set.creating, replica_set.desired);
         if have + coming < desired {
             replica_set.creating = desired - have;
@@ -188,7 +236,7 @@ impl World {
             return;
         }
         if coming == 0 {
-            // Nobody will come for those that are left.
+            // The remaining pods will not be replaced.
             replica_set.replacing.clear();
         }
         if have > desired {
@@ -201,16 +249,17 @@ impl World {
         }
     }
 
-    /// One pod more; it still has to find its place. False if it is needed no longer.
+    /// Creates a pod and schedules it. Returns false if it is no longer needed.
     pub(crate) fn create_pod(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId) -> bool {
-        let replica_set = &mut self.cluster.replica_sets[id];
-        replica_set.creating -= 1;
-        if replica_set.staying() >= replica_set.desired {
-            replica_set.replacing.clear();
-            return false;
-        }
+        self.cluster.replica_sets[id].creating -= 1;
+        let admitted = match self.cluster.stateful_set(id) {
+            Some(_) => self.cluster.admit_ordinal(id),
+            None => self.cluster.replica_sets[id].admit(),
+        };
+        let Some((serial, incident)) = admitted else { return false };
         let pod = self.new_pod(cx.now, id);
-        self.cluster.pods[pod].incident = self.cluster.replica_sets[id].replacing.pop_front();
+        let record = &mut self.cluster.pods[pod];
+        (record.serial, record.incident) = (serial, incident);
         if self.cluster.await_node(cx.now, pod) {
             self.schedule(cx);
         } else {
@@ -258,10 +307,10 @@ impl World {
         pod
     }
 
-    /// A pod starts on a machine of its own, or waits until there is one to be had.
+    /// Starts a pod on a dedicated node, or lets it wait until one of its zones is available.
     fn place_alone(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         match self.place_by_itself(cx, pod) {
-            true => self.cluster.fetch(cx, pod),
+            true => self.cluster.launch(cx, pod),
             false => self.cluster.without_node.push(pod),
         }
     }
@@ -275,23 +324,34 @@ impl World {
         }
     }
 
-    /// Without nodes a pod is a server of its own, in the zone that has the fewest of its replica set.
-    /// False if all its zones are lost.
+    /// Gives a pod a dedicated node, in the zone with the fewest pods of its replica set. Returns false if all zones
+    /// that it and its volume can use are lost.
     fn place_by_itself(&mut self, cx: &mut Cx<'_, World>, pod: PodId) -> bool {
         let replica_set = &self.cluster.replica_sets[self.cluster.pods[pod].replica_set];
-        let (region, zone) = replica_set.emptiest(&self.cluster.lost_zones);
-        if self.cluster.lost_zones.contains(&zone) {
+        let far = replica_set.template.zones.iter().flatten().filter(|zone| !self.cluster.reaches_volume(pod, **zone));
+        let excluded: Vec<ZoneId> = far.map(|(_, zone)| zone).chain(&self.cluster.lost_zones).copied().collect();
+        let (region, zone) = replica_set.emptiest(&excluded);
+        if excluded.contains(&zone) {
             return false;
         }
         let node = self.cluster.own_node(cx.now, Place { region, zone, ..Place::default() });
         self.cluster.node(node).allocatable =
             self.cluster.replica_sets[self.cluster.pods[pod].replica_set].template.requests.unwrap_or_default();
-        self.occupy(cx, pod, node);
+        self.settle_on(cx, pod, node);
         true
     }
 }
 
 impl ReplicaSet {
+    /// The serial number of its next pod and the incident that the pod resolves, unless it has enough pods.
+    fn admit(&mut self) -> Option<(u32, Option<Incident>)> {
+        if self.staying() >= self.desired {
+            self.replacing.clear();
+            return None;
+        }
+        Some((self.serial, self.replacing.pop_front()))
+    }
+
     /// How many pods it has that nobody has told to end.
     fn staying(&self) -> u32 {
         self.active - self.marked

@@ -58,7 +58,7 @@ impl World {
         let id = self.cluster.pools.push(pool);
         let others = self.cluster.hours.len() - 1;
         self.cluster.hours.insert(others, 0.0);
-        (0..count).for_each(|_| _ = self.cluster.add_node(Time::ZERO, id));
+        (0..count).for_each(|_| _ = self.cluster.add_node(Time::ZERO, id, None));
         id
     }
 
@@ -81,7 +81,8 @@ impl World {
                 Attempt::Bind { pod, node, .. } => {
                     let pod = SlotId::from_word(pod.0);
                     self.cluster.pods[pod].assigned = Some(node);
-                    self.occupy(cx, pod, node);
+                    self.settle_on(cx, pod, node);
+                    self.cluster.mount_volume(pod);
                     self.begin_running(cx, pod);
                 }
                 Attempt::Preempt { .. } => {}
@@ -119,13 +120,14 @@ impl World {
         self.cluster.wake_scheduler(cx);
     }
 
-    /// The pods that no node takes, as things are now: of which replica set, how many, and why, in
-    /// kube-scheduler's words.
+    /// The unschedulable pods: their replica set, their number and kube-scheduler's reasons. A replica set has one
+    /// entry for each place to which volumes tie its pods.
     pub fn unplaced(&mut self) -> Vec<(ReplicaSetId, u32, Unfit)> {
         let Cluster { scheduler, replica_sets, .. } = &mut self.cluster;
-        let misfits = scheduler.as_mut().map_or_else(Vec::new, Scheduler::misfits);
+        let Some(scheduler) = scheduler else { return Vec::new() };
+        let misfits = scheduler.misfits();
         let of = |class: ClassId| replica_sets.entries().find(|(_, one)| one.class == Some(class));
-        let of = |class: ClassId| of(class).expect("each class is a deployment's").0;
+        let of = |class: ClassId| of(scheduler.cluster().unpinned(class)).expect("each class has a replica set").0;
         misfits.into_iter().map(|(class, pods, unfit)| (of(class), pods, unfit)).collect()
     }
 
@@ -135,7 +137,7 @@ impl World {
         self.schedule(cx);
     }
 
-    /// A pod goes to a node, if both still exist.
+    /// Binds a pod to a node, if both still exist.
     pub(crate) fn bind(&mut self, cx: &mut Cx<'_, World>, pod: PodId, node: NodeId) -> bool {
         let waits =
             self.cluster.pods.get(pod).is_some_and(|record| record.replica.is_none() && record.deleting.is_none());
@@ -145,31 +147,40 @@ impl World {
         if self.cluster.node(node).removed {
             self.cluster.pods[pod].assigned = None;
             self.cluster.await_node(cx.now, pod);
+            self.queue_sync(self.cluster.pods[pod].replica_set);
             self.schedule(cx);
             return false;
         }
-        self.occupy(cx, pod, node);
+        self.settle_on(cx, pod, node);
         if self.cluster.node(node).alive {
-            self.cluster.fetch(cx, pod);
+            self.cluster.launch(cx, pod);
         } else {
-            // Nobody is there to fetch anything, but that is not known yet.
+            // The node is down, but the control plane does not know that yet.
             self.end_container(cx, pod, None);
         }
         true
     }
+
+    /// Gives a pod its node, and provisions its volume there if it is the first pod of its ordinal.
+    pub(super) fn settle_on(&mut self, cx: &mut Cx<'_, World>, pod: PodId, node: NodeId) {
+        self.occupy(cx, pod, node);
+        self.cluster.bind_volume(pod, node);
+        self.queue_sync(self.cluster.pods[pod].replica_set);
+    }
 }
 
 impl Cluster {
-    /// A node joins a pool.
-    pub(crate) fn add_node(&mut self, now: Time, id: PoolId) -> NodeId {
+    /// Adds a node to a pool: at the pool's place with the index `place`, or else at the next one that is not lost.
+    pub(crate) fn add_node(&mut self, now: Time, id: PoolId, place: Option<usize>) -> NodeId {
         let pool = &mut self.pools[id];
         pool.resize(now, pool.there + 1);
-        // The next place in turn at which machines can be had.
         let lost = &self.lost_zones;
         let turns = (0..pool.places.len()).map(|ahead| (pool.turn + ahead) % pool.places.len());
         let turn = turns.clone().find(|&turn| !lost.contains(&pool.places[turn].0.zone)).unwrap_or(pool.turn);
-        pool.turn = (turn + 1) % pool.places.len();
-        let (place, labels) = &pool.places[turn];
+        if place.is_none() {
+            pool.turn = (turn + 1) % pool.places.len();
+        }
+        let (place, labels) = &pool.places[place.unwrap_or(turn)];
         let name = format!("{}-{}", pool.name, pool.made);
         let mut spec = pool.node.named(&name);
         spec.labels.extend(labels.iter().cloned());
@@ -186,9 +197,10 @@ impl Cluster {
         self.replica_sets[self.pods[pod].replica_set].class
     }
 
-    /// A new pod waits for a node. False if there is no scheduler to find one.
+    /// Queues a new pod for scheduling. Returns false if there is no scheduler.
     pub(crate) fn await_node(&mut self, now: Time, pod: PodId) -> bool {
         let Some(class) = self.class_of(pod) else { return false };
+        let class = self.class_with_volume(pod, class);
         let Some(scheduler) = &mut self.scheduler else { return false };
         scheduler.push(now, PodKey(pod.word()), class);
         true

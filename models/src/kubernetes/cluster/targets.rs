@@ -34,6 +34,17 @@ impl Cluster {
         pods.filter(|pod| self.is_of(target, *pod)).filter(runs).collect()
     }
 
+    /// The matching pods that are not ready, or whose node is down. A pod without a node matches no location.
+    pub(crate) fn stuck_pods_in(&self, target: &Target) -> Vec<PodId> {
+        let pods = self.replica_sets.iter().flat_map(|replica_set| replica_set.pods.iter().copied());
+        let is_anywhere = (target.region, target.zone, target.pool, target.node) == (None, None, None, None);
+        let is_stuck = |pod: &PodId| match self.pods[*pod].node {
+            Some(node) => self.is_on(target, node) && !(self.pods[*pod].ready && self.is_up(node)),
+            None => is_anywhere,
+        };
+        pods.filter(|pod| self.is_of(target, *pod)).filter(is_stuck).collect()
+    }
+
     /// The nodes that fit; those that are down among them where `down` says so.
     pub(crate) fn nodes_in(&self, target: &Target, down: bool) -> Vec<NodeId> {
         let all = self.nodes.ids();

@@ -17,7 +17,7 @@ use super::pending::Groups;
 use super::removal::Removal;
 use super::settings::ClusterAutoscalerSettings;
 use super::unneeded::{PoolSize, Unneeded};
-use super::view::{Action, NodeView, Pool, PoolId, View};
+use super::view::{Action, NodeView, PlaceLabels, Pool, PoolId, View, Zones};
 use crate::kubernetes::pod::Resources;
 use crate::kubernetes::schedule::{ClassId, Cluster, FilterChain, FilterPlugin, PodKey};
 use crate::place::NodeId;
@@ -101,19 +101,31 @@ impl ClusterAutoscaler {
 
     /// Looks at the cluster; to be called every `scan_interval`.
     pub fn step(&mut self, now: Time, view: &View<'_>) -> Vec<Action> {
+        self.step_in_zones(now, view, &Zones::default()).0
+    }
+
+    /// Runs one scan. If it adds nodes for pods with volumes, it also returns their zone, as an index of `zones.open`.
+    pub(crate) fn step_in_zones(
+        &mut self,
+        now: Time,
+        view: &View<'_>,
+        zones: &Zones<'_>,
+    ) -> (Vec<Action>, Option<usize>) {
         let mut actions = self.give_up(now, view);
         if !self.is_healthy(now, view) {
             self.unneeded.update(now, []);
-            return actions;
+            return (actions, None);
         }
-        if let Some(add) = self.scale_up(now, view) {
+        if let Some((add, zone)) = self.scale_up(now, view, zones) {
             self.added_at = Some(now);
             actions.push(add);
-        } else if self.settings.scale_down {
+            return (actions, zone);
+        }
+        if self.settings.scale_down {
             self.find_unneeded(now, view);
             actions.extend(self.scale_down(now, view));
         }
-        actions
+        (actions, None)
     }
 
     /// Nodes that have not come in time will not.
@@ -138,17 +150,31 @@ impl ClusterAutoscaler {
         unready <= self.settings.ok_total_unready_count as usize || unready as f64 <= share
     }
 
-    fn scale_up(&mut self, now: Time, view: &View<'_>) -> Option<Action> {
-        let groups = Groups::find(&self.settings, &self.pools, &mut self.filters, now, view)?;
-        let offers: Vec<Offer> =
-            (0..self.pools.len()).filter_map(|index| self.offer(now, view, PoolId(index as u32), &groups)).collect();
+    fn scale_up(&mut self, now: Time, view: &View<'_>, zones: &Zones<'_>) -> Option<(Action, Option<usize>)> {
+        let groups = Groups::find(&self.settings, &self.pools, &mut self.filters, now, view, zones)?;
+        let anywhere = (0..self.pools.len() as u32).map(|index| (PoolId(index), None));
+        let in_zones = zones.open.iter().enumerate().map(|(index, (pool, _))| (*pool, Some(index)));
+        let (mut offers, mut places) = (Vec::new(), Vec::new());
+        for (pool, zone) in anywhere.chain(in_zones) {
+            if let Some(offer) = self.offer(now, view, pool, zone.map(|index| zones.open[index].1), &groups) {
+                offers.push(offer);
+                places.push(zone);
+            }
+        }
         let best = self.expander.best(&offers);
         let index = if best.len() > 1 { best[self.ties.below(best.len())] } else { *best.first()? };
-        Some(Action::Add { pool: offers[index].pool, count: offers[index].nodes })
+        Some((Action::Add { pool: offers[index].pool, count: offers[index].nodes }, places[index]))
     }
 
-    /// What growing a pool would do, if it may grow and would help.
-    fn offer(&mut self, now: Time, view: &View<'_>, id: PoolId, groups: &Groups) -> Option<Offer> {
+    /// What growing a pool would achieve: in one `zone` for the pods with volumes, or else for all other pods.
+    fn offer(
+        &mut self,
+        now: Time,
+        view: &View<'_>,
+        id: PoolId,
+        zone: Option<PlaceLabels<'_>>,
+        groups: &Groups,
+    ) -> Option<Offer> {
         let pool = &self.pools[id.index()];
         let total = view.nodes.len() + view.starting.len();
         let room = match self.settings.max_nodes_total {
@@ -159,9 +185,10 @@ impl ClusterAutoscaler {
         if max == 0 || self.backoffs.get(&id).is_some_and(|backoff| now < backoff.until) {
             return None;
         }
-        let helped: Vec<PodGroup> = groups.fitting(&pool.template, &mut self.filters);
-        let Estimate { nodes, pods } =
-            estimate(groups.cluster(), &mut self.filters, &pool.template, &helped, Some(max));
+        let template = pool.template_in(zone.unwrap_or(&[]));
+        let mut helped: Vec<PodGroup> = groups.fitting(&template, &mut self.filters);
+        helped.retain(|group| view.cluster.is_pinned(group.class) == zone.is_some());
+        let Estimate { nodes, pods } = estimate(groups.cluster(), &mut self.filters, &template, &helped, Some(max));
         (nodes > 0).then(|| Offer {
             pool: id,
             nodes,

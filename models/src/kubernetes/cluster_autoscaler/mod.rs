@@ -27,4 +27,5 @@ pub use settings::ClusterAutoscalerSettings;
 pub use unneeded::{PoolSize, Removable, Unneeded};
 pub(crate) use utilization::LONG_TERMINATING_EXTRA;
 pub use utilization::{Utilization, utilization};
+pub(crate) use view::Zones;
 pub use view::{Action, NodeView, Pool, PoolId, Starting, View};

@@ -10,7 +10,7 @@ use sim_core::order::Order;
 
 use super::estimate::PodGroup;
 use super::settings::ClusterAutoscalerSettings;
-use super::view::{Pool, View};
+use super::view::{Pool, View, Zones};
 use crate::kubernetes::schedule::{ClassId, Cluster, FilterChain, NodeSpec, PodKey, Unplaced};
 use crate::place::NodeId;
 
@@ -28,6 +28,7 @@ impl Groups {
         filters: &mut FilterChain,
         now: Time,
         view: &View<'_>,
+        zones: &Zones<'_>,
     ) -> Option<Groups> {
         let priority = |unplaced: &Unplaced| view.cluster.class(unplaced.class).priority;
         let is_due = |unplaced: &&Unplaced| {
@@ -41,7 +42,8 @@ impl Groups {
         pending.order_by_key(|unplaced| Reverse(priority(unplaced)));
         let mut cluster = view.cluster.clone();
         for (index, starting) in view.starting.iter().enumerate() {
-            cluster.add_node(&pools[starting.pool.index()].template.named(&format!("starting-{index}")));
+            let template = pools[starting.pool.index()].template_in(zones.starting.get(index).copied().unwrap_or(&[]));
+            cluster.add_node(&template.named(&format!("starting-{index}")));
         }
         let mut waiting: BTreeMap<ClassId, Vec<PodKey>> = BTreeMap::new();
         // Where one pod of a class found no place, the next will not.

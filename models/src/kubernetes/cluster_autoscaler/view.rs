@@ -75,6 +75,27 @@ impl View<'_> {
     }
 }
 
+/// The labels that say where a node is.
+pub(crate) type PlaceLabels<'a> = &'a [(String, String)];
+
+/// The zones of pools that span several. For pods with volumes, such a pool acts as one node group per zone.
+#[derive(Debug, Default)]
+pub(crate) struct Zones<'a> {
+    /// The zones in which each pool can grow.
+    pub(crate) open: Vec<(PoolId, PlaceLabels<'a>)>,
+    /// The zone of each node of [`View::starting`]; empty if it was not requested for one.
+    pub(crate) starting: Vec<PlaceLabels<'a>>,
+}
+
+impl Pool {
+    /// What a new node looks like in the zone with these labels.
+    pub(super) fn template_in(&self, zone: PlaceLabels<'_>) -> NodeSpec {
+        let mut template = self.template.clone();
+        template.labels.extend(zone.iter().cloned());
+        template
+    }
+}
+
 /// What the autoscaler wants done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "so many nodes of a pool, or a node")]

@@ -53,6 +53,16 @@ pub struct LifecycleSettings {
     /// The time that pods stay on a tainted node before they are evicted. Default: 300s.
     /// Upstream: Kubernetes `tolerationSeconds`.
     pub toleration: SimDuration,
+    /// Automatic remediation: a node that is down is tainted out-of-service this long after it is marked unreachable.
+    /// Its pods are then force-deleted, and its volumes detached. Default: never. Upstream: the Kubernetes taint
+    /// `node.kubernetes.io/out-of-service`, as set by a node remediation operator.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub out_of_service_after: Option<SimDuration>,
+    /// The Node object of a node that is down is deleted this long after it is marked unreachable, as when a cloud
+    /// provider terminates the instance. The node and its pods are removed 40s to 60s later, for good. Default: never.
+    /// Upstream: the Kubernetes cloud node lifecycle controller.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub delete_after: Option<SimDuration>,
 }
 
 impl Default for LifecycleSettings {
@@ -66,6 +76,8 @@ impl Default for LifecycleSettings {
             large_cluster_threshold: 50,
             unhealthy_zone_threshold: Ratio::new(0.55),
             toleration: SimDuration::from_secs(300),
+            out_of_service_after: None,
+            delete_after: None,
         }
     }
 }
@@ -82,6 +94,11 @@ impl LifecycleSettings {
             self.monitor_period
         );
         refuse!(self.unhealthy_zone_threshold > Ratio::ONE, "unhealthy_zone_threshold", "must be at most 100%");
+        refuse!(
+            self.out_of_service_after.zip(self.delete_after).is_some_and(|(taint, delete)| taint > delete),
+            "out_of_service_after",
+            "must be at most `delete_after`, because a deleted node cannot be tainted"
+        );
         Ok(())
     }
 

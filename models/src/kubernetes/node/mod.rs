@@ -1,6 +1,7 @@
 //! Node health: the rules for detecting failed nodes and evicting their pods.
 
 pub mod lifecycle;
+pub(crate) mod remediation;
 mod zone;
 
 #[cfg(test)]

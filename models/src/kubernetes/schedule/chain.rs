@@ -3,8 +3,11 @@
 use super::class::ClassId;
 use super::cluster::Cluster;
 use super::plugin::{Filter, FilterPlugin};
-use super::reasons::Rejection;
+use super::reasons::{Reason, Rejection};
 use crate::place::NodeId;
+
+/// Stands for the volume check among the indices of filters. It applies whichever plugins are configured.
+pub(super) const VOLUME_FILTER: usize = 32;
 
 /// The filters of a profile, prepared for one class at a time.
 #[derive(Clone)]
@@ -33,6 +36,9 @@ impl FilterChain {
 
     /// Whether a pod of the class that was prepared may run on a node, or which filter says no.
     pub fn check(&self, cluster: &Cluster, class: ClassId, node: NodeId) -> Result<(), (usize, Rejection)> {
+        if !cluster.reaches_volume(class, node) {
+            return Err((VOLUME_FILTER, Rejection::unresolvable(Reason::NodeAffinity)));
+        }
         for &index in &self.active {
             self.filters[index].check(cluster, class, node).map_err(|rejection| (index, rejection))?;
         }
@@ -47,6 +53,9 @@ impl FilterChain {
 
     /// Drops the nodes on which a pod of the class that was prepared may not run.
     pub(super) fn retain(&self, cluster: &Cluster, class: ClassId, nodes: &mut Vec<NodeId>) {
+        if cluster.is_pinned(class) {
+            nodes.retain(|&node| cluster.reaches_volume(class, node));
+        }
         for &index in &self.active {
             self.filters[index].retain(cluster, class, nodes);
         }
@@ -58,7 +67,7 @@ impl FilterChain {
     }
 }
 
-/// The bit of a filter in a set of filters.
+/// The bit of a filter in a set of filters. [`VOLUME_FILTER`] has none.
 pub(super) fn bit(index: usize) -> u32 {
-    1 << index
+    1u32.checked_shl(index as u32).unwrap_or(0)
 }

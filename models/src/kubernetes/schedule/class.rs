@@ -1,7 +1,7 @@
 //! Pod classes: the scheduling properties that all pods of one template share.
 //!
-//! Scheduling by template means that each selector is resolved only once. The fields follow the pod spec. Volumes,
-//! runtime classes, scheduling gates and dynamic resources are not modelled, and never block scheduling.
+//! Scheduling by template means that each selector is resolved only once. The fields follow the pod spec. Runtime
+//! classes, scheduling gates and dynamic resources are not modelled, and never block scheduling.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};

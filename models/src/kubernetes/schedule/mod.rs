@@ -5,8 +5,8 @@
 //! node or class is registered, so placing a pod needs only integer arithmetic. Scheduling 20,000 pods on 1,000 nodes
 //! takes a fraction of a second.
 //!
-//! Follows kube-scheduler 1.31 with its default profile. Not modelled: volumes, dynamic resources, extenders,
-//! scheduling gates and multiple profiles.
+//! Follows kube-scheduler 1.31 with its default profile. Not modelled: limits on attached volumes, dynamic resources,
+//! extenders, scheduling gates and multiple profiles.
 
 mod balanced_allocation;
 mod budgets;
@@ -39,6 +39,7 @@ mod tally;
 mod tests;
 mod topology_spread;
 mod unschedulable;
+mod volumes;
 
 pub use balanced_allocation::NodeResourcesBalancedAllocation;
 pub use budgets::BudgetId;

@@ -83,12 +83,18 @@ pub struct Unfit {
     pub nodes: usize,
     /// Reasons and how many nodes each applies to; a node short of two resources is in both.
     pub reasons: Vec<(Reason, u32)>,
+    /// The nodes that cannot use the pod's volume. They are not in `reasons`.
+    volume_conflicts: u32,
     resource_names: Arc<Vec<String>>,
 }
 
 impl Unfit {
     pub(super) fn new(nodes: usize, resource_names: Arc<Vec<String>>) -> Unfit {
-        Unfit { nodes, reasons: Vec::new(), resource_names }
+        Unfit { nodes, reasons: Vec::new(), volume_conflicts: 0, resource_names }
+    }
+
+    pub(super) fn count_volume_conflict(&mut self) {
+        self.volume_conflicts += 1;
     }
 
     pub(super) fn count(&mut self, reason: Reason) {
@@ -134,6 +140,9 @@ impl fmt::Display for Unfit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut parts: Vec<String> =
             self.reasons.iter().map(|(reason, nodes)| format!("{nodes} {}", self.text(*reason))).collect();
+        if self.volume_conflicts > 0 {
+            parts.push(format!("{} node(s) had volume node affinity conflict", self.volume_conflicts));
+        }
         parts.order_by(Ord::cmp);
         let colon = if parts.is_empty() { "" } else { ": " };
         write!(f, "0/{} nodes are available{colon}{}.", self.nodes, parts.join(", "))

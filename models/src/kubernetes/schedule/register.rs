@@ -14,6 +14,7 @@ use super::defaults::{HOSTNAME_KEY, UNSCHEDULABLE_TAINT, UNSTATED_CPU, UNSTATED_
 use super::selector::Labels;
 use super::taints::{Effect, Taint, Tolerance};
 use super::tally::{Domains, Eligibility, Match, Members, Tally, TallyId};
+use super::volumes::Pin;
 
 /// A class, resolved against all nodes and all other classes.
 #[derive(Clone, Debug, Default)]
@@ -28,6 +29,8 @@ pub(super) struct Class {
     pub(super) tolerates_cordon: bool,
     /// By node, if the node affinity could refuse any.
     pub(super) allowed: Option<Vec<bool>>,
+    /// The nodes that can use the volumes of its pods, if not all can.
+    pub(super) pin: Option<Pin>,
     /// By node, if the node affinity prefers any.
     pub(super) preference: Option<Vec<i64>>,
     pub(super) hard_spread: Vec<Spread>,

@@ -5,7 +5,7 @@
 
 use sim_core::{Draw, Time};
 
-use super::chain::bit;
+use super::chain::{VOLUME_FILTER, bit};
 use super::class::{ClassId, PodKey};
 use super::reasons::{Rejection, Unfit};
 use super::scheduler::Scheduler;
@@ -137,7 +137,10 @@ impl Scheduler {
                 self.filters.prepare(&self.cluster, class);
             }
             let Err((filter, rejection)) = fits else { continue };
-            misfit.unfit.count(rejection.reason);
+            match filter {
+                VOLUME_FILTER => misfit.unfit.count_volume_conflict(),
+                _ => misfit.unfit.count(rejection.reason),
+            }
             misfit.refused_by |= bit(filter);
             if !rejection.unresolvable {
                 misfit.potential.push(node);

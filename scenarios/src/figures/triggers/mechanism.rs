@@ -63,6 +63,10 @@ pub(super) fn of_injection(scenario: &Scenario, index: usize) -> Vec<Mechanism> 
         return match &scenario.actions[index - scenario.faults.len()].deed {
             // A release is judged by its version, and the end of a fault together with that fault.
             OperatorAction::Release(_) | OperatorAction::End(_) => Vec::new(),
+            // These touch only what has already failed.
+            OperatorAction::OutOfService(_) | OperatorAction::DeleteNodes(_) | OperatorAction::ForceDeletePods(_) => {
+                Vec::new()
+            }
             OperatorAction::Load(load) => vec![Mechanism::Load(load.to.fraction())],
             OperatorAction::Scale(scale) if scale.to >= scenario.services[&scale.service].replica_count() => {
                 vec![Mechanism::ScaleOut]

@@ -63,11 +63,12 @@ pub(in crate::figures) fn rollouts(layout: &Layout<'_>, replication: &Replicatio
         let sets: Vec<ReplicaSetId> = of_service().filter(is_new).collect();
         let patience =
             UNRESOLVED + startup(&layout.scenario.services[&settings.service], settings.version.startup.as_ref());
+        let is_stateful = layout.scenario.services[&settings.service].stateful.is_some();
         let log: Vec<_> = measure.releases.log.iter().filter(|(_, id, _)| *id == release).collect();
         for (index, &&(at, _, entry)) in log.iter().enumerate() {
             let until = log.get(index + 1).map(|(at, ..)| *at);
-            // A rollback waits for the pods of the old version.
-            let awaited = |set: &ReplicaSetId| sets.contains(set) != (entry.phase == Phase::Aborting);
+            // A rollback waits for the pods of the old version, and a StatefulSet for those of any version.
+            let awaited = |set: &ReplicaSetId| is_stateful || sets.contains(set) != (entry.phase == Phase::Aborting);
             let unready = measure
                 .cluster
                 .unready
@@ -122,5 +123,6 @@ fn startup(service: &Service, of_version: Option<&Distribution>) -> f64 {
     let times = [service.pod.pull.as_ref(), of_version.or(service.pod.startup.as_ref())].into_iter().flatten();
     let means = times.filter(|time| time.recordings().is_empty()).filter_map(|time| time.mean(&Recordings::default()));
     let probes = service.probes().into_iter().filter_map(|(.., probe)| probe);
-    means.sum::<f64>() + probes.map(|probe| probe.initial_delay.as_secs_f64()).fold(0.0, f64::max)
+    let attach = service.stateful.and_then(|set| set.volume).map_or(0.0, |volume| volume.attach_time().as_secs_f64());
+    attach + means.sum::<f64>() + probes.map(|probe| probe.initial_delay.as_secs_f64()).fold(0.0, f64::max)
 }

@@ -24,7 +24,7 @@ use super::Command;
 use super::replica_set::Template;
 use crate::chaos::Occurrence;
 use crate::component::Migration;
-use crate::delivery::rollout::{Phase, Plan, Reason, RollOut, Rollout, SetView, Traffic};
+use crate::delivery::rollout::{Phase, Plan, Reason, RollOut, Rolling, Rollout, SetView, Traffic};
 use crate::ids::{ComponentId, DeploymentId, ReleaseId, ReplicaSetId, ServiceId};
 use crate::kubernetes::cluster::Cluster;
 use crate::service::Versions;
@@ -114,10 +114,17 @@ pub(crate) struct Active {
     replicas: u32,
     /// The new version's share at the last look, in percent.
     share: u32,
+    /// Whether the rollout has started to roll back.
+    is_undone: bool,
     timer: Option<(Time, EventHandle)>,
 }
 
 impl World {
+    /// The status of a release.
+    pub fn release_status(&self, id: ReleaseId) -> ReleaseStatus {
+        self.cluster.release_status(&self.servers, id)
+    }
+
     /// Adds a release of the service that `head` runs; its versions must be all there is of the service.
     ///
     /// Says by which id the pods of its version go; if it may come again, others follow. To be called before the world starts.
@@ -199,7 +206,7 @@ impl World {
         self.command(cx, Command::Release { release });
     }
 
-    /// The control plane knows of a release.
+    /// Starts a release that the control plane has accepted. Returns false if it was started before.
     pub(crate) fn begin_release(&mut self, cx: &mut Cx<'_, World>, id: ReleaseId) -> bool {
         let release = &mut self.cluster.releases[id];
         if std::mem::replace(&mut release.begun, true) && release.other.is_none() {
@@ -215,7 +222,7 @@ impl World {
         (release.phase, release.reason) = (None, None);
         let Releasing { replica_set, slow, other, .. } = *release;
         let set = &mut self.cluster.replica_sets[replica_set];
-        // Who goes back to a version does not make it a later one.
+        // A rollback keeps the original release time of its version.
         if other.is_some() || (set.version > 0 && set.released.is_none()) {
             set.released = Some(cx.now);
         }
@@ -223,16 +230,32 @@ impl World {
         record.wanted_max = record.wanted;
         let (service, stable, replicas) = (record.service, record.stable, record.wanted);
         older.retain(|set| ![stable, replica_set].contains(set));
+        let held_back = self.cluster.stateful_set(stable).map(|stateful| stateful.held_back());
         let rollout = &mut self.cluster.releases[id].rollout;
+        if held_back.is_some() && !matches!(rollout, Rollout::Rolling(_)) {
+            *rollout = Rollout::Rolling(Rolling::in_place());
+        }
         if replica_set == stable && !matches!(rollout, Rollout::Rolling(_) | Rollout::Recreate(_)) {
-            // Nothing has to be tried of what serves already: all traffic is its own again, as with Argo, and the
-            // others only have to go.
+            // As in Argo Rollouts, a return to the stable version skips all steps and analyses.
             *rollout = Rollout::default();
         }
-        let (rollout, routes) = (rollout.build(), rollout.routes());
+        let routes = rollout.routes();
+        let rollout = match (&*rollout, held_back) {
+            (Rollout::Rolling(rolling), Some(held_back)) => rolling.build_for_stateful_set(held_back),
+            (rollout, _) => rollout.build(),
+        };
         let record = &mut self.cluster.deployments[deployment];
-        record.active =
-            Some(Active { release: id, rollout, older, traffic: None, told: None, replicas, share: 0, timer: None });
+        record.active = Some(Active {
+            release: id,
+            rollout,
+            older,
+            traffic: None,
+            told: None,
+            replicas,
+            share: 0,
+            is_undone: false,
+            timer: None,
+        });
         let versions = self.servers.versions_of(service);
         (versions.watched, versions.slow, versions.traffic) = (true, slow, Traffic::default());
         versions.meters.iter_mut().for_each(|meter| {
@@ -297,16 +320,20 @@ impl World {
         }
     }
 
-    /// A service with all its versions shall have another size.
+    /// Sets the desired replica count of all versions of a service together.
     pub(crate) fn scale_versions(&mut self, cx: &mut Cx<'_, World>, id: DeploymentId, replicas: u32) -> bool {
         let record = &mut self.cluster.deployments[id];
         let changed = record.wanted != replicas;
         record.wanted = replicas;
         record.wanted_max = record.wanted_max.max(replicas);
+        let (service, stable) = (record.service, record.stable);
         if record.active.is_some() {
-            self.queue_look(id);
+            self.touch(stable);
+            // The rollout of a Deployment reports this when it resizes a set.
+            if changed && self.cluster.stateful_set(stable).is_some() {
+                self.chaos.occurred(cx, Occurrence::Scaled(service));
+            }
         } else {
-            let stable = record.stable;
             record.asked[record.sets.iter().position(|set| *set == stable).expect("one of its sets")] = replicas;
             self.set_replicas(cx, stable, replicas);
         }
@@ -350,18 +377,22 @@ impl World {
         }
     }
 
-    /// A rollout looks, and what it wants differently is commanded.
+    /// Evaluates a rollout, and issues commands for what has changed in its plan.
     pub(crate) fn look_at_release(&mut self, cx: &mut Cx<'_, World>, id: DeploymentId) {
         self.cluster.deployments[id].queued = false;
         let Some(mut active) = self.cluster.deployments[id].active.take() else { return };
-        let (mut plan, due) = self.plan(cx.now, id, &mut active);
-        // What has gone back has gone back, whatever befalls its pods while the other's are given up.
+        let sets = self.cluster.sets_of(cx.now, id, &active, &|pod| self.is_routed(pod));
+        let Deployment { service, stable, .. } = self.cluster.deployments[id];
+        let (mut plan, due) = active.plan(cx.now, &sets, self.servers.versions_of(service));
+        active.is_undone |= matches!(plan.phase, Phase::Aborting | Phase::RolledBack);
+        self.queue_sync(stable);
+        let is_stateful = self.cluster.stateful_set(stable).is_some();
+        // A completed rollback stays complete, even if pods fail while the new version is scaled down.
         if self.cluster.releases[active.release].phase == Some(Phase::RolledBack) {
             plan.phase = Phase::RolledBack;
         }
-        let deployment = &self.cluster.deployments[id];
         let canary = self.cluster.releases[active.release].replica_set;
-        let stable = Some((deployment.stable, plan.stable)).filter(|(stable, _)| *stable != canary);
+        let stable = Some((stable, plan.stable)).filter(|(stable, _)| *stable != canary);
         let mut wishes: Vec<(ReplicaSetId, u32)> = stable.into_iter().chain([(canary, plan.canary)]).collect();
         wishes.extend(active.older.iter().copied().zip(plan.older.iter().copied()));
         let traffic = plan.traffic.filter(|traffic| active.traffic.replace(*traffic) != Some(*traffic));
@@ -372,12 +403,13 @@ impl World {
         let ended = plan.done.then_some((release, plan.phase));
         let from = active.share;
         self.cluster.deployments[id].active = Some(active);
-        let to = self.share_of(release);
+        let to = self.release_status(release).effective_share();
         if from != to {
             self.cluster.deployments[id].active.as_mut().expect("it is under way").share = to;
             self.chaos.occurred(cx, Occurrence::Share { release, from, to });
         }
-        for (replica_set, replicas) in wishes {
+        // The controller of a StatefulSet sizes its versions itself.
+        for (replica_set, replicas) in wishes.into_iter().filter(|_| !is_stateful) {
             self.resize(cx, id, replica_set, replicas);
         }
         if let Some(traffic) = traffic {

@@ -5,7 +5,8 @@ use sim_core::SimDuration;
 use super::Releasing;
 use crate::delivery::rollout::{Phase, Reason};
 use crate::ids::{ReleaseId, ReplicaSetId};
-use crate::world::World;
+use crate::kubernetes::cluster::Cluster;
+use crate::service::Servers;
 
 /// How a release stands.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -40,12 +41,19 @@ pub struct VersionStatus {
     pub latency_p99: Option<SimDuration>,
 }
 
-impl World {
-    /// How a release stands.
-    pub fn release_status(&self, id: ReleaseId) -> ReleaseStatus {
-        let Releasing { deployment, replica_set, rollout, phase, reason, .. } = &self.cluster.releases[id];
-        let deployment = &self.cluster.deployments[*deployment];
-        let versions = self.servers[deployment.service].versions.as_ref();
+impl ReleaseStatus {
+    /// The new version's percentage of the traffic. Without a router, this is its percentage of the ready pods.
+    pub(super) fn effective_share(&self) -> u32 {
+        let (old, new) = (self.stable.ready, self.canary.ready);
+        self.share.unwrap_or_else(|| (100 * new).checked_div(old + new).unwrap_or(0))
+    }
+}
+
+impl Cluster {
+    pub(super) fn release_status(&self, servers: &Servers, id: ReleaseId) -> ReleaseStatus {
+        let Releasing { deployment, replica_set, rollout, phase, reason, .. } = &self.releases[id];
+        let deployment = &self.deployments[*deployment];
+        let versions = servers[deployment.service].versions.as_ref();
         let traffic = versions.map(|versions| versions.traffic.share()).filter(|_| rollout.routes());
         let active = deployment.active.as_ref().is_some_and(|active| active.release == id);
         ReleaseStatus {
@@ -53,21 +61,14 @@ impl World {
             reason: *reason,
             rollback: matches!(phase, Some(Phase::Aborting | Phase::RolledBack)),
             share: traffic.filter(|_| active),
-            stable: self.version_status(deployment.stable),
-            canary: self.version_status(*replica_set),
+            stable: self.version_status(servers, deployment.stable),
+            canary: self.version_status(servers, *replica_set),
         }
     }
 
-    /// The new version's share of the traffic, or of the ready pods where each gets as much, in percent.
-    pub(super) fn share_of(&self, id: ReleaseId) -> u32 {
-        let status = self.release_status(id);
-        let (old, new) = (status.stable.ready, status.canary.ready);
-        status.share.unwrap_or_else(|| (100 * new).checked_div(old + new).unwrap_or(0))
-    }
-
-    fn version_status(&self, id: ReplicaSetId) -> VersionStatus {
-        let set = &self.cluster.replica_sets[id];
-        let versions = self.servers[set.service].versions.as_ref();
+    fn version_status(&self, servers: &Servers, id: ReplicaSetId) -> VersionStatus {
+        let set = &self.replica_sets[id];
+        let versions = servers[set.service].versions.as_ref();
         let seen = &versions.expect("a service with releases has versions").meters[usize::from(set.version)].release;
         let p99 = (!seen.latency.is_empty()).then(|| SimDuration::from_nanos(seen.latency.quantile(0.99)));
         VersionStatus {

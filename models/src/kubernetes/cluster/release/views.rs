@@ -4,58 +4,82 @@ use sim_core::Time;
 use sim_core::sim::Cx;
 
 use super::{Active, Deployment, Plan, SetView};
-use crate::delivery::rollout::{Observed, View};
-use crate::ids::{DeploymentId, ReleaseId, ReplicaSetId};
+use crate::delivery::rollout::{Observed, Rolling, Rollout, View, earlier};
+use crate::ids::{DeploymentId, PodId, ReleaseId, ReplicaSetId};
 use crate::kubernetes::cluster::Cluster;
+use crate::service::{Servers, Versions};
 use crate::world::{Fact, World};
 
-impl World {
-    /// What the rollout wants, and when it wants to be asked again.
-    pub(super) fn plan(&mut self, now: Time, id: DeploymentId, active: &mut Active) -> (Plan, Option<Time>) {
-        let deployment = &self.cluster.deployments[id];
-        let canary = self.cluster.releases[active.release].replica_set;
-        let mut due = None;
-        let mut set = |set: ReplicaSetId| {
-            let (view, next) = self.set_view(now, deployment, active.release, set);
-            due = crate::delivery::rollout::earlier(due, next);
-            view
-        };
-        let canary_view = set(canary);
-        // Who goes back to the version that serves has no other to leave but the older ones.
-        let stable_view = if deployment.stable == canary { SetView::default() } else { set(deployment.stable) };
-        let older: Vec<SetView> = active.older.iter().map(|older| set(*older)).collect();
-        let version = |set: ReplicaSetId| usize::from(self.cluster.replica_sets[set].version);
-        let (service, stable, wanted) = (deployment.service, version(deployment.stable), deployment.wanted);
-        let canary = version(canary);
-        let versions = self.servers.versions_of(service);
-        let seen = [stable, canary].map(|version| std::mem::take(&mut versions.meters[version].recent));
+/// The replica sets of a release in progress.
+pub(super) struct Sets {
+    stable: SetView,
+    canary: SetView,
+    older: Vec<SetView>,
+    /// The version numbers of the stable and the new set.
+    versions: [usize; 2],
+    /// The desired replica count of all versions together.
+    replicas: u32,
+    /// When the next ready pod becomes available.
+    next_available: Option<Time>,
+}
+
+impl Active {
+    /// Returns the rollout's plan, and the time at which it must be evaluated again.
+    pub(super) fn plan(&mut self, now: Time, sets: &Sets, versions: &mut Versions) -> (Plan, Option<Time>) {
+        let seen = sets.versions.map(|version| std::mem::take(&mut versions.meters[version].recent));
         let [stable_seen, canary_seen]: &[Observed; 2] = &seen;
         let view = View {
-            replicas: wanted,
-            replicas_before: std::mem::replace(&mut active.replicas, wanted),
-            stable: stable_view,
-            canary: canary_view,
-            older: &older,
+            replicas: sets.replicas,
+            replicas_before: std::mem::replace(&mut self.replicas, sets.replicas),
+            stable: sets.stable,
+            canary: sets.canary,
+            older: &sets.older,
             weight: versions.traffic.canary,
             stable_seen,
             canary_seen,
         };
-        let plan = active.rollout.look(now, &view);
-        let due = crate::delivery::rollout::earlier(due, plan.again);
+        let plan = self.rollout.look(now, &view);
+        let due = earlier(sets.next_available, plan.again);
         (plan, due)
     }
+}
 
-    /// A set, and when the next of its pods becomes available.
+impl Cluster {
+    /// Counts the pods of a release's replica sets. `is_routed` tells whether the load balancer uses a pod.
+    pub(super) fn sets_of(
+        &self,
+        now: Time,
+        id: DeploymentId,
+        active: &Active,
+        is_routed: &dyn Fn(PodId) -> bool,
+    ) -> Sets {
+        let (deployment, new) = (&self.deployments[id], self.releases[active.release].replica_set);
+        let mut next_available = None;
+        let mut set = |set: ReplicaSetId| {
+            let (view, next) = self.set_view(now, deployment, active.release, set, is_routed);
+            next_available = earlier(next_available, next);
+            view
+        };
+        let canary = set(new);
+        // A release of the stable version has only the older sets to replace.
+        let stable = if deployment.stable == new { SetView::default() } else { set(deployment.stable) };
+        let older = active.older.iter().map(|older| set(*older)).collect();
+        let versions = [deployment.stable, new].map(|set| usize::from(self.replica_sets[set].version));
+        Sets { stable, canary, older, versions, replicas: deployment.wanted, next_available }
+    }
+
+    /// The pod counts of a set, and the time at which the next of its pods becomes available.
     fn set_view(
         &self,
         now: Time,
         deployment: &Deployment,
         release: ReleaseId,
         id: ReplicaSetId,
+        is_routed: &dyn Fn(PodId) -> bool,
     ) -> (SetView, Option<Time>) {
-        let rollout = &self.cluster.releases[release].rollout;
+        let rollout = &self.releases[release].rollout;
         let (min_ready, routes) = (rollout.min_ready(), rollout.routes());
-        let replica_set = &self.cluster.replica_sets[id];
+        let replica_set = &self.replica_sets[id];
         let mut view = SetView {
             spec: deployment.asked[usize::from(replica_set.version)],
             pods: replica_set.active,
@@ -64,35 +88,43 @@ impl World {
         };
         let mut next = None;
         for &pod in &replica_set.pods {
-            let record = &self.cluster.pods[pod];
+            let record = &self.pods[pod];
             if !record.is_active() {
                 view.ending += 1;
             } else if record.ready {
                 let available = record.ready_changed + min_ready;
-                // A router must not send requests to where the balancer knows nobody yet.
-                let counts = available <= now && (!routes || self.is_routed(pod));
+                // A router must not shift traffic to pods that the balancer does not use yet.
+                let counts = available <= now && (!routes || is_routed(pod));
                 view.available += u32::from(counts);
-                next = crate::delivery::rollout::earlier(next, Some(available).filter(|available| *available > now));
+                next = earlier(next, Some(available).filter(|available| *available > now));
             }
         }
         (view, next)
     }
 
-    /// Tells what each version of services with releases has met so far.
-    pub(crate) fn survey_versions(&self, cx: &mut Cx<'_, World>) {
-        for deployment in &self.cluster.deployments {
-            let versions = self.servers[deployment.service].versions.as_ref();
+    /// Emits the request counts of each version of the services that have releases.
+    pub(crate) fn survey_versions(&self, cx: &mut Cx<'_, World>, servers: &Servers) {
+        for deployment in &self.deployments {
+            let versions = servers[deployment.service].versions.as_ref();
             let versions = versions.expect("a service with releases has versions");
             for (&replica_set, meter) in deployment.sets.iter().zip(&versions.meters) {
                 let (requests, errors, wrong) = (meter.requests, meter.errors, meter.wrong);
-                let ready = self.cluster.replica_sets[replica_set].ready;
+                let ready = self.replica_sets[replica_set].ready;
                 cx.emit(Fact::Versioned { replica_set, ready, requests, errors, wrong });
             }
         }
     }
-}
 
-impl Cluster {
+    /// The current and the update revision of a StatefulSet, and the settings of the release in progress, if any.
+    pub(crate) fn revisions(&self, head: ReplicaSetId) -> (ReplicaSetId, ReplicaSetId, Option<&Rolling>) {
+        let Some(deployment) = self.headed_by(head) else { return (head, head, None) };
+        let stable = deployment.stable;
+        let Some(active) = &deployment.active else { return (stable, stable, None) };
+        let release = &self.releases[active.release];
+        let rolling = if let Rollout::Rolling(rolling) = &release.rollout { Some(rolling) } else { None };
+        (stable, if active.is_undone { stable } else { release.replica_set }, rolling)
+    }
+
     /// The service's versions that this set is the first of.
     pub(crate) fn headed_by(&self, id: ReplicaSetId) -> Option<&Deployment> {
         let deployment = self.replica_sets[id].deployment?;

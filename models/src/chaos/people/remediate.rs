@@ -1,0 +1,103 @@
+//! Operator actions that free stuck pods, above all those of StatefulSets on lost nodes.
+//!
+//! Source: "Non-graceful node shutdown" and "Force Delete StatefulSet Pods" in the Kubernetes documentation. Each
+//! action selects only among the targets that have failed, because an operator would look these up first.
+
+use schema_derive::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sim_core::sim::Cx;
+
+use super::Act;
+use crate::chaos::{Disrupt, Hits, Injection, Replaced, Settings};
+use crate::world::World;
+
+/// Taints the target nodes that are down `node.kubernetes.io/out-of-service`. Their pods are evicted, and force-deleted
+/// within 20s once the node is marked unreachable. Volumes are detached at once. A node that returns loses the taint.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct OutOfService {}
+
+/// Deletes the Node objects of the target nodes that are down, as with `kubectl delete node`. They and their pods are
+/// removed 40s to 60s later, for good. Volumes stay attached for another 6 minutes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct DeleteNodes {}
+
+/// Removes the target pods that are not ready or whose node is down, as with `kubectl delete pod --force`. Volumes on
+/// lost nodes stay attached for another 6 minutes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct ForceDeletePods {}
+
+impl Settings for OutOfService {
+    fn hits(&self) -> Hits {
+        Hits::Nodes
+    }
+
+    fn at_once(&self) -> Option<&'static str> {
+        Some("the taint is removed when the node returns; remove this field")
+    }
+}
+
+impl Settings for DeleteNodes {
+    fn hits(&self) -> Hits {
+        Hits::Nodes
+    }
+
+    fn at_once(&self) -> Option<&'static str> {
+        Some("the deletion of a node cannot be reverted; remove this field")
+    }
+}
+
+impl Settings for ForceDeletePods {
+    fn hits(&self) -> Hits {
+        Hits::Pods
+    }
+
+    fn at_once(&self) -> Option<&'static str> {
+        Some("deletion is instantaneous and pods are replaced automatically; remove this field")
+    }
+
+    fn replaced(&self) -> Replaced {
+        Replaced::Pods
+    }
+}
+
+impl Act for OutOfService {}
+
+impl Act for DeleteNodes {}
+
+impl Act for ForceDeletePods {}
+
+impl Disrupt for OutOfService {
+    fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
+        injection.nodes().iter().for_each(|&node| world.take_out_of_service(cx, node));
+    }
+
+    fn selects_failed(&self) -> bool {
+        true
+    }
+}
+
+impl Disrupt for DeleteNodes {
+    fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
+        injection.nodes().iter().for_each(|&node| world.cluster.delete_node_object(cx.now, node));
+    }
+
+    fn selects_failed(&self) -> bool {
+        true
+    }
+}
+
+impl Disrupt for ForceDeletePods {
+    fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
+        injection.pods().iter().for_each(|&pod| world.force_delete(cx, pod));
+    }
+
+    fn selects_failed(&self) -> bool {
+        true
+    }
+}

@@ -1,0 +1,85 @@
+//! A pod on a lost node, and what frees it. A new pod is ready 28 s after it has a node and its volume is free.
+
+use super::{PARALLEL, SCENARIO, Timeline, assert_at, assert_cause};
+use crate::support::incidents::run;
+
+/// The node is marked unreachable at 165 s, and its pods are evicted at 465 s.
+const LOST: &str = r#"faults=[(what: LoseNodes, target: (service: "db", pod: 1), when: At("2min"))]"#;
+const DEDICATED: [&str; 2] = ["services.db.pod.spread=[]", "nodes={}"];
+
+fn action(what: &str, second: u32) -> String {
+    format!(r#"actions=[(do: {what}, when: At("{second}s"))]"#)
+}
+
+/// When pod 1 is ready again, which must not depend on whether nodes are declared.
+fn recovery(overrides: &[&str]) -> Option<usize> {
+    let [shared, dedicated] =
+        [&[][..], &DEDICATED].map(|nodes| Timeline::of(&[nodes, overrides].concat()).ready(121, 1));
+    let is_alike = shared.zip(dedicated).map_or(shared == dedicated, |(one, other)| one.abs_diff(other) <= 2);
+    assert!(is_alike, "{shared:?} with node pools, {dedicated:?} without");
+    shared
+}
+
+#[test]
+fn a_pod_is_not_replaced_until_its_node_returns() {
+    assert_eq!(recovery(&[LOST]), None);
+    assert_eq!(recovery(&[LOST, PARALLEL, "services.db.stateful.volume=None"]), None);
+    assert_at(recovery(&[LOST, "faults[0].lasts=10min"]), 720 + 28);
+    let results = run(SCENARIO, &[LOST]);
+    let expected = ["120", "", "pod db-1 is not replaced while its node is unreachable"];
+    assert_eq!(results.entries("holdups", ["t_s", "until_s", "details"]), [expected]);
+}
+
+#[test]
+fn a_forced_deletion_leaves_the_volume_attached_for_six_minutes() {
+    let force = action("ForceDeletePods", 500);
+    assert_at(recovery(&[LOST, &force]), 500 + 360 + 28);
+    assert_at(recovery(&[LOST, &force, "services.db.stateful.volume=None"]), 500 + 18);
+    assert_at(recovery(&[LOST, &action("ForceDeletePods", 200), "faults[0].lasts=3min"]), 300 + 28);
+    assert_cause(
+        &["services.db.replicas=1", &LOST.replace("pod: 1", "pod: 0"), &action("ForceDeletePods", 200)],
+        "pod db-0 waits for its volume to be detached from a lost node",
+    );
+}
+
+#[test]
+fn the_out_of_service_taint_frees_pod_and_volume_at_the_next_collection() {
+    assert_at(recovery(&[LOST, &action("OutOfService", 310)]), 320 + 28);
+    // The collector waits until the node is marked unreachable.
+    assert_at(recovery(&[LOST, &action("OutOfService", 125)]), 180 + 28);
+    assert_at(recovery(&[LOST, "cluster.node_lifecycle.out_of_service_after=1min"]), 240 + 28);
+    let both = r#"actions=[(do: ForceDeletePods, when: At("200s")), (do: OutOfService, when: At("300s"))]"#;
+    assert_at(Timeline::of(&[LOST, both]).ready(121, 1), 300 + 28);
+}
+
+#[test]
+fn a_deleted_node_is_quarantined_and_keeps_its_volume_for_six_minutes() {
+    assert_at(recovery(&[LOST, &action("DeleteNodes", 310)]), 360 + 360 + 28);
+    assert_at(recovery(&[LOST, "cluster.node_lifecycle.delete_after=1min"]), 280 + 360 + 28);
+}
+
+#[test]
+fn remedies_leave_healthy_pods_alone_and_also_help_deployments() {
+    let calm = Timeline::of(&["duration=3min"]);
+    for what in ["OutOfService", "DeleteNodes", "ForceDeletePods"] {
+        assert_eq!(Timeline::of(&["duration=3min", &action(what, 60)]).0, calm.0, "{what}");
+    }
+    let deployment = Timeline::of(&[LOST, "services.db.stateful=None", &action("OutOfService", 200)]);
+    assert_at(deployment.ready(121, 3), 200 + 18);
+}
+
+#[test]
+fn a_pod_that_outlives_the_spot_notice_does_not_unmount_its_volume() {
+    let reclaim = r#"faults=[(what: Reclaim("20s"), target: (service: "db", pod: 1), when: At("2min"))]"#;
+    assert_at(Timeline::of(&[reclaim]).ready(121, 1), 120 + 28);
+    let slow = Timeline::of(&[reclaim, "services.db.pod.termination.pre_stop=25s"]);
+    assert_at(slow.ready(121, 1), 140 + 360 + 28);
+}
+
+#[test]
+fn a_stuck_pod_blocks_drains_and_rollouts() {
+    let claim = "pod db-1 is not replaced while its node is unreachable";
+    let drain = r#"actions=[(do: Drain, target: (service: "db", pod: 0), when: At("10min"))]"#;
+    assert_cause(&[LOST, drain, "services.db.budget=MaxUnavailable(1)"], claim);
+    assert_cause(&[LOST, r#"releases=[(service: "db", when: At("12min"), version: (name: "v2"))]"#], claim);
+}

@@ -1,0 +1,56 @@
+//! Turns the services of a generated cluster into StatefulSets, and adds what frees their pods from lost nodes.
+
+use std::path::Path;
+
+use scenarios::text::Source;
+use sim_core::{Draw, RequestRng};
+
+const ROLLOUTS: &[&str] = &[
+    "Rolling(max_surge: 0, max_unavailable: 1)",
+    r#"Rolling(max_surge: 0, max_unavailable: "60%", min_ready: "5s")"#,
+    r#"Rolling(max_surge: 0, max_unavailable: 1, progress_deadline: "30s", undo: true)"#,
+];
+const OF_STATEFUL_SETS: &[&str] = &[
+    "pod_management=Parallel",
+    "update=OnDelete",
+    "partition=2",
+    "volume=(scope: Zone)",
+    r#"volume=(scope: Region, attach: "0s")"#,
+    "volume=(scope: Node)",
+];
+const OF_CLUSTER: &[&str] = &["out_of_service_after=10s", "delete_after=30s", "toleration=5s"];
+const ACTIONS: &[&str] = &["OutOfService", "DeleteNodes", "ForceDeletePods"];
+
+/// The scenario with a random choice of those additions that are valid in it.
+pub(super) fn extend(seed: u64, text: &str) -> String {
+    let mut rng = RequestRng::new(seed).branch(1);
+    let load = |source: &Source| scenarios::parse(&Source::new("swarm", source.text()), Path::new(".")).ok();
+    let mut source = Source::new("swarm", text);
+    let scenario = load(&source).expect("a generated scenario is valid").scenario;
+    // The overrides of one change are valid only together.
+    let mut changes: Vec<Vec<String>> = Vec::new();
+    for name in scenario.services.keys() {
+        let rollout = ROLLOUTS[rng.below(ROLLOUTS.len())];
+        let releases = scenario.releases.iter().enumerate().filter(|(_, release)| release.service == *name);
+        let own = releases.map(|(index, _)| format!("releases[{index}].rollout=None"));
+        let settings = [format!("services.{name}.stateful=(volume: ())"), format!("services.{name}.rollout={rollout}")];
+        changes.push(own.chain(settings).collect());
+        let chosen = OF_STATEFUL_SETS.iter().filter(|_| rng.chance(0.25));
+        changes.extend(chosen.map(|setting| vec![format!("services.{name}.stateful.{setting}")]));
+    }
+    let chosen = OF_CLUSTER.iter().filter(|_| rng.chance(0.25));
+    changes.extend(chosen.map(|setting| vec![format!("cluster.node_lifecycle.{setting}")]));
+    let action = |what: &&str| {
+        let takes = rng.below(90);
+        rng.chance(0.3).then(|| format!(r#"(do: {what}, when: On(fact: NodeLost), takes: "{takes}s")"#))
+    };
+    let actions: Vec<String> = ACTIONS.iter().filter_map(action).collect();
+    changes.push(vec![format!("actions=[{}]", actions.join(", "))]);
+    for overrides in changes {
+        let changed = overrides.iter().try_fold(source.clone(), |source, change| source.set(change).ok());
+        if let Some(changed) = changed.filter(|changed| load(changed).is_some()) {
+            source = changed;
+        }
+    }
+    source.text().to_owned()
+}
