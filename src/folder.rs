@@ -309,7 +309,7 @@ fn is_of_first_version(name: &Path) -> bool {
 
 const FIRST_VERSION: &str = "manifest.json report.html summary.json summary.csv scenario.ron timing.json \
     openmetrics.txt metrics.prom trace.json call_graph.csv faults.csv healing.csv journal.csv releases.csv scaling.csv \
-    unplaced.csv plan.json build study.json sweep.csv replications.csv differences.csv winners.csv";
+    unplaced.csv holdups.csv plan.json build study.json sweep.csv replications.csv differences.csv winners.csv";
 
 /// Whether a folder stands there, and no link to one.
 fn is_folder(path: &Path) -> bool {

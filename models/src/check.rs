@@ -197,7 +197,9 @@ impl World {
         for &pod in replica_set.pods.iter().filter(|&&pod| self.cluster[pod].marked) {
             assert!(is_coming(pod), "{pod:?} is marked but has no delete command");
         }
-        if replica_set.creating + replica_set.marked == 0 {
+        if self.cluster.stateful_set(id).is_some() {
+            self.cluster.check_stateful_set(id);
+        } else if replica_set.creating + replica_set.marked == 0 {
             assert_eq!(
                 replica_set.active, replica_set.desired,
                 "{id:?} has no pending commands but not its desired size"

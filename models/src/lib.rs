@@ -111,7 +111,7 @@ pub mod world;
 
 // Folders group the modules by subject. The public paths are flat.
 pub use delivery::{pipeline, rollout};
-pub use kubernetes::{amount, api, cluster, cluster_autoscaler, incident, node, pod, scale, schedule};
+pub use kubernetes::{amount, api, cluster, cluster_autoscaler, incident, node, pod, scale, schedule, stateful};
 pub use support::slots;
 
 /// A hash of the sources of this crate that affect simulation results.

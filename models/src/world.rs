@@ -19,7 +19,9 @@ use crate::chaos::Chaos;
 use crate::component::{Admission, ComponentModel, Effect, ProcessEvent};
 use crate::cpu::{CpuSettings, CpuUsage};
 use crate::delivery::pipeline::Pipelines;
-use crate::ids::{CallId, ComponentId, DeploymentId, PolicyId, ReplicaId, ServiceId, SiteId, TaskId, WorkloadId};
+use crate::ids::{
+    CallId, ComponentId, DeploymentId, PolicyId, ReplicaId, ReplicaSetId, ServiceId, SiteId, TaskId, WorkloadId,
+};
 use crate::kubernetes::cluster::{Cluster, ClusterSettings, Command};
 use crate::network::Network;
 use crate::outcome::Outcome;
@@ -67,6 +69,8 @@ pub(crate) enum Due {
     Mirror(CallId),
     /// A rollout looks at what has changed.
     Look(DeploymentId),
+    /// The controller of a StatefulSet reconciles its pods.
+    SyncStatefulSet(ReplicaSetId),
     /// An attempt that waits for a server that is gone looks for another.
     Reassign(CallId, u32),
     /// A server may have room for those who wait in front of it.
@@ -259,6 +263,7 @@ impl World {
                 }
                 Due::Mirror(copy) => self.send(cx, copy),
                 Due::Look(deployment) => self.look_at_release(cx, deployment),
+                Due::SyncStatefulSet(set) => self.sync_stateful_set(cx, set),
                 Due::Reassign(call, attempt) => self.reassign(cx, call, attempt),
                 Due::ServeLine(replica) => self.serve_line(cx, replica),
                 Due::Apply(command, decided) => self.apply(cx, command, decided),

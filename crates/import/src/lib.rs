@@ -89,6 +89,7 @@ struct Reading {
     known: Vec<addresses::Known>,
     /// By namespace and name.
     config_maps: BTreeMap<(String, String), BTreeMap<String, String>>,
+    storage_classes: Vec<kubernetes::StorageClass>,
     /// The namespaces of names that more than one has.
     namespaces: BTreeMap<String, BTreeSet<String>>,
     /// Those that Compose files may use.

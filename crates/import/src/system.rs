@@ -67,6 +67,8 @@ pub struct Workload {
     /// The image of its first container.
     #[serde(skip)]
     pub(crate) image: String,
+    #[serde(skip)]
+    pub(crate) stateful: Option<crate::kubernetes::Stateful>,
     /// How many.
     pub replicas: u32,
     /// How it goes from one version to the next.

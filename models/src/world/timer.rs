@@ -6,16 +6,18 @@
 use sim_core::sim::Cx;
 
 use super::{Event, World};
-use crate::ids::ComponentId;
+use crate::ids::{ComponentId, ReplicaSetId};
 
 /// A part of the runtime that sets timers of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Subsystem {
     Remote,
+    StatefulSet,
+    Volume,
 }
 
 impl Subsystem {
-    const ALL: [Subsystem; 1] = [Subsystem::Remote];
+    const ALL: [Subsystem; 3] = [Subsystem::Remote, Subsystem::StatefulSet, Subsystem::Volume];
 
     /// The event that hands `token` back to this subsystem.
     pub(crate) fn timer(self, token: u64) -> Event {
@@ -28,6 +30,8 @@ impl World {
     pub(super) fn fire_timer(&mut self, cx: &mut Cx<'_, World>, id: ComponentId, token: u64) {
         match Subsystem::ALL.get(usize::from(u16::MAX - id.0)) {
             Some(Subsystem::Remote) => self.continue_transit(cx, token),
+            Some(Subsystem::StatefulSet) => self.queue_sync(ReplicaSetId(token as u16)),
+            Some(Subsystem::Volume) => self.wake_volume(cx, token),
             None => self.ask_component(cx, id, |component, env| component.wake(env, token)),
         }
     }

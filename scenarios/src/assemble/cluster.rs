@@ -79,6 +79,9 @@ impl Assembly<'_> {
         world.set_cpu(id, cpu);
         for (number, group) in service.all_groups().into_iter().enumerate() {
             let replica_set = world.add_replica_set(id, group.replicas, self.template(service, &group, sites));
+            if let Some(stateful) = service.stateful {
+                world.set_stateful(replica_set, stateful, service.filled_rollout().min_ready());
+            }
             if !self.scenario.nodes.is_empty() {
                 world.set_class(replica_set, self.class(name, service, (number, &group), &pod, None));
             }

@@ -12,6 +12,7 @@ mod expectations;
 mod graph;
 pub(crate) mod harm;
 mod health;
+mod holdups;
 mod intervals;
 mod misses;
 pub(crate) mod names;

@@ -30,6 +30,7 @@ mod load;
 mod overload;
 mod senders;
 mod slowness;
+mod stateful;
 mod summary;
 mod waits;
 

@@ -10,6 +10,7 @@ mod cluster;
 mod extras;
 mod fuzz;
 mod mutant;
+mod stateful;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
@@ -184,4 +185,9 @@ fn random_scenarios_hold_together_with_cpu_routing_and_remote_components() {
         let text = if seed % 2 == 0 { Author::new(seed).scenario() } else { Cluster::new(seed).scenario() };
         (extras::extend(seed, &text), Promise::None)
     });
+}
+
+#[test]
+fn random_clusters_hold_together_with_stateful_sets() {
+    try_all(SEEDS / 3, |seed| (stateful::extend(seed, &Cluster::new(seed).scenario()), Promise::None));
 }

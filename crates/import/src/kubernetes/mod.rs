@@ -6,9 +6,11 @@
 mod mesh;
 mod rollout;
 mod scaling;
+mod stateful;
 mod workload;
 
 pub(crate) use rollout::{BY_REPLICA_COUNT, is_stuck};
+pub(crate) use stateful::{Reach, Stateful, StorageClass, Volume};
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -75,6 +77,11 @@ pub(crate) fn read(documents: &[(&str, &Node)], reading: &mut Reading) -> Result
         }
     }
     reading.namespaces = namespaces(&objects);
+    // A StorageClass informs the StatefulSets that use it, but has no counterpart of its own.
+    for object in objects.iter().filter(|object| object.kind() == "StorageClass") {
+        let class = stateful::storage_class(object).map_err(|wrong| ImportError::of(object.file, wrong))?;
+        reading.storage_classes.push(class);
+    }
     for (kinds, read) in KINDS {
         for object in objects.iter().filter(|object| kinds.contains(&object.kind())) {
             read(object, reading).map_err(|wrong| ImportError::of(object.file, wrong))?;

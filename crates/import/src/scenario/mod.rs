@@ -9,6 +9,7 @@ mod customers;
 mod release;
 mod scaling;
 mod service;
+mod stateful;
 mod ways;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -110,8 +111,9 @@ impl System {
         if !self.not_started.is_empty() {
             left_out.push(format!("services disabled by their Compose profiles: {}", self.not_started.join(", ")));
         }
-        if !self.ignored_kinds.is_empty() {
-            let kinds: Vec<String> = self.ignored_kinds.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
+        let unread = self.ignored_kinds.iter().filter(|(kind, _)| *kind != "StorageClass");
+        let kinds: Vec<String> = unread.map(|(kind, count)| format!("{count} {kind}")).collect();
+        if !kinds.is_empty() {
             left_out.push(format!("unsupported kinds, not imported: {}", kinds.join(", ")));
         }
         if !left_out.is_empty() {

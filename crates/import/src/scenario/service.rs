@@ -60,6 +60,7 @@ impl System {
         if !probes.is_empty() {
             all.push(field("probes", fields("", probes)));
         }
+        all.extend(super::stateful::stateful(workload));
         all.extend(self.scaling(workload));
         let is_many = replicas > 1 || self.autoscaler(workload).is_some();
         all.extend(self.balancing(workload).into_iter().filter(|_| is_many));

@@ -205,7 +205,7 @@ impl Scenario {
         for release in &mut self.releases {
             if let Some(service) = self.services.get_mut(&release.service) {
                 service.version = Some(service.first_version().to_owned());
-                let rollout = service.rollout.get_or_insert_default();
+                let rollout = service.rollout.insert(service.filled_rollout());
                 release.rollout.get_or_insert_with(|| rollout.clone());
             }
         }

@@ -10,6 +10,7 @@ use models::traffic::Clients;
 use sim_core::strategy::CandidateChange;
 use sim_core::{SimDuration, Time};
 
+use super::stateful::stateful_rollouts;
 use super::steps::{around, more_around};
 use super::{LIMIT_DEFAULT, Monitoring, Scenario, split_reference, walk};
 use crate::text::key;
@@ -48,7 +49,8 @@ impl Scenario {
             let levers = release.version.migration.iter().flat_map(|migration| migration.levers()).collect();
             let whose = format!("in {} {}", release.service, release.version.name);
             offer(&format!("releases[{index}].version.migration"), &whose, levers);
-            let rollouts = release.rollout.iter().flat_map(other_rollouts).collect();
+            let is_stateful = self.services.get(&release.service).is_some_and(|service| service.stateful.is_some());
+            let rollouts = release.rollout.iter().flat_map(|rollout| other_rollouts(rollout, is_stateful)).collect();
             let scope = format!("for {} {}", release.service, release.version.name);
             offer(&format!("releases[{index}].rollout"), &scope, rollouts);
         }
@@ -76,9 +78,9 @@ impl Scenario {
                 offer(&below("pod"), &at, service.pod.levers());
             }
             if self.releases.iter().any(|release| release.service == *name) {
-                let default = Rollout::default();
-                offer(&below("rollout"), &at, other_rollouts(service.rollout.as_ref().unwrap_or(&default)));
+                offer(&below("rollout"), &at, other_rollouts(&service.filled_rollout(), service.stateful.is_some()));
             }
+            offer(&path, "", self.stateful_levers(name, service));
             for (endpoint, steps) in &service.endpoints {
                 walk(&below(&format!("endpoints.{}", key(endpoint))), steps, &mut |path, step| {
                     for (index, call) in step.calls().iter().enumerate() {
@@ -110,6 +112,7 @@ impl Scenario {
         if !self.nodes.is_empty() {
             offer("cluster", "", self.cluster().levers());
         }
+        offer("cluster", "", self.remediation_levers());
         if let Some(api) = self.api() {
             offer("cluster.api", "in the control plane", api.levers());
             offer("cluster.api.dns", "in cluster DNS", api.dns.iter().flat_map(|dns| dns.levers()).collect());
@@ -140,8 +143,9 @@ impl Scenario {
 
 /// The candidate changes of `rollout`. A strategy with checks of its own may miss a defect or stall, so it gets the
 /// alternatives to a rolling update. An A/B test is an experiment, which no other strategy replaces.
-fn other_rollouts(rollout: &Rollout) -> Vec<CandidateChange> {
+fn other_rollouts(rollout: &Rollout, is_stateful: bool) -> Vec<CandidateChange> {
     match rollout.levers() {
+        _ if is_stateful => stateful_rollouts(),
         own if own.is_empty() && !matches!(rollout, Rollout::AbTest(_)) => Rollout::default().levers(),
         own => own,
     }

@@ -14,6 +14,7 @@ mod pipeline;
 mod release;
 mod routing;
 mod search;
+mod stateful;
 mod steps;
 mod task;
 
@@ -29,6 +30,7 @@ use models::requests::tokens::Tokens;
 use models::rollout::Rollout;
 use models::scale::Autoscaler;
 use models::service::{Discipline, Memory, Shedding};
+use models::stateful::StatefulSet;
 use models::traffic::{Arrivals, Clients, Profile, Users, Visit};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -214,6 +216,10 @@ pub struct Service {
     /// Pod template: resource requests and limits, scheduling constraints, startup and termination. If omitted, all its
     /// fields have their defaults. Upstream: Kubernetes `spec.template`.
     pub pod: Pod,
+    /// Runs the service as a StatefulSet, such as `(volume: (scope: Zone))`. With `groups`, each group is one
+    /// StatefulSet. If omitted, it is a Deployment. Upstream: Kubernetes `StatefulSet`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stateful: Option<StatefulSet>,
     /// Startup, liveness and readiness probes. If omitted, every running replica is ready.
     pub probes: Probes,
     /// Autoscaler that adjusts the number of replicas to the load, such as a HorizontalPodAutoscaler (HPA). With
@@ -245,8 +251,8 @@ pub struct Service {
     /// Name of the version that runs at the start. Default: v1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
-    /// Deployment strategy for new versions, such as a rolling update, canary or blue-green. Default: Rolling.
-    /// Upstream: Kubernetes `spec.strategy`.
+    /// Deployment strategy for new versions, such as a rolling update, canary or blue-green. Default: Rolling, or
+    /// `Rolling(max_surge: 0, max_unavailable: 1)` for a StatefulSet. Upstream: Kubernetes `spec.strategy`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rollout: Option<Rollout>,
     /// The endpoints of the service, by name, each with the steps that it runs per request.
@@ -272,6 +278,7 @@ impl Default for Service {
             statuses: ErrorStatuses::default(),
             down: false,
             pod: Pod::default(),
+            stateful: None,
             probes: Probes::default(),
             autoscaler: Autoscaler::default(),
             budget: None,

@@ -28,6 +28,7 @@ mod run;
 mod scaling;
 mod search;
 mod services;
+mod stateful;
 mod steps;
 mod targets;
 mod waits;

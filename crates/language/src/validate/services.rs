@@ -65,6 +65,7 @@ impl Check<'_> {
         }
         self.autoscaler(&format!("{path}.autoscaler"), service, &service.autoscaler);
         self.pods(path, service);
+        self.stateful(path, service);
         if service.endpoints.is_empty() {
             self.invalid(path, "a service must have at least one endpoint");
         }

@@ -31,6 +31,7 @@ mod replica_set;
 mod scaling;
 mod scheduling;
 mod scraped;
+mod stateful;
 mod survey;
 mod targets;
 mod termination;
@@ -74,6 +75,7 @@ pub use crate::ids::{DefectsId, DeploymentId, PodId, PoolId, ReleaseId, ReplicaS
 use crate::ids::{Pod, ServiceId};
 use crate::kubernetes::api::ApiSettings;
 use crate::kubernetes::node::lifecycle::{Lifecycle, LifecycleSettings};
+use crate::kubernetes::node::remediation::Remediation;
 use crate::kubernetes::pod::backoff::CrashLoopSettings;
 use crate::kubernetes::schedule::{PodKey, Scheduler};
 use crate::place::{NodeId, ZoneId};
@@ -173,7 +175,9 @@ pub(crate) struct Cluster {
     /// Hours of nodes that are gone, by pool; of those without one last.
     hours: Vec<f64>,
     /// The periods in which disruption budgets refused evictions.
-    refusals: Vec<RefusedEvictions>,
+    refusals: obstacles::RefusalLog,
+    stateful: stateful::StatefulSets,
+    remediation: Remediation,
     seed: Seed,
 }
 
@@ -251,7 +255,9 @@ impl Cluster {
             provider,
             nodes: Table::default(),
             hours: vec![0.0],
-            refusals: Vec::new(),
+            refusals: obstacles::RefusalLog::default(),
+            stateful: stateful::StatefulSets::default(),
+            remediation: Remediation::default(),
             free_nodes: Vec::new(),
             seed,
         }

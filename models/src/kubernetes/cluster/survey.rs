@@ -101,7 +101,7 @@ impl World {
             }
             cx.emit(Fact::Counted { replica_set: id, desired, active, ready });
         }
-        self.survey_versions(cx);
+        self.cluster.survey_versions(cx, &self.servers);
         self.cluster.survey_api(cx);
         let mut values = [0; ClusterGauge::ALL.len()];
         let mut add = |gauge: ClusterGauge, value: u64| {

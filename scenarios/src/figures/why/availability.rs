@@ -28,6 +28,7 @@ impl Inquiry<'_> {
             return true;
         }
         let is_pending = self.unschedulable(id).is_some_and(|cause| chain.push(cause, at));
+        let is_pending = self.holdup(id).is_some_and(|cause| chain.push(cause, at)) || is_pending;
         let down = self.replicas(id, |states| states.down);
         let is_main = |count: f64| count > down;
         let is_explained = is_main(self.replicas(id, |states| states.paused))

@@ -6,10 +6,11 @@ use models::incident::{Affected, Cause};
 use models::pod::budget::{BudgetStatus, DisruptionBudget};
 use models::requests::setback::Part;
 use models::rollout::Reason;
+use models::stateful::PodManagement;
 use sim_core::results::DegradedPeriod;
 use sim_core::why::Evidence;
 
-use super::Chain;
+use super::{Chain, Finding};
 use crate::figures::Replication;
 use crate::figures::troubles::blocked::{drains, rollouts};
 use crate::figures::why::{Inquiry, name};
@@ -56,13 +57,20 @@ impl Inquiry<'_> {
         let deadline = stall.reason.map(|_| Evidence::Seen("its progress deadline has passed".to_owned()));
         let claim = format!("the rollout of {release} waits for pods to become ready");
         let pods = stall.unready.map(|(set, why)| self.why_not_ready(replication, set, why));
-        self.found("no progress", at, claim).with(deadline).because(pods.unwrap_or_default())
+        let stateful = self.layout.scenario.services[service].stateful;
+        let ordered = stateful.filter(|set| set.pod_management == PodManagement::OrderedReady).map(|_| {
+            Evidence::Seen("with OrderedReady, even a rollback waits until the unready pod is deleted".to_owned())
+        });
+        self.found("no progress", at, claim).with(deadline).with(ordered).because(pods.unwrap_or_default())
     }
 
     fn why_not_ready(&self, replication: &Replication, set: ReplicaSetId, why: Unready) -> Chain {
         let pods = &self.layout.pods[usize::from(set.0)];
         let (service, of) = (pods.service, &pods.name);
         let finding = |kind, claim| self.found(kind, Part::Service(service), claim);
+        if let Some(cause) = self.holdup(service) {
+            return Finding { cause, at: Some(Part::Service(service)) }.root();
+        }
         match why {
             Unready::Unschedulable => {
                 let unfit = replication.unplaced.iter().find(|(other, ..)| *other == set);

@@ -1,0 +1,49 @@
+//! Which rule of a StatefulSet keeps its pods from running?
+
+use models::requests::setback::Part;
+use models::service::ServiceId;
+use models::stateful::{Holdup, HoldupReason};
+use sim_core::order::Order;
+use sim_core::why::{Cause, Evidence};
+
+use super::{Inquiry, LIKELY, MENTIONED};
+use crate::figures::holdups::{describe, kind};
+
+impl Inquiry<'_> {
+    /// What held up the pods of a StatefulSet for much of the period, if anything did. Lesser reasons are evidence.
+    pub(super) fn holdup(&self, id: ServiceId) -> Option<Cause> {
+        let (from, to) = (self.time(self.during.start), self.time(self.during.end));
+        let overlap = |holdup: &Holdup| {
+            holdup.until.map_or(to, |until| until.as_secs_f64().min(to)) - holdup.from.as_secs_f64().max(from)
+        };
+        let all = self.measure.cluster.holdups.iter();
+        let own = all.filter(|holdup| self.layout.pods[usize::from(holdup.replica_set.0)].service == id);
+        // For each kind of reason: its longest period, and the seconds of all.
+        let mut kinds: Vec<(&Holdup, f64)> = Vec::new();
+        for holdup in own.filter(|holdup| overlap(holdup) > 0.0) {
+            match kinds.iter_mut().find(|(known, _)| kind(known.reason) == kind(holdup.reason)) {
+                Some((longest, seconds)) => {
+                    *seconds += overlap(holdup);
+                    *longest = if overlap(holdup) > overlap(longest) { holdup } else { *longest };
+                }
+                None => kinds.push((holdup, overlap(holdup))),
+            }
+        }
+        kinds.retain(|(_, seconds)| *seconds >= MENTIONED * (to - from));
+        if kinds.iter().map(|(_, seconds)| seconds).sum::<f64>() < LIKELY * (to - from) {
+            return None;
+        }
+        // A pod that waits its turn for as long as its predecessor is stuck only follows from that.
+        let weight = |(holdup, seconds): &(&Holdup, f64)| match holdup.reason {
+            HoldupReason::Predecessor(_) => seconds / 2.0,
+            _ => *seconds,
+        };
+        kinds.order_by(|one, other| weight(other).total_cmp(&weight(one)));
+        let ((main, _), others) = kinds.split_first()?;
+        let rule = (main.reason == HoldupReason::NodeUnreachable)
+            .then(|| "a StatefulSet replaces a pod only after it is gone".to_owned());
+        let evidence = rule.into_iter().chain(others.iter().map(|(other, _)| describe(self.layout, other)));
+        let evidence = evidence.map(Evidence::Seen).collect();
+        Some(self.finding(kind(main.reason), Part::Service(id), describe(self.layout, main), evidence))
+    }
+}
