@@ -235,7 +235,12 @@ impl World {
                     places.clone_from(&hosting);
                 }
                 let drawn = if hits == Hits::Zones {
-                    among.draw(places.clone(), chance, |zone| self.identity_of_zone(&places, zone), &mut rng)
+                    among.draw(
+                        places.clone(),
+                        chance,
+                        |zone| super::target::identity_of_zone(&self.network, &places, zone),
+                        &mut rng,
+                    )
                 } else {
                     let mut regions: Vec<_> = places.iter().map(|(region, _)| *region).collect();
                     regions.dedup();

@@ -7,10 +7,10 @@ use sim_core::{Draw, RequestRng, Rng};
 use crate::council::Seat;
 use crate::ids::{ComponentId, ConsensusGroupId, PodId, PoolId, ReplicaId, ReplicaSetId, ServiceId, WorkloadId};
 use crate::kubernetes::cluster::Cluster;
+use crate::network::Network;
 use crate::place::{NodeId, Place, RegionId, ZoneId};
 use crate::raft::MemberId;
 use crate::service::Servers;
-use crate::world::World;
 
 /// A selector for the victims of a fault. All conditions that are set must hold; the default selects everything.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -114,12 +114,15 @@ impl Target {
     }
 }
 
-impl World {
-    /// What a zone's lots go by: its region's name, and which of the region's `places` it is.
-    pub(super) fn identity_of_zone(&self, places: &[(RegionId, ZoneId)], (region, zone): (RegionId, ZoneId)) -> u64 {
-        let before = places.iter().filter(|(other, earlier)| *other == region && *earlier < zone);
-        hash_words(&[self.network.identity(region), before.count() as u64])
-    }
+/// The identity from which a zone's random draws derive: its region's name, and its position among that region's
+/// `places`.
+pub(super) fn identity_of_zone(
+    network: &Network,
+    places: &[(RegionId, ZoneId)],
+    (region, zone): (RegionId, ZoneId),
+) -> u64 {
+    let before = places.iter().filter(|(other, earlier)| *other == region && *earlier < zone);
+    hash_words(&[network.identity(region), before.count() as u64])
 }
 
 impl Target {
