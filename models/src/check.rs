@@ -9,6 +9,7 @@
 
 use sim_core::{Observer, SimDuration, Time};
 
+use crate::connection::Owner;
 use crate::ids::{ComponentId, InjectionId, PodId, ReplicaId, ReplicaSetId, ServiceId};
 use crate::kubernetes::cluster::{Command, Container, Issued};
 use crate::kubernetes::incident::{Affected, Incident};
@@ -253,14 +254,21 @@ impl World {
             let of = &self.servers[replica];
             in_flight[usize::from(of.service.0)][usize::from(of.upstream)][picked.backend.index()] += 1;
         }
-        for (id, replica) in self.servers.replicas().entries() {
+        self.requests.check_connections();
+        // By replica: the connections with a slot of their own, and the persistent clients.
+        let mut counts = vec![(0, 0); self.servers.replicas().len()];
+        for connection in self.requests.connections.accepted() {
+            let replica = &self.servers[connection.to.replica];
+            in_flight[usize::from(replica.service.0)][usize::from(replica.upstream)][replica.backend.index()] +=
+                u32::from(connection.is_balanced);
+            let (slots, clients) = &mut counts[connection.to.replica.0 as usize];
+            *slots += u32::from(connection.has_own_slot());
+            *clients += u32::from(matches!(connection.owner, Owner::Persistent(..)));
+        }
+        for ((id, replica), counts) in self.servers.replicas().entries().zip(counts) {
             let clients = self.requests.workloads().iter().filter_map(|workload| workload.clients());
             let clients: u32 = clients.map(|clients| clients.connected_to(id)).sum();
-            let kept = || self.requests.connections.open().filter(|connection| connection.to == id);
-            let places = kept().filter(|connection| connection.has_place()).count() as u32;
-            assert_eq!(replica.connected, clients + places, "clients and pools connected to {id:?}");
-            in_flight[usize::from(replica.service.0)][usize::from(replica.upstream)][replica.backend.index()] +=
-                clients + kept().count() as u32;
+            assert_eq!((replica.connected, clients), counts, "connection slots and persistent clients of {id:?}");
         }
         for (service, in_flight) in self.servers.services().iter().zip(in_flight) {
             for (upstream, in_flight) in service.upstreams.iter().zip(in_flight) {

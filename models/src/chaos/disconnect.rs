@@ -1,8 +1,9 @@
-//! Disconnection: persistent client and pool connections are closed while the replicas keep running.
+//! Disconnection: connections are closed while the replicas keep running.
 //!
 //! Typical causes are a proxy restart, a firewall that loses its state, or a load balancer's idle timeout.
 //!
-//! Not modelled: the reset of requests in flight on those connections.
+//! Requests in flight are reset on the connections of `upstreams` and of a workload's `connection`. Other requests
+//! complete.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,7 +12,7 @@ use sim_core::sim::Cx;
 use super::{Disrupt, Hits, Injection, Settings};
 use crate::world::World;
 
-/// Closes all persistent client and pool connections to the target pods.
+/// Closes all connections to the target pods: those of persistent clients, pools, `upstreams` and `connection`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Disconnect {}
@@ -30,7 +31,7 @@ impl Disrupt for Disconnect {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
         for &pod in injection.pods() {
             let replica = world.cluster.pod(pod).and_then(|pod| pod.replica);
-            replica.into_iter().for_each(|replica| world.cut_clients(cx, replica, false));
+            replica.into_iter().for_each(|replica| world.disconnect(cx, replica));
         }
     }
 }

@@ -85,9 +85,51 @@ impl Rule {
     fn is_between(&self, from: Side, to: Side, servers: &Servers, cluster: &Cluster) -> bool {
         self.from.has(None, from, servers, cluster) && self.to.has(self.drawn.as_ref(), to, servers, cluster)
     }
+
+    /// Whether it applies to the calls of a client to a service, before a replica is selected.
+    fn applies_to_call(&self, (from, service): (Side, ServiceId), servers: &Servers, cluster: &Cluster) -> bool {
+        self.to.service.is_none_or(|of| of == service) && self.from.has(None, from, servers, cluster)
+    }
+
+    /// Whether it makes a client's lookup of a service's name fail.
+    fn fails_lookup(
+        &self,
+        now: Time,
+        ends: (Side, ServiceId),
+        seed: RequestRng,
+        servers: &Servers,
+        cluster: &Cluster,
+    ) -> bool {
+        match (&self.disturbance, ends) {
+            (Disturbance::Unresolved(share), _) => {
+                seed.branch(self.fault).chance(*share) && self.applies_to_call(ends, servers, cluster)
+            }
+            // Workloads use name servers outside the cluster. Cache entries expire at different times on each node, and a
+            // new node has none.
+            (&Disturbance::Forgotten { since, cache }, (Side::Replica(client), service)) => {
+                let node = servers[client].settings.place.node;
+                let entry = hash_words(&[cluster.identity_of_node(node), servers[service].settings.identity]);
+                cluster[node].created > since + cache.without_api
+                    || RequestRng::new(entry).chance(cache.forgotten(now.since(since)))
+            }
+            _ => false,
+        }
+    }
 }
 
 impl Links {
+    /// Whether a client's lookup of a service's name fails.
+    pub(crate) fn fails_lookup(
+        &self,
+        now: Time,
+        ends: (Side, ServiceId),
+        seed: RequestRng,
+        servers: &Servers,
+        cluster: &Cluster,
+    ) -> bool {
+        self.rules.iter().any(|rule| rule.fails_lookup(now, ends, seed, servers, cluster))
+    }
+
     /// Whether any message is hit by anything.
     #[inline]
     pub(crate) fn are_disturbed(&self) -> bool {
@@ -174,51 +216,28 @@ impl World {
         }
     }
 
-    /// Why a new call fails before it is sent, if it does: its service's name is not resolved, or its customer is not
-    /// let in.
+    /// The outcome of a call that fails before it is sent, because it is throttled or because it `needs_name` and the
+    /// lookup fails.
     #[cold]
-    pub(crate) fn fails_at_once(&mut self, cx: &Cx<'_, World>, id: CallId) -> Option<Outcome> {
+    pub(crate) fn fails_at_once(&mut self, cx: &Cx<'_, World>, id: CallId, needs_name: bool) -> Option<Outcome> {
         let call = &self.requests[id];
-        let service = self.requests.target(call.site).1;
-        let from = self.requests.side_of(id)?;
+        let ends = (self.requests.side_of(id)?, self.requests.target(call.site).1);
         let seed = call.seed.branch(u64::from(call.attempts));
         let failed = (0..self.chaos.links.rules.len()).find_map(|index| {
             let rule = &self.chaos.links.rules[index];
-            let is_meant = || {
-                rule.to.service.is_none_or(|of| of == service)
-                    && rule.from.has(None, from, &self.servers, &self.cluster)
-            };
-            match rule.disturbance {
-                Disturbance::Unresolved(share) => {
-                    (seed.branch(rule.fault).chance(share) && is_meant()).then_some(Outcome::NoBackend)
-                }
-                Disturbance::Throttled(_) if is_meant() => self.chaos.links.turns_away(index, cx.now),
-                Disturbance::Forgotten { since, cache } => {
-                    let share = cache.forgotten(cx.now.since(since));
-                    self.has_forgotten(from, service, since + cache.without_api, share).then_some(Outcome::NoBackend)
-                }
-                _ => None,
+            if needs_name && rule.fails_lookup(cx.now, ends, seed, &self.servers, &self.cluster) {
+                return Some(Outcome::NoBackend);
             }
+            let is_throttle = matches!(rule.disturbance, Disturbance::Throttled(_));
+            let applies = is_throttle && rule.applies_to_call(ends, &self.servers, &self.cluster);
+            if applies { self.chaos.links.turns_away(index, cx.now) } else { None }
         });
         if failed == Some(Outcome::NoBackend) {
             self.requests.note_failing(id, Kind::Unresolved);
         }
-        // The next try is another attempt, with another chance.
+        // A retry must draw different random numbers.
         self.requests[id].attempts += u32::from(failed.is_some());
         failed
-    }
-
-    /// Whether the name of a service is known no longer where a server runs, as this share of them is. When one was last
-    /// asked for differs by node; a new node has asked for none.
-    fn has_forgotten(&self, who: Side, service: ServiceId, since: Time, share: f64) -> bool {
-        // Customers ask the name servers of the world outside.
-        let Side::Replica(id) = who else { return false };
-        let node = self.servers[id].settings.place.node;
-        if self.cluster[node].created > since {
-            return true;
-        }
-        let known = hash_words(&[self.cluster.identity_of_node(node), self.servers[service].settings.identity]);
-        RequestRng::new(known).chance(share)
     }
 
     /// A message sets out that was `sent` for the first time then.
@@ -272,7 +291,7 @@ impl World {
         };
         let (callee, is_request) = (Side::Replica(message.replica), message.answer.is_none());
         let (from, to) = if is_request { (caller, callee) } else { (callee, caller) };
-        // A pooled connection is already established, and a broker delivers on the one that its consumer opened.
+        // A pool or a channel has already done its handshake, and a broker delivers on the one that its consumer opened.
         let needs_handshake = is_request && broker.is_none() && self.requests.connection_of(message.call).is_none();
         let round_trip = self.network.round_trip(message.route);
         let transmission = Transmission { from, to, round_trip, seed: message.seed, is_request, needs_handshake };

@@ -170,12 +170,16 @@ impl World {
             return self.send_back(cx, id);
         }
         let site = &self.requests.plan.sites[call.site];
-        if let Some((_, connection)) = self.requests.connection_of(id) {
-            return self.send_over(cx, id, connection);
+        let (service, connects) = (site.service, site.connects);
+        if let Some(connection) = self.requests.borrowed_connection(id) {
+            return self.send_pooled(cx, id, connection);
         }
-        let chosen = if self.servers[site.service].is_routed() { self.find_upstream(cx, id) } else { None };
+        if connects && self.send_on_channel(cx, id) {
+            return;
+        }
+        let chosen = if self.servers[service].is_routed() { self.find_upstream(cx, id) } else { None };
         let disturbed = self.chaos.links().are_disturbed();
-        if disturbed && let Some(outcome) = self.fails_at_once(cx, id) {
+        if disturbed && let Some(outcome) = self.fails_at_once(cx, id, true) {
             return self.settle(cx, id, outcome);
         }
         let call = &mut self.requests.calls[id];
@@ -221,12 +225,17 @@ impl World {
         };
         call.attempts += 1;
         (call.sent, call.in_flight) = (cx.now, true);
-        self.dispatch(cx, id, replica);
+        if connects { self.dispatch_on_channel(cx, id, replica) } else { self.dispatch(cx, id, replica) }
     }
 
-    /// Sends one attempt of a call to the backend that had the last one, whatever the balancer knows of it.
+    /// Sends an attempt to the backend of the previous one, even if the balancer would not pick it.
     #[cold]
     fn send_back(&mut self, cx: &mut Cx<'_, World>, id: CallId) {
+        if self.requests.borrowed_connection(id).is_none() && self.bypasses_balancer(id) {
+            // The client can choose a connection, but not the replica behind it.
+            self.requests.calls[id].keeps_to = false;
+            return self.send(cx, id);
+        }
         let call = &mut self.requests.calls[id];
         let service_id = self.requests.plan.sites[call.site].service;
         let service = &mut self.servers[service_id];
@@ -241,7 +250,7 @@ impl World {
         call.attempts += 1;
         (call.sent, call.in_flight) = (cx.now, true);
         cx.emit(Fact::Sent { service: service_id, call: id });
-        self.dispatch(cx, id, replica);
+        self.dispatch_on_channel(cx, id, replica);
     }
 
     /// An attempt sets out for its replica.
@@ -284,20 +293,33 @@ impl World {
         }
     }
 
-    /// An answer arrives, if its call still waits for that attempt.
+    /// Delivers the outcome of an attempt, if its call still waits for it.
     #[inline]
-    pub(crate) fn reply(&mut self, cx: &mut Cx<'_, World>, id: CallId, attempt: u32, outcome: Outcome) {
+    pub(crate) fn reply(&mut self, cx: &mut Cx<'_, World>, id: CallId, attempt: u32, mut outcome: Outcome) {
         if !self.requests.calls.get(id).is_some_and(|call| call.awaits(attempt)) {
             return self.forget_attempt(cx.now, id, attempt);
         }
         if outcome == Outcome::Ok && self.fast_path && self.settle_fast_path(cx, id) {
             return;
         }
+        if self.requests.connections.has_stream(id) {
+            let Some(seen) = self.complete_stream(cx, id, outcome) else { return self.resend_refused(cx, id) };
+            outcome = seen;
+        }
         if outcome == Outcome::Lost {
             self.requests.give_up(id);
         }
         self.end_attempt(cx, id, outcome);
         self.settle(cx, id, outcome);
+    }
+
+    /// Resends a request that the server refused before processing it, unseen by the call's policies (gRFC A6).
+    #[cold]
+    fn resend_refused(&mut self, cx: &mut Cx<'_, World>, id: CallId) {
+        self.end_attempt(cx, id, Outcome::Cancelled);
+        self.requests.details.take(id, Outcome::Refused);
+        self.requests.note_going_on(cx.now, id);
+        self.send(cx, id);
     }
 
     /// An end climbs up through the open layers until one retries or the call is over.

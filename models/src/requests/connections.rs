@@ -1,223 +1,279 @@
-//! Pooled connections: their replicas, and the calls that use them.
+//! The runtime of the [connection model](crate::connection), and its entry points in the world.
 //!
-//! An open connection occupies one connection slot on its replica, and a request that arrives over it uses the same
-//! slot. A task that holds a connection calls that replica directly, bypassing the balancer, so a new replica gets no
-//! traffic until new connections are opened. If the replica has gone, such calls fail immediately.
+//! [`Runtime`] changes connections, and queues whatever would run a task or a policy. The methods here call it and then
+//! run those actions, so the table is consistent whenever a request re-enters it.
 //!
-//! Not modelled: the limit of one request at a time per connection. Parallel calls share it.
+//! An open connection occupies one slot of its replica's `connections`, and one request on it shares that slot. A task
+//! that has borrowed a pooled connection calls that replica directly, and its parallel calls share the connection.
 
-use std::collections::BTreeMap;
+mod addresses;
+mod lifecycle;
+mod processes;
+mod registry;
+mod runtime;
+mod streams;
+
+use std::sync::Arc;
 
 use sim_core::sim::Cx;
+use sim_core::{Seed, SimDuration, Time};
 
-use super::Requests;
-use super::call::Origin;
-use crate::ids::{CallId, ComponentId, ReplicaId, ServiceId, TaskId};
+pub(crate) use self::registry::Connections;
+use self::registry::{Action, ClientRoute};
+pub(crate) use self::runtime::Runtime;
+use super::call::CallRecord;
+use super::clients::Clients;
+use super::workload::{BREATH, Customer, Who};
+use crate::balance::Choice;
+use crate::connection::{
+    Caller, ClientConnections, Closure, ConnectionId, ConnectionStats, GroupKey, ServerConnections,
+};
+use crate::ids::{CallId, ReplicaId, ServiceId, TaskId, WorkloadId};
 use crate::outcome::Outcome;
-use crate::service::Replica;
-use crate::support::slots::{SlotId, Slots};
-use crate::world::{Fact, World};
-
-/// Names a connection while its pool keeps it.
-pub(crate) type ConnectionId = SlotId<Connection>;
-
-/// A connection as the world sees it.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Connection {
-    service: ServiceId,
-    /// The replica at its other end.
-    pub(crate) to: ReplicaId,
-    /// Whether that has let go of it.
-    pub(crate) is_cut: bool,
-    /// Whether somebody has given up an answer that may still come over it.
-    is_owed: bool,
-    /// Who has it, and the one that this task has had before and has still.
-    holder: Option<TaskId>,
-    before: Option<ConnectionId>,
-    /// The request that is in its place.
-    request: Option<TaskId>,
-}
-
-/// All connections that pools keep.
-#[derive(Clone, Default)]
-pub(crate) struct Connections {
-    open: Slots<Connection>,
-    /// The last one that each task was lent, by the task's slot. Empty until there is one.
-    lent: Vec<Option<ConnectionId>>,
-    /// By the request that is in their place, where places are limited.
-    in_place: BTreeMap<TaskId, ConnectionId>,
-}
-
-impl Connections {
-    /// Those that their servers have not let go of.
-    pub(crate) fn open(&self) -> impl Iterator<Item = &Connection> {
-        self.open.iter().filter(|connection| !connection.is_cut)
-    }
-
-    /// Whether one leads there, or did and somebody has it still.
-    pub(crate) fn lead_to(&self, replica: ReplicaId) -> bool {
-        self.open.iter().any(|connection| connection.to == replica)
-    }
-
-    /// One more leads to this replica.
-    pub(crate) fn add(&mut self, service: ServiceId, to: ReplicaId) -> ConnectionId {
-        let connection =
-            Connection { service, to, is_cut: false, is_owed: false, holder: None, before: None, request: None };
-        self.open.insert_with(|| connection)
-    }
-
-    /// A pool keeps it no longer; says what it was like.
-    pub(crate) fn remove(&mut self, id: ConnectionId) -> Connection {
-        self.take_back(id);
-        let connection = self.open[id];
-        self.open.remove(id);
-        connection
-    }
-
-    /// A task has it from now on.
-    pub(crate) fn lend(&mut self, id: ConnectionId, task: TaskId) {
-        let before = self.last_of(task);
-        let connection = &mut self.open[id];
-        (connection.holder, connection.before) = (Some(task), before);
-        if self.lent.len() <= task.index() {
-            self.lent.resize(task.index() + 1, None);
-        }
-        self.lent[task.index()] = Some(id);
-    }
-
-    /// The connection that a task was lent last, of those that it has.
-    fn last_of(&self, task: TaskId) -> Option<ConnectionId> {
-        let last = *self.lent.get(task.index())?;
-        last.filter(|id| self.open.get(*id).is_some_and(|connection| connection.holder == Some(task)))
-    }
-
-    /// All that a task has, the last first.
-    fn of(&self, task: TaskId) -> impl Iterator<Item = ConnectionId> {
-        std::iter::successors(self.last_of(task), |id| self.open[*id].before)
-    }
-
-    /// Some of those who have connections are gone, with answers still to come.
-    fn disown(&mut self, is_gone: impl Fn(TaskId) -> bool) {
-        for id in self.open.ids().collect::<Vec<ConnectionId>>() {
-            let connection = &mut self.open[id];
-            connection.is_owed |= connection.holder.is_some_and(&is_gone);
-        }
-    }
-
-    /// Nobody has it any more. False if it is of no use to others either.
-    pub(crate) fn take_back(&mut self, id: ConnectionId) -> bool {
-        let Connection { holder, before, is_cut, is_owed, .. } = self.open[id];
-        if let Some(task) = holder {
-            let next = self.of(task).find(|next| self.open[*next].before == Some(id));
-            match next {
-                Some(next) => self.open[next].before = before,
-                None => self.lent[task.index()] = before,
-            }
-            self.open[id].holder = None;
-        }
-        !is_cut && !is_owed
-    }
-}
-
-impl Connection {
-    /// Whether it takes a place on its replica besides those of requests.
-    pub(crate) fn has_place(&self) -> bool {
-        !self.is_cut && self.request.is_none()
-    }
-}
-
-impl Requests {
-    /// A replica's program has ended: nobody will hear what comes over the connections that its tasks have.
-    pub(crate) fn disown_connections(&mut self, replica: ReplicaId) {
-        let Requests { connections, tasks, .. } = self;
-        connections.disown(|task| tasks.get(task).is_some_and(|task| task.replica() == replica));
-    }
-
-    /// The connection that a call goes over, if who makes it has one to that service.
-    #[inline]
-    pub(crate) fn connection_of(&self, id: CallId) -> Option<(ConnectionId, Connection)> {
-        if self.connections.lent.is_empty() { None } else { self.find_connection(id) }
-    }
-
-    fn find_connection(&self, id: CallId) -> Option<(ConnectionId, Connection)> {
-        let mut call = self.calls.get(id)?;
-        while let Origin::Fork(of, _) = call.origin {
-            call = self.calls.get(of)?;
-        }
-        let Origin::Task(task, _) = call.origin else { return None };
-        let service = self.target(call.site).1;
-        let mut own = self.connections.of(task).map(|id| (id, self.connections.open[id]));
-        own.find(|(_, connection)| connection.service == service)
-    }
-
-    /// Somebody waits for an answer no longer: if it comes over a connection, nobody else can have that.
-    pub(super) fn give_up(&mut self, id: CallId) {
-        if let Some((connection, _)) = self.connection_of(id) {
-            self.connections.open[connection].is_owed = true;
-        }
-    }
-}
+use crate::world::{Due, World};
 
 impl World {
-    /// Sends one attempt of a call over a connection, to whoever is at its other end.
-    pub(super) fn send_over(&mut self, cx: &mut Cx<'_, World>, id: CallId, over: Connection) {
+    /// Sets how the replicas of `service` treat connections. Call this before the world starts.
+    ///
+    /// The settings apply to pools, persistent clients and callers with
+    /// [connection settings](World::set_client_connections).
+    pub fn set_server_connections(&mut self, service: ServiceId, settings: ServerConnections, seed: Seed) {
+        self.requests.connection_server(service, self.servers[service].settings.identity, seed).settings = settings;
+    }
+
+    /// Sends the calls from `caller` to `service` over connections. Call this before the world starts.
+    ///
+    /// # Panics
+    ///
+    /// If the service keeps data or has a proxy with `maxconn`, unless it is
+    /// [balanced per request](ClientConnections::is_balanced_per_request).
+    pub fn set_client_connections(
+        &mut self,
+        caller: Caller,
+        service: ServiceId,
+        settings: ClientConnections,
+        seed: Seed,
+    ) {
+        let target = &self.servers[service];
+        let routes_requests = target.data.is_some() || target.has_places();
+        assert!(!routes_requests || settings.is_balanced_per_request(), "the service routes each request");
+        self.requests.connection_server(service, target.settings.identity, seed);
+        let connections = &mut self.requests.connections;
+        connections.route_ids.insert((caller, service), connections.routes.len() as u32);
+        connections.routes.push(ClientRoute { service, settings, initial: Arc::default() });
+    }
+
+    /// Returns the statistics of the connections to each service in each sampling interval, with the end of that
+    /// interval. They cover the services that have connection settings, or callers with them.
+    pub fn connection_history(&self) -> &[(Time, ServiceId, ConnectionStats)] {
+        &self.requests.connections.history
+    }
+
+    /// Returns the workload of each disconnected persistent client, and the time since it lost its connection.
+    pub fn clients_away(&self, now: Time) -> impl Iterator<Item = (WorkloadId, SimDuration)> {
+        self.requests.workloads().entries().flat_map(move |(workload, of)| {
+            of.clients().into_iter().flat_map(Clients::away_since).map(move |since| (workload, now.since(since)))
+        })
+    }
+
+    pub(crate) fn connections<'a, 'q>(&'a mut self, cx: &'a mut Cx<'q, World>) -> Runtime<'a, 'q> {
+        let World { requests, servers, chaos, network, cluster, .. } = self;
+        Runtime { cx, requests, servers, links: chaos.for_components().0, network, cluster }
+    }
+
+    fn run_connection_actions(&mut self, cx: &mut Cx<'_, World>) {
+        while let Some(action) = self.requests.connections.actions.pop_front() {
+            let awaits = |call, attempt| self.requests.calls.get(call).is_some_and(|call| call.awaits(attempt));
+            match action {
+                Action::Dispatch { call, attempt, to } if awaits(call, attempt) => self.dispatch(cx, call, to),
+                Action::Dispatch { call, attempt, .. } => self.forget_attempt(cx.now, call, attempt),
+                Action::Fail { call, attempt, outcome } => {
+                    if outcome == Outcome::NoBackend
+                        && awaits(call, attempt)
+                        && self.servers[self.requests.target(self.requests[call].site).1].versions.is_some()
+                    {
+                        self.unserved(cx.now, call);
+                    }
+                    self.reply(cx, call, attempt, outcome);
+                }
+                Action::NotifyPools(replica) => {
+                    for id in self.components.ids() {
+                        self.ask_component(cx, id, |component, env| component.cut(env, replica));
+                    }
+                }
+                Action::ServeLine(replica) => self.agenda.push_back(Due::ServeLine(replica)),
+            }
+        }
+    }
+
+    pub(crate) fn fire_connection_timer(&mut self, cx: &mut Cx<'_, World>, token: u64) {
+        self.connections(cx).fire(token);
+        self.run_connection_actions(cx);
+    }
+
+    /// Whether the channel of a call selects replicas without asking the service's balancer for each request.
+    pub(super) fn bypasses_balancer(&self, id: CallId) -> bool {
+        let channel = self.requests.channel_of(id, &self.servers);
+        channel.is_some_and(|channel| !self.requests.connections.route(channel).settings.is_balanced_per_request())
+    }
+
+    /// Starts an attempt on its channel, if that [bypasses the balancer](World::bypasses_balancer). Returns whether it
+    /// does.
+    #[inline(never)]
+    pub(super) fn send_on_channel(&mut self, cx: &mut Cx<'_, World>, id: CallId) -> bool {
+        let Some(channel) = self.requests.channel_of(id, &self.servers) else { return false };
+        let &ClientRoute { service, settings, .. } = self.requests.connections.route(channel);
+        if settings.is_balanced_per_request() {
+            return false;
+        }
+        // The channel looks up the name only when it needs an address.
+        if self.chaos.links().are_disturbed()
+            && let Some(outcome) = self.fails_at_once(cx, id, false)
+        {
+            self.settle(cx, id, outcome);
+            return true;
+        }
+        self.servers[service].asked += 1;
+        self.requests.connections.record(service, |stats| stats.calls += 1);
+        let call = &mut self.requests.calls[id];
+        call.attempts += 1;
+        (call.sent, call.in_flight, call.picked) = (cx.now, true, None);
+        self.connections(cx).route(id, channel);
+        self.run_connection_actions(cx);
+        true
+    }
+
+    /// Sends an attempt to the replica that the balancer has picked, on a connection if its caller keeps any.
+    #[inline(never)]
+    pub(super) fn dispatch_on_channel(&mut self, cx: &mut Cx<'_, World>, id: CallId, replica: ReplicaId) {
+        let channel = self.requests.channel_of(id, &self.servers);
+        let is_picked = |channel: &_| self.requests.connections.route(*channel).settings.is_balanced_per_request();
+        let Some(channel) = channel.filter(is_picked) else { return self.dispatch(cx, id, replica) };
+        self.requests.connections.record(self.servers[replica].service, |stats| stats.calls += 1);
+        let mut connections = self.connections(cx);
+        connections.request(id, GroupKey { channel, address: Some(connections.address(replica)) });
+        self.run_connection_actions(cx);
+    }
+
+    /// Sends an attempt on a pooled connection.
+    pub(super) fn send_pooled(&mut self, cx: &mut Cx<'_, World>, id: CallId, over: ConnectionId) {
+        let connection = self.requests.connections.table[over];
         let call = &mut self.requests.calls[id];
         call.attempts += 1;
         call.picked = None;
-        if over.is_cut {
+        if !connection.is_accepted() {
             return self.settle(cx, id, Outcome::Reset);
         }
-        let Replica { backend, upstream, .. } = self.servers[over.to];
-        (call.upstream, call.picked) = (upstream, Some(self.servers.pool_of(over.to).count(cx.now, backend)));
-        self.servers[over.service].asked += 1;
-        cx.emit(Fact::Sent { service: over.service, call: id });
         (call.sent, call.in_flight) = (cx.now, true);
-        self.dispatch(cx, id, over.to);
+        self.servers[connection.service].asked += 1;
+        if self.connections(cx).send_pooled(id, over) {
+            self.dispatch(cx, id, connection.to.replica);
+        } else {
+            self.run_connection_actions(cx);
+        }
     }
 
-    /// A request that has come over a connection is in its place, where places are limited.
+    /// Releases the stream of an attempt that has its outcome. Returns the outcome as the client sees it, or `None` if
+    /// the client resends the request by itself.
+    #[inline(never)]
+    pub(super) fn complete_stream(&mut self, cx: &mut Cx<'_, World>, id: CallId, outcome: Outcome) -> Option<Outcome> {
+        self.connections(cx).complete(id, outcome)
+    }
+
+    /// Releases the stream of an attempt that its caller gives up. Returns false if the request was never sent.
+    pub(super) fn abandon_stream(&mut self, cx: &mut Cx<'_, World>, id: CallId) -> bool {
+        self.requests.give_up(id);
+        !self.requests.connections.has_stream(id) || self.connections(cx).abandon(id)
+    }
+
+    /// Lets an arriving request share the slot of its connection, if the replica has a connection limit.
     #[inline]
     pub(super) fn enter_place(&mut self, id: TaskId) {
-        let found = self.requests.connection_of(self.requests.tasks[id].call);
-        let is_limited = |service: ServiceId| self.servers[service].settings.connections.is_some();
-        if let Some((connection, _)) = found.filter(|(_, found)| found.has_place() && is_limited(found.service)) {
-            let Connections { open, in_place, .. } = &mut self.requests.connections;
-            open[connection].request = Some(id);
-            in_place.insert(id, connection);
-            self.servers.count_connection(open[connection].to, false);
+        let task = &self.requests.tasks[id];
+        let Some(found) = self.requests.connection_of(task.call) else { return };
+        let connection = &self.requests.connections.table[found];
+        let (to, is_limited) = (connection.to.replica, self.servers[connection.service].settings.connections.is_some());
+        if is_limited && connection.has_own_slot() && to == task.replica() {
+            self.requests.connections.table.share_slot(found, id);
+            self.servers.count_connection(to, false);
         }
     }
 
-    /// That request ends.
+    /// Returns the slot of a request that ends to its connection.
     #[inline]
     pub(super) fn leave_place(&mut self, id: TaskId) {
-        let Connections { open, in_place, .. } = &mut self.requests.connections;
-        if in_place.is_empty() {
-            return;
+        if let Some(replica) = self.requests.connections.table.unshare_slot(id) {
+            self.servers.count_connection(replica, true);
         }
-        // It may have been closed meanwhile: the request was in a place of its own then.
-        if let Some(connection) = in_place.remove(&id).and_then(|id| open.get_mut(id)) {
-            connection.request = None;
-            if !connection.is_cut {
-                self.servers.count_connection(connection.to, true);
+    }
+
+    /// Samples the gauges of connections and persistent clients.
+    pub(crate) fn read_clients(&mut self, cx: &mut Cx<'_, World>) {
+        self.requests.sample_clients(cx);
+        self.requests.connections.sample(cx.now, &self.servers);
+    }
+
+    /// Connects the persistent clients and resolves names, as if the system had been running for a long time.
+    pub(crate) fn begin_connected(&mut self, cx: &mut Cx<'_, World>) {
+        self.connections(cx).resolve_at_start();
+        for id in self.requests.workloads.ids() {
+            for client in 0..self.requests.workloads[id].clients().map_or(0, Clients::count) {
+                let seed = self.requests.next_seed(id);
+                let user = Who::user(client);
+                let call = self.requests.workloads[id].call(id, user, seed, cx.now, &mut self.requests.new_keys);
+                let call = self.requests.begin(cx, || Clients::own(call));
+                let replica = self.place(cx, call);
+                self.connections(cx).connect_client(id, client, replica, SimDuration::ZERO);
+                self.requests.calls.remove(call);
             }
         }
     }
 
-    /// A replica lets go of all connections that pools have to it.
+    /// The replica that the balancer selects for a request, which is not sent.
+    fn place(&mut self, cx: &mut Cx<'_, World>, id: CallId) -> Option<ReplicaId> {
+        let service = self.requests.target(self.requests.calls[id].site).1;
+        let chosen = if self.servers[service].is_routed() { self.find_upstream(cx, id) } else { None };
+        let CallRecord { key, from, upstream, draws, .. } = &mut self.requests.calls[id];
+        let mut choice = Choice::new(*key, from.region, &[], draws).in_zone(from.zone);
+        self.servers[service].place(cx.now, *upstream, chosen, &mut choice)
+    }
+
+    /// Ends a persistent client's request for a connection. `at` is the replica that it was sent to.
+    pub(crate) fn connection_answered(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        (id, client): (WorkloadId, Customer),
+        (outcome, latency): (Outcome, SimDuration),
+        at: Option<ReplicaId>,
+    ) {
+        let extra = if latency == SimDuration::ZERO { BREATH } else { SimDuration::ZERO };
+        self.connections(cx).connect_client(id, client.user(), at.filter(|_| outcome.is_ok()), extra);
+    }
+
+    /// Closes a replica's connections from pools and channels gracefully, as at SIGTERM. Persistent clients stay.
     pub(crate) fn cut_connections(&mut self, cx: &mut Cx<'_, World>, of: ReplicaId) {
-        let Connections { open, .. } = &mut self.requests.connections;
-        let cut: Vec<ConnectionId> = open.ids().filter(|id| open[*id].to == of && !open[*id].is_cut).collect();
-        if cut.is_empty() {
-            return;
-        }
-        for id in cut {
-            self.servers.disconnect(of, open[id].has_place());
-            open[id].is_cut = true;
-        }
-        let components: Vec<ComponentId> = self.components.ids().collect();
-        for id in components {
-            self.ask_component(cx, id, |component, env| component.cut(env, of));
+        self.connections(cx).close_inbound(of, Closure::Graceful);
+        self.run_connection_actions(cx);
+    }
+
+    /// Closes all connections of a replica whose process has ended. On a lost node, this happens `silently`.
+    pub(crate) fn cut_clients(&mut self, cx: &mut Cx<'_, World>, of: ReplicaId, silently: bool) {
+        self.connections(cx).close_outbound(of);
+        self.drop_inbound(cx, of, silently);
+    }
+
+    /// Resets all connections to a replica that keeps running.
+    pub(crate) fn disconnect(&mut self, cx: &mut Cx<'_, World>, of: ReplicaId) {
+        self.connections(cx).reset_channels(of);
+        self.drop_inbound(cx, of, false);
+    }
+
+    fn drop_inbound(&mut self, cx: &mut Cx<'_, World>, of: ReplicaId, silently: bool) {
+        self.connections(cx).close_inbound(of, if silently { Closure::Silent } else { Closure::Abrupt });
+        self.run_connection_actions(cx);
+        if self.servers[of].connected > 0 {
+            self.connections(cx).close_persistent(of, silently);
+            self.agenda.extend(self.servers.has_line(of).then_some(Due::ServeLine(of)));
         }
     }
 }

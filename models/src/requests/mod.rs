@@ -65,7 +65,7 @@ pub(crate) struct Requests {
     states: StateLog,
     /// Keys that customers have added, whatever their workload.
     new_keys: u64,
-    /// Those that pools keep.
+    /// The connections of channels, pools and persistent clients.
     pub(crate) connections: Connections,
 }
 

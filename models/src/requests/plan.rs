@@ -155,8 +155,8 @@ pub(crate) struct CallSite {
     pub(crate) policies: Vec<SitePolicy>,
     /// Whether all of them have habits, and nobody stays connected.
     pub(crate) is_plain: bool,
-    /// Whether its callers stay connected to who answers.
-    connects: bool,
+    /// Whether its calls can use or open connections.
+    pub(super) connects: bool,
     /// What its calls ask for.
     pub(crate) asks: Asks,
 }
@@ -188,7 +188,7 @@ impl Asks {
 }
 
 impl CallSite {
-    /// Its callers stay connected to who answers.
+    /// Takes its calls off the fast path, because they can use or open connections.
     pub(super) fn keep_connected(&mut self) {
         (self.connects, self.is_plain) = (true, false);
     }

@@ -220,6 +220,12 @@ impl Requests {
         self.trail_mut(id).failing = Some(self.setback(id, kind));
     }
 
+    /// Like [`note_failing`](Requests::note_failing), for a cause at another service than the called one.
+    #[cold]
+    pub(super) fn note_failing_at(&mut self, id: CallId, kind: Kind, at: ServiceId) {
+        self.trail_mut(id).failing = Some(DegradationCause { at: Part::Service(at), ..self.setback(id, kind) });
+    }
+
     /// A call goes on: what it waited for is over, and what has failed further down was made good.
     #[inline(never)]
     pub(super) fn note_going_on(&mut self, now: Time, id: CallId) {

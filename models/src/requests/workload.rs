@@ -229,6 +229,11 @@ impl Workload {
         if let Source::Connected(clients) = &self.source { Some(clients) } else { None }
     }
 
+    /// Whether a fixed number of users sends its requests.
+    pub(super) fn is_closed(&self) -> bool {
+        matches!(self.source, Source::Closed { .. })
+    }
+
     pub(super) fn clients_mut(&mut self) -> Option<&mut Clients> {
         if let Source::Connected(clients) = &mut self.source { Some(clients) } else { None }
     }

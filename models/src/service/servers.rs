@@ -98,14 +98,6 @@ impl Servers {
         replica.refit(&service.settings);
     }
 
-    /// So many clients who stayed connected to a replica do so no longer.
-    pub(crate) fn disconnect_clients(&mut self, of: ReplicaId, count: u32) {
-        let (replica, service) = self.with_service(of);
-        replica.connected -= count;
-        replica.refit(&service.settings);
-        service.upstreams[usize::from(replica.upstream)].pool.release(replica.backend, count);
-    }
-
     /// How the proxy in front of a replica finds out whether it listens, if it does so itself.
     pub(crate) fn checks_of(&self, id: ReplicaId) -> Option<Checks> {
         self.services[self.replicas[id].service].settings.proxy?.check

@@ -7,9 +7,9 @@ use sim_core::{Draw, EventHandle, RequestRng, SimDuration, Time};
 use super::shelf::Act;
 use super::{Event, Rules};
 use crate::component::{AccessContext, Admission, BuildContext, ComponentModel, Env, ProcessEvent};
+use crate::connection::ConnectionId;
 use crate::ids::{ReplicaId, ServiceId, SiteId, TaskId};
 use crate::outcome::Outcome;
-use crate::requests::connections::ConnectionId;
 use crate::requests::workload::Customer;
 
 /// The readings, in their order.
@@ -213,9 +213,9 @@ impl<R: Rules> Pool<R> {
         }
     }
 
-    /// Somebody answers there. False if there is no place left.
+    /// Opens a connection to a reachable replica. Returns false if it is refused.
     fn open(&mut self, env: &mut Env<'_, '_>, common: &mut Common, to: ReplicaId) -> bool {
-        let Some(id) = env.open_connection(to).filter(|_| env.lets_in(self.at, to)) else { return false };
+        let Some(id) = env.lets_in(self.at, to).then(|| env.open_connection(to)).flatten() else { return false };
         let number = self.rules.shelf().opened() + 1;
         self.connections.insert(number, (id, to));
         if env.now > Time::ZERO {
@@ -441,7 +441,8 @@ impl<R: Rules + 'static> ComponentModel for Pools<R> {
 
     fn cut(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
         for pool in self.pools.values_mut() {
-            let cut = pool.connections.iter().filter(|(_, (_, to))| *to == replica);
+            let cut =
+                pool.connections.iter().filter(|(_, (id, to))| *to == replica && env.connections().is_closed(*id));
             for connection in cut.map(|(number, _)| *number).collect::<Vec<u32>>() {
                 pool.happen(env, &mut self.common, Event::Lost(connection));
             }

@@ -27,8 +27,6 @@ const PAUSE: SimDuration = SimDuration::from_millis(30);
 /// Before an opening that has failed is tried again; twice as long each time.
 const BACKOFF: SimDuration = SimDuration::from_millis(10);
 const BACKOFF_MAX: SimDuration = SimDuration::from_secs(5);
-/// After which a connection may be closed for being idle, unless the file says otherwise.
-const IDLE_TIMEOUT: SimDuration = SimDuration::from_secs(600);
 /// Who was used so lately is taken to be alive.
 const ALIVE: SimDuration = SimDuration::from_millis(500);
 /// How much shorter than said a connection may live.
@@ -74,7 +72,7 @@ impl HikariCp {
             max: settings.max as usize,
             min: settings.least() as usize,
             timeout: settings.timeout,
-            idle_timeout: settings.idle_timeout.unwrap_or(IDLE_TIMEOUT),
+            idle_timeout: settings.effective_idle_timeout(),
             lifetime: settings.lifetime,
             housekeeping,
             round: Time::ZERO,

@@ -250,6 +250,11 @@ const READINGS: &[Reading] = &[
 ];
 
 impl Pool {
+    /// The idle timeout, with its default resolved.
+    pub fn effective_idle_timeout(&self) -> SimDuration {
+        self.idle_timeout.unwrap_or_else(ten_minutes)
+    }
+
     /// How many connections are kept idle.
     pub fn least(&self) -> u32 {
         self.min.unwrap_or(self.max)

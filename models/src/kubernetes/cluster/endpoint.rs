@@ -65,11 +65,14 @@ impl World {
         }
     }
 
-    /// A replica is reached otherwise from now on; a proxy that checks its servers finds out in time.
+    /// Sets whether a replica listens. A proxy with health checks finds out after a delay.
     pub(crate) fn set_reachability(&mut self, cx: &mut Cx<'_, World>, replica: ReplicaId, now: Reachability) {
         let before = std::mem::replace(&mut self.servers[replica].reachability, now);
         let backend = self.servers[replica].backend;
         self.servers.pool_of(replica).set_reached(backend, now);
+        if now == Reachability::Listening && cx.now > Time::ZERO {
+            self.connections(cx).process_started(replica);
+        }
         if before != now && self.servers.checks_of(replica).is_some() {
             self.find_out(cx, replica);
         }

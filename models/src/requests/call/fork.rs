@@ -118,14 +118,13 @@ impl World {
             follow(&mut self.agenda, &mut requests.effects, PolicyId { site: call.site, layer: inner as u8 });
             call.open -= 1;
         }
-        let keeps_place = call.in_flight && self.servers[requests.plan.sites[call.site].service].has_places();
-        if outcome == Outcome::Cancelled && call.in_flight && !keeps_place {
-            requests.called_off.insert((id, call.attempts));
+        let (service, attempt) = (requests.plan.sites[call.site].service, call.attempts);
+        let is_under_way = call.in_flight && self.abandon_stream(cx, id);
+        let keeps_place = is_under_way && self.servers[service].has_places();
+        if outcome == Outcome::Cancelled && is_under_way && !keeps_place {
+            self.requests.called_off.insert((id, attempt));
         }
-        if call.in_flight {
-            requests.give_up(id);
-        }
-        if requests.calls[id].forks > 0 {
+        if self.requests.calls[id].forks > 0 {
             self.end_forks(cx, id, layer);
         }
         if keeps_place {

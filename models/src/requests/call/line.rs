@@ -133,7 +133,7 @@ impl World {
         (call.sent, call.in_line, call.picked) = (cx.now, false, Some(picked));
         cx.emit(Fact::Sent { service: service_id, call: queued.call });
         self.requests.note_going_on(cx.now, queued.call);
-        self.dispatch(cx, queued.call, replica);
+        self.dispatch_on_channel(cx, queued.call, replica);
         // There may be room for more, as after a start.
         self.agenda.push_back(Due::ServeLine(replica));
     }

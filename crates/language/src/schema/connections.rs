@@ -1,0 +1,70 @@
+//! Which callers keep connections to which services.
+
+use models::connection::ClientConnections;
+
+use super::{Scenario, Service, Workload, split_reference, walk};
+use crate::text::key;
+
+/// The connection settings of one caller for one service.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct ConnectionUse<'a> {
+    /// The path of the settings, as for `--set`.
+    pub path: String,
+    /// The name of the calling service or workload.
+    pub caller: &'a str,
+    /// Whether the caller is a workload.
+    pub is_workload: bool,
+    /// The name of the called service.
+    pub to: &'a str,
+    /// The settings.
+    pub client: &'a ClientConnections,
+}
+
+impl Scenario {
+    /// The connection settings of all services and workloads. A workload has one entry per service that it calls.
+    pub fn connection_uses(&self) -> Vec<ConnectionUse<'_>> {
+        let mut uses = Vec::new();
+        for (caller, service) in &self.services {
+            for (to, client) in &service.upstreams {
+                let path = format!("services.{}.upstreams.{}", key(caller), key(to));
+                uses.push(ConnectionUse { path, caller, is_workload: false, to, client });
+            }
+        }
+        for (caller, workload) in &self.workloads {
+            let Some(client) = &workload.connection else { continue };
+            for to in workload.callees() {
+                let path = format!("workloads.{}.connection", key(caller));
+                uses.push(ConnectionUse { path, caller, is_workload: true, to, client });
+            }
+        }
+        uses
+    }
+}
+
+impl Service {
+    /// The names of the services that its endpoints call, each once.
+    pub fn callees(&self) -> Vec<&str> {
+        let mut names = Vec::new();
+        for steps in self.endpoints.values() {
+            walk("", steps, &mut |_, step| step.calls().iter().for_each(|call| add_callee(&mut names, &call.to)));
+        }
+        names
+    }
+}
+
+impl Workload {
+    /// The names of the services that it calls, each once.
+    pub fn callees(&self) -> Vec<&str> {
+        let mut names = Vec::new();
+        self.to.iter().chain(self.mix.keys()).for_each(|to| add_callee(&mut names, to));
+        names
+    }
+}
+
+fn add_callee<'a>(names: &mut Vec<&'a str>, reference: &'a str) {
+    let name = split_reference(reference).0;
+    if !names.contains(&name) {
+        names.push(name);
+    }
+}

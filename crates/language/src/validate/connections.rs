@@ -1,0 +1,159 @@
+//! Validates connection settings, and warns about idle timeouts that race and about bypassed load balancers.
+
+use models::balance::Balancer;
+use models::component::Component;
+use models::connection::{ClientConnections, NameResolution};
+use sim_core::{Distribution, SimDuration};
+
+use super::Check;
+use crate::schema::{ConnectionUse, Scenario, Service, Workload};
+use crate::text::{Code, Problem, key};
+
+/// The maximum number of client processes of a workload. It guards against typos.
+const CLIENTS_MAX: u32 = 1_000_000;
+
+impl Check<'_> {
+    pub(super) fn connections(&mut self) {
+        let scenario = self.scenario;
+        let uses = scenario.connection_uses();
+        for (name, service) in &scenario.services {
+            self.server(name, service, &uses);
+            for (to, client) in &service.upstreams {
+                self.upstream(&format!("services.{}.upstreams.{}", key(name), key(to)), (name, service), to, client);
+            }
+        }
+        for (name, workload) in &scenario.workloads {
+            if let Some(client) = &workload.connection {
+                self.workload_connection(&format!("workloads.{}.connection", key(name)), workload, client);
+            }
+        }
+        uses.iter().filter(|one| !one.client.is_balanced_per_request()).for_each(|one| self.sticky(one));
+    }
+
+    fn server(&mut self, name: &str, service: &Service, uses: &[ConnectionUse<'_>]) {
+        let (scenario, server) = (self.scenario, service.server);
+        if server.is_default() {
+            return;
+        }
+        let path = format!("services.{}.server", key(name));
+        self.model(&path, server.validate());
+        let clients = || uses.iter().filter(|one| one.to == name);
+        if server.max_streams.is_some() && !clients().any(|one| one.client.is_multiplexed()) {
+            let message = format!("`max_streams` has no effect, because no caller of {name} uses HTTP/2 or gRPC");
+            let help = "set `protocol: Http2` or `Grpc` in a service's `upstreams` or a workload's `connection`";
+            self.advise(Code::InvalidValue, format!("{path}.max_streams"), message, help);
+        }
+        let has_connections = clients().next().is_some()
+            || scenario.components.values().any(|component| component.connects_to() == Some(name))
+            || scenario.workloads.values().any(|one| one.clients.is_some() && one.callees().contains(&name));
+        for (field, setting) in [("idle_timeout", server.idle_timeout), ("max_age", server.max_age)] {
+            if setting.is_some() && !has_connections {
+                let message = format!("`{field}` has no effect, because no caller keeps connections to {name}");
+                let help = format!("add {name:?} to a service's `upstreams`, or set a workload's `connection`");
+                self.advise(Code::InvalidValue, format!("{path}.{field}"), message, help);
+            }
+        }
+    }
+
+    fn upstream(&mut self, path: &str, (name, caller): (&str, &Service), to: &str, client: &ClientConnections) {
+        self.model(path, client.validate());
+        self.named_service(path, to);
+        if self.scenario.services.contains_key(to) && !caller.callees().contains(&to) {
+            self.invalid(path, format!("these settings have no effect, because {name} does not call {to}"));
+        }
+        if client.clients.is_some() {
+            self.invalid(&format!("{path}.clients"), "applies only to workloads; each replica is one client");
+        }
+    }
+
+    fn workload_connection(&mut self, path: &str, workload: &Workload, client: &ClientConnections) {
+        self.model(path, client.validate());
+        let count = client.clients.unwrap_or(0) as usize;
+        self.at_most(&format!("{path}.clients"), "clients", count, CLIENTS_MAX as usize);
+        if workload.clients.is_some() {
+            self.invalid(path, "`connection` and `clients` cannot both be set; persistent clients send no requests");
+        } else if workload.users.is_none() && client.clients.is_none() {
+            let message = "an open workload must say how many client processes share its requests";
+            self.advise(Code::InvalidValue, path, message, "add `clients: 10`, for example");
+        }
+    }
+
+    /// Rejects a caller that bypasses the balancer of a service that must see each request.
+    fn sticky(&mut self, one: &ConnectionUse<'_>) {
+        let scenario = self.scenario;
+        let Some(service) = scenario.services.get(one.to) else { return };
+        let reason = if scenario.components.keys().any(|component| scenario.keeps(service, component)) {
+            "keeps data, so each request is routed by its key"
+        } else if service.filled_proxy().is_some_and(|proxy| proxy.maxconn.is_some() || proxy.hold == Some(true)) {
+            "has a proxy that queues requests (`maxconn` or `hold`)"
+        } else {
+            return;
+        };
+        let help = "use `balancing: L7` with the default `resolve`";
+        self.advise(Code::InvalidValue, &one.path, format!("{} {reason}", one.to), help);
+    }
+}
+
+/// Returns warnings about connection settings: idle timeouts that allow the keep-alive race, a race that cannot show
+/// without network latency, and balancer settings that a caller bypasses. The scenario must be valid.
+pub fn connection_hazards(scenario: &Scenario) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for one in scenario.connection_uses() {
+        if !one.client.is_multiplexed() && one.client.keepalive != Some(0) {
+            problems.extend(race(scenario, one.caller, one.to, one.client.idle_timeout));
+        }
+        problems.extend(bypassed(&scenario.services[one.to], &one));
+    }
+    for (name, component) in &scenario.components {
+        let (to, idle_timeout) = match component {
+            // A pool closes no idle connection that it needs for its minimum size.
+            Component::Pool(pool) => (&pool.to, (pool.least() == 0).then(|| pool.effective_idle_timeout())),
+            Component::PgBouncer(pool) => (&pool.to, (pool.min == 0).then_some(pool.idle_timeout)),
+            _ => continue,
+        };
+        problems.extend(race(scenario, name, to, idle_timeout.filter(|timeout| *timeout > SimDuration::ZERO)));
+    }
+    problems
+}
+
+/// The warnings for a client that sends one request at a time, and closes idle connections after `client`.
+fn race(scenario: &Scenario, caller: &str, to: &str, client: Option<SimDuration>) -> Vec<Problem> {
+    let server = scenario.services[to].server.idle_timeout;
+    let Some(server) = server.filter(|server| client.is_none_or(|client| client >= *server)) else { return Vec::new() };
+    let path = format!("services.{}.server.idle_timeout", key(to));
+    let keeps = client.map_or_else(|| "indefinitely".to_owned(), |client| format!("for {client}"));
+    let message = format!(
+        "{to} closes idle connections after {server}, but {caller} keeps them {keeps}: a request that crosses the \
+         close is reset"
+    );
+    let help = format!("make the idle timeout of {to} longer than that of {caller}");
+    let mut problems = vec![Problem::new(Code::StartOrder, &path, message).help(help)];
+    if !has_latency(scenario) {
+        let message = format!("the keep-alive race between {caller} and {to} is not simulated without network latency");
+        let help = "add `network: ()` to the scenario, or give its latencies values above 0s";
+        problems.push(Problem::new(Code::Unmeasured, path, message).help(help));
+    }
+    problems
+}
+
+/// Whether messages between pods on different nodes take time.
+fn has_latency(scenario: &Scenario) -> bool {
+    let Some(network) = &scenario.network else { return !scenario.regions.is_empty() };
+    let zero = Distribution::Constant(SimDuration::ZERO);
+    network.same_zone != zero || network.same_region != zero || scenario.regions.len() > 1
+}
+
+/// A warning if a caller that resolves addresses by itself ignores settings of the service's balancer.
+fn bypassed(service: &Service, one: &ConnectionUse<'_>) -> Option<Problem> {
+    let settings = [
+        ("balancer", !matches!(service.balancer, Balancer::RoundRobin(_))),
+        ("health", service.health.is_some()),
+        ("outliers", service.outliers.is_some()),
+        ("routing.locality", service.routing.locality.is_some()),
+        ("routing.slow_start", service.routing.slow_start.is_some()),
+    ];
+    let (field, _) = settings.into_iter().find(|(_, is_set)| *is_set && one.client.resolve != NameResolution::Watch)?;
+    let message = format!("`{field}` of {} does not apply to {}, which selects replicas itself", one.to, one.caller);
+    let problem = Problem::new(Code::Unmeasured, format!("{}.resolve", one.path), message);
+    Some(problem.help("remove `resolve` to use the service's load balancer"))
+}

@@ -1,0 +1,31 @@
+//! Connections: HTTP/1.1 keep-alive, HTTP/2 and gRPC channels, the connections of pools, and persistent clients.
+//!
+//! One table holds every connection, whoever owns it. A *channel* is what one client process keeps for one service. Its
+//! connections form *groups*: one for the whole service with L4 balancing, and one per replica with L7 balancing. A call
+//! occupies one *stream* of a connection, and an HTTP/1.1 connection has a single stream.
+//!
+//! The rules follow gRFC A9 (maximum age, idle time), grpc-go's DNS resolver, Envoy's connection pools and nginx's
+//! upstream keepalive module. This module has the settings and the pure state; `requests/connections` runs them.
+//!
+//! Not modelled: the CPU cost of TLS, flow control, head-of-line blocking, the accept queue and port exhaustion.
+
+mod groups;
+mod leases;
+mod resolver;
+mod settings;
+mod state;
+mod stats;
+mod table;
+
+pub(crate) use groups::{ConnectError, Groups, Slot};
+pub(crate) use leases::Leases;
+pub(crate) use resolver::Resolver;
+pub use settings::{
+    BalancingLayer, Caller, ClientConnections, HttpProtocol, KeepalivePing, NameResolution, ReuseOrder,
+    ServerConnections,
+};
+pub(crate) use state::{
+    Address, ChannelKey, Client, Closure, Connection, ConnectionId, Deadline, GroupKey, Handshake, Owner, Timeouts,
+};
+pub use stats::ConnectionStats;
+pub(crate) use table::{ConnectionTable, Stream};

@@ -1,0 +1,286 @@
+//! The settings of the two ends of a connection.
+
+use schema_derive::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sim_core::{SettingsError, SimDuration};
+
+use crate::ids::{ServiceId, WorkloadId};
+use crate::support::refuse::refuse;
+
+/// When Linux stops retransmitting a SYN, with the default `tcp_syn_retries` of 6.
+const SYN_TIMEOUT: SimDuration = SimDuration::from_secs(127);
+/// The minimum connect timeout of gRPC's connection backoff protocol.
+const GRPC_CONNECT_TIMEOUT: SimDuration = SimDuration::from_secs(20);
+/// The shortest interval of a recurring timer. It bounds the number of events.
+const INTERVAL_MIN: SimDuration = SimDuration::from_millis(100);
+const ROUND_TRIPS_MAX: u32 = 10;
+
+/// The source of the calls that a [`ClientConnections`] applies to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Caller {
+    /// Each replica of this service is a client.
+    Service(ServiceId),
+    /// The clients of this workload.
+    Workload(WorkloadId),
+}
+
+/// How each replica of a service treats the connections that it accepts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct ServerConnections {
+    /// Time without requests after which the server closes a connection. An HTTP/1.1 request that crosses the close on
+    /// the network is reset. Default: none. Upstream: Node.js `keepAliveTimeout` (5s), gRPC `MAX_CONNECTION_IDLE`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub idle_timeout: Option<SimDuration>,
+    /// Maximum concurrent requests per HTTP/2 or gRPC connection. Default: unlimited. Upstream: HTTP/2
+    /// `SETTINGS_MAX_CONCURRENT_STREAMS`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_streams: Option<u32>,
+    /// Age, with a jitter of ±10%, at which a connection takes no more requests, so that its client reconnects and is
+    /// balanced again. Default: none. Upstream: gRPC `MAX_CONNECTION_AGE` (gRFC A9).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_age: Option<SimDuration>,
+    /// Time after `max_age` at which requests that are still in flight are reset. Default: none, so they complete.
+    /// Upstream: gRPC `MAX_CONNECTION_AGE_GRACE`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_age_grace: Option<SimDuration>,
+    /// Maximum client and upstream connections of a replica together. At the limit, it closes an idle HTTP/1.1 client
+    /// connection. If there is none, it refuses new clients, and calls that need a new upstream connection fail with
+    /// status 500. Default: unlimited. Upstream: nginx `worker_connections` times `worker_processes`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub worker_connections: Option<u32>,
+}
+
+impl ServerConnections {
+    /// Whether nothing is set.
+    pub fn is_default(&self) -> bool {
+        *self == ServerConnections::default()
+    }
+
+    /// Validates the settings.
+    pub fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.idle_timeout == Some(SimDuration::ZERO), "idle_timeout", "must be longer than 0s");
+        refuse!(self.max_streams == Some(0), "max_streams", "must be at least 1");
+        refuse!(self.max_age.is_some_and(|age| age < INTERVAL_MIN), "max_age", "must be at least {INTERVAL_MIN}");
+        refuse!(self.max_age.is_none() && self.max_age_grace.is_some(), "max_age_grace", "requires `max_age`");
+        refuse!(self.worker_connections == Some(0), "worker_connections", "must be at least 1");
+        Ok(())
+    }
+}
+
+/// The protocol of a client's connections.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub enum HttpProtocol {
+    /// HTTP/1.1 with keep-alive: one request at a time per connection. A client that gives up closes the connection.
+    #[default]
+    Http1,
+    /// HTTP/2 as in Envoy: requests share a connection, and another is opened at the server's `max_streams`.
+    Http2,
+    /// gRPC: requests share a connection and queue at the server's `max_streams`. A request that the server refuses as
+    /// it shuts down is resent. After a failed connection, calls fail at once during a backoff of 1s to 2min.
+    Grpc,
+}
+
+/// When a replica is selected.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub enum BalancingLayer {
+    /// Once per connection, as with kube-proxy, HAProxy in TCP mode or gRPC's `pick_first`.
+    #[default]
+    L4,
+    /// For each request, as with nginx, Envoy or gRPC's `round_robin`. The client has connections to each replica.
+    L7,
+}
+
+/// How a client learns the addresses of a service's replicas.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub enum NameResolution {
+    /// It does not resolve them: the service's `balancer` selects among the current endpoints, as with a ClusterIP
+    /// Service or a service mesh.
+    #[default]
+    Watch,
+    /// It resolves the name once, when its process starts. Upstream: an nginx `upstream` without `resolve`.
+    AtStart,
+    /// It caches the addresses for this long. Upstream: nginx `resolver valid=`, Java `networkaddress.cache.ttl`.
+    Every(SimDuration),
+    /// It resolves the name again after a connection has closed or failed; with gRPC, at most every 30s. Upstream:
+    /// gRPC's DNS resolver.
+    OnReconnect,
+}
+
+/// Which idle HTTP/1.1 connection a client reuses.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub enum ReuseOrder {
+    /// The most recently used, as in nginx, Go and Node.js.
+    #[default]
+    Lifo,
+    /// The least recently used.
+    Fifo,
+}
+
+/// HTTP/2 keepalive pings, by which a client detects a dead connection while it has requests in flight.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct KeepalivePing {
+    /// Time without a response after which the client sends a ping. Default: 10s. Upstream: gRPC `KEEPALIVE_TIME`.
+    pub interval: SimDuration,
+    /// Time after which an unacknowledged ping or request closes the connection. Default: 20s. Upstream: gRPC
+    /// `KEEPALIVE_TIMEOUT`, which also sets `TCP_USER_TIMEOUT`.
+    pub timeout: SimDuration,
+}
+
+impl Default for KeepalivePing {
+    fn default() -> KeepalivePing {
+        KeepalivePing { interval: SimDuration::from_secs(10), timeout: SimDuration::from_secs(20) }
+    }
+}
+
+/// The connections that a client keeps to a service. Each calling replica or workload client has its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct ClientConnections {
+    /// Protocol: Http1, Http2 or Grpc. Default: Http1.
+    pub protocol: HttpProtocol,
+    /// Whether a replica is selected per connection (L4) or per request (L7). Default: L4.
+    pub balancing: BalancingLayer,
+    /// How the client learns of replicas. With any value but Watch, it resolves a headless Service and bypasses the
+    /// service's `balancer`: L4 connects to one address until that fails, and L7 uses all in turn. A connection to the
+    /// address of a deleted pod times out. Default: Watch.
+    pub resolve: NameResolution,
+    /// For workloads only: the number of client processes in each region. Each request comes from a random one.
+    /// Default: one per user of a closed workload. An open workload must set it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub clients: Option<u32>,
+    /// Time without requests after which the client closes a connection. Default: none. Upstream: nginx upstream
+    /// `keepalive_timeout` (60s), Go `IdleConnTimeout` (90s).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub idle_timeout: Option<SimDuration>,
+    /// Maximum idle HTTP/1.1 connections to all replicas together. Beyond it, the least recently used is closed. With 0,
+    /// each request opens a connection. Default: unlimited. Upstream: nginx upstream `keepalive`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub keepalive: Option<u32>,
+    /// Which idle HTTP/1.1 connection is reused. Default: Lifo.
+    pub reuse: ReuseOrder,
+    /// Number of HTTP/2 or gRPC connections that requests use in turn, as with a pool of gRPC channels. Default: 1.
+    pub min_connections: u32,
+    /// Maximum connections to the service, or to each replica with L7. When all are busy, requests queue in the client.
+    /// Default: `min_connections` for Grpc, otherwise unlimited. Upstream: Go `MaxConnsPerHost`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_connections: Option<u32>,
+    /// Number of requests after which a connection is replaced. Default: unlimited. Upstream: nginx upstream
+    /// `keepalive_requests`, Envoy `max_requests_per_connection`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_requests: Option<u32>,
+    /// Time limit for opening a connection. It does not apply to requests on an open one, which need a `Timeout` policy.
+    /// Default: 20s for Grpc, otherwise Linux's limit of 127s. Upstream: nginx `proxy_connect_timeout`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub connect_timeout: Option<SimDuration>,
+    /// Network round trips to open a connection: 1 for TCP, 2 with TLS 1.3, and 3 with TLS 1.2. Default: 1.
+    pub round_trips: u32,
+    /// Time to open a connection in addition to the round trips. It uses no CPU. Default: 0s.
+    pub connect_time: SimDuration,
+    /// Keepalive pings of an HTTP/2 or gRPC connection. Default: none, so a connection to a lost node stays in use until
+    /// TCP gives up after about 15min.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ping: Option<KeepalivePing>,
+}
+
+impl Default for ClientConnections {
+    fn default() -> ClientConnections {
+        ClientConnections {
+            protocol: HttpProtocol::Http1,
+            balancing: BalancingLayer::L4,
+            resolve: NameResolution::Watch,
+            clients: None,
+            idle_timeout: None,
+            keepalive: None,
+            reuse: ReuseOrder::Lifo,
+            min_connections: 1,
+            max_connections: None,
+            max_requests: None,
+            connect_timeout: None,
+            round_trips: 1,
+            connect_time: SimDuration::ZERO,
+            ping: None,
+        }
+    }
+}
+
+impl ClientConnections {
+    /// A new connection for each request, opened in no time. It stands for a caller without connection settings where
+    /// connections must be counted.
+    pub fn per_request() -> ClientConnections {
+        let (balancing, keepalive) = (BalancingLayer::L7, Some(0));
+        ClientConnections { balancing, keepalive, clients: Some(1), round_trips: 0, ..ClientConnections::default() }
+    }
+
+    /// Whether requests share a connection.
+    pub fn is_multiplexed(&self) -> bool {
+        self.protocol != HttpProtocol::Http1
+    }
+
+    /// Whether the service's balancer selects a replica for every request.
+    pub fn is_balanced_per_request(&self) -> bool {
+        self.balancing == BalancingLayer::L7 && self.resolve == NameResolution::Watch
+    }
+
+    /// The connect timeout, with its default resolved.
+    pub fn effective_connect_timeout(&self) -> SimDuration {
+        let default = if self.protocol == HttpProtocol::Grpc { GRPC_CONNECT_TIMEOUT } else { SYN_TIMEOUT };
+        self.connect_timeout.unwrap_or(default)
+    }
+
+    /// The connection limit, with its default resolved.
+    pub fn effective_max_connections(&self) -> Option<u32> {
+        self.max_connections.or((self.protocol == HttpProtocol::Grpc).then_some(self.min_connections))
+    }
+
+    /// Validates the settings.
+    pub fn validate(&self) -> Result<(), SettingsError> {
+        let zero = Some(SimDuration::ZERO);
+        refuse!(self.resolve == NameResolution::Every(SimDuration::ZERO), "resolve", "must be longer than 0s");
+        refuse!(self.clients == Some(0), "clients", "must be at least 1");
+        refuse!(self.idle_timeout == zero, "idle_timeout", "must be longer than 0s");
+        refuse!(self.min_connections == 0, "min_connections", "must be at least 1");
+        refuse!(
+            self.max_connections.is_some_and(|most| most < self.min_connections),
+            "max_connections",
+            "must be at least `min_connections` ({})",
+            self.min_connections
+        );
+        refuse!(self.max_requests == Some(0), "max_requests", "must be at least 1");
+        let timeout = self.effective_connect_timeout();
+        refuse!(timeout > SYN_TIMEOUT, "connect_timeout", "must be at most {SYN_TIMEOUT}, when Linux gives up");
+        refuse!(timeout <= self.connect_time, "connect_timeout", "must be longer than `connect_time`");
+        refuse!(self.round_trips > ROUND_TRIPS_MAX, "round_trips", "must be at most {ROUND_TRIPS_MAX}");
+        if let Some(ping) = self.ping {
+            refuse!(ping.interval < INTERVAL_MIN, "ping.interval", "must be at least {INTERVAL_MIN}");
+            refuse!(ping.timeout == SimDuration::ZERO, "ping.timeout", "must be longer than 0s");
+        }
+        self.validate_for_protocol()
+    }
+
+    /// Rejects settings that could have no effect.
+    fn validate_for_protocol(&self) -> Result<(), SettingsError> {
+        if self.is_multiplexed() {
+            refuse!(self.keepalive.is_some(), "keepalive", "applies only to `protocol: Http1`");
+            refuse!(self.reuse != ReuseOrder::Lifo, "reuse", "applies only to `protocol: Http1`");
+            return Ok(());
+        }
+        refuse!(self.min_connections > 1, "min_connections", "requires `protocol: Http2` or `Grpc`");
+        refuse!(self.ping.is_some(), "ping", "requires `protocol: Http2` or `Grpc`");
+        refuse!(
+            self.keepalive == Some(0) && self.idle_timeout.is_some(),
+            "idle_timeout",
+            "has no effect with `keepalive: 0`, which keeps no idle connections"
+        );
+        Ok(())
+    }
+}

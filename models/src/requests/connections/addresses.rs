@@ -1,0 +1,200 @@
+//! How a channel selects a replica: through the service's balancer, or from the addresses that it has resolved.
+
+use std::sync::Arc;
+
+use sim_core::{Draw, SimDuration, Time};
+
+use super::Runtime;
+use super::registry::{Action, ClientRoute, is_published};
+use super::runtime::{cause, side};
+use crate::balance::{Choice, Settled};
+use crate::connection::{
+    Address, BalancingLayer, Caller, ChannelKey, Client, ConnectError, GroupKey, HttpProtocol, NameResolution, Resolver,
+};
+use crate::ids::{CallId, ReplicaId, ServiceId};
+use crate::outcome::Outcome;
+use crate::world::Fact;
+
+/// The result of selecting an address for one request.
+enum Pick {
+    Ready(Address),
+    /// No connection is established, but one is opening. It is held up by this.
+    Pending(ConnectError),
+    Failed(ConnectError),
+    /// The client is a proxy at its `worker_connections`.
+    NoSockets,
+}
+
+impl Runtime<'_, '_> {
+    fn published(&self, service: ServiceId) -> Arc<[Address]> {
+        let ready = self.servers[service].all_replicas().filter(|replica| is_published(self.servers, *replica));
+        ready.map(|replica| self.address(replica)).collect()
+    }
+
+    /// Resolves the names of all services for the clients that run from the start.
+    pub(super) fn resolve_at_start(&mut self) {
+        for index in 0..self.requests.connections.routes.len() {
+            let ClientRoute { service, settings, .. } = self.requests.connections.routes[index];
+            if settings.resolve != NameResolution::Watch {
+                self.requests.connections.routes[index].initial = self.published(service);
+            }
+        }
+    }
+
+    /// Resolves the names that a replica's new process needs.
+    pub(crate) fn process_started(&mut self, replica: ReplicaId) {
+        let (connections, caller) = (&self.requests.connections, Caller::Service(self.servers[replica].service));
+        let routes = connections.route_ids.iter().filter(|((of, _), _)| *of == caller);
+        let channels = routes.map(|(_, route)| ChannelKey { client: Client::Replica(replica), route: *route });
+        let by_name = channels.filter(|channel| connections.route(*channel).settings.resolve != NameResolution::Watch);
+        for channel in by_name.filter(|channel| !connections.resolvers.contains_key(channel)).collect::<Vec<_>>() {
+            let service = self.requests.connections.route(channel).service;
+            let addresses = if self.finds_name(channel) { self.published(service) } else { Arc::default() };
+            self.store_addresses(channel, self.cx.now, addresses);
+        }
+    }
+
+    fn finds_name(&mut self, channel: ChannelKey) -> bool {
+        let service = self.requests.connections.route(channel).service;
+        !self.links.are_disturbed() || {
+            let seed = self.requests.connections.draws(service);
+            !self.links.fails_lookup(self.cx.now, (side(channel.client), service), seed, self.servers, self.cluster)
+        }
+    }
+
+    fn store_addresses(&mut self, channel: ChannelKey, resolved: Time, addresses: Arc<[Address]>) {
+        let connections = &mut self.requests.connections;
+        let &ClientRoute { service, settings, .. } = connections.route(channel);
+        let first = connections.draws(service).below(addresses.len().max(1));
+        connections.resolvers.insert(channel, Resolver::new(resolved, addresses, first, settings.resolve));
+    }
+
+    /// The addresses of a channel, of which there is at least one. A failed lookup leaves the previous ones in use.
+    fn resolver(&mut self, channel: ChannelKey) -> Result<&mut Resolver, ConnectError> {
+        if !self.requests.connections.resolvers.contains_key(&channel) {
+            self.store_addresses(channel, Time::ZERO, Arc::clone(&self.requests.connections.route(channel).initial));
+        }
+        let mut error = ConnectError::NoBackend;
+        if self.requests.connections.resolvers[&channel].has_expired(self.cx.now) {
+            if self.finds_name(channel) {
+                let addresses = self.published(self.requests.connections.route(channel).service);
+                self.store_addresses(channel, self.cx.now, addresses);
+            } else {
+                error = ConnectError::NameNotFound;
+            }
+        }
+        self.requests.connections.resolvers.get_mut(&channel).filter(|one| !one.addresses().is_empty()).ok_or(error)
+    }
+
+    /// Starts an attempt on a channel that does not ask the service's balancer for each request.
+    pub(super) fn route(&mut self, call: CallId, channel: ChannelKey) {
+        let key = GroupKey { channel, address: None };
+        if !self.awaits_any_address(key) {
+            return self.request(call, key);
+        }
+        let pick = self.pick_for_request(channel);
+        self.follow(call, key, pick);
+    }
+
+    /// Whether this is the queue of an L7 channel for calls that have no address yet.
+    pub(super) fn awaits_any_address(&self, key: GroupKey) -> bool {
+        key.address.is_none() && self.requests.connections.route(key.channel).settings.balancing == BalancingLayer::L7
+    }
+
+    /// Routes the calls that wait for any connection of a channel to open.
+    pub(super) fn serve_unrouted(&mut self, key: GroupKey) {
+        while let Some(call) = self.requests.connections.groups.first_queued(key) {
+            let pick = self.pick_for_request(key.channel);
+            if let Pick::Pending(_) = pick {
+                return;
+            }
+            self.dequeue(call);
+            self.follow(call, key, pick);
+        }
+    }
+
+    fn follow(&mut self, call: CallId, key: GroupKey, pick: Pick) {
+        let service = self.requests.connections.route(key.channel).service;
+        if matches!(pick, Pick::Pending(ConnectError::StaleAddress) | Pick::Failed(ConnectError::StaleAddress)) {
+            self.requests.connections.record(service, |stats| stats.stale_calls += 1);
+        }
+        match pick {
+            Pick::Ready(address) => self.request(call, GroupKey { address: Some(address), ..key }),
+            Pick::Pending(obstacle) => self.enqueue(call, key, cause(obstacle)),
+            Pick::Failed(error) => self.fail_to_connect(call, error),
+            Pick::NoSockets => self.fail_for_lack_of_sockets(call, key.channel.client),
+        }
+    }
+
+    /// Round robin over the resolved addresses. gRPC skips those without an established connection, and opens one in the
+    /// background. It does not wait for an address whose latest attempt has failed.
+    fn pick_for_request(&mut self, channel: ChannelKey) -> Pick {
+        let is_grpc = self.requests.connections.route(channel).settings.protocol == HttpProtocol::Grpc;
+        let count = match self.resolver(channel) {
+            Ok(resolver) => resolver.addresses().len(),
+            Err(error) => return Pick::Failed(error),
+        };
+        let mut best = Pick::NoSockets;
+        for _ in 0..count {
+            let Some(address) = self.requests.connections.resolvers.get_mut(&channel).and_then(Resolver::advance)
+            else {
+                break;
+            };
+            let key = GroupKey { channel, address: Some(address) };
+            if is_grpc && self.requests.connections.groups.is_disconnected(self.cx.now, key) {
+                let Some(id) = self.begin_connection(key, address, false) else { continue };
+                self.advance(id);
+            }
+            let groups = &self.requests.connections.groups;
+            if !is_grpc || groups.is_ready(key) {
+                return Pick::Ready(address);
+            }
+            best = match (groups.error(key), best) {
+                (None, _) => Pick::Pending(self.obstacle(channel.client, address).unwrap_or(ConnectError::Network)),
+                (Some(_), pending @ Pick::Pending(_)) => pending,
+                (Some(error), _) => Pick::Failed(error),
+            };
+        }
+        best
+    }
+
+    /// Selects the replica for a new connection with L4 balancing.
+    pub(super) fn pick_for_connection(&mut self, id: CallId, channel: ChannelKey) -> Result<Address, ConnectError> {
+        let &ClientRoute { service: service_id, settings, .. } = self.requests.connections.route(channel);
+        if settings.resolve != NameResolution::Watch {
+            return self.resolver(channel)?.current().ok_or(ConnectError::NoBackend);
+        }
+        if !self.finds_name(channel) {
+            return Err(ConnectError::NameNotFound);
+        }
+        let (call, service) = (&mut self.requests.calls[id], &mut self.servers[service_id]);
+        if let Some(versions) = &mut service.versions {
+            call.upstream = u16::from(versions.choose(call.key, call.seed, call.divided));
+            call.divided = true;
+        }
+        let tried = self.requests.tried.get(call.tried);
+        let choice = Choice::new(call.key, call.from.region, tried, &mut call.draws).of(call.request);
+        let mut choice = choice.in_zone(call.from.zone).repeatable(true);
+        let pool = &mut service.upstreams[usize::from(call.upstream)].pool;
+        let picked = pool.pick(self.cx.now, &mut choice).ok_or(ConnectError::NoBackend)?;
+        call.picked = Some(picked);
+        let replica = service.replica(call.upstream, picked.backend);
+        self.cx.emit(Fact::Sent { service: service_id, call: id });
+        Ok(self.address(replica))
+    }
+
+    /// Withdraws an attempt from the replica that was picked for it, without counting a failure there.
+    pub(super) fn unpick(&mut self, id: CallId) {
+        let service = self.requests.target(self.requests[id].site).1;
+        let call = &mut self.requests[id];
+        if let Some(picked) = call.picked.take() {
+            let settled = Settled { outcome: Outcome::Cancelled, latency: SimDuration::ZERO, from: call.from.region };
+            let service = &mut self.servers[service];
+            service.upstreams[usize::from(call.upstream)].pool.settle(self.cx.now, picked, settled);
+            if service.settings.proxy.is_some() {
+                let replica = service.replica(call.upstream, picked.backend);
+                self.requests.connections.actions.push_back(Action::ServeLine(replica));
+            }
+        }
+    }
+}

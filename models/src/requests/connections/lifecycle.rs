@@ -1,0 +1,364 @@
+//! The life of a connection, whoever owns it: handshake, timers, draining and closing.
+
+use sim_core::{Draw, SimDuration, Time};
+
+use super::Runtime;
+use super::registry::Action;
+use super::runtime::cause;
+use crate::connection::{
+    Address, BalancingLayer, Client, Closure, ConnectError, Connection, ConnectionId, Deadline, GroupKey, Handshake,
+    HttpProtocol, Owner, Timeouts,
+};
+use crate::ids::{CallId, ReplicaId};
+use crate::network;
+use crate::outcome::{ErrorDetail, Outcome};
+use crate::place::Reachability;
+use crate::world::Subsystem;
+
+/// The jitter of the maximum age (gRFC A9).
+const AGE_JITTER: f64 = 0.1;
+/// Marks the timer of a queued call. Other timers are those of connections.
+const QUEUE_TIMER: u64 = 1 << 63;
+
+impl Runtime<'_, '_> {
+    pub(super) fn fire(&mut self, token: u64) {
+        if token & QUEUE_TIMER != 0 {
+            return self.serve_queue(CallId::from_word(token & !QUEUE_TIMER));
+        }
+        let id = ConnectionId::from_word(token);
+        self.table()[id].set_timer(None);
+        self.advance(id);
+    }
+
+    /// Lets the calls that wait for a group try again, after the current event.
+    pub(super) fn wake_queue(&mut self, key: GroupKey) {
+        if let Some(call) = self.requests.connections.groups.first_queued(key) {
+            self.cx.after(SimDuration::ZERO, Subsystem::Connections.timer(QUEUE_TIMER | call.word()));
+        }
+    }
+
+    /// Wakes the queue of a group, and that of the calls that wait for any address of its channel.
+    fn wake_queues(&mut self, key: GroupKey) {
+        self.wake_queue(key);
+        if key.address.is_some() {
+            self.wake_queue(GroupKey { address: None, ..key });
+        }
+    }
+
+    fn next_deadline(&self, id: ConnectionId) -> (Time, Deadline) {
+        let (connections, never) = (&self.requests.connections, SimDuration::MAX);
+        let connection = &connections.table[id];
+        let server = connections.server_settings(connection.service);
+        let (server_idle, grace) = (server.idle_timeout.unwrap_or(never), server.max_age_grace.unwrap_or(never));
+        let mut timeouts = Timeouts { connect: never, server_idle, client_idle: never, grace, ping: None };
+        match connection.owner {
+            Owner::Channel(key) => {
+                let client = &connections.route(key.channel).settings;
+                timeouts.connect = client.effective_connect_timeout();
+                (timeouts.client_idle, timeouts.ping) = (client.idle_timeout.unwrap_or(never), client.ping);
+            }
+            Owner::Persistent(workload, _) => {
+                // Heartbeats restart the server's idle timer.
+                if self.requests.workloads[workload].clients().is_some_and(|one| one.heartbeat() < server_idle) {
+                    timeouts.server_idle = never;
+                }
+            }
+            Owner::Pool => {}
+        }
+        connection.next_deadline(&timeouts)
+    }
+
+    /// Makes sure that a timer fires by the next deadline. An early timer is kept, so a request needs no new event.
+    pub(super) fn arm(&mut self, id: ConnectionId) {
+        let at = self.next_deadline(id).0.max(self.cx.now);
+        if at < self.table()[id].timer_at() {
+            let timer = self.cx.at(at, Subsystem::Connections.timer(id.word()));
+            if let Some(replaced) = self.table()[id].set_timer(Some((at, timer))) {
+                self.cx.cancel(replaced);
+            }
+        }
+    }
+
+    /// Handles the deadlines of a connection that have passed, and waits for the next.
+    pub(super) fn advance(&mut self, id: ConnectionId) {
+        while self.table().get(id).is_some() {
+            let (at, deadline) = self.next_deadline(id);
+            if at > self.cx.now {
+                return self.arm(id);
+            }
+            self.handle(id, deadline);
+        }
+    }
+
+    fn handle(&mut self, id: ConnectionId, deadline: Deadline) {
+        let (now, connection) = (self.cx.now, self.table()[id]);
+        let is_in_touch = self.obstacle_of(id).is_none();
+        match deadline {
+            Deadline::Handshake(Handshake::Syn) => self.send_syn(id),
+            Deadline::Handshake(Handshake::Refused(error)) => self.fail_handshake(id, error, false),
+            Deadline::Handshake(Handshake::Done) if is_in_touch => self.finish_handshake(id),
+            Deadline::Handshake(Handshake::Done) => self.table()[id].retransmit_syn(now),
+            Deadline::ConnectTimeout => {
+                self.fail_handshake(id, self.obstacle_of(id).unwrap_or(ConnectError::Network), true);
+            }
+            Deadline::MaxAge if is_in_touch => {
+                self.requests.connections.record(connection.service, |stats| stats.expired += 1);
+                self.drain(id);
+            }
+            Deadline::Drained if is_in_touch => self.reset(id),
+            Deadline::MaxAge | Deadline::Drained | Deadline::ServerIdle => self.close_at_server(id, Closure::Graceful),
+            Deadline::ClientIdle => self.close(id),
+            Deadline::PingTimeout => self.abort(id, Outcome::Reset),
+            Deadline::Retransmit(_) if is_in_touch && connection.closure() == Some(Closure::Silent) => {
+                self.abort(id, Outcome::Reset);
+            }
+            Deadline::Ping | Deadline::Retransmit(_) if is_in_touch => self.table()[id].hear(now),
+            Deadline::Ping => self.stall(id, now),
+            Deadline::Retransmit(since) => self.stall(id, since),
+        }
+    }
+
+    /// Schedules the next retransmission of data that was first sent at `since`, or gives the connection up.
+    pub(super) fn stall(&mut self, id: ConnectionId, since: Time) {
+        let Some(key) = self.group_of(id) else { return };
+        let (now, to) = (self.cx.now, self.table()[id].to.replica);
+        let route = self.network_route(key.channel.client, to);
+        let (round_trip, gives_up) = (self.network.round_trip(route), since + self.network.patience(route));
+        if now >= gives_up {
+            return self.abort(id, Outcome::Lost);
+        }
+        // A reachable server that has forgotten the connection responds with a reset.
+        let next = match self.obstacle_of(id) {
+            None => now + round_trip,
+            Some(_) => network::transmission_after(round_trip, since, now).unwrap_or(gives_up),
+        };
+        self.table()[id].stall(since, next);
+    }
+
+    /// Adds a connection to a group. The caller must then [`advance`](Self::advance) it. The result is `None` if the
+    /// client is a proxy at its `worker_connections`.
+    pub(super) fn begin_connection(&mut self, key: GroupKey, to: Address, is_balanced: bool) -> Option<ConnectionId> {
+        if matches!(key.channel.client, Client::Replica(client) if !self.make_room(client)) {
+            return None;
+        }
+        let service = self.requests.connections.route(key.channel).service;
+        let connection = Connection::new(self.cx.now, service, to, Owner::Channel(key), is_balanced);
+        let id = self.table().insert(connection);
+        self.requests.connections.groups.add(key, id);
+        Some(id)
+    }
+
+    fn send_syn(&mut self, id: ConnectionId) {
+        let now = self.cx.now;
+        match self.draw_handshake(id) {
+            Some((step, delay)) => self.table()[id].schedule_handshake(step, now + delay),
+            None => self.table()[id].retransmit_syn(now),
+        }
+    }
+
+    /// The result and duration of a handshake that starts now, or `None` if a packet is dropped.
+    fn draw_handshake(&mut self, id: ConnectionId) -> Option<(Handshake, SimDuration)> {
+        let key = self.group_of(id).filter(|_| self.obstacle_of(id).is_none())?;
+        let Connection { service, to, .. } = self.table()[id];
+        let settings = self.requests.connections.route(key.channel).settings;
+        let mut draws = self.requests.connections.draws(service);
+        let (mut delay, is_rejected) = self.draw_round_trip(key.channel.client, to.replica, &mut draws)?;
+        if self.servers[to.replica].reachability != Reachability::Listening {
+            return Some((Handshake::Refused(ConnectError::NotListening), delay));
+        }
+        if is_rejected {
+            return Some((Handshake::Refused(ConnectError::Certificate), delay * 2));
+        }
+        if settings.round_trips == 0 {
+            delay = SimDuration::ZERO;
+        }
+        for _ in 1..settings.round_trips {
+            delay += self.draw_round_trip(key.channel.client, to.replica, &mut draws)?.0;
+        }
+        Some((Handshake::Done, delay + settings.connect_time))
+    }
+
+    fn finish_handshake(&mut self, id: ConnectionId) {
+        let Connection { service, to, .. } = self.table()[id];
+        let replica = &self.servers[to.replica];
+        if replica.reachability != Reachability::Listening {
+            return self.fail_handshake(id, ConnectError::NotListening, false);
+        }
+        let limit = self.servers[service].settings.connections;
+        if limit.is_some_and(|most| replica.connected + replica.held() >= most) || !self.make_room(to.replica) {
+            return self.fail_handshake(id, ConnectError::Limit, false);
+        }
+        self.accept(id);
+        let Some(key) = self.group_of(id) else { return };
+        let connections = &mut self.requests.connections;
+        connections.groups.establish(key, !connections.table[id].is_draining());
+        if let Some(resolver) = connections.resolvers.get_mut(&key.channel) {
+            resolver.connected();
+        }
+        for index in 0..self.table().calls(id).len() {
+            let call = self.table().calls(id)[index];
+            self.send(call, id);
+        }
+        self.wake_queues(key);
+    }
+
+    fn fail_handshake(&mut self, id: ConnectionId, error: ConnectError, is_timeout: bool) {
+        let Some(key) = self.group_of(id) else { return };
+        let Connection { service, to, .. } = self.table()[id];
+        let connections = &mut self.requests.connections;
+        connections.record(service, |stats| {
+            *(if is_timeout { &mut stats.connect_timeouts } else { &mut stats.connect_failures }) += 1;
+        });
+        let settings = connections.route(key.channel).settings;
+        let resolver = connections.resolvers.get_mut(&key.channel).filter(|_| settings.balancing == BalancingLayer::L4);
+        // gRPC's `pick_first` tries every address before it fails a call.
+        let tries_next = resolver.is_some_and(|resolver| resolver.skip(to)) && settings.protocol == HttpProtocol::Grpc;
+        if !tries_next {
+            self.back_off(key, error);
+        }
+        while let Some(&call) = self.table().calls(id).first() {
+            self.requests.connections.table.take_stream(self.cx.now, call);
+            if tries_next {
+                self.enqueue(call, key, cause(error));
+            } else if is_timeout {
+                self.requests.details.set(call, Outcome::Timeout, ErrorDetail::ConnectTimeout);
+                self.requests.note_failing(call, cause(error));
+                self.fail(call, Outcome::Timeout);
+            } else {
+                self.fail_to_connect(call, error);
+            }
+        }
+        self.close(id);
+        self.wake_queues(key);
+    }
+
+    /// Starts the reconnection backoff of a gRPC client. A proxy, which balances each request, has none.
+    pub(super) fn back_off(&mut self, key: GroupKey, error: ConnectError) {
+        let connections = &mut self.requests.connections;
+        let route = connections.route(key.channel);
+        if route.settings.protocol == HttpProtocol::Grpc && !route.settings.is_balanced_per_request() {
+            let jitter = connections.draws(route.service).unit();
+            connections.groups.back_off(self.cx.now, key, error, jitter);
+        }
+    }
+
+    /// Whether a replica can have another connection within its `worker_connections`. Like nginx, it closes its longest
+    /// idle client connection if necessary.
+    pub(super) fn make_room(&mut self, replica: ReplicaId) -> bool {
+        let (connections, service) = (&self.requests.connections, self.servers[replica].service);
+        let table = &connections.table;
+        if connections.server_settings(service).worker_connections.is_none_or(|most| table.sockets(replica) < most) {
+            return true;
+        }
+        let is_http1 = |key: GroupKey| !connections.route(key.channel).settings.is_multiplexed();
+        let reusable =
+            table.to(replica).filter(|id| table[*id].is_accepted() && self.group_of(*id).is_some_and(is_http1));
+        let oldest = reusable.filter_map(|id| Some((table[id].idle_since()?, id))).min();
+        match oldest {
+            Some((_, id)) => self.close_at_server(id, Closure::Graceful),
+            None => self.requests.connections.record(service, |stats| stats.worker_refusals += 1),
+        }
+        oldest.is_some()
+    }
+
+    /// Establishes a connection at its server.
+    pub(super) fn accept(&mut self, id: ConnectionId) {
+        let (now, Connection { service, to, owner, is_balanced, .. }) = (self.cx.now, self.table()[id]);
+        let connections = &mut self.requests.connections;
+        let expires = connections.server_settings(service).max_age.map_or(Time::MAX, |age| {
+            let mut draws = connections.draws(service);
+            // Pools and persistent clients that are connected at the start have been so for a random time.
+            let left = if now == Time::ZERO && !matches!(owner, Owner::Channel(_)) { draws.unit_open() } else { 1.0 };
+            now + age.scale(left * (1.0 + AGE_JITTER * (2.0 * draws.unit() - 1.0)))
+        });
+        connections.table.accept(now, id, expires);
+        connections.record(service, |stats| stats.opened += 1);
+        if is_balanced { self.servers.connect(to.replica) } else { self.servers.count_connection(to.replica, true) }
+    }
+
+    /// Releases what a connection holds at its server, if it is still open there.
+    pub(super) fn release_server(&mut self, id: ConnectionId, closure: Closure) {
+        let connection = self.table()[id];
+        if !connection.is_accepted() {
+            return;
+        }
+        if connection.is_balanced {
+            self.servers.disconnect(connection.to.replica, connection.has_own_slot());
+        } else if connection.has_own_slot() {
+            self.servers.count_connection(connection.to.replica, false);
+        }
+        self.table().close_server(id, closure);
+    }
+
+    /// Closes a connection from the server's side, and tells its owner if that is reachable.
+    pub(super) fn close_at_server(&mut self, id: ConnectionId, closure: Closure) {
+        let closure = if self.obstacle_of(id).is_some() { Closure::Silent } else { closure };
+        self.release_server(id, closure);
+        let connection = self.table()[id];
+        match connection.owner {
+            Owner::Pool => self.requests.connections.actions.push_back(Action::NotifyPools(connection.to.replica)),
+            Owner::Persistent(workload, client) => {
+                self.close(id);
+                self.requests.clients_disconnected(self.cx, (workload, connection.to.replica), &[client], false);
+            }
+            Owner::Channel(_) if closure != Closure::Silent => self.drain(id),
+            Owner::Channel(_) => {
+                if connection.streams() > 0 && !connection.is_stalled() {
+                    self.stall(id, self.cx.now);
+                    self.arm(id);
+                }
+            }
+        }
+    }
+
+    /// Stops new requests on a connection. A channel closes it when its last request has ended.
+    pub(super) fn drain(&mut self, id: ConnectionId) {
+        self.retire(id);
+        if self.group_of(id).is_some() && self.table()[id].streams() == 0 { self.close(id) } else { self.arm(id) }
+    }
+
+    /// Takes a connection out of its group.
+    fn retire(&mut self, id: ConnectionId) {
+        let is_new = self.table()[id].drain();
+        let Some(key) = self.group_of(id).filter(|_| is_new) else { return };
+        let connections = &mut self.requests.connections;
+        connections.groups.retire(key, id, !connections.table[id].is_connecting());
+        let settings = connections.route(key.channel).settings;
+        if let Some(resolver) = connections.resolvers.get_mut(&key.channel) {
+            resolver.disconnected(&settings);
+        }
+        self.wake_queues(key);
+    }
+
+    /// Closes a connection from the server's side, and resets the requests on it.
+    pub(super) fn reset(&mut self, id: ConnectionId) {
+        self.fail_streams(id, Outcome::Reset);
+        self.close_at_server(id, Closure::Abrupt);
+    }
+
+    /// Closes a connection from the client's side, and fails the requests on it.
+    fn abort(&mut self, id: ConnectionId, outcome: Outcome) {
+        self.fail_streams(id, outcome);
+        self.close(id);
+    }
+
+    fn fail_streams(&mut self, id: ConnectionId, outcome: Outcome) {
+        let service = self.table()[id].service;
+        while let Some(&call) = self.table().calls(id).first() {
+            self.requests.connections.table.take_stream(self.cx.now, call);
+            self.requests.connections.record(service, |stats| stats.resets += 1);
+            self.fail(call, outcome);
+        }
+    }
+
+    /// Closes both ends of a connection, and forgets it.
+    pub(crate) fn close(&mut self, id: ConnectionId) {
+        self.retire(id);
+        self.release_server(id, Closure::Graceful);
+        if let Some(timer) = self.table()[id].set_timer(None) {
+            self.cx.cancel(timer);
+        }
+        self.requests.connections.leases.remove(id);
+        self.requests.connections.table.remove(self.cx.now, id);
+    }
+}

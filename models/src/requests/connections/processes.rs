@@ -1,0 +1,119 @@
+//! The connections of pools and persistent clients, and what the end of a process does to all connections.
+
+use sim_core::SimDuration;
+
+use super::Runtime;
+use super::registry::Action;
+use crate::connection::{Client, Closure, Connection, ConnectionId, Owner, Stream};
+use crate::ids::{CallId, ReplicaId, WorkloadId};
+use crate::outcome::Outcome;
+
+impl Runtime<'_, '_> {
+    /// Establishes a connection whose owner has accounted for the handshake, if the replica listens and has room.
+    fn open_at_once(&mut self, to: ReplicaId, owner: Owner) -> Option<ConnectionId> {
+        if !(self.servers[to].has_room() && self.make_room(to)) {
+            return None;
+        }
+        let connection = Connection::new(self.cx.now, self.servers[to].service, self.address(to), owner, true);
+        let id = self.table().insert(connection);
+        self.accept(id);
+        self.arm(id);
+        Some(id)
+    }
+
+    /// Opens a connection for a pool.
+    pub(crate) fn open_pooled(&mut self, to: ReplicaId) -> Option<ConnectionId> {
+        self.open_at_once(to, Owner::Pool)
+    }
+
+    /// Connects a persistent client to `to`. If that is not possible, it tries again after its wait plus `extra`.
+    pub(super) fn connect_client(&mut self, id: WorkloadId, client: u32, to: Option<ReplicaId>, extra: SimDuration) {
+        match to.filter(|to| self.open_at_once(*to, Owner::Persistent(id, client)).is_some()) {
+            Some(to) => self.requests.client_connected(self.cx, id, client, to),
+            None => self.requests.reconnect_later(self.cx, id, client, extra),
+        }
+    }
+
+    /// Starts an attempt on an open pooled connection. Returns false if it loses the race with the server's idle timeout.
+    pub(super) fn send_pooled(&mut self, call: CallId, id: ConnectionId) -> bool {
+        let connection = self.table()[id];
+        let server = self.requests.connections.server_settings(connection.service);
+        if server.idle_timeout.is_some() || server.max_age.is_some() {
+            if self.loses_race(call, Client::Replica(ReplicaId(self.requests[call].caller - 1)), id) {
+                self.close_at_server(id, Closure::Abrupt);
+                return false;
+            }
+            self.table().add_stream(call, Stream::On { connection: id, is_sent: true });
+        }
+        self.count_attempt(call, id);
+        true
+    }
+
+    /// Closes a replica's connections from pools and channels. Requests in progress end by themselves.
+    pub(super) fn close_inbound(&mut self, replica: ReplicaId, closure: Closure) {
+        let table = &self.requests.connections.table;
+        let mut has_pools = false;
+        for id in table.to(replica).filter(|id| table[*id].is_accepted()).collect::<Vec<ConnectionId>>() {
+            match self.table()[id].owner {
+                Owner::Channel(_) => self.close_at_server(id, closure),
+                // A pool keeps its connections to a lost node until the node returns.
+                Owner::Pool if closure != Closure::Silent => {
+                    self.release_server(id, closure);
+                    has_pools = true;
+                }
+                Owner::Pool | Owner::Persistent(..) => {}
+            }
+        }
+        if has_pools {
+            self.requests.connections.actions.push_back(Action::NotifyPools(replica));
+        }
+    }
+
+    /// Resets the connections of channels to a replica that keeps running, with the requests on them.
+    pub(super) fn reset_channels(&mut self, replica: ReplicaId) {
+        let table = &self.requests.connections.table;
+        let open = table.to(replica).filter(|id| table[*id].is_accepted() && self.group_of(*id).is_some());
+        for id in open.filter(|id| self.obstacle_of(*id).is_none()).collect::<Vec<ConnectionId>>() {
+            self.reset(id);
+        }
+    }
+
+    /// Disconnects a replica's persistent clients.
+    pub(super) fn close_persistent(&mut self, replica: ReplicaId, is_silent: bool) {
+        let mut lost = vec![Vec::new(); self.requests.workloads.len()];
+        for id in self.table().to(replica).collect::<Vec<ConnectionId>>() {
+            if let Owner::Persistent(workload, client) = self.table()[id].owner {
+                lost[usize::from(workload.0)].push(client);
+                self.close(id);
+            }
+        }
+        for (workload, lost) in (0..).map(WorkloadId).zip(lost).filter(|(_, lost)| !lost.is_empty()) {
+            self.requests.clients_disconnected(self.cx, (workload, replica), &lost, is_silent);
+        }
+    }
+
+    /// Discards the channels of a replica whose process has ended, and cancels the calls that they have not sent.
+    pub(super) fn close_outbound(&mut self, replica: ReplicaId) {
+        let (connections, client) = (&self.requests.connections, Client::Replica(replica));
+        if connections.routes.is_empty() {
+            return;
+        }
+        let queues = connections.groups.queues().filter(|(key, _)| key.channel.client == client);
+        let mut unsent: Vec<CallId> = queues.flat_map(|(_, queue)| queue).copied().collect();
+        let open: Vec<ConnectionId> = connections.table.opened_by(replica).collect();
+        // A request on a stalled connection has no other end, even if it was sent.
+        for &id in &open {
+            let is_stalled = connections.table[id].is_stalled();
+            let is_sent =
+                |call: &CallId| matches!(connections.table.stream(*call), Some(Stream::On { is_sent: true, .. }));
+            unsent.extend(connections.table.calls(id).iter().copied().filter(|call| is_stalled || !is_sent(call)));
+        }
+        open.into_iter().for_each(|id| self.close(id));
+        for call in unsent {
+            self.dequeue(call);
+            self.fail(call, Outcome::Cancelled);
+        }
+        self.requests.connections.groups.forget(client);
+        self.requests.connections.resolvers.retain(|channel, _| channel.client != client);
+    }
+}

@@ -1,0 +1,283 @@
+//! The state of the connection runtime: the table, the settings of both ends, and the statistics.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use sim_core::rng::hash_words;
+use sim_core::{Draw, RequestRng, Seed, Time};
+
+use crate::connection::{
+    Address, Caller, ChannelKey, Client, ClientConnections, Connection, ConnectionId, ConnectionStats, ConnectionTable,
+    GroupKey, Groups, Leases, Owner, Resolver, ServerConnections, Stream,
+};
+use crate::ids::{CallId, ReplicaId, ServiceId, TaskId};
+use crate::outcome::Outcome;
+use crate::place::Reachability;
+use crate::requests::Requests;
+use crate::requests::call::Origin;
+use crate::service::Servers;
+use crate::support::table::Id;
+
+/// The branch of a request's random stream that selects its client.
+const CLIENT: u64 = 1 << 39;
+
+/// The calls from one service or workload to one service.
+#[derive(Clone)]
+pub(super) struct ClientRoute {
+    pub(super) service: ServiceId,
+    pub(super) settings: ClientConnections,
+    /// The addresses that the clients have resolved when the run starts.
+    pub(super) initial: Arc<[Address]>,
+}
+
+/// A service that has connection settings, or callers with them.
+#[derive(Clone)]
+pub(super) struct Server {
+    pub(super) settings: ServerConnections,
+    pub(super) draws: RequestRng,
+    /// Since the latest sample.
+    pub(super) stats: ConnectionStats,
+}
+
+/// A step that needs the whole world. It runs once the state here is consistent, because it can re-enter the runtime.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Action {
+    Dispatch {
+        call: CallId,
+        attempt: u32,
+        to: ReplicaId,
+    },
+    Fail {
+        call: CallId,
+        attempt: u32,
+        outcome: Outcome,
+    },
+    /// Tells the pools that this replica has closed some of their connections.
+    NotifyPools(ReplicaId),
+    /// Offers a free slot of this replica to the queue of its proxy.
+    ServeLine(ReplicaId),
+}
+
+/// All connections and channels.
+#[derive(Clone, Default)]
+pub(crate) struct Connections {
+    pub(super) table: ConnectionTable,
+    pub(super) leases: Leases,
+    pub(super) groups: Groups,
+    pub(super) resolvers: BTreeMap<ChannelKey, Resolver>,
+    pub(super) routes: Vec<ClientRoute>,
+    pub(super) route_ids: BTreeMap<(Caller, ServiceId), u32>,
+    pub(super) servers: BTreeMap<ServiceId, Server>,
+    pub(super) actions: VecDeque<Action>,
+    pub(super) history: Vec<(Time, ServiceId, ConnectionStats)>,
+}
+
+impl Connections {
+    /// The settings of a service's replicas.
+    pub(super) fn server_settings(&self, service: ServiceId) -> ServerConnections {
+        self.servers.get(&service).map(|server| server.settings).unwrap_or_default()
+    }
+
+    pub(super) fn route(&self, channel: ChannelKey) -> &ClientRoute {
+        &self.routes[channel.route as usize]
+    }
+
+    /// Updates the statistics of a service, if it has any.
+    pub(super) fn record(&mut self, service: ServiceId, update: impl FnOnce(&mut ConnectionStats)) {
+        if let Some(server) = self.servers.get_mut(&service) {
+            update(&mut server.stats);
+        }
+    }
+
+    /// A new random stream for a service with connection settings.
+    pub(super) fn draws(&mut self, service: ServiceId) -> RequestRng {
+        RequestRng::new(self.servers.get_mut(&service).expect("the service has connection settings").draws.next_u64())
+    }
+
+    /// The number of requests that a connection of this channel can carry at once.
+    pub(super) fn max_streams(&self, channel: ChannelKey) -> u32 {
+        let ClientRoute { service, settings, .. } = self.route(channel);
+        if settings.is_multiplexed() { self.server_settings(*service).max_streams.unwrap_or(u32::MAX) } else { 1 }
+    }
+
+    #[inline]
+    pub(crate) fn has_stream(&self, call: CallId) -> bool {
+        self.table.stream(call).is_some()
+    }
+
+    /// Whether a pool has a connection to a replica, even a closed one.
+    pub(crate) fn lead_to(&self, replica: ReplicaId) -> bool {
+        self.table.is_pooled(replica)
+    }
+
+    /// Whether the server has closed a pooled connection.
+    pub(crate) fn is_closed(&self, id: ConnectionId) -> bool {
+        !self.table[id].is_accepted()
+    }
+
+    /// Lends a pooled connection to a task. Its calls to that service bypass the balancer.
+    pub(crate) fn lend(&mut self, id: ConnectionId, task: TaskId) {
+        self.leases.lend(id, task);
+    }
+
+    /// Returns a connection to its pool. The result is false if it cannot be used again.
+    pub(crate) fn take_back(&mut self, id: ConnectionId) -> bool {
+        self.leases.take_back(id) && !self.is_closed(id)
+    }
+
+    /// The connections that servers hold.
+    pub(crate) fn accepted(&self) -> impl Iterator<Item = &Connection> {
+        self.table.iter().filter(|connection| connection.is_accepted())
+    }
+
+    /// Ends the sampling interval at `now`.
+    pub(super) fn sample(&mut self, now: Time, servers: &Servers) {
+        if self.servers.is_empty() {
+            return;
+        }
+        let mut waiting = vec![0; servers.services().len()];
+        for (key, queue) in self.groups.queues() {
+            waiting[self.route(key.channel).service.index()] += queue.len() as u64;
+        }
+        // The number of clients that have resolved each service, and of those that know each replica.
+        let (mut clients, mut known) = (vec![0; waiting.len()], vec![0; servers.replicas().len()]);
+        for (channel, resolver) in self.resolvers.iter().filter(|(_, resolver)| !resolver.has_expired(now)) {
+            clients[self.route(*channel).service.index()] += 1;
+            let current = resolver.addresses().iter().filter(|address| servers[address.replica].pod == address.pod);
+            current.for_each(|address| known[address.replica.index()] += 1);
+        }
+        for (&service, server) in &mut self.servers {
+            let mut stats = std::mem::take(&mut server.stats);
+            stats.waiting = waiting[service.index()];
+            for replica in servers[service].all_replicas() {
+                stats.open += u64::from(self.table.accepted(replica));
+                let was_connected = self.table.take_was_connected(replica);
+                if is_published(servers, replica) {
+                    stats.ready += 1;
+                    stats.unconnected += u64::from(!was_connected);
+                    stats.unresolved += u64::from(known[replica.index()] < clients[service.index()]);
+                }
+            }
+            self.history.push((now, service, stats));
+        }
+    }
+}
+
+/// Whether a replica is among the addresses of its service: it is ready, and its version receives traffic.
+pub(super) fn is_published(servers: &Servers, id: ReplicaId) -> bool {
+    let replica = &servers[id];
+    let service = &servers[replica.service];
+    let has_traffic = service.versions.as_ref().is_none_or(|versions| {
+        let is_stable = replica.upstream % 2 == u16::from(versions.stable);
+        if is_stable { versions.traffic.canary < 100 } else { versions.traffic.canary > 0 }
+    });
+    has_traffic && service.upstreams[usize::from(replica.upstream)].pool.backends().is_in_service(replica.backend)
+}
+
+impl Requests {
+    /// The entry of a service with connection settings, whose calls must avoid the fast path.
+    pub(super) fn connection_server(&mut self, service: ServiceId, identity: u64, seed: Seed) -> &mut Server {
+        (&mut self.plan.sites)
+            .into_iter()
+            .filter(|site| site.service == service)
+            .for_each(|site| site.keep_connected());
+        self.connections.servers.entry(service).or_insert_with(|| Server {
+            settings: ServerConnections::default(),
+            draws: RequestRng::new(hash_words(&[seed.stream("connections").next_u64(), identity])),
+            stats: ConnectionStats::default(),
+        })
+    }
+
+    /// The origin of a call, or of the call that it is a hedge of.
+    fn first_origin(&self, id: CallId) -> Option<Origin> {
+        let mut call = self.calls.get(id)?;
+        while let Origin::Fork(of, _) = call.origin {
+            call = self.calls.get(of)?;
+        }
+        Some(call.origin)
+    }
+
+    /// The channel that a call uses, if its caller has connection settings for the service.
+    pub(super) fn channel_of(&self, id: CallId, servers: &Servers) -> Option<ChannelKey> {
+        let call = &self.calls[id];
+        let service = self.target(call.site).1;
+        let route = |caller| self.connections.route_ids.get(&(caller, service)).copied();
+        match self.first_origin(id)? {
+            Origin::Workload(workload) => {
+                let route = route(Caller::Workload(workload))?;
+                let number = match self.connections.routes[route as usize].settings.clients {
+                    None => call.customer.user(),
+                    Some(clients) if self.workloads[workload].is_closed() => call.customer.user() % clients,
+                    Some(clients) => call.request.branch(CLIENT).below(clients as usize) as u32,
+                };
+                Some(ChannelKey { client: Client::Customer(workload, call.from.region, number), route })
+            }
+            Origin::Task(..) => {
+                let id = ReplicaId(call.caller - 1);
+                let replica = &servers[id];
+                let route = route(Caller::Service(replica.service))?;
+                // The calls of a process that has exited run on, but must not reopen its channels.
+                let is_running = replica.reachability == Reachability::Listening || replica.held() > 0;
+                is_running.then_some(ChannelKey { client: Client::Replica(id), route })
+            }
+            _ => None,
+        }
+    }
+
+    /// The pooled connection that a call uses, if its task has borrowed one to that service.
+    #[inline]
+    pub(crate) fn borrowed_connection(&self, id: CallId) -> Option<ConnectionId> {
+        if self.connections.leases.is_unused() { None } else { self.find_borrowed(id) }
+    }
+
+    fn find_borrowed(&self, id: CallId) -> Option<ConnectionId> {
+        let Origin::Task(task, _) = self.first_origin(id)? else { return None };
+        let service = self.target(self.calls[id].site).1;
+        self.connections.leases.of(task).find(|id| self.connections.table[*id].service == service)
+    }
+
+    /// The established connection that the current attempt of a call uses, if any.
+    #[inline]
+    pub(crate) fn connection_of(&self, id: CallId) -> Option<ConnectionId> {
+        match self.connections.table.stream(id) {
+            Some(Stream::On { connection, .. }) => Some(connection),
+            _ => self.borrowed_connection(id),
+        }
+    }
+
+    /// Records that a call has abandoned its response, which makes a pooled connection unusable.
+    pub(in crate::requests) fn give_up(&mut self, id: CallId) {
+        if let Some(connection) = self.borrowed_connection(id) {
+            self.connections.leases.taint(connection);
+        }
+    }
+
+    /// Makes the pooled connections of a replica's tasks unusable, because its process has ended.
+    pub(crate) fn disown_connections(&mut self, replica: ReplicaId) {
+        let Requests { connections, tasks, .. } = self;
+        connections.leases.taint_held_by(|task| tasks.get(task).is_some_and(|task| task.replica() == replica));
+    }
+
+    /// Panics unless every stream belongs to an attempt in flight, and the counts of the groups are right.
+    pub(crate) fn check_connections(&self) {
+        let Connections { table, groups, actions, .. } = &self.connections;
+        table.check();
+        assert!(actions.is_empty(), "connection actions must be complete between events");
+        let mut queued = 0;
+        for (call, stream) in table.streams() {
+            assert!(self.calls.get(call).is_some_and(|call| call.in_flight), "a stream outlived its attempt");
+            queued += usize::from(matches!(stream, Stream::Queued(..)));
+        }
+        assert_eq!(queued, groups.queues().map(|(_, queue)| queue.len()).sum::<usize>(), "queued calls");
+        let mut active = 0;
+        for connection in table.iter() {
+            let Owner::Channel(GroupKey { channel, .. }) = connection.owner else { continue };
+            assert!(connection.streams() <= self.connections.max_streams(channel), "a connection has too many streams");
+            assert!(!connection.is_draining() || connection.streams() > 0, "a drained connection is still open");
+            let needs_timer = connection.is_connecting() || connection.is_stalled();
+            assert!(!needs_timer || connection.timer_at() < Time::MAX, "a connection waits without a timer");
+            active += usize::from(!connection.is_draining());
+        }
+        assert_eq!(active, groups.active(), "connections that take new calls");
+    }
+}

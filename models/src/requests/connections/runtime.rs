@@ -1,0 +1,143 @@
+//! The view of the world in which connections run, and the network between their two ends.
+
+use sim_core::sim::Cx;
+use sim_core::{Draw, RequestRng, SimDuration};
+
+use super::registry::Action;
+use crate::chaos::{Fate, Links, Side, Transmission};
+use crate::connection::{Address, Client, ConnectError, ConnectionId, ConnectionTable, GroupKey, Owner};
+use crate::ids::{CallId, ReplicaId};
+use crate::kubernetes::cluster::Cluster;
+use crate::network::{Network, Route};
+use crate::outcome::Outcome;
+use crate::place::{NodeId, Place, Reachability, ZoneId};
+use crate::requests::Requests;
+use crate::requests::setback::Kind;
+use crate::service::Servers;
+use crate::world::World;
+
+/// Runs connections. It never runs a task or a policy: those steps are queued as [`Action`]s.
+pub(crate) struct Runtime<'a, 'q> {
+    pub(crate) cx: &'a mut Cx<'q, World>,
+    pub(crate) requests: &'a mut Requests,
+    pub(crate) servers: &'a mut Servers,
+    pub(crate) links: &'a mut Links,
+    pub(crate) network: &'a Network,
+    pub(crate) cluster: &'a Cluster,
+}
+
+/// The cause to which a connection error is attributed.
+pub(super) fn cause(error: ConnectError) -> Kind {
+    match error {
+        ConnectError::NameNotFound | ConnectError::StaleAddress => Kind::Unresolved,
+        ConnectError::NoBackend => Kind::NoBackend,
+        ConnectError::NotListening => Kind::Refused,
+        ConnectError::Certificate => Kind::Certificate,
+        ConnectError::Limit => Kind::NoConnection,
+        ConnectError::LostNode => Kind::LostNode,
+        ConnectError::Network => Kind::Network,
+    }
+}
+
+/// A client as network faults see it.
+pub(super) fn side(client: Client) -> Side {
+    match client {
+        Client::Replica(replica) => Side::Replica(replica),
+        Client::Customer(workload, region, _) => Side::Customer(workload, region),
+    }
+}
+
+impl Runtime<'_, '_> {
+    pub(super) fn table(&mut self) -> &mut ConnectionTable {
+        &mut self.requests.connections.table
+    }
+
+    /// The current address of a replica.
+    pub(super) fn address(&self, replica: ReplicaId) -> Address {
+        Address { replica, pod: self.servers[replica].pod }
+    }
+
+    pub(super) fn exists(&self, address: Address) -> bool {
+        self.address(address.replica) == address
+    }
+
+    /// The group of a connection that a channel owns.
+    pub(super) fn group_of(&self, id: ConnectionId) -> Option<GroupKey> {
+        if let Owner::Channel(key) = self.requests.connections.table[id].owner { Some(key) } else { None }
+    }
+
+    pub(super) fn network_route(&self, client: Client, to: ReplicaId) -> Route {
+        let from = match client {
+            Client::Replica(replica) => self.servers[replica].settings.place,
+            Client::Customer(_, region, _) => Place { region, zone: ZoneId(u16::MAX), node: NodeId(u32::MAX) },
+        };
+        self.network.route(from, self.servers[to].settings.place)
+    }
+
+    /// What stops packets between a client and an address, if anything does.
+    pub(super) fn obstacle(&self, client: Client, to: Address) -> Option<ConnectError> {
+        let (client, server) = (side(client), Side::Replica(to.replica));
+        let is_cut = |from, to| self.links.are_cut(from, to, self.servers, self.cluster);
+        let is_lost = self.servers[to.replica].reachability == Reachability::Unreachable;
+        if !self.exists(to) {
+            Some(if is_lost { ConnectError::LostNode } else { ConnectError::StaleAddress })
+        } else if is_lost {
+            Some(ConnectError::LostNode)
+        } else {
+            (is_cut(client, server) || is_cut(server, client)).then_some(ConnectError::Network)
+        }
+    }
+
+    /// What stops the packets of a channel's connection, if anything does.
+    pub(super) fn obstacle_of(&self, id: ConnectionId) -> Option<ConnectError> {
+        self.obstacle(self.group_of(id)?.channel.client, self.requests.connections.table[id].to)
+    }
+
+    /// The mean round-trip time to a replica, including injected latency.
+    pub(super) fn mean_round_trip(&self, client: Client, to: ReplicaId) -> SimDuration {
+        let added = |from, to| self.links.mean_latency(from, to, self.servers, self.cluster);
+        let (near, far) = (side(client), Side::Replica(to));
+        self.network.round_trip(self.network_route(client, to)) + added(near, far) + added(far, near)
+    }
+
+    /// Draws one round trip of a handshake: its duration, and whether the certificate is rejected. The result is `None`
+    /// if a packet is dropped.
+    pub(super) fn draw_round_trip(
+        &mut self,
+        client: Client,
+        to: ReplicaId,
+        draws: &mut RequestRng,
+    ) -> Option<(SimDuration, bool)> {
+        let route = self.network_route(client, to);
+        let (near, far, round_trip) = (side(client), Side::Replica(to), self.network.round_trip(route));
+        let (mut total, mut is_rejected) = (SimDuration::ZERO, false);
+        for (from, to, needs_handshake) in [(near, far, true), (far, near, false)] {
+            total += self.network.delay(route, draws)?;
+            let seed = RequestRng::new(draws.next_u64());
+            let packet = Transmission { from, to, round_trip, seed, is_request: false, needs_handshake };
+            match self.links.fate(self.cx.now, &packet, self.servers, self.cluster) {
+                Fate::Later(later, _) => total += later,
+                Fate::Refused(later) => (total, is_rejected) = (total + later, true),
+                Fate::Lost | Fate::Again => return None,
+            }
+        }
+        Some((total, is_rejected))
+    }
+
+    /// Ends the current attempt of a call that has no stream.
+    pub(super) fn fail(&mut self, call: CallId, outcome: Outcome) {
+        let attempt = self.requests[call].attempts;
+        self.requests.connections.actions.push_back(Action::Fail { call, attempt, outcome });
+    }
+
+    /// Ends the current attempt of a call because there is no connection for it.
+    pub(super) fn fail_to_connect(&mut self, call: CallId, error: ConnectError) {
+        if error == ConnectError::NoBackend {
+            // Autoscalers that scale from zero rely on this count.
+            self.servers[self.requests.target(self.requests[call].site).1].unserved += 1;
+        }
+        self.requests.note_failing(call, cause(error));
+        let has_no_address = matches!(error, ConnectError::NoBackend | ConnectError::NameNotFound);
+        self.fail(call, if has_no_address { Outcome::NoBackend } else { Outcome::Refused });
+    }
+}
