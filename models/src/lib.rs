@@ -10,7 +10,7 @@
 //! | Area | Modules |
 //! |---|---|
 //! | Simulation state, events and invariants | [`world`], [`check`] |
-//! | Request path | [`traffic`], [`requests`], [`policy`], [`balance`], [`network`], [`service`] |
+//! | Request path | [`traffic`], [`requests`], [`policy`], [`balance`], [`connection`], [`network`], [`service`] |
 //! | Caches, queues, databases and other components | [`component`] |
 //! | Kubernetes | [`cluster`], [`pod`], [`node`], [`schedule`], [`api`], [`incident`], [`amount`] |
 //! | Autoscaling | [`scale`], [`cluster_autoscaler`] |
@@ -92,6 +92,7 @@ pub mod balance;
 pub mod chaos;
 pub mod check;
 pub mod component;
+pub mod connection;
 pub mod council;
 pub mod cpu;
 mod delivery;

@@ -12,6 +12,7 @@ pub(crate) use self::remote::Transits;
 use super::{AccessContext, Admission, ComponentModel, Effect, Guest, Host, ProcessEvent, SideEffect};
 use crate::balance::Choice;
 use crate::chaos::{Hosts, Links, Side};
+use crate::connection::ConnectionId;
 use crate::council::ConsensusGroup;
 use crate::ids::{ComponentId, ConsensusGroupId, ReplicaId, ReplicaSetId, ServiceId, SiteId, TaskId};
 use crate::kubernetes::cluster::Cluster;
@@ -23,7 +24,7 @@ use crate::raft::MemberId;
 use crate::raft::check::Rule;
 use crate::requests::Requests;
 use crate::requests::call::{CallRecord, Origin};
-use crate::requests::connections::{ConnectionId, Connections};
+use crate::requests::connections::{Connections, Runtime};
 use crate::service::{Replica, Servers};
 use crate::world::{Due, Event, Fact, World};
 
@@ -44,7 +45,7 @@ pub struct Env<'a, 'q> {
     effects: &'a Option<Sender<Effect>>,
 }
 
-impl Env<'_, '_> {
+impl<'q> Env<'_, 'q> {
     /// Schedules a call of [`ComponentModel::wake`] with `number` after `delay`. Returns a handle for [`Env::cancel`].
     pub fn after(&mut self, delay: SimDuration, number: u64) -> EventHandle {
         self.cx.after(delay, Event::Component(self.id, number))
@@ -160,22 +161,19 @@ impl Env<'_, '_> {
         placed
     }
 
-    /// Opens a connection to a replica, if that listens and has a place left.
-    pub(super) fn open_connection(&mut self, to: ReplicaId) -> Option<ConnectionId> {
-        let replica = &self.servers[to];
-        let service = replica.service;
-        replica.has_room().then(|| {
-            self.servers.connect(to);
-            self.connections().add(service, to)
-        })
+    fn connection_runtime(&mut self) -> Runtime<'_, 'q> {
+        let Env { cx, requests, servers, links, network, cluster, .. } = self;
+        Runtime { cx, requests, servers, links, network, cluster }
     }
 
-    /// Closes a connection, whoever has it.
+    /// Opens a pooled connection to a replica, if that listens and has room.
+    pub(super) fn open_connection(&mut self, to: ReplicaId) -> Option<ConnectionId> {
+        self.connection_runtime().open_pooled(to)
+    }
+
+    /// Closes a pooled connection, even if it is lent.
     pub(super) fn close_connection(&mut self, id: ConnectionId) {
-        let closed = self.connections().remove(id);
-        if !closed.is_cut {
-            self.servers.disconnect(closed.to, closed.has_place());
-        }
+        self.connection_runtime().close(id);
     }
 
     /// A replica's program has ended: nobody will hear what comes over the connections that its tasks have.

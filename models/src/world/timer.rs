@@ -14,10 +14,11 @@ pub(crate) enum Subsystem {
     Remote,
     StatefulSet,
     Volume,
+    Connections,
 }
 
 impl Subsystem {
-    const ALL: [Subsystem; 3] = [Subsystem::Remote, Subsystem::StatefulSet, Subsystem::Volume];
+    const ALL: [Subsystem; 4] = [Subsystem::Remote, Subsystem::StatefulSet, Subsystem::Volume, Subsystem::Connections];
 
     /// The event that hands `token` back to this subsystem.
     pub(crate) fn timer(self, token: u64) -> Event {
@@ -32,6 +33,7 @@ impl World {
             Some(Subsystem::Remote) => self.continue_transit(cx, token),
             Some(Subsystem::StatefulSet) => self.queue_sync(ReplicaSetId(token as u16)),
             Some(Subsystem::Volume) => self.wake_volume(cx, token),
+            Some(Subsystem::Connections) => self.fire_connection_timer(cx, token),
             None => self.ask_component(cx, id, |component, env| component.wake(env, token)),
         }
     }

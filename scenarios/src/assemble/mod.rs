@@ -3,6 +3,7 @@
 mod changes;
 mod chaos;
 mod cluster;
+mod connections;
 mod nodes;
 mod pipelines;
 mod plan;
@@ -115,6 +116,7 @@ impl Assembly<'_> {
         for ((name, workload), entries) in scenario.workloads.iter().zip(entries) {
             world.add_workload(self.workload(name, workload, &entries));
         }
+        self.add_connections(&mut world);
         self.add_faults(&mut world, &distances);
         self.add_pipelines(&mut world);
         scenario.steady_state.values().for_each(|check| _ = world.add_check(self.check(check)));

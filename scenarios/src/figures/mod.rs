@@ -6,6 +6,7 @@ mod alerts;
 mod chaos;
 mod checks;
 mod cluster;
+mod connections;
 mod cpu;
 mod derived;
 mod expectations;
@@ -148,6 +149,7 @@ pub(crate) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
         list.push(MetricValue::new("service", name, "attempts", "requests", meter.attempts as f64).counted());
         list.extend(load(name, &meter.gauges, service, &Readings::mean));
         list.extend(cpu::metrics(scenario, measure, models::service::ServiceId(index as u16), (name, service)));
+        list.extend(connections::metrics(scenario, measure, models::service::ServiceId(index as u16), name));
         list.extend(waits(name, meter));
         list.extend(cluster::service(layout, replication, index));
         let replicas = replication.replicas.get(index).map_or(&[][..], Vec::as_slice);

@@ -11,6 +11,7 @@
 
 pub(crate) mod chaos;
 pub(crate) mod cluster;
+mod connections;
 mod cpu;
 mod finish;
 pub(crate) mod objective;
@@ -96,6 +97,7 @@ pub struct Measure {
     pub(crate) setbacks: Vec<SetbackStep>,
     setbacks_now: SetbackStep,
     cpu: cpu::CpuHistory,
+    connections: connections::ConnectionHistory,
 }
 
 /// Counts and latencies of one stream of requests, cut into steps and sections.
@@ -417,6 +419,7 @@ impl Measure {
             setbacks: Vec::new(),
             setbacks_now: SetbackStep::default(),
             cpu: Vec::new(),
+            connections: Vec::new(),
         }
     }
 
@@ -439,6 +442,7 @@ impl Measure {
         }
         self.read_replica_states(world);
         self.cpu = cpu::by_service(world);
+        self.connections = connections::by_service(world);
         for (component, reading, taken) in world.unfinished(now) {
             self.components[usize::from(component.0)][usize::from(reading)].conclude(taken);
         }

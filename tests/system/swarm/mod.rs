@@ -7,6 +7,7 @@
 mod author;
 mod chaos;
 mod cluster;
+mod connections;
 mod extras;
 mod fuzz;
 mod mutant;
@@ -190,4 +191,13 @@ fn random_scenarios_hold_together_with_cpu_routing_and_remote_components() {
 #[test]
 fn random_clusters_hold_together_with_stateful_sets() {
     try_all(SEEDS / 3, |seed| (stateful::extend(seed, &Cluster::new(seed).scenario()), Promise::None));
+}
+
+#[test]
+fn random_scenarios_hold_together_with_connections() {
+    try_all(SEEDS / 3, |seed| {
+        let text = if seed % 2 == 0 { Author::new(seed).scenario() } else { Cluster::new(seed).scenario() };
+        let text = if seed % 4 < 2 { text } else { extras::extend(seed, &text) };
+        (connections::extend(seed, &text), Promise::None)
+    });
 }

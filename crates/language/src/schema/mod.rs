@@ -6,6 +6,7 @@
 mod actions;
 mod chaos;
 mod cluster;
+mod connections;
 mod derived;
 mod expect;
 mod levers;
@@ -21,6 +22,7 @@ mod task;
 use indexmap::IndexMap;
 use models::balance::{Balancer, Outliers, PassiveHealth, Proxy};
 use models::component::Component;
+use models::connection::{ClientConnections, ServerConnections};
 pub use models::council::RaftGroup;
 use models::network::{NetworkSettings, Region};
 use models::outcome::ErrorStatuses;
@@ -40,6 +42,7 @@ use sim_core::{Keys, Ratio, SimDuration};
 pub use actions::Action;
 pub use chaos::{Fault, InjectionSpec, SteadyState, Target};
 pub use cluster::{Cluster, ControlPlane, Neighbour, NodePool, Pod, PoolScale, Probes, Reserved, Scope, Spot, Spread};
+pub use connections::ConnectionUse;
 pub use derived::{by_name, split_reference};
 pub use expect::{Bound, During, Expect, LIMIT_DEFAULT};
 pub use monitoring::{Anomaly, BOUNDS_MILLIS, BurnRates, METRICS, Monitoring, Propagation, Silence, Slo, all_metrics};
@@ -203,6 +206,14 @@ pub struct Service {
     /// progress. Further connections are refused. Default: unlimited.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub connections: Option<u32>,
+    /// How replicas treat the connections that they accept: idle timeout, stream limit, maximum age and
+    /// `worker_connections`. Default: no limits.
+    #[serde(skip_serializing_if = "ServerConnections::is_default")]
+    pub server: ServerConnections,
+    /// The connections that each replica keeps to the services that it calls, by service name, such as
+    /// `{"api": (protocol: Grpc)}`. Default: none, so each call is balanced separately and connects in no time.
+    #[serde(skip_serializing_if = "IndexMap::is_empty")]
+    pub upstreams: IndexMap<String, ClientConnections>,
     /// Memory usage and memory limit of each replica. Load balancers can use the resulting utilisation. If omitted,
     /// memory is not modelled and utilisation is 0%.
     pub memory: Option<Memory>,
@@ -273,6 +284,8 @@ impl Default for Service {
             retry_after: None,
             contention: SimDuration::ZERO,
             connections: None,
+            server: ServerConnections::default(),
+            upstreams: IndexMap::new(),
             memory: None,
             error_rate: Ratio::ZERO,
             statuses: ErrorStatuses::default(),
@@ -413,6 +426,10 @@ pub struct Workload {
     /// responds holds the connection.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clients: Option<Clients>,
+    /// The connections over which requests are sent, such as `(protocol: Grpc, clients: 2)`. If omitted, each request is
+    /// balanced separately and connects in no time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub connection: Option<ClientConnections>,
     /// User sessions: each arrival sends several requests in sequence and waits for each response. If omitted, each
     /// arrival is one request.
     #[serde(skip_serializing_if = "Option::is_none")]

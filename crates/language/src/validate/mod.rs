@@ -12,6 +12,7 @@ mod budgets;
 mod capacity;
 mod cluster;
 mod components;
+mod connections;
 mod cycles;
 mod expect;
 mod faults;
@@ -48,6 +49,7 @@ use crate::text::{Code, Problem, did_you_mean, key};
 pub use alerts::unmeasured;
 pub use budgets::strict_budgets;
 pub use capacity::overloads;
+pub use connections::connection_hazards;
 pub use cycles::deadlocks;
 pub use ineffective::ineffective_faults;
 pub use nesting::{NestedUse, nested_use};
@@ -71,6 +73,7 @@ pub fn validate(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
         check.workload(&format!("workloads.{}", key(name)), workload);
     }
     check.components();
+    check.connections();
     check.faults();
     check.search();
     check.releases();
