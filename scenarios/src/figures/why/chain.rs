@@ -139,6 +139,7 @@ impl<'a> Inquiry<'a> {
     /// Asks what brought about the last thing that requests waited for or failed on.
     fn ask(&self, chain: &mut Chain, last: &DegradationCause) {
         match (last.kind, last.at) {
+            (Kind::Network, _) => self.locate_network_fault(chain, last),
             (kind, Part::Component(id)) => self.explain_component(chain, id, kind),
             (kind, Part::Service(id))
                 if (is_overload(kind) || kind == Kind::SlowServer) && self.explain_warm_up(chain, id) => {}
@@ -160,7 +161,6 @@ impl<'a> Inquiry<'a> {
                     chain.root().is_certain = false;
                 }
             }
-            (Kind::Network, _) => self.locate_network_fault(chain, last),
             _ => {}
         }
     }
