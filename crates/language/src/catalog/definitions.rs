@@ -328,7 +328,8 @@ mod tests {
         let mut inferred = Vec::new();
         for definition in schema["$defs"].as_object().unwrap().values() {
             for (name, field, is_required) in types.fields(definition).unwrap_or_default() {
-                if !is_required && field.get("default").is_none() && field.get("$ref").is_some() {
+                let is_inferred = !is_required && field.get("default").is_none() && field.get("$ref").is_some();
+                if is_inferred && types.fields(field).is_none() {
                     inferred.push(name);
                 }
             }

@@ -218,6 +218,7 @@ impl<'a> Types<'a> {
             Some("array") => "[]",
             Some("object") => "{}",
             Some("boolean") => "false",
+            _ if self.fields(field).is_some() => "()",
             _ => self.variants(field).first().map_or("None", |variant| variant.name),
         };
         inferred.to_owned()
