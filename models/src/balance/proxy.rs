@@ -17,7 +17,6 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Draw, SettingsError, SimDuration, forward_check};
 
-use crate::service::ServiceSettings;
 use crate::support::refuse::refuse;
 
 /// An HAProxy-style proxy in front of a service: connection limits, a request queue and active health checks.
@@ -82,13 +81,6 @@ impl Proxy {
     }
 
     forward_check!(pub fn check(&self));
-}
-
-impl ServiceSettings {
-    /// Whether a proxy queues requests while no replica is in service.
-    pub(crate) fn holds_requests(&self) -> bool {
-        self.proxy.is_some_and(|proxy| proxy.hold == Some(true))
-    }
 }
 
 impl Checks {

@@ -121,6 +121,11 @@ pub struct ServiceSettings {
 }
 
 impl ServiceSettings {
+    /// Whether a proxy queues requests while no replica is in service.
+    pub(crate) fn holds_requests(&self) -> bool {
+        self.proxy.is_some_and(|proxy| proxy.hold == Some(true))
+    }
+
     /// The most requests that a replica can hold, where others have taken so many bytes and so many clients are connected.
     fn requests_max(&self, taken: u64, connected: u32) -> u32 {
         let by_memory = self.memory.map_or(u32::MAX, |memory| memory.requests_max(taken));
