@@ -228,6 +228,7 @@ guides! {
     llm_serving: "llm-serving",
     outages: "outages",
     play: "play",
+    stateful_sets: "stateful-sets",
     sweeps: "sweeps",
     zone_failure: "zone-failure",
 }

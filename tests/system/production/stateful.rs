@@ -132,11 +132,41 @@ fn the_usual_fixes_are_offered_and_valid() {
         "services.db.stateful.volume.scope",
         "services.db.pod.spread",
         "services.db.rollout",
+        "nodes.main.count",
     ] {
         let offered: Vec<_> = changes.iter().filter(|change| change.path == path).collect();
         assert!(!offered.is_empty(), "{path}");
         for change in offered {
             load(SCENARIO, &[&base[..], &[&format!("{path}={}", change.value)]].concat());
         }
+    }
+}
+
+#[test]
+fn a_release_that_cannot_reach_all_pods_gets_a_warning() {
+    let release = r#"releases=[(service: "db", when: At("1min"), version: (name: "v2"))]"#;
+    let warnings = |overrides: &[&str]| scenarios::validate::held_releases(&load(SCENARIO, overrides).scenario);
+    for setting in ["services.db.stateful.partition=2", "services.db.stateful.update=OnDelete"] {
+        let paths: Vec<String> = warnings(&[release, setting]).into_iter().map(|warning| warning.path).collect();
+        assert_eq!(paths, [setting.split('=').next().expect("it has a path")]);
+        assert!(warnings(&[setting]).is_empty());
+    }
+    assert!(warnings(&[release]).is_empty());
+}
+
+#[test]
+fn the_library_scenario_shows_what_its_comment_claims() {
+    let taint = "cluster.node_lifecycle.out_of_service_after=30s";
+    let cases: [(&[&str], Option<f64>, &str); 4] = [
+        (&[], None, "is not replaced while its node is unreachable"),
+        (&[taint], Some(235.0), "is not replaced while its node is unreachable"),
+        (&[r#"actions=[(do: ForceDeletePods, when: At("4min"))]"#], Some(635.0), "to be detached from a lost node"),
+        (&[taint, "nodes.main.count=3"], None, "its volume is in eu, zone"),
+    ];
+    for (overrides, end, claim) in cases {
+        let results = crate::support::run("stuck-stateful-set", overrides);
+        let found = results.troubles[0].to_s;
+        assert!(found.zip(end).map_or(found == end, |(found, end)| (found - end).abs() <= 5.0), "{found:?}");
+        assert!(causes(&results).contains(claim), "{}", causes(&results));
     }
 }

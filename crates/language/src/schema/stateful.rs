@@ -5,7 +5,7 @@ use models::stateful::{PodManagement, VolumeScope};
 use sim_core::SimDuration;
 use sim_core::strategy::CandidateChange;
 
-use super::{Scenario, Service};
+use super::{NodePool, Scenario, Service};
 
 /// The delay that `advise` proposes for automatic node remediation.
 const REMEDIATION_DELAY: SimDuration = SimDuration::from_secs(30);
@@ -17,6 +17,14 @@ impl Service {
             (Some(rollout), _) => rollout.clone(),
             (None, Some(_)) => Rollout::Rolling(Rolling::in_place()),
             (None, None) => Rollout::default(),
+        }
+    }
+
+    /// Resolves the default attach time of its volume. A local volume has none.
+    pub(super) fn fill_in_volume(&mut self) {
+        let volume = self.stateful.as_mut().and_then(|stateful| stateful.volume.as_mut());
+        if let Some(volume) = volume.filter(|volume| volume.scope != VolumeScope::Node) {
+            volume.attach = Some(volume.attach_time());
         }
     }
 }
@@ -47,6 +55,16 @@ impl Scenario {
             levers.push(CandidateChange::new("pod.spread", "[(over: Zone)]", about));
         }
         levers
+    }
+
+    /// Candidate changes that make room in each zone for pods with zonal volumes, with paths relative to the pool.
+    pub(super) fn spare_node_levers(&self, pool: &NodePool) -> Vec<CandidateChange> {
+        let mut volumes = self.services.values().filter_map(|service| service.stateful?.volume);
+        let regions = self.regions.iter().filter(|(name, _)| pool.regions.is_empty() || pool.regions.contains(name));
+        let zones: u32 = regions.map(|(_, region)| u32::from(region.zones)).sum();
+        let is_useful = zones > 1 && pool.scale.is_none() && volumes.any(|volume| volume.scope == VolumeScope::Zone);
+        let lever = CandidateChange::new("count", pool.count.saturating_add(zones), "add a spare node to each zone");
+        Vec::from_iter(is_useful.then_some(lever))
     }
 
     /// Candidate changes that free the pods of StatefulSets on lost nodes, with paths relative to `cluster`.

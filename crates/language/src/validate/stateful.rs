@@ -1,16 +1,40 @@
-//! Validates StatefulSets, and rejects the rollouts that they cannot have.
+//! Validates StatefulSets, rejects the rollouts that they cannot have, and warns about releases that they hold back.
 
 use models::amount::Amount;
 use models::rollout::Rollout;
-use models::stateful::VolumeScope;
+use models::rollout::sync::PodReplacement;
+use models::stateful::{StatefulUpdate, VolumeScope};
 
 use super::Check;
 use super::targets::replicas_max;
-use crate::schema::Service;
-use crate::text::Code;
+use crate::schema::{Scenario, Service};
+use crate::text::{Code, Problem, key};
 
 /// Each local volume needs a scheduling class of its own, and the scheduler's work grows with their square.
 const LOCAL_VOLUMES_MAX: usize = 1_000;
+
+/// Returns a warning for each StatefulSet whose releases do not reach all its pods, and so prove little if they pass.
+/// The scenario must be valid.
+pub fn held_releases(scenario: &Scenario) -> Vec<Problem> {
+    let problem = |(name, service): (&String, &Service)| {
+        let stateful = service.stateful.filter(|_| scenario.releases.iter().any(|release| release.service == *name))?;
+        let (field, message, help) = match (stateful.update, stateful.partition) {
+            (StatefulUpdate::OnDelete, _) => (
+                "update",
+                format!("a release of {name} updates only the pods that something else deletes"),
+                "add `DeletePods` actions, or use `update: RollingUpdate` to test a complete rollout",
+            ),
+            (_, 0) => return None,
+            (_, partition) => (
+                "partition",
+                format!("a release of {name} never reaches the pods below ordinal {partition}"),
+                "set `partition: 0` to test a complete rollout",
+            ),
+        };
+        Some(Problem::new(Code::Unmeasured, format!("services.{}.stateful.{field}", key(name)), message).help(help))
+    };
+    scenario.services.iter().filter_map(problem).collect()
+}
 
 impl Check<'_> {
     /// Validates the `stateful` settings of the service at `path`.
@@ -40,6 +64,11 @@ impl Check<'_> {
                         rolling.max_surge
                     );
                     self.advise(Code::InvalidValue, format!("{path}.max_surge"), message, help);
+                }
+                if rolling.pod_replacement != PodReplacement::default() {
+                    let message =
+                        "`pod_replacement` has no effect: a StatefulSet always waits until the old pod is gone";
+                    self.invalid(&format!("{path}.pod_replacement"), message);
                 }
             }
             Some(other) => {

@@ -83,3 +83,18 @@ fn a_stuck_pod_blocks_drains_and_rollouts() {
     assert_cause(&[LOST, drain, "services.db.budget=MaxUnavailable(1)"], claim);
     assert_cause(&[LOST, r#"releases=[(service: "db", when: At("12min"), version: (name: "v2"))]"#], claim);
 }
+
+#[test]
+fn a_node_that_fails_during_the_attachment_starts_it_again() {
+    let overrides = [
+        r#"actions=[(do: DeletePods, target: (service: "db", pod: 1), when: At("115s"))]"#,
+        r#"faults=[(what: LoseNodes, target: (service: "db", pod: 1), when: At("2min"), lasts: "30s")]"#,
+    ];
+    assert_at(recovery(&overrides), 150 + 28);
+    // The volume was never mounted there, so nothing delays its detachment.
+    let force = r#"actions=[
+        (do: DeletePods, target: (service: "db", pod: 1), when: At("115s")),
+        (do: ForceDeletePods, when: At("200s")),
+    ]"#;
+    assert_at(recovery(&[LOST, force]), 200 + 28);
+}

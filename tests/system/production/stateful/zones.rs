@@ -53,8 +53,8 @@ fn a_claim_keeps_its_zone_while_it_is_scaled_in() {
         (do: Scale(service: "db", to: 0), when: At("1min")),
         (do: Scale(service: "db", to: 3), when: At("2min")),
     ]"#;
-    for seed in ["nodes.main.count=9", "nodes.main.count=7"] {
-        let timeline = Timeline::of(&["duration=5min", scales, seed]);
+    for nodes in ["nodes.main.count=9", "nodes.main.count=7"] {
+        let timeline = Timeline::of(&["duration=5min", scales, nodes]);
         assert_eq!(timeline.pod(100, 0), None);
         (0..3).for_each(|ordinal| assert_eq!(timeline.last(ordinal), timeline.pod(0, ordinal)));
     }
@@ -63,7 +63,7 @@ fn a_claim_keeps_its_zone_while_it_is_scaled_in() {
 #[test]
 fn only_a_regional_volume_survives_the_loss_of_its_zone_and_none_that_of_its_region() {
     let fenced = ["cluster.node_lifecycle.out_of_service_after=0s", "services.db.pod.spread=[]", PARALLEL];
-    let two_regions = r#"regions={"eu": (zones: 3), "us": (zones: 3)}"#;
+    let two_regions = r#"regions={"eu": (city: "london", zones: 3), "us": (city: "new-york", zones: 3)}"#;
     for nodes in ["nodes.main.count=24", "nodes={}"] {
         for (what, scope, recovers) in [("Zone", "Zone", false), ("Zone", "Region", true), ("Region", "Region", false)]
         {
@@ -81,4 +81,18 @@ fn only_a_regional_volume_survives_the_loss_of_its_zone_and_none_that_of_its_reg
 fn a_local_volume_ties_its_pod_to_one_node() {
     let overrides = ["services.db.stateful.volume=(scope: Node)", &drain(1), "actions[0].lasts=5min"];
     assert_at(Timeline::of(&overrides).ready(121, 1), 420 + 18);
+}
+
+#[test]
+fn an_overload_after_the_loss_of_a_zone_names_the_volume() {
+    let overrides = [
+        "duration=10min",
+        r#"faults=[(what: LoseZone, when: At("2min"))]"#,
+        "cluster.node_lifecycle.out_of_service_after=30s",
+        r#"services.db.endpoints.get=[Work("1800ms")]"#,
+        r#"workloads.users=(to: "db/get", rate: "5/s", policies: [Timeout("10s")])"#,
+        r#"expect=[(slo: "users", good: "99%", within: "10s")]"#,
+    ];
+    let why = format!("{:?}", run(SCENARIO, &overrides).troubles[0].why);
+    assert!(why.contains("is Pending: its volume is in eu, zone"), "{why}");
 }
