@@ -24,6 +24,7 @@ pub static SCENARIOS: &[(&str, &str)] = embed! { ".ron":
     "request-from-india" "resilience-stack" "restore-drill" "retry-storm" "retry-storm-survives"
     "rolling-loses-requests" "rolling-members" "rolling-zero-downtime" "rollout-scales-hpa" "self-healing"
     "shadow-that-hurts" "slow-dependency" "slow-start-hpa" "small-model-first" "sold-out" "split-brain" "spot-reclaim"
+    "stuck-stateful-set"
     "tail-hedging" "ten-million-users" "tight-liveness" "worldcup98" "worldcup98-autoscaled" "zone-outage"
 };
 

@@ -402,6 +402,7 @@ pub(crate) const GLIMPSES: &[(&str, &[&str])] = &[
             "nodes.spot.spot.notice=20s",
         ],
     ),
+    ("stuck-stateful-set", &["duration=10min", "replications=2"]),
     ("tail-hedging", &["duration=20s", "warm_up=5s", "replications=2"]),
     (
         "ten-million-users",

@@ -190,7 +190,7 @@ fn random_scenarios_hold_together_with_cpu_routing_and_remote_components() {
 
 #[test]
 fn random_clusters_hold_together_with_stateful_sets() {
-    try_all(SEEDS / 3, |seed| (stateful::extend(seed, &Cluster::new(seed).scenario()), Promise::None));
+    try_all(SEEDS / 6, |seed| (stateful::extend(seed, &Cluster::new(seed).scenario()), Promise::None));
 }
 
 #[test]

@@ -108,6 +108,7 @@ impl Scenario {
         for (name, pool) in &self.nodes {
             let levers = pool.scale.iter().flat_map(|scale| scale.levers()).collect();
             offer(&format!("nodes.{}.scale", key(name)), &format!("in pool {name}"), levers);
+            offer(&format!("nodes.{}", key(name)), &format!("in pool {name}"), self.spare_node_levers(pool));
         }
         if !self.nodes.is_empty() {
             offer("cluster", "", self.cluster().levers());

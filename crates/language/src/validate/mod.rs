@@ -53,6 +53,7 @@ pub use connections::connection_hazards;
 pub use cycles::deadlocks;
 pub use ineffective::ineffective_faults;
 pub use nesting::{NestedUse, nested_use};
+pub use stateful::held_releases;
 
 /// Returns all errors in `scenario`. `inputs` holds the data files that it refers to.
 pub fn validate(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {

@@ -1,5 +1,7 @@
 //! Which rule of a StatefulSet keeps its pods from running?
 
+use std::cmp::Ordering;
+
 use models::requests::setback::Part;
 use models::service::ServiceId;
 use models::stateful::{Holdup, HoldupReason};
@@ -20,7 +22,7 @@ impl Inquiry<'_> {
         let own = all.filter(|holdup| self.layout.pods[usize::from(holdup.replica_set.0)].service == id);
         // For each kind of reason: its longest period, and the seconds of all.
         let mut kinds: Vec<(&Holdup, f64)> = Vec::new();
-        for holdup in own.filter(|holdup| overlap(holdup) > 0.0) {
+        for holdup in own.clone().filter(|holdup| overlap(holdup) > 0.0) {
             match kinds.iter_mut().find(|(known, _)| kind(known.reason) == kind(holdup.reason)) {
                 Some((longest, seconds)) => {
                     *seconds += overlap(holdup);
@@ -42,8 +44,23 @@ impl Inquiry<'_> {
         let ((main, _), others) = kinds.split_first()?;
         let rule = (main.reason == HoldupReason::NodeUnreachable)
             .then(|| "a StatefulSet replaces a pod only after it is gone".to_owned());
-        let evidence = rule.into_iter().chain(others.iter().map(|(other, _)| describe(self.layout, other)));
-        let evidence = evidence.map(Evidence::Seen).collect();
+        // The period under analysis can be only the onset of the incident.
+        let follows = |next: &&Holdup| {
+            (next.replica_set, next.ordinal, Some(next.from)) == (main.replica_set, main.ordinal, main.until)
+                && next.reason != HoldupReason::VolumeAttaching
+                && next.until != Some(next.from)
+                && others.iter().all(|(other, _)| other != next)
+        };
+        let others = others.iter().map(|(other, _)| *other).chain(own.clone().find(follows));
+        let note = |other: &Holdup| {
+            let when = match other.from.cmp(&main.from) {
+                Ordering::Less => "earlier",
+                Ordering::Equal => "meanwhile",
+                Ordering::Greater => "later",
+            };
+            format!("{when}, {}", describe(self.layout, other))
+        };
+        let evidence = rule.into_iter().chain(others.map(note)).map(Evidence::Seen).collect();
         Some(self.finding(kind(main.reason), Part::Service(id), describe(self.layout, main), evidence))
     }
 }
