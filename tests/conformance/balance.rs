@@ -12,6 +12,7 @@ use serde::Deserialize;
 use sim_core::{RequestRng, SimDuration, Time};
 
 use crate::case::Case;
+use crate::json::flat;
 
 /// A pool of servers A, B, C.. and the clock it runs by.
 struct Bench {
@@ -124,8 +125,9 @@ pub(crate) fn nginx_swrr(file: &str) -> Vec<Case> {
         requests: usize,
         sequence: String,
     }
-    each(
+    flat(
         file,
+        &["matches_textbook_swrr"],
         |case: &Turns| format!("{:?}", case.weights),
         |case| {
             let mut bench = smooth(&case.weights, PassiveHealth::default());
@@ -150,8 +152,9 @@ pub(crate) fn nginx_swrr_failures(file: &str) -> Vec<Case> {
         closed: String,
         tries_per_request: Vec<String>,
     }
-    each(
+    flat(
         file,
+        &[],
         |case: &Failures| format!("{:?}, {} closed, max_fails {}", case.weights, case.closed, case.max_fails),
         |case| {
             let fail_timeout = SimDuration::from_secs(case.fail_timeout_s);
@@ -188,25 +191,21 @@ pub(crate) fn leastconn(file: &str) -> Vec<Case> {
         /// Name, version and algorithm.
         proxy: String,
         weights: Vec<u32>,
-        #[serde(flatten)]
-        what: What,
-    }
-    #[derive(Deserialize)]
-    #[serde(rename_all = "lowercase")]
-    enum What {
         /// "+" or "-", the request, the server.
-        Events(Vec<(String, usize, String)>),
-        Sequence(String),
+        events: Option<Vec<(String, usize, String)>>,
+        sequence: Option<String>,
     }
-    each(
+    flat(
         file,
+        &[],
         |case: &Recorded| format!("{} {:?}", case.proxy, case.weights),
         |case| {
             let balancer = balancer(&case.proxy).ok_or_else(|| format!("unknown balancer {:?}", case.proxy))?;
             let mut bench = Bench::new(&balancer, None, &case.weights);
-            match &case.what {
-                What::Events(events) => bench.replay(events),
-                What::Sequence(sequence) => bench.turns(sequence),
+            match (&case.events, &case.sequence) {
+                (Some(events), None) => bench.replay(events),
+                (None, Some(sequence)) => bench.turns(sequence),
+                _ => Err("a case needs either `events` or `sequence`".to_owned()),
             }
         },
     )

@@ -45,7 +45,7 @@ fn recorded(
     };
     let mut recordings = BTreeMap::new();
     let case = |row: &Row| {
-        let name = columns.iter().map(|column| row.text(column).unwrap_or("?")).collect::<Vec<_>>().join(" ");
+        let name = columns.iter().map(|column| row.label(column)).collect::<Vec<_>>().join(" ");
         let file_name = match file_name(row) {
             Ok(file_name) => file_name,
             Err(error) => return Case::new(name, || Err(error)),
@@ -53,7 +53,7 @@ fn recorded(
         let read = || recording(folder, &file_name).map(|text| text.and_then(|text| requests(&text)));
         match recordings.entry(file_name.clone()).or_insert_with(read) {
             None => inputs::missing(name, &file_name),
-            Some(requests) => Case::new(name, || run(row, requests.as_ref().map_err(Clone::clone)?)),
+            Some(requests) => Case::new(name, || row.run(|row| run(row, requests.as_ref().map_err(Clone::clone)?))),
         }
     };
     rows.iter().map(case).collect()
@@ -99,6 +99,7 @@ pub(crate) fn miss_ratios(file: &str, folder: &Path) -> Vec<Case> {
 }
 
 fn miss_ratio(row: &Row, requests: &[(u64, u64)]) -> Result<(), String> {
+    row.skip(&["requests", "unique", "checked_by"]);
     let capacity = row.count("capacity_objects")?;
     let eviction = match row.text("policy")? {
         "lru" => "Lru",
@@ -124,6 +125,7 @@ fn miss_ratio(row: &Row, requests: &[(u64, u64)]) -> Result<(), String> {
     };
     let (misses, _) = misses(&mut store, &settings, requests);
     if !row.text("misses_exact")?.is_empty() {
+        row.skip(&["miss_ratio_low", "miss_ratio_high"]);
         return same("misses", misses, row.count("misses_exact")?);
     }
     // The band is given with four digits.
@@ -219,8 +221,8 @@ pub(crate) fn bytes(file: &str, folder: &Path) -> Vec<Case> {
 /// One case a row of figures that requests drawn at random show.
 fn drawn(file: &str, columns: &[&str], run: fn(&Row) -> Result<(), String>) -> Vec<Case> {
     let case = |row: &Row| {
-        let name = columns.iter().map(|column| row.text(column).unwrap_or("?")).collect::<Vec<_>>().join(" ");
-        Case::new(name, || run(row))
+        let name = columns.iter().map(|column| row.label(column)).collect::<Vec<_>>().join(" ");
+        Case::new(name, || row.run(run))
     };
     Row::all(file).map_or_else(Case::unreadable, |rows| rows.iter().map(case).collect())
 }
@@ -266,6 +268,7 @@ fn zipf(row: &Row) -> Result<Keys, String> {
 /// The family `che-irm`.
 pub(crate) fn che_irm(file: &str) -> Vec<Case> {
     drawn(file, &["zipf_alpha", "objects", "capacity"], |row| {
+        row.skip(&["che_characteristic_time_requests"]);
         let (keys, capacity, seed) = (zipf(row)?, row.count("capacity")?, Seed::new(15));
         let near = |column: &str, got: f64| match row.number(column)? {
             expected if (got - expected).abs() <= HALF_A_POINT => Ok(()),
@@ -288,6 +291,7 @@ const HALF_A_POINT: f64 = 0.005;
 /// The family `lru-fifo-exact-small`.
 pub(crate) fn exact_small(file: &str) -> Vec<Case> {
     drawn(file, &["zipf_alpha", "objects", "capacity"], |row| {
+        row.skip(&["hit_LRU_che"]);
         let (keys, capacity) = (zipf(row)?, row.count("capacity")?);
         for (column, eviction) in [("hit_LRU_exact", "Lru"), ("hit_FIFO_exact", "Fifo")] {
             let sample = |seed| hit_ratio(eviction, capacity, keys, seed, REQUESTS);

@@ -10,8 +10,8 @@ use models::raft::{Body, Entry, Input, Loss, MemberId, Members, Message, Payload
 use serde::Deserialize;
 use sim_core::{Distribution, Draw, Recordings, Seed, SimDuration, Time};
 
-use crate::balance::each;
 use crate::case::Case;
+use crate::json::flat;
 
 const TRIALS: u32 = 10_000;
 const DISTANCE_MAX: f64 = 0.08;
@@ -26,8 +26,10 @@ struct Elections {
 
 /// A case for each range of timeouts.
 pub(crate) fn raft_elections(file: &str) -> Vec<Case> {
-    each(
+    flat(
         file,
+        // These summarise `samples_ms`.
+        &["trials", "min", "median", "mean", "max"],
         |case: &Elections| format!("figure {}, {:?} ms", case.figure, case.timeout_ms),
         |case| {
             let mut trials: Vec<f64> = (0..TRIALS).map(|trial| without_leader(case.timeout_ms, trial)).collect();

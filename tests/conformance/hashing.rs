@@ -11,8 +11,9 @@ use serde::Deserialize;
 use sim_core::rng::hash_words;
 use sim_core::{RequestRng, SimDuration, Time};
 
-use crate::balance::each;
 use crate::case::Case;
+use crate::json::{flat, parameters};
+use crate::table::Row;
 
 /// Servers in front of which stands a hash table, one of the ensemble that `seed` numbers.
 struct Servers {
@@ -137,22 +138,25 @@ pub(crate) fn consistent_hash(file: &str) -> Vec<Case> {
         policy: String,
         keys: u64,
         servers: u32,
+        /// Read separately, because a flattened struct would ignore unknown keys.
         #[serde(flatten)]
-        figures: Figures,
+        figures: serde_json::Value,
     }
     const SEEDS: u64 = 20;
-    each(
+    flat(
         file,
+        &[],
         |case: &Recorded| format!("{}, {} servers", case.policy, case.servers),
         |case| {
             let (table, weight) = table(&case.policy).ok_or_else(|| format!("unknown policy {:?}", case.policy))?;
+            let figures: Figures = parameters(&case.figures)?;
             let measure = |seed| Figures::measure(case.keys, case.servers, weight, table, seed);
             let ensemble: Vec<Figures> = (0..SEEDS).map(measure).collect();
             let keeps_survivors = matches!(table, Table::Ring { .. });
             if keeps_survivors && ensemble.iter().any(|figures| figures.extra_moved_from_survivors > 0.0) {
                 return Err("keys of servers that stayed have moved".to_owned());
             }
-            for (index, (name, recorded)) in case.figures.named().into_iter().enumerate() {
+            for (index, (name, recorded)) in figures.named().into_iter().enumerate() {
                 credible(recorded, ensemble.iter().map(|figures| figures.named()[index].1))
                     .map_err(|error| format!("{name}: {error}"))?;
             }
@@ -177,41 +181,27 @@ fn credible(recorded: f64, ensemble: impl ExactSizeIterator<Item = f64> + Clone)
 
 /// Rings with so many points a server: the fullest and emptiest, in 400 rings of another program.
 pub(crate) fn ring_balance_ensemble(file: &str) -> Vec<Case> {
-    #[derive(Deserialize)]
-    struct Bands {
-        servers: u32,
-        virtual_nodes_per_server: u32,
-        max_over_avg_p05: f64,
-        max_over_avg_p95: f64,
-        min_over_avg_p05: f64,
-        min_over_avg_p95: f64,
-    }
-    let rows: Result<Vec<Bands>, csv::Error> = csv::Reader::from_reader(file.as_bytes()).deserialize().collect();
-    let run = |bands: &Bands| {
-        let table = Table::Ring { points: bands.virtual_nodes_per_server, nearest: false };
-        // So many keys that their own chance, a tenth of the variance, hardly shows beside the points'.
-        let keys_per_server = (10 * u64::from(bands.virtual_nodes_per_server)).max(2_000);
-        let keys = keys_per_server * u64::from(bands.servers);
-        let measure = |seed| {
-            let owners = Servers::new(bands.servers, 1, table, seed).assign(keys);
-            let (max, min) = max_and_min(&owners, bands.servers);
-            // The bands are given to three decimals.
-            let within = |value: f64, low: f64, high: f64| (low - 0.0005..=high + 0.0005).contains(&value);
-            let max_within = within(max, bands.max_over_avg_p05, bands.max_over_avg_p95);
-            let min_within = within(min, bands.min_over_avg_p05, bands.min_over_avg_p95);
-            [max_within, min_within]
+    let run = |row: &Row| {
+        row.skip(&["max_over_avg_p50", "min_over_avg_p50"]);
+        let (servers, points) = (row.count("servers")?, row.count("virtual_nodes_per_server")?);
+        // The bands are given to three decimals.
+        let band = |name: &str| -> Result<_, String> {
+            Ok(row.number(&format!("{name}_p05"))? - 0.0005..=row.number(&format!("{name}_p95"))? + 0.0005)
         };
-        eight_of_ten(measure)
+        let (max_band, min_band) = (band("max_over_avg")?, band("min_over_avg")?);
+        // With this many keys, their sampling variance is a tenth of the variance that the points cause.
+        let keys = (10 * u64::from(points)).max(2_000) * u64::from(servers);
+        eight_of_ten(|seed| {
+            let owners = Servers::new(servers, 1, Table::Ring { points, nearest: false }, seed).assign(keys);
+            let (max, min) = max_and_min(&owners, servers);
+            [max_band.contains(&max), min_band.contains(&min)]
+        })
     };
-    match rows {
-        Ok(rows) => rows
-            .iter()
-            .map(|row| {
-                Case::new(format!("{} servers, {} points", row.servers, row.virtual_nodes_per_server), || run(row))
-            })
-            .collect(),
-        Err(error) => Case::unreadable(error),
-    }
+    let case = |row: &Row| {
+        let name = format!("{} servers, {} points", row.label("servers"), row.label("virtual_nodes_per_server"));
+        Case::new(name, || row.run(run))
+    };
+    Row::all(file).map_or_else(Case::unreadable, |rows| rows.iter().map(case).collect())
 }
 
 /// Whether both figures are inside their bands in at least 8 of 10 seeds.

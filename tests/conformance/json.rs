@@ -14,6 +14,12 @@ struct File {
     cases: Vec<Entry>,
 }
 
+/// A file whose cases are read one by one, so that an unreadable case fails alone.
+#[derive(Deserialize)]
+struct Untyped {
+    cases: Vec<Value>,
+}
+
 /// A case as it stands in its file.
 #[derive(Deserialize)]
 struct Entry {
@@ -88,12 +94,23 @@ pub(crate) fn numbered<T: DeserializeOwned>(
     noun: &str,
     run: impl Fn(&T) -> Result<(), String>,
 ) -> Vec<Case> {
-    #[derive(Deserialize)]
-    struct File {
-        cases: Vec<Value>,
-    }
     let case = |(index, case): (usize, &Value)| Case::new(format!("{noun} {index}"), || run(&parameters(case)?));
-    parse(file).map_or_else(Case::unreadable, |File { cases }| cases.iter().enumerate().map(case).collect())
+    parse(file).map_or_else(Case::unreadable, |Untyped { cases }| cases.iter().enumerate().map(case).collect())
+}
+
+/// Runs each case of a file whose cases have their parameters and results at the top level. Every key of a case must be
+/// read, other than those in `except`.
+pub(crate) fn flat<T: DeserializeOwned>(
+    file: &str,
+    except: &[&str],
+    name: impl Fn(&T) -> String,
+    run: impl Fn(&T) -> Result<(), String>,
+) -> Vec<Case> {
+    let case = |(index, value): (usize, &Value)| match parameters_except(value, except) {
+        Ok(case) => Case::new(name(&case), || run(&case)),
+        Err(error) => Case::new(format!("case {index}"), || Err(error)),
+    };
+    parse(file).map_or_else(Case::unreadable, |Untyped { cases }| cases.iter().enumerate().map(case).collect())
 }
 
 /// Compares what is `expected` (if it is there at all) under `key` with what was found.

@@ -72,7 +72,11 @@ fn bucket(name: &str, slots: u32) -> u32 {
 }
 
 fn assignor(assignor: Assignor, input: &Value, expected: &Value) -> Result<(), String> {
-    let rounds: Vec<Round> = read(&input["rounds"])?;
+    #[derive(Deserialize)]
+    struct Input {
+        rounds: Vec<Round>,
+    }
+    let Input { rounds } = parameters_except(input, &["shape"])?;
     let expected: Vec<Rebalance> = read(&expected["rebalances"])?;
     let mut found = Vec::new();
     let mut owned = Assignment::new();

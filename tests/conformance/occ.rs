@@ -115,29 +115,30 @@ fn policy(name: &str) -> Result<Retry, String> {
 /// The family `backoff-occ-aws`.
 pub(crate) fn backoff(file: &str) -> Vec<Case> {
     match Row::all(file) {
-        Ok(rows) => rows.iter().map(row).collect(),
+        Ok(rows) => rows.iter().map(case).collect(),
         Err(error) => Case::unreadable(error),
     }
 }
 
-fn row(row: &Row) -> Case {
-    let name = format!("{} clients, {}", row.text("clients").unwrap_or("?"), row.text("policy").unwrap_or("?"));
-    Case::new(name, || {
-        let (clients, retry, runs) = (row.count("clients")?, policy(row.text("policy")?)?, row.number("runs")?);
-        let seed = Seed::new(rng::hash_words(&[u64::from(clients)]));
-        let results: Vec<[f64; 3]> = (0..RUNS).map(|index| run(clients, &retry, seed.replication(index))).collect();
-        let columns = [("mean_time_ms", Some("sd_time")), ("mean_calls", Some("sd_calls")), ("mean_failures", None)];
-        for (index, (column, sd)) in columns.into_iter().enumerate() {
-            let ours: Welford = results.iter().map(|result| result[index]).collect();
-            let expected = row.number(column)?;
-            let theirs = sd.map_or(Ok(0.0), |sd| row.number(sd))? / runs.sqrt();
-            let error = ours.standard_error().unwrap_or(0.0).hypot(theirs);
-            let tolerance = (0.05 * expected).max(3.5 * error);
-            let got = ours.mean();
-            if (got - expected).abs() > tolerance {
-                return Err(format!("{column}: expected {expected:.2}, got {got:.2}, tolerance {tolerance:.2}"));
-            }
+fn case(row: &Row) -> Case {
+    Case::new(format!("{} clients, {}", row.label("clients"), row.label("policy")), || row.run(compare))
+}
+
+fn compare(row: &Row) -> Result<(), String> {
+    let (clients, retry, runs) = (row.count("clients")?, policy(row.text("policy")?)?, row.number("runs")?);
+    let seed = Seed::new(rng::hash_words(&[u64::from(clients)]));
+    let results: Vec<[f64; 3]> = (0..RUNS).map(|index| run(clients, &retry, seed.replication(index))).collect();
+    let columns = [("mean_time_ms", Some("sd_time")), ("mean_calls", Some("sd_calls")), ("mean_failures", None)];
+    for (index, (column, sd)) in columns.into_iter().enumerate() {
+        let ours: Welford = results.iter().map(|result| result[index]).collect();
+        let expected = row.number(column)?;
+        let theirs = sd.map_or(Ok(0.0), |sd| row.number(sd))? / runs.sqrt();
+        let error = ours.standard_error().unwrap_or(0.0).hypot(theirs);
+        let tolerance = (0.05 * expected).max(3.5 * error);
+        let got = ours.mean();
+        if (got - expected).abs() > tolerance {
+            return Err(format!("{column}: expected {expected:.2}, got {got:.2}, tolerance {tolerance:.2}"));
         }
-        Ok(())
-    })
+    }
+    Ok(())
 }

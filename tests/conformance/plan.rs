@@ -44,10 +44,10 @@ pub(crate) fn rows(file: &str, name: &[&str], plan: fn(&Row) -> Result<Vec<Part>
         Err(error) => return vec![Plan::failed(error)],
     };
     let called = |row: &Row| {
-        let columns = name.iter().map(|column| format!("{column} {}", row.text(column).unwrap_or("?")));
+        let columns = name.iter().map(|column| format!("{column} {}", row.label(column)));
         columns.collect::<Vec<_>>().join(", ")
     };
-    rows.iter().map(|row| Plan { name: called(row), parts: plan(row) }).collect()
+    rows.iter().map(|row| Plan { name: called(row), parts: row.run(plan) }).collect()
 }
 
 /// What is asked of one experiment: by which plan, and which checks.

@@ -86,6 +86,7 @@ pub(crate) fn mmc_experiment(servers: u32, rho: f64, mu: f64) -> Experiment {
 
 /// M/M/1.
 pub(crate) fn mm1(row: &Row) -> Result<Vec<Part>, String> {
+    row.skip(&["lambda"]);
     let (rho, mu) = (row.number("rho")?, row.number("mu")?);
     let limit = limit(rho);
     let number = |column| row.number(column);
@@ -148,6 +149,7 @@ pub(crate) fn percentile(digits: &str) -> Result<f64, String> {
 
 /// M/M/c.
 pub(crate) fn mmc(row: &Row) -> Result<Vec<Part>, String> {
+    row.skip(&["erlang_B"]);
     let (servers, rho) = (row.count("c")?, row.number("rho")?);
     let limit = limit(rho);
     let number = |column| row.number(column);
@@ -175,6 +177,7 @@ pub(crate) fn mmc(row: &Row) -> Result<Vec<Part>, String> {
 
 /// M/M/c/K: servers and places together.
 pub(crate) fn mmck(row: &Row) -> Result<Vec<Part>, String> {
+    row.skip(&["rho_offered"]);
     let (servers, room) = (row.count("c")?, row.count("K_total")?);
     let (rate, blocked) = (row.number("lambda(mu=1)")?, row.number("P_block")?);
     let places = room.checked_sub(servers).ok_or("less room than servers")?;
@@ -196,7 +199,7 @@ pub(crate) fn mmck(row: &Row) -> Result<Vec<Part>, String> {
         Check { figure: Figure::Idle(servers), expected: Expected::Rare(idle, 2.0), ..check }
     });
     // The formula's rounding leaves a wait of 1e-31 where there is no place to wait.
-    let wait = if places == 0 { 0.0 } else { row.number("Wq")? };
+    let wait = row.number("Wq").map(|wait| if places == 0 { 0.0 } else { wait })?;
     checks.push(Check::new("Wq", Figure::Wait, wait, 0.02 * row.number("W")?));
     Ok(vec![(experiment, checks)])
 }

@@ -121,13 +121,13 @@ pub(crate) fn strategies(file: &str) -> Vec<Case> {
         Ok(rows) => rows,
         Err(error) => return Case::unreadable(error),
     };
-    let name =
-        |row: &Row| format!("{} at {}", row.text("strategy").unwrap_or("?"), row.text("failure_rate").unwrap_or("?"));
-    rows.par_iter().map(|row| Case::sampled(name(row), || strategy(row))).collect()
+    let name = |row: &Row| format!("{} at {}", row.label("strategy"), row.label("failure_rate"));
+    rows.par_iter().map(|row| Case::sampled(name(row), || row.run(strategy))).collect()
 }
 
 fn strategy(row: &Row) -> Result<(), String> {
     let retry = |more: &str| format!("Retry(attempts: 4, first: \"0s\", memory: PerClient{more})");
+    row.skip(&["sim"]);
     let name = row.text("strategy")?;
     let (name, clients) = match name.strip_suffix("clients").and_then(|name| name.rsplit_once('_')) {
         Some((name, count)) => (name, count.parse().map_err(|_| format!("invalid number of clients {count:?}"))?),

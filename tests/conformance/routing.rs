@@ -109,6 +109,7 @@ fn balancer(policy: &str) -> Result<String, String> {
 
 /// Few servers, by an exact chain.
 pub(crate) fn small(row: &Row) -> Result<Vec<Part>, String> {
+    row.skip(&["truncation_mass"]);
     let (servers, rho, expected) = (row.count("servers")?, row.number("rho")?, row.number("W(mu=1)")?);
     let experiment = fleet(servers, rho, &balancer(row.text("policy")?)?);
     Ok(vec![(experiment, vec![Check::new("W", Figure::Response, expected, limit(rho) * expected)])])

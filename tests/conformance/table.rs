@@ -1,25 +1,60 @@
 //! Reads the rows of a CSV file, with access by column name.
+//!
+//! A runner that ignores a column may test a different system from the one recorded, so [`Row::run`] fails on any
+//! column that was neither read nor [skipped](Row::skip).
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// A row.
-#[derive(Clone, Debug)]
-pub(crate) struct Row(BTreeMap<String, String>);
+#[derive(Debug)]
+pub(crate) struct Row(BTreeMap<String, Cell>);
+
+#[derive(Debug)]
+struct Cell {
+    text: String,
+    is_read: AtomicBool,
+}
 
 impl Row {
     /// All rows of a file.
     pub(crate) fn all(file: &str) -> Result<Vec<Row>, String> {
-        let rows: Result<Vec<_>, _> = csv::Reader::from_reader(file.as_bytes()).deserialize().collect();
+        let rows: Result<Vec<BTreeMap<String, String>>, _> =
+            csv::Reader::from_reader(file.as_bytes()).deserialize().collect();
+        let cell = |(column, text)| (column, Cell { text, is_read: AtomicBool::new(false) });
         match rows {
             Ok(rows) if rows.is_empty() => Err("no rows".to_owned()),
-            Ok(rows) => Ok(rows.into_iter().map(Row).collect()),
+            Ok(rows) => Ok(rows.into_iter().map(|row| Row(row.into_iter().map(cell).collect())).collect()),
             Err(error) => Err(error.to_string()),
         }
     }
 
+    /// Calls `runner`, and fails if it has left a column unread.
+    pub(crate) fn run<T>(&self, runner: impl FnOnce(&Row) -> Result<T, String>) -> Result<T, String> {
+        let result = runner(self)?;
+        match self.0.iter().find(|(_, cell)| !cell.is_read.load(Ordering::Relaxed)) {
+            Some((column, _)) => Err(format!("the runner does not read the column {column:?}")),
+            None => Ok(result),
+        }
+    }
+
+    /// Accepts columns that follow from the others, or that only describe the recording.
+    pub(crate) fn skip(&self, columns: &[&str]) {
+        for cell in columns.iter().filter_map(|column| self.0.get(*column)) {
+            cell.is_read.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// The text in a column, for the name of a case. This does not count as reading it.
+    pub(crate) fn label(&self, column: &str) -> &str {
+        self.0.get(column).map_or("?", |cell| cell.text.as_str())
+    }
+
     /// The text in a column.
     pub(crate) fn text(&self, column: &str) -> Result<&str, String> {
-        self.0.get(column).map(String::as_str).ok_or_else(|| format!("no column {column:?}"))
+        let cell = self.0.get(column).ok_or_else(|| format!("no column {column:?}"))?;
+        cell.is_read.store(true, Ordering::Relaxed);
+        Ok(&cell.text)
     }
 
     /// The number in a column; "inf" is one.
