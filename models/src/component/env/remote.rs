@@ -17,7 +17,7 @@ use crate::component::{AccessContext, Admission, ComponentModel, Host};
 use crate::ids::{ComponentId, ConsensusGroupId, ReplicaId, TaskId};
 use crate::network::{self, Route};
 use crate::outcome::Outcome;
-use crate::place::Place;
+use crate::place::{Place, Reachability};
 use crate::world::Subsystem;
 
 /// Separates the random draws of the network from those of the component.
@@ -89,6 +89,16 @@ impl Env<'_, '_> {
         let client = Side::Replica(replica);
         let is_refused = self.links.are_refused(client, server, self.servers, self.cluster);
         self.is_up() && !is_refused && !self.are_apart(client, server)
+    }
+
+    /// Whether this component receives no heartbeats from `replica`, because it is paused or cannot reach it.
+    pub(in crate::component) fn is_silent(&self, replica: ReplicaId) -> bool {
+        self.is_paused(replica) || !self.is_reachable(replica)
+    }
+
+    /// Whether the process of `replica` ended with its machine, so that nothing closed its connections.
+    pub(in crate::component) fn has_vanished(&self, replica: ReplicaId) -> bool {
+        self.servers[replica].reachability == Reachability::Unreachable
     }
 
     /// Sends a further message from `user`'s replica to this component, such as the release of a lock. Returns the

@@ -62,17 +62,26 @@ impl<R> Log<R> {
         (self.position, self.records.range_mut(from..from + count as usize))
     }
 
-    /// Somebody has done a record: the reader, or one who was and does not know. Whether it had been done before.
+    /// Records that the partition's consumer, or an expelled one, has processed a record. Returns whether it had been
+    /// processed before.
     pub fn finish(&mut self, number: u64, is_reader: bool) -> bool {
+        let advances = is_reader && number == self.position;
+        let is_again = self.finish_without_commit(number, is_reader);
+        if let Commit::Records(count) = self.commit
+            && advances
+            && self.position >= self.committed + u64::from(count)
+        {
+            self.save();
+        }
+        is_again
+    }
+
+    /// As [`Log::finish`], for a consumer that cannot reach the brokers.
+    pub(super) fn finish_without_commit(&mut self, number: u64, is_reader: bool) -> bool {
         let is_again = number < self.done && self.commit != Commit::Before;
         self.done = self.done.max(number + 1);
         if is_reader && number == self.position {
             self.position += 1;
-            if let Commit::Records(count) = self.commit
-                && self.position >= self.committed + u64::from(count)
-            {
-                self.committed = self.position;
-            }
             self.forget();
         }
         is_again

@@ -6,20 +6,22 @@
 //!
 //! The consumers are the replicas of a service, and processing a record is a call to one of them. A consumer polls a
 //! batch, processes it and polls again. It processes one record per partition at a time; with fewer workers than
-//! partitions, the partitions take turns. `log` models a partition, `group` the rebalance protocol and `assign` the
-//! assignors.
+//! partitions, the partitions take turns. `log` models a partition, `topic` all partitions, `group` the rebalance
+//! protocol, `assign` the assignors and `consumers` the poll loops.
 //!
 //! Not modelled: failures of individual brokers (the cluster is up or down as a whole), partition replication,
 //! byte-based fetch limits (batches are limited only by record count), retention for other groups, and transactions.
 //! Use a `Ledger` to deduplicate records.
 
 pub mod assign;
+mod batch;
+mod consumers;
 pub mod group;
 mod lags;
 pub mod log;
-mod partitions;
 #[cfg(test)]
 mod tests;
+mod topic;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -29,8 +31,8 @@ use sim_core::strategy::CandidateChange;
 use sim_core::{SettingsError, SimDuration, forward_check, metric};
 
 use self::assign::Assignor;
+use self::consumers::Consumers;
 use self::log::Commit;
-use self::partitions::Partitions;
 use super::queue::{Publisher, publisher};
 use super::{BuildContext, ComponentModel, HarmSignal, Kind, Location, Reading, Settings, Use};
 use crate::support::refuse::refuse;
@@ -229,6 +231,6 @@ impl Settings for Stream {
     }
 
     fn build(&self, surroundings: BuildContext) -> Box<dyn ComponentModel> {
-        Box::new(Partitions::new(self, surroundings.sites[0]))
+        Box::new(Consumers::new(self, surroundings.sites[0]))
     }
 }

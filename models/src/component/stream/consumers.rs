@@ -1,0 +1,379 @@
+//! A running stream: drives the poll loops of its consumers, between the [`Topic`] and the [`Group`].
+//!
+//! A batch crosses the network once, so latency delays each poll and not each record. A consumer that cannot reach the
+//! brokers finishes its batch without committing, sends no heartbeats, and is removed from the group after the session
+//! timeout.
+
+use std::collections::BTreeMap;
+
+use sim_core::{EventHandle, SimDuration, Time};
+
+use super::batch::{Batch, Record};
+use super::group::{Group, Rules};
+use super::log::Commit;
+use super::topic::Topic;
+use super::{
+    BUFFERED, DELAY, EXPELLED, FLUSHED, HANDLED, HANDLED_AGAIN, LAG, LAG_OF_WORST, PUBLISHED, REBALANCES, RETRIED,
+    SKIPPED, STOPPED, Stream,
+};
+use crate::component::queue::publisher::{Outbox, published_at};
+use crate::component::{AccessContext, Admission, ComponentModel, Env, ProcessEvent};
+use crate::ids::{ReplicaId, SiteId};
+use crate::outcome::Outcome;
+
+/// The wake-up for the group's timeouts. Numbers below [`FETCHED`] are partitions whose retry delay has passed.
+const CLOCK: u64 = u64::MAX;
+/// Added to a member's number for the wake-up at which its batch arrives.
+const FETCHED: u64 = 1 << 32;
+/// Added to a member's number for the wake-up at which it repeats a fetch that got no response.
+const REFETCH: u64 = 2 << 32;
+/// Kafka's default `request.timeout.ms`.
+const REQUEST_TIMEOUT: SimDuration = SimDuration::from_secs(30);
+
+#[derive(Clone)]
+pub(super) struct Consumers {
+    settings: Stream,
+    site: SiteId,
+    topic: Topic,
+    group: Group,
+    outbox: Outbox,
+    /// By member number. Each process has its own.
+    consumers: BTreeMap<u32, Consumer>,
+    last_member: u32,
+    /// The member and the partition of each record in progress, by call number.
+    calls: BTreeMap<u32, (u32, usize)>,
+    last_call: u32,
+    /// The group's generation at the last [`Consumers::synchronise`].
+    generation: u32,
+    /// The pending [`CLOCK`] wake-up.
+    timer: Option<(Time, EventHandle)>,
+}
+
+/// A running consumer. It may have been expelled from the group without knowing it yet.
+#[derive(Clone)]
+struct Consumer {
+    replica: ReplicaId,
+    /// The partitions of its last assignment.
+    partitions: Vec<usize>,
+    batch: Batch,
+    /// Whether it shuts down after the records in progress.
+    is_leaving: bool,
+    /// Whether it is paused or cannot reach the brokers.
+    is_silent: bool,
+    /// Whether its batch is still crossing the network.
+    is_fetching: bool,
+}
+
+impl Consumers {
+    pub(super) fn new(settings: &Stream, site: SiteId) -> Consumers {
+        let rules = Rules {
+            assignor: settings.assignor,
+            heartbeat_interval: settings.heartbeat_interval,
+            session_timeout: settings.session_timeout,
+            max_poll_interval: settings.max_poll_interval,
+            auto_commit_interval: if let Commit::Every(interval) = settings.commit { Some(interval) } else { None },
+        };
+        Consumers {
+            settings: settings.clone(),
+            site,
+            topic: Topic::new(settings.partitions, settings.commit),
+            group: Group::new(rules, settings.partitions),
+            outbox: Outbox::new(&settings.publisher, BUFFERED),
+            consumers: BTreeMap::new(),
+            last_member: 0,
+            calls: BTreeMap::new(),
+            last_call: 0,
+            generation: 0,
+            timer: None,
+        }
+    }
+
+    fn append(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, published: Time) {
+        let partition = self.topic.append(user, published);
+        env.emit(PUBLISHED, 1);
+        if let Some(member) = self.group.reader(partition) {
+            self.poll(env, member);
+        }
+        self.emit_lag(env);
+    }
+
+    /// Gives an idle consumer its next batch, if its partitions have records.
+    fn poll(&mut self, env: &mut Env<'_, '_>, member: u32) {
+        let consumer = self.consumers.get_mut(&member).expect("only running consumers poll");
+        if !consumer.batch.is_empty() || consumer.is_leaving {
+            return;
+        }
+        let is_ready = |&number: &usize| self.topic.is_ready(number) && self.group.reader(number) == Some(member);
+        let ready: Vec<usize> = consumer.partitions.iter().copied().filter(is_ready).collect();
+        if ready.is_empty() {
+            return;
+        }
+        self.group.begin(env.now, member);
+        // If a batch cannot hold records of all partitions, they take turns.
+        consumer.partitions.rotate_left(1);
+        consumer.batch = self.topic.poll(&ready, self.settings.max_poll_records);
+        self.commit();
+        if self.fetch(env, member) {
+            for partition in ready {
+                self.process(env, member, partition);
+            }
+        }
+        self.set_timer(env);
+    }
+
+    /// Sends the request for a consumer's batch. Returns whether the batch arrives immediately.
+    fn fetch(&mut self, env: &mut Env<'_, '_>, member: u32) -> bool {
+        let consumer = self.consumers.get_mut(&member).expect("only running consumers fetch");
+        let first = consumer.batch.partitions().next().and_then(|partition| consumer.batch.next(partition));
+        let by = first.expect("it has a batch").by;
+        let request = AccessContext { replica: consumer.replica, seed: by.seed.branch(env.now.as_nanos()), ..by };
+        let (delay, wake) = env.round_trip(&request).map_or((REQUEST_TIMEOUT, REFETCH), |time| (time, FETCHED));
+        consumer.is_fetching = delay > SimDuration::ZERO;
+        if consumer.is_fetching {
+            env.after(delay, wake + u64::from(member));
+        }
+        !consumer.is_fetching
+    }
+
+    /// Continues a fetch that was delayed, or that must be repeated.
+    fn resume_fetch(&mut self, env: &mut Env<'_, '_>, member: u32, repeats: bool) {
+        if !self.consumers.contains_key(&member) || (repeats && !self.fetch(env, member)) {
+            return;
+        }
+        let consumer = self.consumers.get_mut(&member).expect("it was found");
+        consumer.is_fetching = false;
+        for partition in consumer.batch.partitions().collect::<Vec<usize>>() {
+            self.process(env, member, partition);
+        }
+    }
+
+    /// Starts a consumer's next fetched record of a partition, if there is one.
+    fn process(&mut self, env: &mut Env<'_, '_>, member: u32, partition: usize) {
+        let consumer = &self.consumers[&member];
+        let Some(Record { by, polls, .. }) = consumer.batch.next(partition) else { return };
+        self.last_call = self.last_call.wrapping_add(1);
+        self.calls.insert(self.last_call, (member, partition));
+        let request = AccessContext { seed: by.seed.branch(*polls), ..*by };
+        env.call_local(self.site, consumer.replica, self.last_call, &request);
+    }
+
+    /// Lets a consumer that has finished its batch, and can reach the brokers, leave the group or poll it.
+    fn end_batch(&mut self, now: Time, member: u32) {
+        let consumer = &self.consumers[&member];
+        if !consumer.batch.is_empty() || consumer.is_silent {
+            return;
+        }
+        if consumer.is_leaving {
+            self.consumers.remove(&member);
+            self.topic.commit_all(member);
+            self.group.leave(now, member);
+        } else {
+            self.group.poll(now, member);
+        }
+        self.commit();
+    }
+
+    /// Applies the commits that the group has recorded.
+    fn commit(&mut self) {
+        while let Some(partition) = self.group.next_saved() {
+            self.topic.commit(partition);
+        }
+    }
+
+    /// Advances the group to the current time, and applies its expulsions and assignments.
+    fn synchronise(&mut self, env: &mut Env<'_, '_>) {
+        self.update_heartbeats(env);
+        for member in self.group.pass(env.now) {
+            env.emit(EXPELLED, u64::from(self.consumers.contains_key(&member)));
+            self.topic.revoke(member);
+        }
+        self.commit();
+        env.emit(REBALANCES, u64::from(self.group.generation() - self.generation));
+        self.generation = self.group.generation();
+        self.consumers.values_mut().for_each(|consumer| consumer.partitions.clear());
+        let partitions = 0..self.settings.partitions as usize;
+        for partition in partitions.clone() {
+            let Some(owner) = self.group.owner(partition) else { continue };
+            self.topic.assign(partition, owner);
+            if let Some(consumer) = self.consumers.get_mut(&owner) {
+                consumer.partitions.push(partition);
+            }
+        }
+        for member in self.consumers.keys().copied().collect::<Vec<u32>>() {
+            self.poll(env, member);
+        }
+        env.emit(STOPPED, partitions.filter(|partition| self.group.reader(*partition).is_none()).count() as u64);
+        self.set_timer(env);
+        self.emit_lag(env);
+    }
+
+    /// Notifies the group of the consumers that have stopped or resumed their heartbeats.
+    fn update_heartbeats(&mut self, env: &Env<'_, '_>) {
+        let has_changed = |(_, consumer): &(&u32, &Consumer)| env.is_silent(consumer.replica) != consumer.is_silent;
+        let changed: Vec<u32> = self.consumers.iter().filter(has_changed).map(|(member, _)| *member).collect();
+        for member in changed {
+            let consumer = self.consumers.get_mut(&member).expect("it was found");
+            consumer.is_silent = !consumer.is_silent;
+            if consumer.is_silent {
+                self.group.fall_silent(env.now, member);
+            } else {
+                self.group.go_on(member);
+                self.end_batch(env.now, member);
+            }
+        }
+        self.commit();
+    }
+
+    fn set_timer(&mut self, env: &mut Env<'_, '_>) {
+        // Most batches end before their deadline, so an earlier wake-up is kept instead of being moved each time.
+        let Some(next) = self.group.next().filter(|next| self.timer.is_none_or(|(at, _)| *next < at)) else { return };
+        if let Some((_, handle)) = self.timer.take() {
+            env.cancel(handle);
+        }
+        self.timer = Some((next, env.after(next.since(env.now), CLOCK)));
+    }
+
+    fn emit_lag(&self, env: &mut Env<'_, '_>) {
+        env.emit(LAG, self.topic.lags().total());
+        env.emit(LAG_OF_WORST, self.topic.lags().worst());
+    }
+}
+
+impl ComponentModel for Consumers {
+    fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
+        let published = published_at(env);
+        self.append(env, user, published);
+        Admission::PassOver
+    }
+
+    fn unreachable(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, outcome: Outcome) -> Admission {
+        self.outbox.hold(env, user, outcome)
+    }
+
+    fn answered(&mut self, env: &mut Env<'_, '_>, call: u32, outcome: Outcome) {
+        let (member, partition) = self.calls.remove(&call).expect("each call processes a record");
+        // The consumer's process may have exited meanwhile.
+        let Some(consumer) = self.consumers.get_mut(&member) else { return };
+        if outcome.is_ok() || self.settings.commit == Commit::Before {
+            let (offset, record) = consumer.batch.pop(partition).expect("the record is in the batch");
+            if consumer.is_leaving {
+                consumer.batch.discard(partition);
+            }
+            let is_again = self.topic.finish(partition, offset, member, !consumer.is_silent);
+            env.emit(if outcome.is_ok() { HANDLED } else { SKIPPED }, 1);
+            if is_again {
+                env.emit(HANDLED_AGAIN, 1);
+            } else if outcome.is_ok() {
+                env.emit(DELAY, env.now.since(record.published).as_nanos());
+            }
+        } else {
+            consumer.batch.discard(partition);
+            if self.topic.back_off(partition, member) {
+                env.emit(RETRIED, 1);
+                env.after(self.settings.retry_delay, partition as u64);
+            }
+        }
+        self.process(env, member, partition);
+        self.end_batch(env.now, member);
+        if self.group.generation() > self.generation || !self.consumers.contains_key(&member) {
+            return self.synchronise(env);
+        }
+        self.poll(env, member);
+        self.set_timer(env);
+        self.emit_lag(env);
+    }
+
+    fn wake(&mut self, env: &mut Env<'_, '_>, number: u64) {
+        match number {
+            CLOCK => {
+                self.timer = None;
+                self.synchronise(env);
+            }
+            Outbox::WAKE => {
+                for (user, published) in self.outbox.take_arrived(env) {
+                    self.append(env, &user, published);
+                }
+            }
+            FETCHED.. => self.resume_fetch(env, (number % FETCHED) as u32, number >= REFETCH),
+            partition => {
+                self.topic.resume(partition as usize);
+                if let Some(member) = self.group.reader(partition as usize) {
+                    self.poll(env, member);
+                }
+            }
+        }
+    }
+
+    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, event: ProcessEvent) {
+        if event == ProcessEvent::Ended {
+            self.outbox.lose(env, replica);
+        }
+        if !env.is_behind(replica, self.site) {
+            return;
+        }
+        let member = self.consumers.iter().rfind(|(_, one)| one.replica == replica).map(|(member, _)| *member);
+        match (event, member) {
+            (ProcessEvent::Listens, None) => {
+                self.last_member += 1;
+                let (partitions, batch) = Default::default();
+                // A consumer that cannot reach the brokers joins when it can.
+                let is_silent = !env.is_reachable(replica);
+                let consumer =
+                    Consumer { replica, partitions, batch, is_leaving: false, is_silent, is_fetching: false };
+                self.consumers.insert(self.last_member, consumer);
+                if !is_silent {
+                    self.group.join(env.now, self.last_member);
+                }
+            }
+            (ProcessEvent::Leaves, Some(member)) => {
+                self.consumers.get_mut(&member).expect("it was found").is_leaving = true;
+                self.end_batch(env.now, member);
+            }
+            (ProcessEvent::Ended, Some(member)) => {
+                self.group.fall_silent(env.now, member);
+                let consumer = self.consumers.remove(&member).expect("it was found");
+                if self.settings.commit == Commit::Before {
+                    env.emit(SKIPPED, consumer.batch.records());
+                }
+            }
+            _ => {}
+        }
+        self.synchronise(env);
+    }
+
+    fn disturbed(&mut self, env: &mut Env<'_, '_>) {
+        self.outbox.retry(env);
+        if self.consumers.values().any(|consumer| env.is_silent(consumer.replica) != consumer.is_silent) {
+            self.synchronise(env);
+        }
+    }
+
+    fn unfinished(&self, now: Time) -> Vec<(u8, SimDuration)> {
+        self.topic.unprocessed().chain(self.outbox.published()).map(|since| (DELAY, now.since(since))).collect()
+    }
+
+    fn backlog(&self) -> u64 {
+        self.topic.lags().total()
+    }
+
+    fn delivers_messages(&self) -> bool {
+        true
+    }
+
+    /// Consumers finish the records that they are processing.
+    fn flush(&mut self, env: &mut Env<'_, '_>) {
+        let in_progress: usize = self.consumers.values().map(|consumer| consumer.batch.partitions().len()).sum();
+        env.emit(FLUSHED, self.backlog().saturating_sub(in_progress as u64));
+        self.consumers.values_mut().for_each(|consumer| consumer.batch.truncate());
+        self.topic.flush();
+        self.emit_lag(env);
+    }
+
+    fn check(&self) {
+        self.topic.check();
+        let processing = self.consumers.values().filter(|consumer| !consumer.is_fetching);
+        let in_progress: usize = processing.map(|consumer| consumer.batch.partitions().len()).sum();
+        let calls = self.calls.values().filter(|(member, _)| self.consumers.contains_key(member)).count();
+        assert_eq!(in_progress, calls, "a consumer processes one record of each partition in its batch");
+    }
+}
