@@ -1,14 +1,14 @@
 //! The lock component: a mutex or semaphore with a FIFO wait queue.
 //!
-//! A waiting task keeps its worker, like a blocked thread. A task that ends while it holds the lock, for example
-//! because its replica dies, releases it.
+//! A waiting task keeps its worker, like a blocked thread. A task that ends while it holds the lock releases it.
 //!
-//! A shared lock is remote, like a lock in ZooKeeper or Consul. A replica that cannot reach it can neither acquire nor
-//! release it. A release that does not arrive takes effect when the holder's session expires.
+//! A shared lock is remote. A replica that cannot reach it can neither acquire nor release it, and a holder whose node
+//! is lost sends no release. The lock is then free when the holder's session expires. A crash closes the holder's
+//! connection, which frees an advisory lock in PostgreSQL, but does not end a session in ZooKeeper or Consul.
 //!
 //! Not modelled: read-write locks, and a session that expires while its holder is still in the nested steps.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -16,7 +16,9 @@ use sim_core::figure::Better;
 use sim_core::strategy::CandidateChange;
 use sim_core::{EventHandle, SettingsError, SimDuration, Time, forward_check};
 
-use super::{AccessContext, Admission, BuildContext, ComponentModel, Env, Kind, Location, Reading, Settings, Use};
+use super::{
+    AccessContext, Admission, BuildContext, ComponentModel, Env, Kind, Location, ProcessEvent, Reading, Settings, Use,
+};
 use crate::ids::{ReplicaId, TaskId};
 use crate::outcome::Outcome;
 use crate::support::refuse::refuse;
@@ -37,8 +39,9 @@ pub struct Lock {
     /// Where a `shared` lock runs. Default: across the zones of its users' first region.
     #[serde(default, skip_serializing_if = "Location::is_default")]
     pub location: Location,
-    /// How long a `shared` lock stays held after its holder has failed to release it over the network. Default: 15s.
-    /// Upstream: Consul `DefaultLockSessionTTL`.
+    /// How long a `shared` lock stays held if its holder cannot release it, because it has crashed, is partitioned or
+    /// has lost its node. Default: 15s, except that a crash frees the lock at once, as for a lock that is tied to a
+    /// database connection. Upstream: Consul `DefaultLockSessionTTL`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub session_timeout: Option<SimDuration>,
 }
@@ -98,7 +101,8 @@ impl Settings for Lock {
     }
 
     fn build(&self, _: BuildContext) -> Box<dyn ComponentModel> {
-        Box::new(Locks { settings: self.clone(), semaphores: BTreeMap::new(), releases: BTreeMap::new(), next: 0 })
+        let (semaphores, releases, dead) = Default::default();
+        Box::new(Locks { settings: self.clone(), semaphores, releases, dead, next: 0 })
     }
 }
 
@@ -109,6 +113,8 @@ struct Locks {
     semaphores: BTreeMap<Option<ReplicaId>, Semaphore>,
     /// The releases of a shared lock that have not arrived yet, by timer number.
     releases: BTreeMap<u64, Release>,
+    /// The replicas whose process has ended without ending its session.
+    dead: BTreeSet<ReplicaId>,
     /// The next timer number.
     next: u64,
 }
@@ -192,13 +198,15 @@ impl ComponentModel for Locks {
 
     fn leave(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
         // The lock stays held for a whole round trip: the grant's way to the holder, and the release's way back.
-        let round_trip = env.round_trip(user);
+        let is_dead = self.dead.contains(&user.replica);
+        let round_trip = if is_dead { None } else { env.round_trip(user) };
         if round_trip == Some(SimDuration::ZERO) {
             return self.release(env, self.owner(user));
         }
         let session = self.settings.session_timeout.unwrap_or(SESSION_TIMEOUT);
         let timer = env.after(round_trip.map_or(session, |time| time.min(session)), self.next);
-        self.releases.insert(self.next, Release { timer, blocked: round_trip.is_none().then_some(user.replica) });
+        let blocked = (round_trip.is_none() && !is_dead).then_some(user.replica);
+        self.releases.insert(self.next, Release { timer, blocked });
         self.next += 1;
     }
 
@@ -215,6 +223,16 @@ impl ComponentModel for Locks {
         }
         waiting.remove(&number);
         self.emit_waiting(env);
+    }
+
+    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, event: ProcessEvent) {
+        let keeps_session = || self.settings.session_timeout.is_some() || env.has_vanished(replica);
+        if event == ProcessEvent::Listens {
+            self.dead.remove(&replica);
+        } else if event == ProcessEvent::Ended && self.settings.shared && keeps_session() {
+            self.dead.insert(replica);
+            self.releases.values_mut().for_each(|release| _ = release.blocked.take_if(|holder| *holder == replica));
+        }
     }
 
     fn disturbed(&mut self, env: &mut Env<'_, '_>) {

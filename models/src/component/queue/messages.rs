@@ -1,8 +1,9 @@
 //! A running queue: connects the [`Broker`] to the publishers and to the replicas that consume its messages.
 //!
-//! RabbitMQ pushes messages, so it keeps sending them to a partitioned consumer until the heartbeat timeout closes the
-//! connection and requeues them. SQS consumers poll, so a partitioned one receives nothing, and the messages that it
-//! holds return after their visibility timeout. Consumers reconnect as soon as they can reach the broker.
+//! A consumer is silent while it is partitioned or paused, and after its node is lost. RabbitMQ pushes messages, so it
+//! keeps sending them to a silent consumer until the heartbeat timeout closes the connection and requeues them. SQS
+//! consumers poll, so a silent one receives nothing, and the messages that it holds return after their visibility
+//! timeout. Consumers reconnect as soon as they can.
 
 use std::collections::BTreeMap;
 
@@ -31,12 +32,12 @@ pub(super) struct Messages {
     outbox: Outbox,
     /// The publisher and time of publication of each message in the broker.
     messages: BTreeMap<u32, (AccessContext, Time)>,
-    /// The replica of each connected consumer.
+    /// The replica of each connected consumer whose process is running.
     consumers: BTreeMap<u32, ReplicaId>,
     /// The running replicas of the consuming service, each with its consumer number while it is connected.
     running: BTreeMap<ReplicaId, Option<u32>>,
-    /// The consumers that cannot reach the broker, and when their heartbeat timeout expires.
-    silent: BTreeMap<u32, (ReplicaId, Time)>,
+    /// The silent consumers, each with its replica unless the process has ended, and when its heartbeat times out.
+    silent: BTreeMap<u32, (Option<ReplicaId>, Time)>,
     /// The number of connections so far.
     connections: u32,
     timer: Timer,
@@ -85,6 +86,16 @@ impl Messages {
         }
     }
 
+    /// Handles the end of a consumer's process. RabbitMQ notices at once only if the connection is closed.
+    fn disconnect(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, consumer: u32) {
+        if self.is_polled || env.is_reachable(replica) && !env.has_vanished(replica) {
+            return self.unsubscribe(consumer);
+        }
+        self.consumers.remove(&consumer);
+        self.silent.entry(consumer).or_insert((None, env.now + HEARTBEAT_TIMEOUT)).0 = None;
+        self.act(env);
+    }
+
     /// Closes the connections whose heartbeat timeout has expired, and requeues their messages.
     fn close_silent(&mut self, now: Time) {
         let closed: Vec<u32> = self.silent.iter().filter(|(_, (_, until))| *until <= now).map(|(id, _)| *id).collect();
@@ -105,7 +116,9 @@ impl Messages {
                 Act::Deliver { tag, message, consumer, deliveries } => {
                     let (by, _) = self.messages[&message];
                     let seed = by.seed.branch(u64::from(deliveries));
-                    env.call(self.site, self.consumers[&consumer], tag, &AccessContext { seed, ..by });
+                    if let Some(replica) = self.consumers.get(&consumer) {
+                        env.call(self.site, *replica, tag, &AccessContext { seed, ..by });
+                    }
                     env.emit(DELIVERED, 1);
                     if deliveries > 1 {
                         env.emit(REDELIVERED, 1);
@@ -176,8 +189,10 @@ impl ComponentModel for Messages {
             self.outbox.lose(env, replica);
         }
         if matches!(program, ProcessEvent::Leaves | ProcessEvent::Ended) {
-            if let Some(Some(consumer)) = self.running.remove(&replica) {
-                self.unsubscribe(consumer);
+            match self.running.remove(&replica).flatten() {
+                Some(consumer) if program == ProcessEvent::Ended => self.disconnect(env, replica, consumer),
+                Some(consumer) => self.unsubscribe(consumer),
+                None => {}
             }
         } else if program == ProcessEvent::Listens && env.is_behind(replica, self.site) {
             self.running.insert(replica, None);
@@ -190,26 +205,28 @@ impl ComponentModel for Messages {
 
     fn disturbed(&mut self, env: &mut Env<'_, '_>) {
         self.outbox.retry(env);
-        self.silent.retain(|_, (replica, _)| !env.is_reachable(*replica));
+        self.silent.retain(|_, (replica, _)| replica.is_none_or(|replica| env.is_silent(replica)));
         let changed: Vec<(ReplicaId, Option<u32>)> = self
             .running
             .iter()
             .map(|(replica, consumer)| (*replica, *consumer))
-            .filter(|(replica, consumer)| env.is_reachable(*replica) != consumer.is_some())
+            .filter(|(replica, consumer)| env.is_silent(*replica) == consumer.is_some())
             .collect();
-        if changed.is_empty() {
+        if changed.is_empty() && self.silent.is_empty() {
             return;
         }
         for &(replica, consumer) in &changed {
             match consumer {
                 Some(consumer) if self.is_polled => self.unsubscribe(consumer),
-                Some(consumer) if env.is_up() => {
-                    self.silent.entry(consumer).or_insert((replica, env.now + HEARTBEAT_TIMEOUT));
+                Some(consumer) => {
+                    _ = self.silent.entry(consumer).or_insert((Some(replica), env.now + HEARTBEAT_TIMEOUT))
                 }
-                // A broker that goes down loses its connections at once.
-                Some(consumer) => _ = self.silent.insert(consumer, (replica, env.now)),
                 None => {}
             }
+        }
+        if !env.is_up() {
+            // A broker that goes down loses its connections at once.
+            self.silent.values_mut().for_each(|(_, until)| *until = env.now);
         }
         self.close_silent(env.now);
         for (replica, _) in changed.into_iter().filter(|(_, consumer)| consumer.is_none()) {

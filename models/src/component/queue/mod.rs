@@ -108,7 +108,8 @@ pub enum QueueType {
     #[default]
     Classic,
     /// Quorum queue of RabbitMQ 4.0 to 4.2: a failed message goes to the front, and is dead-lettered after 21
-    /// deliveries. Messages from requests with a `priority` above 4 get two of every three deliveries. With
+    /// deliveries. If consumers requeue at once, set `redelivery_delay: "0s"`, because even a brief outage then uses up
+    /// those deliveries. Messages from requests with a `priority` above 4 get two of every three deliveries. With
     /// `max_deliveries: None`, the default in RabbitMQ 3, a failed message goes to the back unless its consumer was
     /// lost.
     Quorum,

@@ -51,6 +51,34 @@ fn other_consumers_take_over_from_a_partitioned_one() {
 }
 
 #[test]
+fn rabbitmq_requeues_the_messages_of_a_paused_or_lost_consumer_after_the_heartbeat_timeout() {
+    let unlimited = r#"components.orders=Queue(to: "worker/do", prefetch: 0)"#;
+    for what in ["Pause", "LoseNodes"] {
+        let fault = format!(r#"what: {what}, target: (service: "worker", count: 1)"#);
+        let results = run(unlimited, &fault, &[]);
+        // A third of the messages of one minute go to the silent consumer.
+        assert_between(value(&results, "orders", "redelivered"), 80.0, 120.0);
+        assert_between(delay_s(&results, "p99"), 45.0, 62.0);
+        assert!(delay_s(&run(SQS, &fault, &[]), "p99") < 1.0, "{what}");
+    }
+    let crash = r#"faults=[(what: Crash, target: (service: "worker", count: 1), when: At("1min"))]"#;
+    assert!(delay_s(&run(unlimited, DOWN, &[crash]), "p99") < 1.0);
+}
+
+#[test]
+fn a_partitioned_stream_consumer_cannot_commit() {
+    // The consumer fetches a burst of 150 records, and needs 15 s for them. The partition begins after a third of that.
+    let overrides = [
+        "components.orders.commit=Records(1)",
+        r#"services.worker=(workers: 1, endpoints: { "do": [Sleep("100ms")] })"#,
+        r#"workloads.users=(to: "api/put", keys: Uniform(keys: 10000), arrivals: Herd(at: "55s", count: 150, within: "1ms"))"#,
+    ];
+    let fault = r#"faults=[(what: Partition, target: (service: "worker"), when: At("1min"), lasts: "3min")]"#;
+    let results = incidents::run("broker-partition", &[&overrides[..], &[fault]].concat());
+    assert_between(value(&results, "orders", "handled_again"), 90.0, 105.0);
+}
+
+#[test]
 fn latency_delays_each_poll_and_not_each_record() {
     let results =
         run(STREAM, r#"what: Latency(delay: "2s"), target: (component: "orders")"#, &["services.api.workers=None"]);
