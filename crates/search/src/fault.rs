@@ -101,6 +101,8 @@ pub(crate) enum Extent {
     Percent(u32),
     Members(u32),
     All,
+    /// The servers of a remote component.
+    Servers,
 }
 
 /// One fault of a schedule. Times are in seconds.
@@ -171,6 +173,7 @@ impl ScheduledFault {
             (Some(part), Extent::Pod(pod)) => format!(", target: (service: {part:?}, pod: {pod})"),
             (Some(part), Extent::One) => format!(", target: (service: {part:?}, count: 1)"),
             (Some(part), Extent::Percent(share)) => format!(", target: (service: {part:?}, percent: \"{share}%\")"),
+            (Some(part), Extent::Servers) => format!(", target: (component: {part:?})"),
             (Some(part), Extent::All) => format!(", target: (service: {part:?})"),
         };
         let lasts =

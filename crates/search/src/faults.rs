@@ -10,7 +10,7 @@ use sim_core::{Draw, RequestRng, Time};
 
 use crate::fault::{Effect, Extent, KINDS, Kind, ScheduledFault, Strength};
 use crate::goal::Goal;
-use crate::redundancy::{Redundancy, single_points};
+use crate::redundancy::{Redundancy, dependencies};
 use crate::scope::Untested;
 
 /// Round values and durations, which shrinking prefers.
@@ -58,6 +58,8 @@ fn victims(scenario: &Scenario, kind: Kind, share: u32) -> Vec<(Option<String>, 
         extents.into_iter().map(|extent| (Some(name.clone()), extent))
     });
     let whole = |name: &String| (Some(name.clone()), Extent::All);
+    let remote = scenario.components.iter().filter(|(_, component)| component.location().is_some());
+    let remote = remote.map(|(name, _)| (Some(name.clone()), Extent::Servers));
     match kind {
         Kind::Flush => {
             let caches = scenario.components.iter().filter(|(_, component)| matches!(component, Component::Cache(_)));
@@ -65,10 +67,13 @@ fn victims(scenario: &Scenario, kind: Kind, share: u32) -> Vec<(Option<String>, 
         }
         Kind::LoseZone | Kind::LoseRegion => vec![(None, Extent::One)],
         Kind::LoseMembers => members.collect(),
-        Kind::Partition | Kind::DiskStress => pods.chain(members).collect(),
+        Kind::Partition => pods.chain(members).chain(remote).collect(),
+        Kind::DiskStress => pods.chain(members).collect(),
+        Kind::Pause | Kind::Errors | Kind::LoseNodes | Kind::Latency | Kind::Loss => pods.chain(remote).collect(),
         Kind::Disconnect if scenario.workloads.values().all(|workload| workload.clients.is_none()) => Vec::new(),
         Kind::Drain => drainable(scenario).map(|name| (Some(name.clone()), Extent::One)).collect(),
-        Kind::DnsFailure | Kind::ExpiredCertificate => scenario.services.keys().map(whole).collect(),
+        Kind::DnsFailure => scenario.services.keys().map(whole).collect(),
+        Kind::ExpiredCertificate => scenario.services.keys().map(whole).chain(remote).collect(),
         Kind::Load => scenario
             .workloads
             .iter()
@@ -106,8 +111,10 @@ impl Faults {
         // Taking down a single point of failure is only informative for safety goals, with explicitly listed faults.
         let is_listed = !bounds.faults.is_empty();
         let is_protected = !is_listed || !goals.iter().all(Goal::is_never);
+        let (single_points, used_components) = if is_protected { dependencies(scenario) } else { Default::default() };
         let redundancy = Redundancy {
-            single_points: if is_protected { single_points(scenario) } else { Vec::new() },
+            single_points,
+            used_components,
             allows_unconfined: is_listed || goals.iter().all(Goal::tolerates_outage),
         };
         let memory_limits = scenario.services.iter();
@@ -198,7 +205,10 @@ impl Faults {
 
     /// The entries of the menu with the same kind and target.
     fn alike<'a>(&'a self, fault: &'a ScheduledFault) -> impl Iterator<Item = &'a ScheduledFault> {
-        self.menu.iter().filter(|other| other.kind == fault.kind && other.part == fault.part)
+        self.menu.iter().filter(|other| {
+            let is_remote = |fault: &ScheduledFault| fault.extent == Extent::Servers;
+            other.kind == fault.kind && other.part == fault.part && is_remote(other) == is_remote(fault)
+        })
     }
 
     /// Whether a schedule is within the bounds, and leaves enough replicas running.

@@ -2,10 +2,11 @@
 //!
 //! An outage after losing the only database is not a useful finding. A schedule therefore does not take down every
 //! replica of a single point of failure, though it may slow them all. Consensus groups lose at most a minority of their
-//! members.
+//! members. A broker, shared cache or shared lock is a single point of failure if client requests fail without it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use models::component::{Component, Queue, Stream};
 use scenarios::schema::{Scenario, Step, walk};
 
 use crate::fault::{Effect, Extent, Kind, ScheduledFault};
@@ -18,6 +19,8 @@ pub(crate) const UNCONFINED: [Kind; 4] = [Kind::Drain, Kind::MemoryStress, Kind:
 pub(crate) struct Redundancy {
     /// The services that must keep a replica.
     pub(crate) single_points: Vec<String>,
+    /// The remote components that some client requests always use.
+    pub(crate) used_components: Vec<String>,
     /// Whether the [`UNCONFINED`] faults may take them down nevertheless.
     pub(crate) allows_unconfined: bool,
 }
@@ -28,6 +31,9 @@ impl Redundancy {
         let is_exempt = |fault: &ScheduledFault| self.allows_unconfined && UNCONFINED.contains(&fault.kind);
         let harsh = || schedule.iter().filter(|fault| takes_down(scenario, fault) && !is_exempt(fault));
         harsh().all(|first| {
+            if first.extent == Extent::Servers {
+                return first.part.as_ref().is_none_or(|name| !self.needs(scenario, name, first.kind));
+            }
             let concurrent = || harsh().filter(|fault| (fault.at..=fault.end()).contains(&first.at));
             let keeps_replica = |name: &String| {
                 let replicas = scenario.services[name].replica_count() / u32::from(scenario.shards_of(name));
@@ -40,17 +46,40 @@ impl Redundancy {
             self.single_points.iter().all(keeps_replica) && group.is_none_or(|group| 2 * lost < group.members)
         })
     }
+
+    /// The remote components whose outage fails client requests.
+    pub(crate) fn essential_components<'a>(&'a self, scenario: &'a Scenario) -> impl Iterator<Item = &'a String> {
+        self.used_components.iter().filter(|name| self.needs(scenario, name, Kind::LoseNodes))
+    }
+
+    /// Whether client requests have no fallback when a fault of this kind takes down a remote component.
+    fn needs(&self, scenario: &Scenario, name: &String, kind: Kind) -> bool {
+        self.used_components.contains(name)
+            && match &scenario.components[name] {
+                Component::Cache(cache) => cache.required,
+                // A publisher does not buffer a message that the broker has rejected.
+                Component::Queue(Queue { publisher, .. }) | Component::Stream(Stream { publisher, .. }) => {
+                    publisher.buffer == 0 || kind == Kind::Errors
+                }
+                _ => true,
+            }
+    }
 }
 
-/// The services that some client requests cannot do without, because no call on the way to them has a fallback.
-pub(crate) fn single_points(scenario: &Scenario) -> Vec<String> {
+/// The services and the remote components that some client requests always use, because no call on the way to them has
+/// a fallback.
+pub(crate) fn dependencies(scenario: &Scenario) -> (Vec<String>, Vec<String>) {
     let mut known = BTreeMap::new();
     let targets = scenario.workloads.values().flat_map(|workload| workload.targets());
     let all: BTreeSet<usize> = targets.flat_map(|(_, to)| needed(scenario, to, &mut known)).collect();
-    scenario.services.keys().enumerate().filter(|(at, _)| all.contains(at)).map(|(_, name)| name.clone()).collect()
+    let services = scenario.services.keys().enumerate().filter(|(at, _)| all.contains(at));
+    let components = (scenario.services.len()..).zip(&scenario.components);
+    let components = components.filter(|(at, (_, component))| all.contains(at) && component.location().is_some());
+    (services.map(|(_, name)| name.clone()).collect(), components.map(|(_, (name, _))| name.clone()).collect())
 }
 
-/// The services that an endpoint needs. Of alternative calls, only the services that all of them need count.
+/// The services and components that an endpoint needs, by index, with the components numbered after the services. Of
+/// alternative calls, only what all of them need counts.
 fn needed<'a>(scenario: &'a Scenario, to: &'a str, known: &mut BTreeMap<&'a str, BTreeSet<usize>>) -> BTreeSet<usize> {
     if let Some((service, endpoint)) = scenario.resolve(to).filter(|_| !known.contains_key(to)) {
         let mut all = BTreeSet::from([service]);
@@ -59,6 +88,9 @@ fn needed<'a>(scenario: &'a Scenario, to: &'a str, known: &mut BTreeMap<&'a str,
             let each = step.calls().iter().map(|call| needed(scenario, &call.to, known));
             match step {
                 Step::Call(_) | Step::All(_) => all.extend(each.flatten()),
+                Step::Use(usage) => {
+                    all.extend(scenario.components.get_index_of(&usage.of).map(|at| scenario.services.len() + at));
+                }
                 Step::Fallback { or_default: true, .. } => {}
                 _ => all.extend(each.reduce(|a, b| &a & &b).unwrap_or_default()),
             }
@@ -85,7 +117,7 @@ fn pods_lost(scenario: &Scenario, fault: &ScheduledFault, service: &str, replica
     match (fault.kind, fault.extent) {
         (Kind::LoseZone, _) => replicas.div_ceil(zones.max(1)),
         (Kind::LoseRegion, _) => replicas.div_ceil(regions.len().max(1) as u32),
-        (Kind::Flush | Kind::Disconnect, _) | (_, Extent::Members(_)) => 0,
+        (Kind::Flush | Kind::Disconnect, _) | (_, Extent::Members(_) | Extent::Servers) => 0,
         // A disruption budget is meant to protect the service, so the drain tests it.
         (Kind::Drain, _) if scenario.services[service].budget.is_some() => 0,
         (kind, _) if fault.part.as_deref() != Some(service) => {

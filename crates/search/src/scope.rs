@@ -64,6 +64,8 @@ pub struct Scope {
     pub untested: BTreeMap<Untested, Vec<String>>,
     /// The services that were not the target of any fault that hit something.
     pub untargeted: Vec<String>,
+    /// The brokers, shared caches and shared locks that were not the target of any fault that hit something.
+    pub untargeted_components: Vec<String>,
     /// The kinds of fault that were allowed to take down a single point of failure.
     pub unconfined: Vec<String>,
     /// The longest duration of a fault.
@@ -114,6 +116,9 @@ impl Scope {
         self.untested.insert(Untested::Unsupported, all.filter(|name| !drawn.contains(name)).collect());
         let services = subject.given.scenario.services.keys();
         self.untargeted = services.filter(|name| !self.targeted.contains(*name)).cloned().collect();
+        let remote = subject.given.scenario.components.iter().filter(|(_, component)| component.location().is_some());
+        self.untargeted_components =
+            remote.map(|(name, _)| name).filter(|name| !self.targeted.contains(*name)).cloned().collect();
         let unconfined = faults.kinds().into_iter().filter(|kind| UNCONFINED.contains(kind));
         self.unconfined = unconfined.filter(|_| faults.redundancy.allows_unconfined).map(|kind| kind.name()).collect();
         self.lasts_max = SimDuration::from_secs(faults.lasts_max());

@@ -148,6 +148,11 @@ impl Subject {
         &self.faults.redundancy.single_points
     }
 
+    /// The brokers, shared caches and shared locks without a fallback. Most kinds of fault only slow them down.
+    pub fn essential_components(&self) -> Vec<&String> {
+        self.faults.redundancy.essential_components(&self.given.scenario).collect()
+    }
+
     /// The folder that the scenario's data files are relative to.
     pub fn folder(&self) -> &Path {
         &self.folder

@@ -36,6 +36,9 @@ pub(super) fn sentences(scope: &Scope) -> Vec<String> {
         Some(format!("Not tested: {}.", untested.join("; "))),
         (!scope.untargeted.is_empty())
             .then(|| format!("Services that no effective fault targeted: {}.", scope.untargeted.join(", "))),
+        (!scope.untargeted_components.is_empty()).then(|| {
+            format!("Components that no effective fault targeted: {}.", scope.untargeted_components.join(", "))
+        }),
     ];
     sentences.into_iter().flatten().collect()
 }
@@ -57,5 +60,6 @@ pub(super) fn data(scope: &Scope) -> Value {
         "other_harm": other_harm.collect::<Map<_, _>>(),
         "untested": untested.collect::<Map<_, _>>(),
         "untargeted_services": scope.untargeted,
+        "untargeted_components": scope.untargeted_components,
     })
 }

@@ -198,7 +198,9 @@ impl SearchReport<'_> {
         let all = counted(tried.values().sum(), "schedule");
         let point =
             |name: &String| format!("{name} ({})", counted(scenario.services[name].replica_count().into(), "replica"));
-        let points: Vec<String> = subject.single_points().iter().map(point).collect();
+        let component = |name: &String| format!("{name} ({})", scenario.components[name].name());
+        let components = subject.essential_components().into_iter().map(component);
+        let points: Vec<String> = subject.single_points().iter().map(point).chain(components).collect();
         let mut tested = vec![format!("Tested {all} ({}) in {runs} runs.", sizes.join(", "))];
         if self.outcome.finding.is_none() {
             tested.extend(scope::sentences(self.scope));
@@ -257,6 +259,7 @@ impl SearchReport<'_> {
             "goals": self.subject.goals.iter().map(Goal::words).collect::<Vec<_>>(),
             "missed_without_faults": outcome.missed.iter().map(missed).collect::<Vec<_>>(),
             "single_points_of_failure": self.subject.single_points(),
+            "essential_components": self.subject.essential_components(),
             "runs": outcome.runs,
             "states": outcome.states,
             "tried": outcome.tried,
