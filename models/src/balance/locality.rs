@@ -27,11 +27,12 @@ const OVERPROVISIONING: u32 = 140;
 #[non_exhaustive]
 pub enum Locality {
     /// Calls use the ready replicas in the caller's zone, whatever their load, or all replicas if that zone has none.
-    /// Workloads have no zone and use all replicas. Upstream: Kubernetes 1.33 `trafficDistribution: PreferClose`, also
-    /// called `PreferSameZone`.
+    /// Workloads have no zone and use all replicas. Upstream: Kubernetes 1.35 `trafficDistribution: PreferSameZone`, or
+    /// its earlier name `PreferClose`. Both names are accepted.
+    #[serde(alias = "PreferSameZone")]
     PreferClose,
     /// Calls stay in the caller's zone while at least 72% of its ready replicas are not ejected. The shortfall goes to
-    /// the rest of the region, and then to other regions. Requires `outliers` or `health`. Upstream: Istio 1.x
+    /// the rest of the region, and then to other regions. Requires `outliers` or `health`. Upstream: Istio 1.28
     /// `localityLbSetting`.
     Failover,
 }

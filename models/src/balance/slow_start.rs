@@ -16,13 +16,14 @@ use crate::support::refuse::refuse;
 /// The number of steps in which a weight rises.
 const STEPS: u32 = 100;
 
-/// Slow start: the load balancer gives a newly ready replica a small share of traffic and raises it gradually.
+/// Slow start, as in Envoy 1.31 and Istio 1.28: the load balancer gives a newly ready replica a small share of traffic
+/// and raises it gradually.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct SlowStart {
     /// Time from joining the load balancer until a replica has its full weight. Default: 1min. Upstream: Envoy
-    /// `slow_start_window`, Istio `warmupDurationSecs`.
+    /// `slow_start_window`, Istio `warmup.duration`.
     pub window: SimDuration,
     /// Shape of the ramp: the weight is multiplied by (age / window)^(1 / aggression), so a value above 1 sends more
     /// traffic early. Default: 1.0, which is linear. Upstream: Envoy `aggression`.

@@ -4,7 +4,7 @@
 //! sync, the member still processes incoming messages, but it sends nothing, applies nothing and serves no reads. Only
 //! one tick is buffered, so its timers stand still for all but one heartbeat interval of the wait.
 //!
-//! Source: `raftNode.start` in etcdserver/raft.go, and measurements of etcd 3.4.23 with a delayed `fdatasync`.
+//! Source: `raftNode.start` in etcdserver/raft.go of etcd 3.4.23, and measurements of it with a delayed `fdatasync`.
 //!
 //! Not modelled: waits of up to 1 ms, and the syncs of the backend database.
 

@@ -5,8 +5,8 @@
 //! scaled in until a stable window has passed below the threshold. A request that arrives at zero replicas is acted on
 //! within 1s; Knative's activator triggers an evaluation at once.
 //!
-//! Sources: knative/serving `pkg/autoscaler/scaling/autoscaler.go`, `pkg/reconciler/autoscaling/kpa/scaler.go` and
-//! `config/core/configmaps/autoscaler.yaml`.
+//! Sources: Knative Serving 1.23, `pkg/autoscaler/scaling/autoscaler.go`, `pkg/reconciler/autoscaling/kpa/scaler.go`
+//! and `config/core/configmaps/autoscaler.yaml`.
 //!
 //! The activator is taken to be in the request path at all times, so the last pod does not wait for
 //! `scale-to-zero-grace-period`. Not modelled: the `rps` metric, `activation-scale` and exponential averaging.
@@ -27,7 +27,7 @@ const TICK: SimDuration = SimDuration::from_secs(2);
 /// Knative's upper limit for the stable window and the scale-down delay.
 const WINDOW_MAX: SimDuration = SimDuration::from_secs(3_600);
 
-/// A concurrency autoscaler, modelled on the Knative Pod Autoscaler (KPA) of Knative Serving 1.x. To hold requests at
+/// A concurrency autoscaler, modelled on the Knative Pod Autoscaler (KPA) of Knative Serving 1.23. To hold requests at
 /// zero replicas as Knative's activator does, also give the service a `proxy`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]

@@ -26,6 +26,11 @@ fn the_callers_zone_gets_all_the_load_even_when_saturated() {
 }
 
 #[test]
+fn prefer_same_zone_is_another_name_for_prefer_close() {
+    assert_eq!(light(&["services.api.routing=(locality: PreferSameZone)"]).digest, light(&[]).digest);
+}
+
+#[test]
 fn every_balancer_stays_in_the_zone() {
     for balancer in [
         "Random()",

@@ -8,7 +8,7 @@
 //! The lag is measured against the position that the leader last published, so a failover can also lose the writes made
 //! since then.
 //!
-//! Source: `is_lagging` and `_is_healthiest_node` in ha.py of Patroni 4.
+//! Source: `is_lagging` and `_is_healthiest_node` in ha.py of Patroni 4.1.
 //!
 //! Not modelled: `synchronous_mode`, failsafe mode, failover priorities, timeline checks and `patronictl failover`.
 

@@ -32,7 +32,7 @@ strategies! {
         Manual(Manual),
         /// Promotes the most up-to-date follower after a fixed delay, like an operator or a managed service.
         After(After),
-        /// Promotes the most up-to-date follower when the leader's lock in a `Store` expires, like Patroni 4.
+        /// Promotes the most up-to-date follower when the leader's lock in a `Store` expires, like Patroni 4.1.
         Lease(Lease),
         /// Raft election among the replicas after the election timeout, as in etcd, CockroachDB and TiKV.
         Raft(Raft),
