@@ -48,6 +48,10 @@ pub(crate) fn object(run: &Run) -> Value {
     if !missed.is_empty() {
         object["missed"] = missed.iter().map(missed_object).collect();
     }
+    if let Some(caveats) = results.tables.iter().find(|table| table.name == "caveats") {
+        let caveat = |row: &Vec<String>| json!({ "path": row[0], "message": row[1], "help": row[2] });
+        object["caveats"] = caveats.rows.iter().map(caveat).collect();
+    }
     if !results.scorecard.is_empty() {
         object["scorecard"] = json!(results.scorecard);
     }

@@ -57,7 +57,8 @@ pub(crate) fn story(results: &Results) -> Story {
         Verdict::Pass if !misses.is_empty() || results.checked(Verdict::Inconclusive) > 0 => Verdict::Inconclusive,
         verdict => verdict,
     };
-    Story { headline, details: misses.into_iter().chain(guesses(results)).chain(sentences).collect(), verdict }
+    let warnings = misses.into_iter().chain(caveats(results)).chain(guesses(results));
+    Story { headline, details: warnings.chain(sentences).collect(), verdict }
 }
 
 fn verdict(results: &Results) -> Verdict {
@@ -84,6 +85,12 @@ pub(crate) fn first_causes(results: &Results) -> Option<String> {
     let is_explained = of_requests.any(|incident| !incident.why.chain.is_empty());
     let is_notable = verdict(results) != Verdict::Pass || requests::has_bad_requests(results);
     why::first_causes(results).filter(|_| is_notable && !is_explained)
+}
+
+/// One warning for each way in which the simulation may be more optimistic than the real system.
+pub(crate) fn caveats(results: &Results) -> impl Iterator<Item = String> {
+    let rows = crate::cluster::log(results, "caveats").into_iter().flat_map(|table| &table.rows);
+    rows.filter_map(|row| Some(format!("Warning: {}. {}.", row.get(1)?, words::capitalised(row.get(2)?))))
 }
 
 /// A warning if the scenario still has values marked `// guess`.

@@ -68,6 +68,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
         let rows = loaded.guesses.iter().map(|guess| vec![guess.line.to_string(), guess.text.clone()]);
         run.results.tables.push(Table::new("guesses", "line,text", rows.collect()));
     }
+    run.results.tables.extend(caveats(&loaded));
     let written = write_results(folder, args, &loaded, &data, &run, seconds, stop);
     let written_for_ci = write_for_ci(args, &run);
     match args.format {
@@ -114,6 +115,13 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     }
     let failed = run.results.checked(Verdict::Fail) + inconclusive;
     Ok(if failed > 0 && !args.no_fail { Exit::CheckFailed } else { Exit::Pass })
+}
+
+/// The table of the warnings that qualify the result, if there are any.
+fn caveats(loaded: &Loaded) -> Option<Table> {
+    let found = scenarios::validate::caveats(&loaded.scenario, &loaded.inputs).into_iter();
+    let rows: Vec<_> = found.map(|one| vec![one.path, one.message, one.help.unwrap_or_default()]).collect();
+    (!rows.is_empty()).then(|| Table::new("caveats", "path,message,help", rows))
 }
 
 /// Suggests how to fix the incidents of a run, if it had any, and how to confirm their triggers.

@@ -19,7 +19,7 @@ use sim_core::{Draw, SettingsError, SimDuration, forward_check};
 
 use crate::support::refuse::refuse;
 
-/// An HAProxy-style proxy in front of a service: connection limits, a request queue and active health checks.
+/// A proxy in front of a service, with connection limits, a request queue and active health checks as in HAProxy 2.6.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Proxy {
@@ -35,7 +35,8 @@ pub struct Proxy {
     /// Whether requests wait in the queue while the service has no ready replica, as in Knative's activator, whose
     /// timeout is 5min. As in Knative, terminating pods are then also drained without loss, unless the service sets
     /// `routing.endpoint_lag`. If false, requests that find no replica fail at once with `NoBackend`, as in HAProxy.
-    /// Default: true if the service's autoscaler can scale to zero, otherwise false.
+    /// Default: true if the service's autoscaler can scale to zero and there is no `check`, otherwise false. Unless the
+    /// autoscaler is `Kpa`, a default of true causes a warning.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hold: Option<bool>,
 }

@@ -60,9 +60,9 @@ fn verdict(results: &Results) -> (Verdict, String) {
     }
 }
 
-/// The warnings about faults that hit nothing and about placeholder inputs.
+/// The warnings about faults that hit nothing, about what is not simulated, and about placeholder inputs.
 pub(super) fn warning(results: &Results, width: usize, pen: Pen) -> Vec<String> {
-    let warnings = checks::misses(results).into_iter().chain(story::guesses(results));
+    let warnings = checks::misses(results).into_iter().chain(story::caveats(results)).chain(story::guesses(results));
     warnings.flat_map(|warning| wrapped(&warning, width)).map(|line| pen.paint(YELLOW, &line)).collect()
 }
 

@@ -1,10 +1,12 @@
 //! Every fault either affects its target or is reported as unable to.
 
 mod matrix;
+mod search;
 
 use sim_core::results::Results;
 
 use crate::support::incidents::{path, run};
+use crate::support::scratch::Scratch;
 
 /// The override for one fault from 20 s to 40 s.
 fn fault(what: &str, target: &str) -> String {
@@ -150,4 +152,35 @@ fn check_explains_what_cannot_work() {
     }
     let loss = r#"faults=[(what: Loss(share: "5%"), target: (region: "eu"), when: At("1s"))]"#;
     assert!(diagnostics("store-zones", &[loss]).contains(r#"on the replication of "config" is not modelled"#));
+}
+
+#[test]
+fn a_lock_whose_holder_dies_is_free_when_its_session_expires() {
+    // The holder dies at 15.5 s, and the next request arrives in the other region at 20 s.
+    let wait_s = |lock: &str, what: &str| {
+        let overrides = [
+            "duration=50s",
+            "warm_up=0s",
+            &format!("components.mutex={lock}"),
+            r#"services.app.endpoints.do=[Use(of: "mutex", steps: [Sleep("900ms")])]"#,
+            r#"workloads.west=(from: "us", to: "app/do", arrivals: Herd(at: "15s", count: 1, within: "1ms"))"#,
+            r#"workloads.east=(from: "eu", to: "app/do", rate: "0.05/s", arrivals: Deterministic)"#,
+            &format!(r#"faults=[(what: {what}, target: (service: "app", region: "us"), when: At("15500ms"))]"#),
+        ];
+        value(&run("lock-partition", &overrides), "workload", "east", "latency.p999") / 1e3 - 0.9
+    };
+    assert_near(wait_s("Lock()", "LoseNodes"), 10.5, 0.3);
+    assert_near(wait_s(r#"Lock(session_timeout: "10s")"#, "Crash"), 5.5, 0.3);
+    assert_near(wait_s("Lock()", "Crash"), 0.0, 0.3);
+}
+
+#[test]
+fn a_run_warns_about_a_fault_that_cannot_affect_its_target() {
+    let text = std::fs::read_to_string(path("broker-partition.ron")).unwrap();
+    let scratch = Scratch::new("caveat-fault", "s.ron", &text);
+    let fault = fault("DiskStress(5.0)", r#"service: "worker""#);
+    let (_, said) = scratch.say(&["run", "s.ron", "--duration", "1min", "--set", &fault]);
+    assert!(said.contains("Warning: DiskStress has no effect"), "{said}");
+    let summary: serde_json::Value = serde_json::from_str(&scratch.read("results/s/summary.json")).unwrap();
+    assert_eq!(summary["caveats"][0]["path"], "faults[0].what");
 }

@@ -1,12 +1,13 @@
 //! Which replicas of a service receive traffic: same-zone routing, slow start, endpoint lag and holding at zero.
 
 use models::balance::{Balancer, Locality, Proxy, SlowStart};
+use models::scale::Autoscaler;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Distribution;
 use sim_core::strategy::CandidateChange;
 
-use super::Service;
+use super::{Group, Service};
 
 /// Which replicas a service's load balancer uses, and how it treats replicas that start or stop.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -42,7 +43,19 @@ impl Service {
 
     /// The proxy, with the default of `hold` resolved.
     pub fn filled_proxy(&self) -> Option<Proxy> {
-        self.proxy.map(|proxy| Proxy { hold: proxy.hold.or(self.scales_to_zero().then_some(true)), ..proxy })
+        self.proxy.map(|proxy| Proxy { hold: proxy.hold.or(self.holds_by_default().then_some(true)), ..proxy })
+    }
+
+    /// Whether the proxy holds requests only by default, and the autoscaler does not show that the platform is Knative.
+    pub(crate) fn assumes_hold(&self) -> bool {
+        let is_knative =
+            |group: &Group| matches!(group.autoscaler.as_ref().unwrap_or(&self.autoscaler), Autoscaler::Kpa(_));
+        self.holds_by_default() && !self.all_groups().iter().all(is_knative)
+    }
+
+    /// Whether `hold` is omitted and defaults to true. A proxy with health checks of its own is HAProxy.
+    fn holds_by_default(&self) -> bool {
+        self.proxy.is_some_and(|proxy| proxy.hold.is_none() && proxy.check.is_none()) && self.scales_to_zero()
     }
 
     /// Whether autoscaling can leave the service without replicas.
@@ -68,7 +81,7 @@ impl Service {
         }
         if self.proxy.is_none() && self.scales_to_zero() {
             let about = format!("hold requests in a proxy while {name} scales from zero");
-            levers.push(CandidateChange::new("proxy", "(queue_timeout: \"5min\")", about));
+            levers.push(CandidateChange::new("proxy", "(hold: true, queue_timeout: \"5min\")", about));
         }
         levers
     }

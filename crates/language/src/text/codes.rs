@@ -50,7 +50,8 @@ pub enum Code {
     /// The scenario contains placeholder values marked `// guess`. This is a warning; the run uses them as written.
     Guess = 20,
     /// Something is not simulated: a metric that a rule queries, an Alertmanager setting, or the effect of a fault on
-    /// its target. This is a warning; the rest of the scenario still works.
+    /// its target. Or a default is more optimistic than the named product, as for a proxy that holds requests or a
+    /// stream consumer with several threads. This is a warning; the rest of the scenario still works.
     Unmeasured = 21,
 }
 

@@ -30,7 +30,7 @@ pub(super) fn warnings(scenario: &Scenario, in_progress: &[f64]) -> Vec<Problem>
                  would give it {loops}",
                 rounded(in_progress[index])
             );
-            Problem::new(Code::Overload, format!("services.{}", key(name)), message).help(
+            Problem::new(Code::Unmeasured, format!("services.{}", key(name)), message).help(
                 "a poll loop has one thread; write `workers: 1` unless the consumer hands records to a thread pool",
             )
         })

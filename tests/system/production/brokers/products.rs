@@ -5,7 +5,7 @@ use models::component::queue::Broker;
 use sim_core::{SimDuration, Time};
 
 use super::{assert_between, value};
-use crate::support::incidents::{path, run};
+use crate::support::incidents::{load, path, run};
 
 fn broker(settings: &str) -> Broker {
     Broker::new(&serde_json::from_str::<Queue>(&format!(r#"{{"to": "", {settings}}}"#)).unwrap())
@@ -110,6 +110,8 @@ fn check_warns_if_a_single_threaded_poll_loop_would_fall_behind() {
     };
     let slow = r#"services.worker.endpoints.do=[Sleep("250ms")]"#;
     assert!(warns(&[slow]));
+    let loaded = load("broker-partition", &["components.orders.partitions=24", slow]);
+    assert_eq!(scenarios::validate::caveats(&loaded.scenario, &loaded.inputs)[0].path, "services.worker");
     assert!(!warns(&[]));
     assert!(!warns(&[slow, "services.worker.workers=1"]));
     assert!(!warns(&[slow, "services.worker.replicas=8"]));

@@ -5,7 +5,7 @@ use models::scale::{Kpa, PodReading, Reading, ScaleSurroundings, Settings};
 use sim_core::{SimDuration, Time};
 
 use super::{assert_rejected, failed, is_offered, metric};
-use crate::support::incidents::run;
+use crate::support::incidents::{load, run};
 
 const KNATIVE: &str = "services.fn.autoscaler=Kpa(target: 1)";
 
@@ -24,6 +24,21 @@ fn haproxy_fails_requests_at_once_without_a_server() {
     let results = run("from-zero", &["services.fn.proxy.hold=false"]);
     assert_eq!(metric(&results, "workload", "users", "failed.no_backend"), 49.0);
     assert!(is_offered("from-zero", &["services.fn.proxy=None"], "services.fn.proxy"));
+}
+
+#[test]
+fn holding_by_default_is_a_caveat_unless_the_platform_is_known() {
+    let caveats = |overrides: &[&str]| {
+        let loaded = load("from-zero", overrides);
+        let found = scenarios::validate::caveats(&loaded.scenario, &loaded.inputs);
+        found.into_iter().map(|problem| problem.path).collect::<Vec<_>>()
+    };
+    assert_eq!(caveats(&[]), ["services.fn.proxy"]);
+    let checked = "services.fn.proxy.check=()";
+    for known in ["services.fn.proxy.hold=true", "services.fn.proxy.hold=false", KNATIVE, checked] {
+        assert!(caveats(&[known]).is_empty(), "{known}");
+    }
+    assert!(metric(&run("from-zero", &[checked]), "workload", "users", "failed.no_backend") > 40.0);
 }
 
 #[test]

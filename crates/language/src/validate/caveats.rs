@@ -1,0 +1,31 @@
+//! The warnings that qualify the result of a run: where the simulation may be more optimistic than the real system.
+
+use models::component::Component;
+
+use super::{ineffective_faults, overloads};
+use crate::inputs::Inputs;
+use crate::schema::Scenario;
+use crate::text::{Code, Problem, key};
+
+/// Returns the warnings that a run shows beside its verdict: faults whose effect is not simulated, stream consumers
+/// that rely on parallel partitions, and [`assumed_holds`]. The scenario must be valid.
+pub fn caveats(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
+    let mut found = ineffective_faults(scenario);
+    if scenario.components.values().any(|component| matches!(component, Component::Stream(_))) {
+        found.extend(overloads(scenario, inputs).into_iter().filter(|problem| problem.code == Code::Unmeasured));
+    }
+    found.extend(assumed_holds(scenario));
+    found
+}
+
+/// Returns a warning for each proxy that holds requests by default, although nothing shows that the real one does.
+pub fn assumed_holds(scenario: &Scenario) -> Vec<Problem> {
+    let warning = |name: &String| {
+        let message = format!(
+            "the proxy of {name} is assumed to hold requests at zero replicas, as in Knative, but HAProxy fails them"
+        );
+        Problem::new(Code::Unmeasured, format!("services.{}.proxy", key(name)), message)
+            .help("write `hold: true` for Knative's activator or KEDA's HTTP add-on, or `hold: false` for HAProxy")
+    };
+    scenario.services.iter().filter(|(_, service)| service.assumes_hold()).map(|(name, _)| warning(name)).collect()
+}
