@@ -258,6 +258,7 @@ fn limited(by: &str, rate: f64, length: f64) -> Experiment {
 }
 
 fn refused(row: &Row) -> Result<Vec<Check>, String> {
+    row.skip(&["admitted_per_token_interval", "admitted_per_window"]);
     let refused = row.number("P_reject")?;
     let check = Check::new("P_reject", Figure::Failed, refused, 0.02 * refused.max(0.01));
     // Who comes when a window is full mostly comes with others.
