@@ -7,6 +7,8 @@
 //! |---|---|
 //! | `overload` | Did load, service time or the number of replicas change? |
 //! | `senders`, `caches` | Who sent the extra load? |
+//! | `imbalance` | Why do some replicas get all the load? |
+//! | `connections` | Is a connection limit, a stale address or the keep-alive race behind it? |
 //! | `availability` | Why do replicas not serve? |
 //! | `components` | Why does a pool, lock or model make requests wait? |
 //! | `slowness` | What takes longer than before? |
@@ -22,9 +24,11 @@ mod caches;
 mod calls;
 mod chain;
 mod components;
+mod connections;
 mod cpu;
 mod evidence;
 mod graph;
+mod imbalance;
 mod limits;
 mod load;
 mod overload;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use models::place::RegionId;
 use models::requests::plan::SiteId;
-use models::requests::setback::{DegradationCause, Holder, Lines, Repeat, ReplicaStates};
+use models::requests::setback::{DeclinedFailover, DegradationCause, Holder, Lines, Repeat, ReplicaStates};
 use models::requests::workload::WorkloadId;
 use models::service::ServiceId;
 use models::world::World;
@@ -23,6 +23,8 @@ pub(crate) struct SetbackStep {
     pub(crate) lines: Vec<(ServiceId, Lines)>,
     /// The services that have replicas in an abnormal state at its end.
     pub(crate) states: Vec<(ServiceId, ReplicaStates)>,
+    /// The replicas that lagged too much to become the primary.
+    pub(crate) declined: Vec<DeclinedFailover>,
     /// By site: calls until its end.
     pub(crate) calls: Vec<u64>,
     /// By service.
@@ -63,6 +65,7 @@ impl Measure {
     /// Copies the history of replica states from a world that has ended into the steps.
     pub(super) fn read_replica_states(&mut self, world: &World) {
         let mut changes = world.replica_states().iter().peekable();
+        let mut declined = world.declined_failovers().iter().peekable();
         let mut current: Vec<(ServiceId, ReplicaStates)> = Vec::new();
         for (seen, step) in self.setbacks.iter_mut().zip(&self.run.steps) {
             while let Some(&(_, service, states)) = changes.next_if(|(at, ..)| *at <= step.end) {
@@ -70,6 +73,7 @@ impl Measure {
                 current.extend((states != ReplicaStates::default()).then_some((service, states)));
             }
             seen.states.clone_from(&current);
+            seen.declined = std::iter::from_fn(|| declined.next_if(|one| one.at <= step.end).copied()).collect();
         }
     }
 }

@@ -1,5 +1,7 @@
 //! Error detail for policies, and the diagnosis of connection problems.
 
+mod causes;
+mod recorded;
 mod statuses;
 
 use sim_core::results::Results;

@@ -12,6 +12,7 @@ mod extras;
 mod fuzz;
 mod mutant;
 mod stateful;
+mod statuses;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
@@ -178,6 +179,11 @@ fn random_clusters_hold_together() {
         let mut cluster = Cluster::new(seed);
         (cluster.scenario(), cluster.promise)
     });
+}
+
+#[test]
+fn random_scenarios_hold_together_with_error_statuses() {
+    try_all(SEEDS / 6, |seed| (statuses::extend(seed, &Author::new(seed).scenario()), Promise::None));
 }
 
 #[test]

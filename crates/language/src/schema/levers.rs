@@ -3,6 +3,7 @@
 //! Each part of a scenario proposes its own changes. This module adds the full path, and names the service, call or
 //! component that each one applies to.
 
+mod connections;
 mod limits;
 
 use models::rollout::Rollout;
@@ -58,6 +59,7 @@ impl Scenario {
             offer(&format!("actions[{index}]"), &format!("for {}", action.title()), action.levers());
         }
         offer("monitoring", "in the trace collector", self.monitoring.iter().flat_map(Monitoring::levers).collect());
+        all.extend(self.connection_levers());
         all
     }
 

@@ -18,13 +18,13 @@ use sim_core::figure::Better;
 use sim_core::why::{Cause, Evidence};
 
 use super::chain::Chain;
-use super::{Inquiry, MENTIONED, name, ranked, versioned};
+use super::{Inquiry, LIKELY, MENTIONED, name, ranked, versioned};
 
 impl Inquiry<'_> {
     /// Adds why replicas of a service do not serve. Returns false if no reason shows.
     pub(super) fn explain_missing(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let at = Part::Service(id);
-        if self.explain_no_primary(chain, id) {
+        if self.explain_lag_limit(chain, id) || self.explain_no_primary(chain, id) {
             return true;
         }
         let is_pending = self.unschedulable(id).is_some_and(|cause| chain.push(cause, at));
@@ -48,6 +48,21 @@ impl Inquiry<'_> {
         // A container runs while its process is still starting.
         let ready = if desired > 0.0 { ready.min(running) } else { running };
         (ready - self.over(steps.clone()).replicas(id, |states| states.ejected + states.paused)).max(0.0)
+    }
+
+    /// Adds that no replica of a database takes over, because all of them exceed the lag limit for a failover.
+    fn explain_lag_limit(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        let declined = || self.steps().iter().flat_map(|step| &step.declined).filter(|one| one.service == id);
+        let (Some(first), Some(last)) = (declined().next(), declined().next_back()) else { return false };
+        // If another replica is recent enough, it takes over within one round of offers.
+        if last.at.since(first.at).as_secs_f64() < LIKELY * self.seconds(&self.during) {
+            return false;
+        }
+        let (at, lag) = (Part::Service(id), declined().map(|one| one.lag).min().unwrap_or(first.lag));
+        let claim = format!("the replicas of {} lag too much to replace its primary", name(self.layout, at));
+        let lag = lag.count() as f64 / f64::from(1 << 20);
+        let seen = format!("the closest is {lag:.1} MiB behind, and `maximum_lag_on_failover` is {}", first.limit);
+        chain.push(self.finding("failover lag limit", at, claim, vec![Evidence::Seen(seen)]), at)
     }
 
     /// Adds that a single-leader database has no primary, if that is so.

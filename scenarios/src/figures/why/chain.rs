@@ -108,7 +108,9 @@ impl<'a> Inquiry<'a> {
             return false;
         }
         for (cause, link) in causes.into_iter().zip(&links) {
-            chain.push(cause, link.setback.at);
+            for cause in inquiry.connection_symptom(&link.setback).into_iter().chain([cause]) {
+                chain.push(cause, link.setback.at);
+            }
         }
         inquiry.ask(chain, &links[links.len() - 1].setback);
         true
@@ -145,6 +147,8 @@ impl<'a> Inquiry<'a> {
                 if (is_overload(kind) || kind == Kind::SlowServer) && self.explain_warm_up(chain, id) => {}
             (kind, Part::Service(id)) if is_overload(kind) && self.explain_neighbour(chain, id) => {}
             (kind, Part::Service(id)) if is_overload(kind) => self.explain_overload(chain, id),
+            // The replicas are not at fault.
+            (Kind::Refused | Kind::Reset, _) if self.connection_cause(last).is_some() => {}
             (Kind::NoBackend | Kind::Refused | Kind::Reset, Part::Service(id)) => _ = self.explain_missing(chain, id),
             (Kind::Throttled | Kind::NoConnection, Part::Service(id)) => {
                 let sites = last.site.filter(|_| last.kind == Kind::Throttled);

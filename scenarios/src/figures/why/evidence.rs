@@ -79,6 +79,9 @@ impl Inquiry<'_> {
     /// A link with its evidence. `of` is the workload that suffers.
     pub(super) fn cause(&self, link: &Link, of: Option<WorkloadId>) -> Cause {
         let (setback, during) = (&link.setback, &self.during);
+        if let Some(cause) = self.connection_cause(setback) {
+            return Cause { is_certain: link.is_certain, ..cause };
+        }
         let mut onset = None;
         let mut evidence = match (subject(setback).0, setback.at) {
             (_, Part::Component(id)) => self.size_limit(id).into_iter().chain(self.of_component(id)).collect(),

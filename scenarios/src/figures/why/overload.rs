@@ -13,10 +13,7 @@ use sim_core::why::Evidence;
 
 use super::baseline::CHANGED;
 use super::chain::Chain;
-use super::{Inquiry, is_overload, name, ranked};
-
-/// Load is uneven if, on average, this fraction of the replicas is idle.
-const UNEVEN: f64 = 0.25;
+use super::{Inquiry, is_overload, ranked};
 
 /// A service with a lower utilisation does not become saturated by chance.
 const MOSTLY_IDLE: f64 = 0.6;
@@ -48,7 +45,8 @@ impl Inquiry<'_> {
                     || part.explain_load(chain, &sites)
             })
         };
-        if explain_from_start(chain, &steps)
+        if self.explain_restricted_routing(chain, id)
+            || explain_from_start(chain, &steps)
             || self.build_up(id, steps.start).is_some_and(|earlier| explain_from_start(chain, &earlier))
             || self.explain_imbalance(chain, id)
             || self.explain_misses(chain, id)
@@ -107,24 +105,5 @@ impl Inquiry<'_> {
                 // More requests in service slow each other down, so a service's own time can be a mere effect.
                 (slower != id || self.new_version(id).is_some()) && chain.push(cause, Part::Service(slower))
             })
-    }
-
-    /// Adds that some replicas are overloaded while others get almost nothing.
-    fn explain_imbalance(&self, chain: &mut Chain, id: ServiceId) -> bool {
-        let (idle, running) = (self.replicas(id, |states| states.idle), self.gauge(id, Gauge::Running, &self.during));
-        if idle < UNEVEN * running || idle < 0.5 || self.is_full(id, &self.during) {
-            return false;
-        }
-        let (at, service) = (Part::Service(id), name(self.layout, Part::Service(id)));
-        let are_new = running - self.before(|steps| self.gauge(id, Gauge::Running, steps)) >= idle / 2.0;
-        let mut evidence = vec![Evidence::Seen(format!("{idle:.0} of {running:.0} replicas get almost no requests"))];
-        let mut pools = self.layout.scenario.components.iter().filter(|(_, pool)| pool.connects_to() == Some(service));
-        let pinned = pools.next().map(|(pool, _)| format!("the connections of {pool} stay on their replicas"));
-        evidence.extend(pinned.map(Evidence::Seen));
-        let claim = match are_new {
-            true => format!("load does not reach the new replicas of {service}"),
-            false => format!("load is uneven across the replicas of {service}"),
-        };
-        chain.push(self.finding("uneven load", at, claim, evidence), at)
     }
 }

@@ -106,8 +106,8 @@ pub(super) fn overrides(changes: &[CandidateChange]) -> Vec<String> {
 
 /// The part of the test that differs between two scenarios: what the system must withstand, or how it is judged.
 ///
-/// Client policies, reconnection delays, operator response times, rollout strategies and migrations are choices of the
-/// system's owners, so they may differ.
+/// Client policies, connection settings, reconnection delays, operator response times, rollout strategies and
+/// migrations are choices of the system's owners, so they may differ.
 #[inline]
 fn changed_test(base: &Scenario, changed: &Scenario) -> Option<&'static str> {
     let none = || Distribution::Constant(SimDuration::ZERO);
@@ -115,6 +115,11 @@ fn changed_test(base: &Scenario, changed: &Scenario) -> Option<&'static str> {
         let load = |workload: &Workload| {
             let mut load = Workload { policies: Vec::new(), priority: 0, ..workload.clone() };
             load.clients.iter_mut().for_each(|clients| clients.wait = none());
+            if let Some(connection) = &mut load.connection {
+                let clients = connection.clients;
+                *connection = Default::default();
+                connection.clients = clients;
+            }
             load
         };
         scenario.workloads.values().map(load).collect()

@@ -128,7 +128,7 @@ fn is_at_limit(scenario: &Scenario, baseline: &Results, name: &str) -> bool {
     })
 }
 
-/// The path and name of each service, component and workload. A call or a release has the name of its service.
+/// The path and name of each service, component and workload. A call, connection or release has its service's name.
 #[inline]
 fn parts_by_path(scenario: &Scenario) -> Vec<(String, &str)> {
     let mut parts = Vec::new();
@@ -144,6 +144,7 @@ fn parts_by_path(scenario: &Scenario) -> Vec<(String, &str)> {
     }
     parts.extend(scenario.components.keys().map(|name| (format!("components.{}", key(name)), name.as_str())));
     parts.extend(scenario.workloads.keys().map(|name| (format!("workloads.{}", key(name)), name.as_str())));
+    parts.extend(scenario.connection_uses().into_iter().map(|one| (one.path, one.to)));
     let releases = scenario.releases.iter().enumerate();
     parts.extend(releases.map(|(index, release)| (format!("releases[{index}]"), release.service.as_str())));
     parts

@@ -123,7 +123,7 @@ fn a_full_queue_responds_with_the_status_for_overload() {
 
 #[test]
 fn the_status_survives_hedging_and_a_budget() {
-    let api = r#"workers: None, endpoints: { "get": [Sleep("10ms"), Fail(503)] }"#;
+    let api = r#"replicas: 2, workers: None, endpoints: { "get": [Sleep("10ms"), Fail(503)] }"#;
     let call = r#"Retry(attempts: 2, first: "0s", retry_on: [Status(503)], budget: Tokens(per_call: "100%", size: 1000)),
         Hedge(after: "1ms")"#;
     assert_eq!(System { call, api, ..System::default() }.attempts("api").round(), 4.0);
@@ -175,4 +175,25 @@ fn invalid_statuses_are_reported() {
         let problems = system.load().err().unwrap_or_else(|| panic!("accepted: {message}"));
         assert!(problems.contains(message), "{problems}");
     }
+}
+
+#[test]
+fn imports_keep_the_conditions_of_retries() {
+    let manifests = std::fs::read_to_string(support::incidents::path("istio-eject.yaml")).unwrap();
+    let text = manifests
+        + "---
+apiVersion: networking.istio.io/v1
+kind: VirtualService
+metadata: { name: hello }
+spec:
+  hosts: [hello]
+  http:
+    - route: [{ destination: { host: hello } }]
+      retries: { attempts: 2, retryOn: 'connect-failure,503,unavailable' }
+      fault: { abort: { httpStatus: 502, percentage: { value: 10 } } }
+";
+    let system = import::read(&[import::File { name: "mesh.yaml".to_owned(), text }]).unwrap();
+    let scenario = system.scenario("imported", &["mesh.yaml"]);
+    assert!(scenario.contains("retry_on: [ConnectFailure, Status(503)]"), "{scenario}");
+    assert!(scenario.contains("status: 502"), "{scenario}");
 }

@@ -1,0 +1,151 @@
+//! Do calls fail or wait because of their connections?
+//!
+//! A first cause says only that a call was reset, waited for a connection or reached no replica. The connection
+//! statistics of the same period tell which mechanism was behind it.
+
+use language::schema::ConnectionUse;
+use models::connection::{ClientConnections, ConnectionStats, NameResolution};
+use models::requests::setback::{DegradationCause, Held, Kind, Part};
+use models::service::ServiceId;
+use sim_core::Time;
+use sim_core::why::{Cause, Evidence};
+
+use super::{Inquiry, caller, name};
+use crate::figures::mean;
+
+impl<'a> Inquiry<'a> {
+    fn connection_stats(&self, id: ServiceId, from: usize, to: usize) -> ConnectionStats {
+        let start = |step: usize| step.checked_sub(1).map_or(Time::ZERO, |before| self.measure.run.steps[before].end);
+        self.measure.connection_stats(id, start(from), start(to))
+    }
+
+    /// The counts of the period. They start one step early, because a call fails some time after its connection does.
+    fn connection_counts(&self, id: ServiceId) -> ConnectionStats {
+        self.connection_stats(id, self.during.start.saturating_sub(1), self.during.end)
+    }
+
+    /// The mean of a level, such as the number of replicas without a connection.
+    pub(super) fn connection_level(&self, id: ServiceId, level: fn(&ConnectionStats) -> u64) -> f64 {
+        mean(self.during.clone().map(|step| level(&self.connection_stats(id, step, step + 1)) as f64))
+    }
+
+    /// The connection settings with which `from` calls a service, if it has any.
+    pub(super) fn client(&self, from: &str, id: ServiceId) -> Option<&'a ClientConnections> {
+        let to = name(self.layout, Part::Service(id));
+        let uses = self.layout.scenario.connection_uses();
+        uses.into_iter().find(|one| one.caller == from && one.to == to).map(|ConnectionUse { client, .. }| client)
+    }
+
+    /// Whether `count` events account for at least half of the attempts that failed with this cause.
+    fn accounts_for(&self, count: u64, setback: &DegradationCause) -> bool {
+        let Some(site) = setback.site.filter(|_| count > 0) else { return false };
+        let failures = self.holders(Held::Failure(site)).filter(|(holder, _)| holder.kept_by == Some(*setback));
+        2.0 * count as f64 >= failures.map(|(_, count)| count).sum::<f64>()
+    }
+
+    /// A more specific cause than `setback`, if a connection mechanism is behind it.
+    pub(super) fn connection_cause(&self, setback: &DegradationCause) -> Option<Cause> {
+        let Part::Service(id) = setback.at else { return None };
+        let (stats, from) = (self.connection_counts(id), caller(self.layout, setback));
+        match setback.kind {
+            Kind::Reset if self.accounts_for(stats.idle_resets, setback) => self.race(id, from, &stats),
+            Kind::Reset if stats.expired > 0 && self.incidents(id, &self.during).is_empty() => self.cut_at_max_age(id),
+            Kind::NoConnection if stats.worker_refusals > stats.waits => self.worker_connections(id, &stats),
+            Kind::NoConnection if stats.waits > 0 || self.connection_level(id, |stats| stats.waiting) > 0.0 => {
+                self.client_queue(id, from)
+            }
+            Kind::Unresolved | Kind::Refused if self.accounts_for(stats.stale_calls, setback) => {
+                let calls =
+                    Evidence::Seen(format!("{} calls went to pods that are gone or not ready", stats.stale_calls));
+                self.stale_addresses(id, from, calls)
+            }
+            _ => None,
+        }
+    }
+
+    /// How an unreachable replica shows on the caller's connections. It precedes `setback` in the chain.
+    pub(super) fn connection_symptom(&self, setback: &DegradationCause) -> Option<Cause> {
+        let (Kind::LostNode | Kind::Network, Part::Service(id)) = (setback.kind, setback.at) else { return None };
+        let (from, to) = (caller(self.layout, setback), name(self.layout, setback.at));
+        let (client, stats) = (self.client(from, id)?, self.connection_counts(id));
+        if stats.stalled_calls > stats.connect_timeouts {
+            let claim = format!("{from} keeps using connections to unreachable replicas of {to}");
+            let silent = client.is_multiplexed() && client.ping.is_none();
+            let evidence = silent.then(|| Evidence::Seen("it sends no keepalive pings".to_owned()));
+            return Some(self.finding("dead connection", setback.at, claim, evidence.into_iter().collect()));
+        }
+        (stats.connect_timeouts > 0).then(|| {
+            let limit = Evidence::Seen(format!("the connect timeout is {}", client.effective_connect_timeout()));
+            self.finding(
+                "connect timeout",
+                setback.at,
+                format!("connections from {from} to {to} time out"),
+                vec![limit],
+            )
+        })
+    }
+
+    fn race(&self, id: ServiceId, from: &str, stats: &ConnectionStats) -> Option<Cause> {
+        let (timeout, at) = (self.service(id).server.idle_timeout?, Part::Service(id));
+        let claim = format!("{} closes idle connections just as {from} reuses them", name(self.layout, at));
+        let theirs = self.client(from, id).map(|client| match client.idle_timeout {
+            Some(theirs) => format!(", and that of {from} is {theirs}"),
+            None => format!(", and {from} has none"),
+        });
+        let evidence = [
+            format!("its idle timeout is {timeout}{}", theirs.unwrap_or_default()),
+            format!("this keep-alive race reset {} of {} calls", stats.idle_resets, stats.calls),
+        ];
+        Some(self.finding("keep-alive race", at, claim, evidence.map(Evidence::Seen).into()))
+    }
+
+    fn cut_at_max_age(&self, id: ServiceId) -> Option<Cause> {
+        let (grace, at) = (self.service(id).server.max_age_grace?, Part::Service(id));
+        let claim =
+            format!("{} closes connections at their maximum age with requests in flight", name(self.layout, at));
+        Some(self.finding("connection age", at, claim, vec![Evidence::Seen(format!("the grace period is {grace}"))]))
+    }
+
+    fn worker_connections(&self, id: ServiceId, stats: &ConnectionStats) -> Option<Cause> {
+        let (limit, at) = (self.service(id).server.worker_connections?, Part::Service(id));
+        let claim = format!("{} has used up its worker_connections", name(self.layout, at));
+        let evidence = [
+            format!("the limit is {limit} per replica, for clients and upstreams together"),
+            format!("{} connections could not be opened", stats.worker_refusals),
+        ];
+        Some(self.finding("worker connections", at, claim, evidence.map(Evidence::Seen).into()))
+    }
+
+    /// That calls queue in the client, because all its streams or connections are in use.
+    fn client_queue(&self, id: ServiceId, from: &str) -> Option<Cause> {
+        let (client, at) = (self.client(from, id)?, Part::Service(id));
+        let (connections, to) = (client.effective_max_connections()?, name(self.layout, at));
+        let noun = if connections == 1 { "connection" } else { "connections" };
+        let (kind, what, limit) = match self.service(id).server.max_streams.filter(|_| client.is_multiplexed()) {
+            Some(streams) => ("stream limit", "stream", format!("{connections} {noun} of {streams} streams")),
+            None => ("client connection limit", "connection", format!("{connections} {noun}")),
+        };
+        let waiting = self.connection_level(id, |stats| stats.waiting);
+        let queued = (waiting >= 1.0).then(|| format!("{waiting:.0} calls are queued on average"));
+        let evidence = [format!("each client has at most {limit}")].into_iter().chain(queued).map(Evidence::Seen);
+        Some(self.finding(kind, at, format!("calls from {from} to {to} wait for a free {what}"), evidence.collect()))
+    }
+
+    /// That a client uses addresses that it resolved before the service's replicas changed.
+    pub(super) fn stale_addresses(&self, id: ServiceId, from: &str, seen: Evidence) -> Option<Cause> {
+        let when = match self.client(from, id)?.resolve {
+            NameResolution::AtStart => "only when it starts".to_owned(),
+            NameResolution::Every(interval) => format!("every {interval}"),
+            NameResolution::OnReconnect => "only when it reconnects".to_owned(),
+            _ => return None,
+        };
+        let at = Part::Service(id);
+        let claim = format!("{from} has stale addresses for {}", name(self.layout, at));
+        Some(self.finding(
+            "stale addresses",
+            at,
+            claim,
+            vec![Evidence::Seen(format!("it resolves the name {when}")), seen],
+        ))
+    }
+}

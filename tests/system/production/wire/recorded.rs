@@ -1,0 +1,85 @@
+//! The connection model against what HAProxy 2.6.12, grpcio 1.86.1 and nginx 1.22.1 did in `tests/reality/`.
+
+use std::path::Path;
+
+use models::service::ServiceId;
+use models::world::World;
+use scenarios::Loaded;
+use scenarios::assemble::assemble;
+use scenarios::text::Source;
+use sim_core::{Seed, Sim, SimDuration, Time};
+
+use super::metric;
+use crate::support;
+
+fn parse(text: &str) -> Loaded {
+    let loaded = scenarios::parse(&Source::new("recorded.ron", text), Path::new(&support::incidents::path("")));
+    loaded.unwrap_or_else(|problems| panic!("{}", problems.render(false)))
+}
+
+/// Each server's share of the requests, in percent, before and after the scale-out of `grpc_scale_out.py`.
+fn grpc_shares(server: &str) -> [[f64; 4]; 2] {
+    let loaded = parse(&format!(
+        r#"Scenario(name: "gRPC through a TCP proxy", duration: "44s",
+            services: {{ "server": (replicas: 2, server: ({server}), endpoints: {{ "get": [Work("1ms")] }}) }},
+            workloads: {{ "clients": (to: "server/get", rate: "200/s", connection: (protocol: Grpc, clients: 5)) }},
+            actions: [(do: Scale(service: "server", to: 4), when: At("12s"))])"#
+    ));
+    let mut sim = Sim::new(assemble(&loaded.scenario, &loaded.inputs, Seed::new(1)), ());
+    sim.prime(World::start);
+    let mut started = |second: u64| {
+        sim.run_until(Time::ZERO + SimDuration::from_secs(second));
+        let mut counts = [0.0; 4];
+        for (count, (started, _)) in counts.iter_mut().zip(sim.world().replicas_of(ServiceId(0), sim.now())) {
+            *count = started as f64;
+        }
+        counts
+    };
+    [(2, 12), (14, 44)].map(|(from, to)| {
+        let (before, after) = (started(from), started(to));
+        let counts: [f64; 4] = std::array::from_fn(|server| after[server] - before[server]);
+        counts.map(|count| 100.0 * count / counts.iter().sum::<f64>())
+    })
+}
+
+#[test]
+fn grpc_load_is_shared_as_behind_haproxy() {
+    for (server, real) in [
+        ("", [[60.0, 40.0, 0.0, 0.0], [60.0, 40.0, 0.0, 0.0]]),
+        (r#"max_age: "1s""#, [[51.4, 48.6, 0.0, 0.0], [25.0, 25.1, 25.1, 24.7]]),
+    ] {
+        let simulated = grpc_shares(server);
+        let mut pairs = real.as_flattened().iter().zip(simulated.as_flattened());
+        assert!(pairs.all(|(real, simulated)| (simulated - real).abs() <= 0.1 * real), "{server}: {simulated:?}");
+    }
+}
+
+#[test]
+fn the_keep_alive_race_occurs_as_behind_nginx() {
+    let resend = r#"Retry(attempts: 10, first: "0s", retry_on: [ConnectionError])"#;
+    for (proxy, server, policies, real) in [
+        ("60s", "300ms", "", [39.0, 39.0]),
+        ("60s", "300ms", resend, [38.0, 0.0]),
+        ("300ms", "300ms", "", [38.0, 38.0]),
+        ("260ms", "300ms", "", [25.0, 25.0]),
+        ("150ms", "300ms", "", [0.0, 0.0]),
+        ("300ms", "60s", "", [0.0, 0.0]),
+    ] {
+        let results = support::simulate(&parse(&format!(
+            r#"Scenario(name: "Keep-alive race", duration: "121s",
+                network: (same_node: "40ms", same_zone: "40ms", same_region: "40ms"),
+                services: {{
+                    "nginx": (workers: None, endpoints: {{ "pass": [Call(to: "app/get", policies: [{policies}])] }},
+                        upstreams: {{ "app": (balancing: L7, keepalive: 32, idle_timeout: "{proxy}", round_trips: 0) }}),
+                    "app": (server: (idle_timeout: "{server}"), endpoints: {{ "get": [] }}),
+                }},
+                workloads: {{
+                    "users": (to: "nginx/pass", arrivals: Times(file: "keep-alive-arrivals.csv", column: "t_ms")),
+                }})"#
+        )));
+        let races = metric(&results, "service", "app", "attempts") - metric(&results, "service", "app", "ok");
+        let simulated = [races, metric(&results, "workload", "users", "failed")];
+        let agrees = real.iter().zip(simulated).all(|(real, simulated)| (simulated - real).abs() <= 0.1 * real);
+        assert!(agrees, "proxy {proxy}, server {server}: {simulated:?}");
+    }
+}
