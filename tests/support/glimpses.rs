@@ -164,6 +164,7 @@ pub(crate) const GLIMPSES: &[(&str, &[&str])] = &[
             "faults[0].lasts=50s",
         ],
     ),
+    ("grpc-scale-out", &["replications=2"]),
     ("hello", &["duration=5min", "replications=2"]),
     (
         "hot-key",
@@ -174,6 +175,7 @@ pub(crate) const GLIMPSES: &[(&str, &[&str])] = &[
         ],
     ),
     ("hot-swap", &["duration=2min", "replications=2", r#"releases[0].when=At("10s")"#]),
+    ("keep-alive-race", &["duration=20min", "replications=2"]),
     (
         "kong",
         &[

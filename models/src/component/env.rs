@@ -366,6 +366,11 @@ impl<'q> Env<'_, 'q> {
         has_led
     }
 
+    /// Records for root-cause analysis that a replica lags too much to become the leader.
+    pub(super) fn note_declined_failover(&mut self, replica: ReplicaId, lag: sim_core::Bytes, limit: sim_core::Bytes) {
+        self.requests.note_declined_failover(self.now, self.servers[replica].service, lag, limit);
+    }
+
     /// A replica gives up to lead though nobody has told it to. False if it did not lead.
     pub(super) fn step_down(&mut self, replica: ReplicaId) -> bool {
         let has_led = self.depose(replica);

@@ -16,8 +16,8 @@ use sim_core::sim::Cx;
 use sim_core::{SimDuration, Time};
 
 pub use census::{Held, Holder, Lines};
-pub use replicas::ReplicaStates;
 pub(super) use replicas::StateLog;
+pub use replicas::{DeclinedFailover, ReplicaStates};
 
 use crate::ids::{CallId, ComponentId, ReplicaId, ReplicaSetId, ServiceId, SiteId, TaskId, WorkloadId};
 use crate::network::Route;

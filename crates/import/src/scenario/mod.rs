@@ -151,12 +151,15 @@ impl System {
                 let by = field("delay", span(delay.fixed_delay_seconds));
                 fields("Latency", vec![by, field("share", share(delay.percent))])
             });
-            for what in abort.into_iter().chain(delay) {
+            let status = route.abort.as_ref().map(|abort| abort.http_status);
+            let status = status.filter(|status| matches!(status, 429 | 500..=599));
+            for (what, status) in abort.map(|what| (what, status)).into_iter().chain(delay.map(|what| (what, None))) {
                 for (_, name) in self.ways_of(route) {
                     let target = fields("", vec![field("service", text(&name))]);
                     let start = fields("At", vec![element(text("0s"))]);
-                    let fault =
-                        fields("", vec![field("what", what.clone()), field("target", target), field("when", start)]);
+                    let mut fault = vec![field("what", what.clone()), field("target", target), field("when", start)];
+                    fault.extend(status.map(|status| field("status", plain(status))));
+                    let fault = fields("", fault);
                     let hosts = route.hosts.join(", ");
                     faults.push(
                         element(fault)

@@ -78,8 +78,9 @@ impl System {
         if let Some(route) = self.mesh_route(host) {
             policies.extend(route.timeout_seconds.filter(|seconds| *seconds > 0.0).map(timeout));
             if let Some(retries) = route.retries.as_ref().filter(|retries| retries.attempts > 0) {
-                // Envoy waits a few milliseconds before it tries again.
-                policies.push(retry(retries.attempts + 1, "25ms", mesh_outcomes(retries), false));
+                // 25 ms is Envoy's base backoff.
+                let classes = Some(mesh_classes(retries)).filter(|classes| !classes.is_empty());
+                policies.extend(classes.map(|classes| retry(retries.attempts + 1, "25ms", classes, false)));
                 policies.extend(retries.per_try_timeout_seconds.filter(|seconds| *seconds > 0.0).map(timeout));
             }
         }
@@ -108,7 +109,7 @@ impl System {
         let all: u32 = ways.iter().filter_map(|(_, name)| self.workload(name)).map(|one| self.replicas(one)).sum();
         let retries = route.retries.as_ref();
         let tries = retries.map_or(1, |retries| if retries.attempts == 0 { all } else { retries.attempts.min(all) });
-        let on = retries.map_or_else(Vec::new, nginx_outcomes);
+        let on = retries.map_or_else(Vec::new, nginx_classes);
         // Each server is tried once.
         if tries > 1 && !on.is_empty() && ways.len() == 1 {
             policies.push(retry(tries, "0s", on, true));
@@ -120,34 +121,58 @@ impl System {
     }
 }
 
-fn retry(attempts: u32, first: &str, on: Vec<&'static str>, elsewhere: bool) -> Entry {
+fn retry(attempts: u32, first: &str, classes: Vec<String>, elsewhere: bool) -> Entry {
     let mut settings = vec![field("attempts", plain(attempts)), field("first", text(first))];
     if elsewhere {
         settings.push(field("elsewhere", plain(true)));
     }
-    if !on.is_empty() {
-        settings.push(field("on", list(on.into_iter().map(|outcome| element(plain(outcome))).collect())));
-    }
+    settings.push(field("retry_on", list(classes.into_iter().map(|class| element(plain(class))).collect())));
     element(fields("Retry", settings))
 }
 
-/// After what Envoy tries again; nothing said here means any failure.
-fn mesh_outcomes(retries: &Retries) -> Vec<&'static str> {
-    let is_any = retries.on.iter().any(|word| {
-        word == "5xx" || word == "gateway-error" || word.starts_with("retriable") || word.starts_with("50")
-    });
-    if is_any { Vec::new() } else { vec!["Refused", "Reset", "NoBackend"] }
+/// The class of a status that a scenario can return.
+fn status_class(status: &str) -> Option<String> {
+    status
+        .parse::<u16>()
+        .ok()
+        .filter(|status| matches!(status, 429 | 500..=599))
+        .map(|status| format!("Status({status})"))
 }
 
-/// After what nginx asks the next server.
-fn nginx_outcomes(retries: &Retries) -> Vec<&'static str> {
-    let outcomes = |word: &String| match word.as_str() {
-        "error" => &["Refused", "Reset", "Lost"][..],
-        "timeout" => &["Timeout"],
-        status if status.starts_with("http_5") => &["Error"],
-        _ => &[],
+/// The error classes of Istio's `retryOn`. gRPC statuses become the HTTP statuses that they correspond to.
+fn mesh_classes(retries: &Retries) -> Vec<String> {
+    let class = |word: &str| match word {
+        "5xx" => Some("ServerError".to_owned()),
+        "gateway-error" => Some("GatewayError".to_owned()),
+        "reset" => Some("NoResponse".to_owned()),
+        "connect-failure" | "reset-before-request" => Some("ConnectFailure".to_owned()),
+        "refused-stream" => Some("RefusedStream".to_owned()),
+        "internal" => status_class("500"),
+        "unavailable" => status_class("503"),
+        "deadline-exceeded" => status_class("504"),
+        "resource-exhausted" => status_class("429"),
+        status => status_class(status),
     };
-    let mut all: Vec<&str> = retries.on.iter().flat_map(outcomes).copied().collect();
-    all.dedup();
+    // Istio's default also has `unavailable`, which matches only gRPC responses. The protocol is not known here.
+    let default = ["connect-failure", "refused-stream"].into_iter().filter(|_| retries.on.is_empty());
+    distinct(retries.on.iter().map(String::as_str).chain(default).filter_map(class))
+}
+
+/// The error classes of nginx's `proxy_next_upstream`.
+fn nginx_classes(retries: &Retries) -> Vec<String> {
+    distinct(retries.on.iter().filter_map(|word| match word.as_str() {
+        "error" => Some("ConnectionError".to_owned()),
+        "timeout" => Some("Timeout".to_owned()),
+        other => other.strip_prefix("http_").and_then(status_class),
+    }))
+}
+
+fn distinct(classes: impl Iterator<Item = String>) -> Vec<String> {
+    let mut all = Vec::new();
+    for class in classes {
+        if !all.contains(&class) {
+            all.push(class);
+        }
+    }
     all
 }

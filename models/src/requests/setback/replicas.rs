@@ -3,11 +3,12 @@
 //! The states are read with the census, and then at every sample until all replicas serve again. Only changes are kept.
 //! A state that starts and ends between two samples is missed.
 
-use sim_core::Time;
+use sim_core::{Bytes, Time};
 
 use crate::ids::{ReplicaId, ServiceId};
 use crate::kubernetes::cluster::{Container, PodState};
 use crate::place::Reachability;
+use crate::requests::Requests;
 use crate::service::{Replica, Service};
 use crate::support::table::Id;
 use crate::world::World;
@@ -39,6 +40,20 @@ pub struct ReplicaStates {
     pub leaderless: u32,
 }
 
+/// A database replica that declined to become the primary, because it lags by more than the limit for a failover.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct DeclinedFailover {
+    /// When it was offered the leader lock.
+    pub at: Time,
+    /// The service that it belongs to.
+    pub service: ServiceId,
+    /// How far it was behind the position that the former primary last published.
+    pub lag: Bytes,
+    /// The maximum lag on failover.
+    pub limit: Bytes,
+}
+
 /// The history of the [`ReplicaStates`] of all services.
 #[derive(Clone, Debug, Default)]
 pub(in crate::requests) struct StateLog {
@@ -47,6 +62,7 @@ pub(in crate::requests) struct StateLog {
     latest: Vec<ReplicaStates>,
     /// The requests that each replica had started at the latest reading.
     started: Vec<u64>,
+    declined: Vec<DeclinedFailover>,
 }
 
 impl StateLog {
@@ -55,7 +71,18 @@ impl StateLog {
     }
 }
 
+impl Requests {
+    pub(crate) fn note_declined_failover(&mut self, at: Time, service: ServiceId, lag: Bytes, limit: Bytes) {
+        self.states.declined.push(DeclinedFailover { at, service, lag, limit });
+    }
+}
+
 impl World {
+    /// Returns the occasions on which a replica was too far behind to become the primary, in time order.
+    pub fn declined_failovers(&self) -> &[DeclinedFailover] {
+        &self.requests.states.declined
+    }
+
     /// Returns each change in the states of a service's replicas, in time order. States are sampled only while calls
     /// fail, requests are slow or messages wait, and then until they are normal again.
     pub fn replica_states(&self) -> &[(Time, ServiceId, ReplicaStates)] {

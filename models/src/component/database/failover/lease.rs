@@ -71,6 +71,11 @@ impl LeaderRace {
         }
     }
 
+    /// The largest lag with which a replica accepts the lock.
+    pub(crate) fn maximum_lag(&self) -> Bytes {
+        self.maximum_lag
+    }
+
     /// When the former leader last published its log position.
     pub(crate) fn published_at(&self) -> Time {
         self.published_at

@@ -352,7 +352,7 @@ impl Replicate for Led {
         }
     }
 
-    fn accepts_lock(&mut self, env: &Env<'_, '_>, members: &Members, copy: CopyId, record_size: Bytes) -> bool {
+    fn accepts_lock(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId, record_size: Bytes) -> bool {
         let (now, leader) = (env.now, self.copies.leader());
         if leader == Some(copy) {
             return true;
@@ -370,7 +370,11 @@ impl Replicate for Led {
         let ahead: Vec<CopyId> = self.copies.ids().filter(is_ahead).collect();
         let published_at = self.start_race(now).published_at();
         let lag = missing.saturating_sub(self.copies.written_after(published_at));
-        self.start_race(now).accepts(now, copy, lag.saturating_mul(record_size.count()), &ahead)
+        let (lag, race) = (lag.saturating_mul(record_size.count()), self.start_race(now));
+        if let Some(member) = members.get(copy).filter(|_| lag > race.maximum_lag().count()) {
+            env.note_declined_failover(member.replica, Bytes::new(lag), race.maximum_lag());
+        }
+        race.accepts(now, copy, lag, &ahead)
     }
 
     fn take_emptied(&mut self) -> bool {

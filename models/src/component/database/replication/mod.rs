@@ -92,7 +92,7 @@ pub trait Replicate: DynClone {
 
     /// Called when a store offers the leader lock to a replica. Returns whether it accepts. Each write adds
     /// `record_size` to the log.
-    fn accepts_lock(&mut self, _env: &Env<'_, '_>, _members: &Members, _copy: CopyId, _record_size: Bytes) -> bool {
+    fn accepts_lock(&mut self, _env: &mut Env<'_, '_>, _members: &Members, _copy: CopyId, _record_size: Bytes) -> bool {
         true
     }
 
