@@ -36,6 +36,9 @@ pub struct System {
     pub ignored_kinds: BTreeMap<String, u32>,
     /// What is wrong in the files, or left out.
     pub notes: Vec<Note>,
+    /// The container of each `ContainerResource` metric, by the indices of its autoscaler and of the metric.
+    #[serde(skip)]
+    pub(crate) metric_containers: BTreeMap<(usize, usize), String>,
     /// The workload that runs nginx.
     #[serde(skip)]
     pub(crate) proxy: Option<String>,
@@ -64,7 +67,10 @@ pub struct Workload {
     /// What selectors find its pods by.
     #[serde(skip)]
     pub(crate) labels: BTreeMap<String, String>,
-    /// The image of its first container.
+    /// The containers of a Kubernetes pod template with their roles, including init containers.
+    #[serde(skip)]
+    pub(crate) members: Vec<crate::kubernetes::Member>,
+    /// The image of its main container.
     #[serde(skip)]
     pub(crate) image: String,
     #[serde(skip)]
@@ -582,15 +588,19 @@ impl System {
     }
 }
 
-impl Workload {
-    /// What its containers request in all, if any of them says so.
-    pub(crate) fn requests(&self, of: impl Fn(&Resources) -> Option<f64>) -> Option<f64> {
-        self.containers.iter().filter_map(|one| of(&one.requests)).reduce(|sum, more| sum + more)
+impl Container {
+    /// Its limits, without those of zero, which mean no limit.
+    pub(crate) fn effective_limits(&self) -> Resources {
+        let positive = |limit: Option<f64>| limit.filter(|limit| *limit > 0.0);
+        Resources { cpu_millis: positive(self.limits.cpu_millis), memory_bytes: positive(self.limits.memory_bytes) }
     }
 
-    /// The most that it gets; one container without a limit leaves it without any.
-    pub(crate) fn limits(&self, of: impl Fn(&Resources) -> Option<f64>) -> Option<f64> {
-        let limits: Option<Vec<f64>> = self.containers.iter().map(|one| of(&one.limits)).collect();
-        limits?.into_iter().reduce(|sum, more| sum + more)
+    /// Whether it has a request for `cpu` or for `memory`.
+    pub(crate) fn has_request(&self, resource: &str) -> bool {
+        match resource {
+            "cpu" => self.requests.cpu_millis.is_some(),
+            "memory" => self.requests.memory_bytes.is_some(),
+            _ => false,
+        }
     }
 }

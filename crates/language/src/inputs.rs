@@ -88,6 +88,7 @@ impl Inputs {
                 });
             }
             work.extend(service.pod.pull.iter().chain(&service.pod.startup).chain(&service.routing.endpoint_lag));
+            work.extend(service.pod.containers.iter().flat_map(|one| one.work.iter().chain(&one.startup)));
         }
         work.extend(scenario.cluster.iter().map(|cluster| &cluster.endpoint_lag));
         let versions = scenario.releases.iter().map(|release| &release.version);

@@ -28,7 +28,9 @@ impl Settings for Crash {
 impl Disrupt for Crash {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
         for &pod in injection.pods() {
-            world.crash(cx, pod, Cause::Killed);
+            if let Some(container) = world.cluster.targeted_container(injection.fault(), pod) {
+                world.crash_container(cx, pod, container, Cause::Killed);
+            }
         }
     }
 }

@@ -10,8 +10,8 @@ use sim_core::{SimDuration, Time};
 
 use super::{Replica, ReplicaSettings, Servers, ServiceSettings};
 use crate::chaos::{ClockSkew, Script};
-use crate::ids::{InjectionId, PodId, ReplicaId, TaskId};
-use crate::kubernetes::cluster::Container;
+use crate::ids::{FaultId, InjectionId, PodId, ReplicaId, TaskId};
+use crate::kubernetes::cluster::MAIN;
 use crate::kubernetes::incident::Cause;
 use crate::world::{Due, Event, World};
 
@@ -190,18 +190,31 @@ impl Replica {
 }
 
 impl World {
-    /// An injection does something to a pod's replica.
-    pub(crate) fn add_effect(&mut self, cx: &mut Cx<'_, World>, pod: PodId, injection: InjectionId, effect: Effect) {
-        let Some(id) = self.cluster[pod].replica else { return };
+    /// Applies an effect to the container of a pod that the injection's fault targets.
+    pub(crate) fn add_effect(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        pod: PodId,
+        (fault, injection): (FaultId, InjectionId),
+        effect: Effect,
+    ) {
+        let (Some(id), Some(container)) = (self.cluster[pod].replica, self.cluster.targeted_container(fault, pod))
+        else {
+            return;
+        };
+        if container != MAIN {
+            return self.cluster.add_sidecar_effect(cx, &self.servers, (pod, container), injection, effect);
+        }
         let replica = &mut self.servers[id];
         let base = replica.settings;
         replica.condition.get_or_insert_with(|| Box::new(Condition::new(base))).effects.push((injection, effect));
         self.reassess(cx, id);
     }
 
-    /// An injection lets go of a pod's replica.
+    /// Removes the effects of an injection from the containers of a pod.
     pub(crate) fn remove_effects(&mut self, cx: &mut Cx<'_, World>, pod: PodId, injection: InjectionId) {
         let Some(id) = self.cluster[pod].replica else { return };
+        self.cluster.remove_sidecar_effects(cx, &self.servers, pod, injection);
         let Some(condition) = &mut self.servers[id].condition else { return };
         condition.effects.retain(|(by, _)| *by != injection);
         self.reassess(cx, id);
@@ -258,13 +271,12 @@ impl World {
         self.agenda.extend(later);
     }
 
-    /// Workers that were free take up what has come meanwhile; a TERM that has come is heard.
+    /// Starts the requests that arrived during a pause, and handles a pending SIGTERM.
     fn take_up_waiting(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId) {
         while self.take_up_next(cx, id) {}
         let Some(pod) = self.servers[id].pod else { return };
-        let record = &self.cluster[pod];
-        if record.container == Container::Stopping && record.ending.is_some_and(|ending| ending.term <= cx.now) {
-            self.term(cx, pod);
+        if self.cluster[pod].containers[MAIN].is_signalled(cx.now) {
+            self.term(cx, pod, MAIN);
         }
     }
 }

@@ -28,6 +28,9 @@ impl Assembly<'_> {
             if let Some(status) = self.scenario.faults.get(index).and_then(|fault| fault.status) {
                 world.set_fault_status(id, status);
             }
+            if let Some(container) = &strike.target.container {
+                world.set_target_container(id, container);
+            }
         }
         if self.scenario.guard {
             world.guard_chaos();

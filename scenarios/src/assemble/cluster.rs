@@ -1,16 +1,18 @@
 //! Adds the control plane, replica sets, autoscalers and probes to a world.
 
-use language::schema::{ControlPlane, Group, RaftGroup, Service};
+use language::schema::{ControlPlane, Group, Pod, PodContainer, RaftGroup, Service};
 use models::cluster::{self, ClusterSettings, Needs, ProbeCheck, ProbeTemplate, Source, Template};
 use models::council::CouncilSettings;
 use models::cpu::CpuSettings;
 use models::place::{NodeId, Place, RegionId, ZoneId};
+use models::pod::container::ContainerTemplate;
+use models::pod::termination::Termination;
 use models::raft::group::GroupSettings;
 use models::requests::plan::SiteId;
 use models::scale::{Autoscaler, Scale, ScaleSurroundings, Signal};
 use models::service::ServiceId;
 use models::world::World;
-use sim_core::SimDuration;
+use sim_core::{Distribution, SimDuration};
 
 use super::Assembly;
 
@@ -77,6 +79,8 @@ impl Assembly<'_> {
         let mut cpu = CpuSettings::default();
         (cpu.limit, cpu.cores, cpu.warm_up) = (pod.cpu_limit, service.cores, pod.warm_up);
         world.set_cpu(id, cpu);
+        let others = pod.containers.iter().map(|container| self.container(container, &pod)).collect();
+        world.set_containers(id, (service.main_container(name), pod.cpu, pod.memory), others);
         for (number, group) in service.all_groups().into_iter().enumerate() {
             let replica_set = world.add_replica_set(id, group.replicas, self.template(service, &group, sites));
             if let Some(stateful) = service.stateful {
@@ -90,6 +94,24 @@ impl Assembly<'_> {
                 world.set_autoscaler(replica_set, scale, sources);
             }
         }
+    }
+
+    fn container(&self, container: &PodContainer, pod: &Pod) -> ContainerTemplate {
+        let sampler = |distribution: &Distribution| distribution.sampler(&self.inputs.recordings);
+        let mut template = ContainerTemplate::default();
+        template.name.clone_from(&container.name);
+        template.kind = container.kind;
+        (template.cpu, template.cpu_limit) = (container.cpu_request(), container.cpu_limit);
+        (template.memory, template.memory_limit) = (container.memory_request(), container.memory_limit);
+        template.usage = container.usage;
+        (template.work, template.threads) = (container.work.as_ref().map(sampler), container.thread_count());
+        (template.startup, template.startup_busy) = (container.startup.as_ref().map(sampler), container.startup_busy);
+        template.failure_rate = container.failure_rate.fraction();
+        template.needs = container.needs.iter().map(|name| self.layout.service(name)).collect();
+        template.probes = container.all_probes().map(|(_, kind, settings)| (kind, settings.clone())).collect();
+        template.termination =
+            Termination { pre_stop: container.pre_stop, on_term: container.on_term, ..pod.termination };
+        template
     }
 
     /// What the pods of a group have in common.

@@ -99,7 +99,11 @@ impl Assembly<'_> {
         ClassSpec {
             labels,
             priority: pod.priority,
-            requests: Requests { cpu: pod.cpu, memory: pod.memory, extended: gpus.into_iter().collect() },
+            requests: Requests {
+                cpu: pod.effective_cpu(),
+                memory: pod.effective_memory(),
+                extended: gpus.into_iter().collect(),
+            },
             node_affinity: self.node_affinity(service, group, pod),
             tolerations: pod.tolerations.clone(),
             pod_affinity: PodAffinity { required: near, preferred: preferred_near },

@@ -7,6 +7,7 @@ mod chaos;
 mod checks;
 mod cluster;
 mod connections;
+mod containers;
 mod cpu;
 mod derived;
 mod expectations;
@@ -152,6 +153,12 @@ pub(crate) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
         list.extend(connections::metrics(scenario, measure, models::service::ServiceId(index as u16), name));
         list.extend(waits(name, meter));
         list.extend(cluster::service(layout, replication, index));
+        list.extend(containers::metrics(
+            scenario,
+            replication,
+            models::service::ServiceId(index as u16),
+            (name, service),
+        ));
         let replicas = replication.replicas.get(index).map_or(&[][..], Vec::as_slice);
         if replicas.len() <= REPLICAS_LISTED && !scenario.has_cluster() {
             list.extend(replicas.iter().enumerate().flat_map(|(number, &(taken, working))| {

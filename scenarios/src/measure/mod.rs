@@ -12,6 +12,7 @@
 pub(crate) mod chaos;
 pub(crate) mod cluster;
 mod connections;
+mod containers;
 mod cpu;
 mod finish;
 pub(crate) mod objective;
@@ -98,6 +99,7 @@ pub struct Measure {
     setbacks_now: SetbackStep,
     cpu: cpu::CpuHistory,
     connections: connections::ConnectionHistory,
+    containers: containers::ContainerHistory,
 }
 
 /// Counts and latencies of one stream of requests, cut into steps and sections.
@@ -420,6 +422,7 @@ impl Measure {
             setbacks_now: SetbackStep::default(),
             cpu: Vec::new(),
             connections: Vec::new(),
+            containers: containers::ContainerHistory::new(),
         }
     }
 
@@ -443,6 +446,7 @@ impl Measure {
         self.read_replica_states(world);
         self.cpu = cpu::by_service(world);
         self.connections = connections::by_service(world);
+        self.containers = containers::by_container(world, now);
         for (component, reading, taken) in world.unfinished(now) {
             self.components[usize::from(component.0)][usize::from(reading)].conclude(taken);
         }

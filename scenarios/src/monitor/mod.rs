@@ -129,6 +129,8 @@ struct Deployed {
 #[derive(Clone, Debug, Default)]
 struct Service {
     name: String,
+    /// The name of its main container.
+    container: String,
     running: u64,
     /// By replica set: pods wanted, there, ready.
     sets: BTreeMap<ReplicaSetId, [u32; 3]>,
@@ -165,6 +167,11 @@ impl Monitor {
             all: 0,
             left: Vec::new(),
         };
+        let service = |(name, settings): (&String, &language::schema::Service)| Service {
+            name: name.clone(),
+            container: settings.main_container(name).to_owned(),
+            ..Service::default()
+        };
         let (late, programs, calls, expired, seen) = Default::default();
         Monitor {
             alerts: watch.names().map(str::to_owned).collect(),
@@ -174,7 +181,7 @@ impl Monitor {
             scrape_next: Time::ZERO + settings.scrape_interval,
             late,
             endpoints: endpoints.collect(),
-            services: services.keys().map(|name| Service { name: name.clone(), ..Service::default() }).collect(),
+            services: services.iter().map(service).collect(),
             pods: layout.pods.iter().map(|pods| (usize::from(pods.service.0), pods.name.replace(' ', "-"))).collect(),
             programs,
             calls,
@@ -254,7 +261,7 @@ impl Monitor {
             scrape.sample("up", &own, f64::from(u8::from(is_up)));
             let Some(program) = self.programs.get(pod.replica.number() as usize).filter(|_| is_up) else { continue };
             let seconds = pod.worked.saturating_sub(program.worked_before) as f64 / 1e9;
-            let container = [&own[..], &[("container", job)]].concat();
+            let container = [&own[..], &[("container", &*self.services[*service].container)]].concat();
             scrape.sample("container_cpu_usage_seconds_total", &container, seconds);
             if let Some(usage) = world.cpu_usage(pod.replica).filter(|usage| usage.periods > 0) {
                 scrape.sample("container_cpu_cfs_periods_total", &container, usage.periods as f64);
@@ -263,6 +270,10 @@ impl Monitor {
             for (endpoint, counts) in &program.answered {
                 scrape.requests(&[&own[..], &[("handler", &*self.endpoints[*endpoint].1)]].concat(), counts);
             }
+        }
+        for status in world.container_statuses(now).filter(|_| answers("kube-state-metrics")) {
+            let (service, name) = &self.pods[usize::from(status.replica_set.0)];
+            scrape.container(&self.services[*service], &format!("{name}-{}", status.serial), &status);
         }
         for (service, handler, unanswered) in &self.endpoints {
             let job = &*self.services[*service].name;

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use language::schema::BOUNDS_MILLIS;
+use models::cluster::ContainerStatus;
 use models::outcome::Outcome;
 use models::rollout::Reason;
 use monitoring::series::{SeriesId, Store};
@@ -50,6 +51,23 @@ impl Scrape<'_> {
         }
         self.sample("http_request_duration_seconds_sum", own, counts.sum_nanos as f64 / 1e9);
         self.sample("http_request_duration_seconds_count", own, answers as f64);
+    }
+
+    /// The restarts of a container and, unless it is the main container, its CPU usage.
+    pub(super) fn container(&mut self, service: &Service, pod: &str, status: &ContainerStatus<'_>) {
+        let own = [("container", status.name.unwrap_or(&service.container)), ("namespace", "default")];
+        let restarts = match status.is_init {
+            true => "kube_pod_init_container_status_restarts_total",
+            false => "kube_pod_container_status_restarts_total",
+        };
+        self.sample(restarts, &[&own[..], &[("pod", pod)]].concat(), status.restarts.into());
+        let Some(usage) = status.cpu else { return };
+        let labels = [&own[..], &[("job", &*service.name), ("instance", pod)]].concat();
+        self.sample("container_cpu_usage_seconds_total", &labels, usage.used);
+        if usage.periods > 0 {
+            self.sample("container_cpu_cfs_periods_total", &labels, usage.periods as f64);
+            self.sample("container_cpu_cfs_throttled_periods_total", &labels, usage.throttled_periods as f64);
+        }
     }
 
     /// How many pods there are and shall be.

@@ -3,12 +3,14 @@
 //! Objects refer to each other by label and name within a namespace, so all are collected before references are
 //! resolved. Defaults are those of the API server. Secrets are never read, so that they cannot end up in a scenario.
 
+mod containers;
 mod mesh;
 mod rollout;
 mod scaling;
 mod stateful;
 mod workload;
 
+pub(crate) use containers::{Member, Role};
 pub(crate) use rollout::{BY_REPLICA_COUNT, is_stuck};
 pub(crate) use stateful::{Reach, Stateful, StorageClass, Volume};
 

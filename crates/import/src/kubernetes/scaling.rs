@@ -1,9 +1,9 @@
 //! Reads HorizontalPodAutoscalers and PodDisruptionBudgets, with the API server's defaults.
 
 use super::workload::time;
-use super::{Object, labels, selected};
+use super::{Object, Role, labels, selected};
 use crate::Reading;
-use crate::system::{Autoscaler, Behavior, Budget, Metric, Pace, Rules, System, Target};
+use crate::system::{Autoscaler, Behavior, Budget, Metric, Pace, Rules, System, Target, Workload};
 use crate::yaml::{Node, Wrong};
 
 /// Reads a HorizontalPodAutoscaler of any version.
@@ -13,7 +13,12 @@ pub(super) fn autoscaler(object: &Object<'_>, reading: &mut Reading) -> Result<(
     let target = reading.called(&spec.at("scaleTargetRef.name").text_or(""), &object.namespace());
     let mut metrics = Vec::new();
     for node in spec.key("metrics").items()? {
-        metrics.extend(metric(node)?);
+        let Some(metric) = metric(node)? else { continue };
+        if metric.kind == "ContainerResource" {
+            let at = (reading.system.autoscalers.len(), metrics.len());
+            reading.system.metric_containers.insert(at, node.at("containerResource.container").text_or(""));
+        }
+        metrics.push(metric);
     }
     if metrics.is_empty() {
         // Version 1 knows nothing else; and where no version says anything it is 80 %.
@@ -34,7 +39,7 @@ pub(super) fn autoscaler(object: &Object<'_>, reading: &mut Reading) -> Result<(
     Ok(())
 }
 
-/// Says what is wrong with an autoscaler in this company.
+/// Notes what keeps an autoscaler from working. It must be the next one to be added to the system.
 fn judge(autoscaler: &Autoscaler, system: &mut System) {
     let Autoscaler { name, target, metrics, .. } = autoscaler;
     if system.workload(target).is_none() {
@@ -44,26 +49,13 @@ fn judge(autoscaler: &Autoscaler, system: &mut System) {
         system.note(name, format!("not autoscaled: the autoscaler {name} has the same name but targets {target}"));
     }
     let Some(workload) = system.workload(target) else { return };
-    let requests =
-        [("cpu", workload.requests(|one| one.cpu_millis)), ("memory", workload.requests(|one| one.memory_bytes))];
-    for metric in metrics {
-        let is_requested = requests.iter().any(|(resource, sum)| metric.metric == *resource && sum.is_some());
-        if metric.kind == "Resource" && metric.target.average_utilization.is_some() && !is_requested {
-            let what = &metric.metric;
-            system.note(
-                target,
-                format!(
-                    "the autoscaler {name} targets {what} utilisation, which has no effect without a {what} request"
-                ),
-            );
-        } else if !matches!(metric.kind.as_str(), "Resource" | "ContainerResource") {
-            let what = &metric.metric;
-            system.note(
-                target,
-                format!("the autoscaler {name} uses the metric {what}, which needs a source; the files define none"),
-            );
-        }
-    }
+    let flaw = |(index, metric): (usize, &Metric)| {
+        let container = system.metric_containers.get(&(system.autoscalers.len(), index));
+        let flaw = workload.unusable(metric, container.map(String::as_str));
+        Some(format!("the autoscaler {name} {}", flaw.or_else(|| workload.failing(metric))?))
+    };
+    let flaws: Vec<String> = metrics.iter().enumerate().filter_map(flaw).collect();
+    flaws.into_iter().for_each(|flaw| system.note(target, flaw));
     let others = system.autoscalers.iter().filter(|other| other.target == *target).map(|other| other.name.as_str());
     let all: Vec<&str> = others.chain([name.as_str()]).collect();
     if all.len() > 1 {
@@ -72,6 +64,38 @@ fn judge(autoscaler: &Autoscaler, system: &mut System) {
             target,
             format!("several autoscalers target this workload and conflict: {all}; only the first is imported"),
         );
+    }
+}
+
+impl Workload {
+    /// Why a metric of an autoscaler cannot be imported, if it cannot. `container` is that of a `ContainerResource`.
+    pub(crate) fn unusable(&self, metric: &Metric, container: Option<&str>) -> Option<String> {
+        let what = metric.metric.as_str();
+        if !metric.kind.ends_with("Resource") || !matches!(what, "cpu" | "memory") {
+            return Some(format!("uses the metric {what}, which needs a source; the files define none"));
+        }
+        let named = container.map(|name| self.running(name).ok_or(name));
+        let (measured, is_main) = match named {
+            None => (self.main(), true),
+            Some(Ok(member)) => (Some(&member.container), member.role == Role::Main),
+            Some(Err(name)) => return Some(format!("measures the container {name:?}, which the pods do not run")),
+        };
+        if metric.target.average_utilization.is_some() && !measured.is_some_and(|one| one.has_request(what)) {
+            return Some(format!("targets {what} utilisation, which has no effect without a {what} request"));
+        }
+        let is_unknown =
+            what == "memory" && is_main && measured.is_none_or(|one| one.effective_limits().memory_bytes.is_none());
+        is_unknown.then(|| "scales on memory, which is modelled only with a memory limit; not imported".to_owned())
+    }
+
+    /// Why an imported metric will always fail, if it will.
+    fn failing(&self, metric: &Metric) -> Option<String> {
+        let what = &metric.metric;
+        let mut sidecars =
+            self.members.iter().filter(|member| member.role != Role::Init).map(|member| &member.container);
+        let needs_all = metric.kind == "Resource" && metric.target.average_utilization.is_some();
+        let name = &sidecars.find(|sidecar| needs_all && !sidecar.has_request(what))?.name;
+        Some(format!("targets {what} utilisation, which has no effect because container {name} has no {what} request"))
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::containers::{Role, members};
 use super::{Object, is_together, labels, rollout};
 use crate::Reading;
 use crate::addresses::Address;
@@ -38,17 +39,17 @@ pub(super) fn workload(object: &Object<'_>, reading: &mut Reading) -> Result<(),
         ..Workload::default()
     };
     let containers = pod.key("containers").items()?;
-    for node in containers {
-        workload.containers.push(container(node, &workload.name, &mut reading.system)?);
-        let pre_stop = node.at("lifecycle.preStop");
-        workload.pre_stop_seconds = hook(pre_stop)?.max(workload.pre_stop_seconds);
+    workload.members = members(spec.key("template"), &workload.name, &mut reading.system)?;
+    for member in workload.members.iter().filter(|member| matches!(member.role, Role::Main | Role::Sidecar)) {
+        workload.containers.push(member.container.clone());
+        workload.pre_stop_seconds = member.pre_stop_seconds.max(workload.pre_stop_seconds);
     }
-    workload.image = containers.first().map_or_else(String::new, |container| container.key("image").text_or(""));
+    workload.image = workload.main_member().map_or_else(String::new, |main| main.image.clone());
     for node in containers.iter().chain(pod.key("initContainers").items()?) {
         addresses(node, &workload, reading)?;
     }
     let system = &mut reading.system;
-    if workload.requests(|one| one.cpu_millis).is_none() && !containers.is_empty() {
+    if workload.main().is_some_and(|main| !main.has_request("cpu")) {
         system.note(&workload.name, "no CPU request is set");
     }
     if ["affinity", "nodeSelector", "tolerations", "topologySpreadConstraints"]
@@ -82,11 +83,13 @@ impl Workload {
         for address in reading.addresses.iter_mut().filter(|address| address.from == deployment) {
             address.from.clone_from(&self.name);
         }
-        let Workload { labels, image, containers, termination_grace_period_seconds, pre_stop_seconds, .. } = theirs;
+        let Workload { labels, image, containers, members, termination_grace_period_seconds, pre_stop_seconds, .. } =
+            theirs;
         *self = Workload {
             labels,
             image,
             containers,
+            members,
             termination_grace_period_seconds,
             pre_stop_seconds,
             ..std::mem::take(self)
@@ -117,7 +120,7 @@ fn strategy(kind: &str, spec: &Node) -> Result<Strategy, Wrong> {
     })
 }
 
-fn container(node: &Node, workload: &str, system: &mut System) -> Result<Container, Wrong> {
+pub(super) fn container(node: &Node, workload: &str, system: &mut System) -> Result<Container, Wrong> {
     let resources = |node: &Node| -> Result<Resources, Wrong> {
         Ok(Resources {
             cpu_millis: node.key("cpu").read("a CPU quantity, such as 500m", quantity)?.map(millis),
@@ -165,15 +168,19 @@ fn probe(node: &Node) -> Result<Probe, Wrong> {
     })
 }
 
-/// How long the hook before the end takes: known where it sleeps.
-fn hook(node: &Node) -> Result<f64, Wrong> {
-    if let Some(slept) = time(node.at("sleep.seconds"))? {
-        return Ok(slept);
-    }
-    let words: Vec<&str> =
-        node.at("exec.command").items()?.iter().filter_map(Node::text).flat_map(str::split_whitespace).collect();
-    let slept = words.iter().skip_while(|word| **word != "sleep").nth(1);
-    Ok(slept.and_then(|word| seconds(word.trim_matches(['"', '\'', ';']))).unwrap_or(0.0))
+/// The duration of a lifecycle hook, which is known only if it sleeps.
+pub(super) fn hook(node: &Node) -> Result<f64, Wrong> {
+    let command = node.at("exec.command");
+    command.items()?;
+    Ok(time(node.at("sleep.seconds"))?.or_else(|| sleep(&[command])).unwrap_or(0.0))
+}
+
+/// The seconds of the first `sleep` in a command line, given as lists of arguments.
+pub(super) fn sleep(lists: &[&Node]) -> Option<f64> {
+    let arguments = lists.iter().flat_map(|list| list.items().unwrap_or_default());
+    let words = arguments.filter_map(Node::text).flat_map(str::split_whitespace);
+    let duration = words.skip_while(|word| word.rsplit('/').next() != Some("sleep")).nth(1)?;
+    seconds(duration.trim_matches(['"', '\'', ';']))
 }
 
 /// Remembers what a container is told in variables and arguments: other workloads' addresses may be among it.

@@ -5,6 +5,7 @@
 //! as placeholders marked `// guess`, with values low enough not to overload the system. Notes from the readers become
 //! comments above the affected service.
 
+mod containers;
 mod customers;
 mod release;
 mod scaling;

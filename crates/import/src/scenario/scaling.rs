@@ -1,17 +1,54 @@
 //! Writes a service's `autoscaler` and its PodDisruptionBudget (`budget`).
 
 use crate::ron::{Entry, Ron, element, field, fields, list, plain, text};
-use crate::system::{Autoscaler, Rules, System, Workload};
+use crate::system::{Autoscaler, Metric, Rules, System, Workload};
 use crate::units::quantity;
 
-use super::service::kept;
+use super::service::{bytes, cores, kept};
 use super::span;
 
 impl System {
     /// The first autoscaler of a workload, if it can work here.
     pub(super) fn autoscaler(&self, workload: &Workload) -> Option<&Autoscaler> {
         let scaler = self.autoscalers.iter().find(|scaler| scaler.target == workload.name)?;
-        (!targets(scaler, workload).is_empty()).then_some(scaler)
+        (!self.resource_targets(workload).is_empty()).then_some(scaler)
+    }
+
+    /// The metrics of a workload's first autoscaler that can be imported, each with its container if it has one.
+    pub(super) fn metrics(&self, workload: &Workload) -> Vec<(&Metric, Option<&str>)> {
+        let Some(at) = self.autoscalers.iter().position(|one| one.target == workload.name) else { return Vec::new() };
+        let container = |index| self.metric_containers.get(&(at, index)).map(String::as_str);
+        let all = self.autoscalers[at].metrics.iter().enumerate().map(|(index, metric)| (metric, container(index)));
+        all.filter(|(metric, container)| workload.unusable(metric, *container).is_none()).collect()
+    }
+
+    /// The CPU and memory targets of a workload's first autoscaler.
+    fn resource_targets(&self, workload: &Workload) -> Vec<Entry> {
+        let (mut all, mut listed, mut short) = (Vec::new(), Vec::new(), Vec::new());
+        for (metric, container) in self.metrics(workload) {
+            let is_cpu = metric.metric == "cpu";
+            let average = metric.target.average_value.as_deref().and_then(quantity);
+            let target = match (metric.target.average_utilization, average) {
+                (Some(percent), _) if container.is_none() && !short.contains(&is_cpu) => {
+                    short.push(is_cpu);
+                    all.push(field(&metric.metric, text(format!("{percent}%"))));
+                    continue;
+                }
+                (Some(percent), _) => field("utilization", text(format!("{percent}%"))),
+                (None, Some(value)) => field("average", if is_cpu { cores(value * 1e3) } else { bytes(value) }),
+                (None, None) => continue,
+            };
+            let variant = match (container.is_some(), is_cpu) {
+                (false, true) => "Cpu",
+                (false, false) => "Memory",
+                (true, true) => "ContainerCpu",
+                (true, false) => "ContainerMemory",
+            };
+            let container = container.map(|name| field("container", text(name)));
+            listed.push(element(fields(variant, container.into_iter().chain([target]).collect())));
+        }
+        all.extend((!listed.is_empty()).then(|| field("metrics", list(listed))));
+        all
     }
 
     pub(super) fn scaling(&self, workload: &Workload) -> Vec<Entry> {
@@ -19,7 +56,7 @@ impl System {
         if let Some(scaler) = self.autoscaler(workload) {
             let most = scaler.max_replicas.max(scaler.min_replicas);
             let mut settings = vec![field("min", plain(scaler.min_replicas.max(1))), field("max", plain(most.max(1)))];
-            settings.extend(targets(scaler, workload));
+            settings.extend(self.resource_targets(workload));
             let (up, down) = (&scaler.behavior.scale_up, &scaler.behavior.scale_down);
             let up = (!is_default(up, 0.0, 2)).then(|| field("scale_up", rules(up)));
             let down = (!is_default(down, 300.0, 1)).then(|| field("scale_down", rules(down)));
@@ -36,39 +73,6 @@ impl System {
         }
         all
     }
-}
-
-/// What an autoscaler goes by, as far as it is known here: processor and memory, each as a share of what is requested,
-/// or so much a pod.
-fn targets(scaler: &Autoscaler, workload: &Workload) -> Vec<Entry> {
-    let mut all = Vec::new();
-    let mut averages = Vec::new();
-    for metric in scaler.metrics.iter().filter(|metric| metric.kind.ends_with("Resource")) {
-        let requested = match metric.metric.as_str() {
-            "cpu" => workload.requests(|one| one.cpu_millis),
-            "memory" => workload.requests(|one| one.memory_bytes),
-            _ => continue,
-        };
-        let average = metric.target.average_value.as_deref().and_then(quantity);
-        match (metric.target.average_utilization, average) {
-            (Some(percent), _) if requested.is_some() => {
-                all.push(field(&metric.metric, text(format!("{percent}%"))));
-            }
-            (None, Some(value)) if metric.metric == "cpu" => {
-                let cores = text(sim_core::Cores::milli((value * 1e3) as u64).to_string());
-                averages.push(element(fields("Cpu", vec![field("average", cores)])));
-            }
-            (None, Some(value)) => {
-                let size = text(sim_core::Bytes::new(value as u64).to_string());
-                averages.push(element(fields("Memory", vec![field("average", size)])));
-            }
-            _ => {}
-        }
-    }
-    if !averages.is_empty() {
-        all.push(field("metrics", list(averages)));
-    }
-    all
 }
 
 /// Whether rules are those that the API server fills in: the first `paces` of four pods and all pods, each 15 s.

@@ -4,7 +4,7 @@ use sim_core::{Bytes, Cores};
 
 use super::{Graph, amount, number, span, work};
 use crate::ron::{Entry, Ron, element, entry, field, fields, list, map, plain, text};
-use crate::system::{Call, Probe, System, Upstream, Workload};
+use crate::system::{Call, Container, Probe, System, Upstream, Workload};
 
 impl System {
     /// How many pods there are when the run begins: an autoscaler keeps its minimum.
@@ -36,14 +36,15 @@ impl System {
             None if replicas > 1 => all.push(field("replicas", plain(replicas))),
             None => {}
         }
-        let cpu_limit = workload.limits(|one| one.cpu_millis);
+        let limits = workload.main().map(Container::effective_limits).unwrap_or_default();
+        let cpu_limit = limits.cpu_millis;
         if let Some(limit) = cpu_limit {
             // All requests share what the limit leaves, however many there are.
             let cores = (limit / 1e3).ceil().max(1.0);
             let sharing = fields("Sharing", vec![field("cores", plain(cores))]);
             all.extend([field("workers", plain("None")), field("discipline", sharing)]);
         }
-        if let Some(limit) = workload.limits(|one| one.memory_bytes) {
+        if let Some(limit) = limits.memory_bytes {
             let none = || text("0B");
             let memory = vec![field("base", none()), field("per_request", none()), field("limit", bytes(limit))];
             all.push(field("memory", fields("", memory)));
@@ -52,14 +53,7 @@ impl System {
         if !pod.is_empty() {
             all.push(field("pod", fields("", pod)));
         }
-        let probes = ["startup", "liveness", "readiness"].iter().filter_map(|kind| {
-            let probe = workload.containers.iter().find_map(|container| container.probes.get(kind))?;
-            Some(field(kind, fields("", probe_settings(probe))))
-        });
-        let probes: Vec<Entry> = probes.collect();
-        if !probes.is_empty() {
-            all.push(field("probes", fields("", probes)));
-        }
+        all.extend(workload.main().and_then(probes));
         all.extend(super::stateful::stateful(workload));
         all.extend(self.scaling(workload));
         let is_many = replicas > 1 || self.autoscaler(workload).is_some();
@@ -70,11 +64,11 @@ impl System {
     }
 
     fn pod(&self, workload: &Workload, cpu_limit: Option<f64>) -> Vec<Entry> {
-        let cores = |millis: f64| text(Cores::milli((millis as u64).max(1)).to_string());
+        let requests = workload.main().map(|main| main.requests).unwrap_or_default();
         let mut pod = Vec::new();
-        pod.extend(workload.requests(|one| one.cpu_millis).map(|millis| field("cpu", cores(millis))));
+        pod.extend(requests.cpu_millis.map(|millis| field("cpu", cores(millis))));
         pod.extend(cpu_limit.map(|millis| field("cpu_limit", cores(millis))));
-        pod.extend(workload.requests(|one| one.memory_bytes).map(|size| field("memory", bytes(size))));
+        pod.extend(requests.memory_bytes.map(|size| field("memory", bytes(size))));
         let healthy = workload.depends_on.iter().filter(|one| one.condition == "service_healthy");
         let needs: Vec<Entry> = healthy
             .filter(|one| self.workload(&one.service).is_some())
@@ -83,7 +77,8 @@ impl System {
         if !needs.is_empty() {
             pod.extend([field("needs", list(needs)), field("waits", plain(true))]);
         }
-        let (grace, hook) = (workload.termination_grace_period_seconds, workload.pre_stop_seconds);
+        let hook = workload.main_member().map_or(workload.pre_stop_seconds, |main| main.pre_stop_seconds);
+        let grace = workload.termination_grace_period_seconds;
         let grace = (grace != 30.0 && !matches!(workload.kind.as_str(), "Proxy" | "Server"))
             .then(|| field("grace_period", span(grace)));
         let hook = (hook > 0.0).then(|| field("pre_stop", span(hook)));
@@ -91,6 +86,8 @@ impl System {
         if !termination.is_empty() {
             pod.push(field("termination", fields("", termination)));
         }
+        let is_named = self.metrics(workload).iter().any(|(_, container)| container.is_some());
+        pod.extend(super::containers::containers(workload, is_named));
         pod
     }
 
@@ -221,6 +218,13 @@ fn choice(upstream: &Upstream) -> Vec<Entry> {
     std::iter::once(field("balancer", plain(balancer))).chain(health).collect()
 }
 
+/// The `probes` field of a container, if it has any.
+pub(super) fn probes(container: &Container) -> Option<Entry> {
+    let probe = |kind: &&str| Some(field(kind, fields("", probe_settings(container.probes.get(*kind)?))));
+    let probes: Vec<Entry> = ["startup", "liveness", "readiness"].iter().filter_map(probe).collect();
+    (!probes.is_empty()).then(|| field("probes", fields("", probes)))
+}
+
 /// What differs from Kubernetes' defaults, which are the scenario's too.
 fn probe_settings(probe: &Probe) -> Vec<Entry> {
     let time = |name, seconds: f64, default: f64| (seconds != default).then(|| field(name, span(seconds)));
@@ -235,7 +239,11 @@ fn probe_settings(probe: &Probe) -> Vec<Entry> {
     settings.into_iter().flatten().collect()
 }
 
-fn bytes(size: f64) -> Ron {
+pub(super) fn cores(millis: f64) -> Ron {
+    text(Cores::milli((millis as u64).max(1)).to_string())
+}
+
+pub(super) fn bytes(size: f64) -> Ron {
     text(Bytes::new(size as u64).to_string())
 }
 

@@ -185,13 +185,30 @@ pub struct Target {
     pub count: Option<u32>,
     /// Percentage of matching targets to pick at random, rounded up. Default: all of them.
     pub percent: Option<Ratio>,
+    /// The container to affect in the selected pods of `service`, for Crash, Slow, CpuStress and MemoryStress. Default:
+    /// the main container.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub container: Option<String>,
 }
 
 impl Target {
     /// "2 of shop europe".
     pub(super) fn words(&self) -> Option<String> {
-        let Target { service, labels, version, pod, workload, component, region, zone, pool, node, count, percent } =
-            self;
+        let Target {
+            service,
+            labels,
+            version,
+            pod,
+            workload,
+            component,
+            region,
+            zone,
+            pool,
+            node,
+            count,
+            percent,
+            container,
+        } = self;
         let drawn = count.is_some() || percent.is_some();
         let anywhere = Target { count: None, percent: None, ..self.clone() } == Target::default();
         let pairs = labels.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(",");
@@ -204,6 +221,7 @@ impl Target {
             (!labels.is_empty()).then_some(pairs),
             version.clone(),
             pod.map(|pod| format!("pod {pod}")),
+            container.as_ref().map(|container| format!("container {container}")),
             pool.clone(),
             node.map(|node| format!("node {node}")),
             region.clone(),

@@ -6,7 +6,6 @@ use models::cluster_autoscaler::ClusterAutoscalerSettings;
 use models::council::RaftGroup;
 use models::cpu::ProcessWarmUp;
 use models::node::lifecycle::LifecycleSettings;
-use models::pod::Resources;
 use models::pod::backoff::CrashLoopSettings;
 use models::pod::probe::ProbeSettings;
 use models::pod::termination::{OnTerm, Termination};
@@ -17,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
 use sim_core::{Bytes, Cores, Distribution, SimDuration};
 
-use super::one;
+use super::{PodContainer, one};
 
 /// Cluster-wide Kubernetes settings: control plane, scheduler, node lifecycle and cluster autoscaler.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -87,6 +86,7 @@ pub enum ControlPlane {
 }
 
 /// The pod template of a service: resource requests and limits, scheduling constraints, startup and termination.
+/// Resources, startup and the preStop hook are those of the main container, which runs the service's endpoints.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Pod {
@@ -141,6 +141,13 @@ pub struct Pod {
     /// Graceful shutdown: termination grace period, preStop hook and SIGTERM handling. Default: a 30s grace period, no
     /// preStop hook, and in-flight requests are drained.
     pub termination: Termination,
+    /// Name of the main container in metrics, fault targets and HPA metrics. Default: the service's name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// Sidecars and init containers. Init containers and native sidecars start in this order, and requests pass through
+    /// proxies in this order. Default: none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub containers: Vec<PodContainer>,
 }
 
 /// The topology domain (topology key) of a spread constraint or an affinity rule.
@@ -205,12 +212,6 @@ impl Pod {
             levers.push(CandidateChange::new("termination.on_term", "Drain", "drain in-flight requests on SIGTERM"));
         }
         levers
-    }
-
-    /// What it requests of its node, if it requests anything.
-    pub fn requests(&self) -> Option<Resources> {
-        let asks = self.cpu.is_some() || self.memory.is_some();
-        asks.then(|| Resources { cpu: self.cpu.unwrap_or_default(), memory: self.memory.unwrap_or_default() })
     }
 }
 

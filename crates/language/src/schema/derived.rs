@@ -174,7 +174,10 @@ impl Scenario {
     /// Whether anything about replicas or nodes can change, or about who decides.
     pub fn has_cluster(&self) -> bool {
         let is_static = |service: &Service| {
-            !self.is_scaled(service) && service.probes == Probes::default() && service.memory.is_none()
+            !self.is_scaled(service)
+                && service.probes == Probes::default()
+                && service.memory.is_none()
+                && service.pod.containers.is_empty()
         };
         !(self.nodes.is_empty()
             && self.faults.is_empty()

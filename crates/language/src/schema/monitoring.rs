@@ -209,6 +209,16 @@ pub fn all_metrics() -> impl Iterator<Item = (&'static str, &'static str, &'stat
     METRICS.into_iter().chain([
         ("container_cpu_cfs_periods_total", "job, instance", "CFS periods of a pod that has a CPU limit"),
         ("container_cpu_cfs_throttled_periods_total", "job, instance", "CFS periods in which the pod was throttled"),
+        (
+            "kube_pod_container_status_restarts_total",
+            "pod, container",
+            "restarts of a main container or ordinary sidecar",
+        ),
+        (
+            "kube_pod_init_container_status_restarts_total",
+            "pod, container",
+            "restarts of an init container or native sidecar",
+        ),
     ])
 }
 

@@ -29,7 +29,9 @@ pub fn deadlocks(scenario: &Scenario) -> Vec<Problem> {
         let mut reached = vec![(first, 0)];
         let mut next = 0;
         while let Some(&(at, _)) = reached.get(next) {
-            for needed in services[at].pod.needs.iter().filter_map(|name| services.get_index_of(name)) {
+            let pod = &services[at].pod;
+            let needs = pod.needs.iter().chain(pod.containers.iter().flat_map(|container| &container.needs));
+            for needed in needs.filter_map(|name| services.get_index_of(name)) {
                 if needed == first {
                     let back = |index: &usize| (*index > 0).then(|| reached[*index].1);
                     let mut names: Vec<&str> = std::iter::successors(Some(next), back)
@@ -48,7 +50,8 @@ pub fn deadlocks(scenario: &Scenario) -> Vec<Problem> {
     };
     let problem = |names: Vec<&str>| {
         let message = format!("circular startup dependency: {} -> {}", names.join(" -> "), names[0]);
-        Problem::new(Code::StartOrder, format!("services.{}.pod.needs", key(names[0])), message)
+        let field = if services[names[0]].pod.needs.is_empty() { "containers" } else { "needs" };
+        Problem::new(Code::StartOrder, format!("services.{}.pod.{field}", key(names[0])), message)
             .help("if all of them are down at once, none can restart; remove one of these `needs`")
     };
     (0..services.len()).filter_map(circle).map(problem).chain(super::nesting::warnings(scenario)).collect()

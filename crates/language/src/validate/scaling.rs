@@ -28,7 +28,7 @@ impl Check<'_> {
     }
 
     /// CPU utilisation is a share of what pods request.
-    fn requests_cpu(&mut self, path: &str, service: &Service) {
+    pub(super) fn requests_cpu(&mut self, path: &str, service: &Service) {
         if service.filled_pod().cpu.is_none_or(|cpu| cpu == Cores::default()) {
             let message = "scaling on CPU utilisation requires a CPU request, but the pods have none";
             let help = "set the service's `pod.cpu`, limit its `workers`, or scale on requests or an external signal";
@@ -36,7 +36,7 @@ impl Check<'_> {
         }
     }
 
-    fn has_memory(&mut self, path: &str, service: &Service) {
+    pub(super) fn has_memory(&mut self, path: &str, service: &Service) {
         if service.memory.is_none() {
             let message = "scaling on memory requires the service's `memory` settings";
             let help = "set the service's `memory: (base: …, per_request: …, limit: …)`";

@@ -140,7 +140,15 @@ impl Check<'_> {
     pub(super) fn memory_known(&mut self, path: &str, target: &Target) {
         let services = &self.scenario.services;
         let known = match target.service.as_ref().and_then(|name| services.get(name)) {
-            Some(service) => service.memory.is_some(),
+            Some(service) => match service.pod.sidecars().find(|(_, one)| Some(&one.name) == target.container.as_ref())
+            {
+                Some((_, sidecar)) if sidecar.memory_limit.is_none() && self.scenario.nodes.is_empty() => {
+                    let message =
+                        "this fault has no effect, because neither the container nor a node limits its memory";
+                    return self.advise(Code::InvalidValue, path, message, "set the container's `memory_limit`");
+                }
+                sidecar => sidecar.is_some() || service.memory.is_some(),
+            },
             None => services.values().any(|service| service.memory.is_some()),
         };
         if !known {

@@ -11,11 +11,11 @@ use sim_core::rng::hash_words;
 use sim_core::sim::Cx;
 use sim_core::{Bytes, Draw, Ratio, SimDuration, Time};
 
-use super::PodEvent;
+use super::{MAIN, PodEvent};
 use crate::ids::{DefectsId, EndpointId, PodId, ReplicaId, TaskId};
 use crate::kubernetes::incident::Cause;
 use crate::outcome::Outcome;
-use crate::world::{Event, World};
+use crate::world::World;
 
 /// What keeps the keys that a version fails for apart from other uses of keys.
 const KEYS: u64 = 0x6b_65_79_73;
@@ -81,7 +81,7 @@ impl World {
         self.cluster.defects.push(defects)
     }
 
-    /// A container of a peculiar version starts.
+    /// Resets the leak of a main container that starts, and schedules its crash.
     pub(crate) fn start_defects(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         let record = &self.cluster.pods[pod];
         let template = &self.cluster.replica_sets[record.replica_set].template;
@@ -94,7 +94,7 @@ impl World {
         record.served_before = replica.taken;
         if let Some(after) = &self.cluster.defects[defects].crash_after {
             let after = after.draw(&mut record.draws);
-            record.fate = Some(cx.after(after, Event::Pod { pod, event: PodEvent::Crash }));
+            self.cluster.schedule_container(cx, pod, MAIN, after, PodEvent::Crash);
         }
     }
 
@@ -140,7 +140,7 @@ impl World {
         let Some(defects) = template.defects else { return Bytes::default() };
         let leak = self.cluster.defects[defects].leak;
         let (Some(leak), Some(replica)) = (leak, record.replica) else { return Bytes::default() };
-        let hours = now.since(record.container_started).as_secs_f64() / 3_600.0;
+        let hours = now.since(record.containers[MAIN].started()).as_secs_f64() / 3_600.0;
         let served = self.servers[replica].taken - record.served_before;
         let by_time = (leak.per_hour.count() as f64 * hours) as u64;
         Bytes::new(by_time.saturating_add(leak.per_request.count().saturating_mul(served)))

@@ -1,57 +1,82 @@
 //! The pod lifecycle as the kubelet drives it: image pull, start, listening, crash and restart.
 //!
 //! A running container refuses connections until its startup has finished. As in Kubernetes, a pod without a readiness
-//! probe counts as ready during that time.
+//! probe counts as ready during that time. All containers follow the same steps; [`containers`](super::containers) has
+//! their state and order.
+
+use std::sync::Arc;
 
 use sim_core::rng::hash_words;
 use sim_core::sim::Cx;
-use sim_core::{SimDuration, Time};
+use sim_core::{Bytes, Cores, SimDuration, Time};
 
+use super::container_log::PodLayout;
+use super::containers::MAIN;
 use super::needs::LOOKS_EVERY;
-use super::pod::Container;
 use super::{Cluster, PodEvent};
 use crate::component::ProcessEvent;
 use crate::ids::{PodId, ReplicaId, ServiceId};
-use crate::kubernetes::incident::{Action, Affected, Cause, Incident, Recovery};
+use crate::kubernetes::incident::{Cause, Recovery};
 use crate::kubernetes::pod::Phase;
-use crate::outcome::Outcome;
+use crate::kubernetes::pod::container::{CONTAINERS_MAX, ContainerKind, ContainerTemplate};
+use crate::kubernetes::pod::probe::ProbeKind;
 use crate::place::{NodeId, Place, Reachability};
-use crate::service::{PodCpu, Replica, ReplicaSettings};
-use crate::world::{Event, Fact, World};
+use crate::service::{PodCpu, Replica, ReplicaSettings, Servers};
+use crate::world::{Event, Fact, Subsystem, World};
 
 /// Keeps the offset of a pod's CFS periods independent of its other random draws.
 const CFS_PHASE: u64 = 1 << 41;
 
+/// The steps of a container's lifecycle, by their number in a timer's token.
+const STEPS: [PodEvent; 5] = [PodEvent::Start, PodEvent::Listen, PodEvent::Term, PodEvent::Kill, PodEvent::Crash];
+
 impl World {
-    /// The next step in a pod's life.
+    /// Gives the main container of a service's pods its name and requests, and adds other containers to the pods.
+    ///
+    /// [`Template::requests`](super::Template::requests) must be the [effective request] of the whole pod. Call this
+    /// before the world starts. Panics if there are more than [`CONTAINERS_MAX`] other containers.
+    ///
+    /// [effective request]: crate::pod::container::effective_request
+    pub fn set_containers(
+        &mut self,
+        service: ServiceId,
+        (name, cpu, memory): (&str, Option<Cores>, Option<Bytes>),
+        others: Vec<ContainerTemplate>,
+    ) {
+        assert!(others.len() <= CONTAINERS_MAX, "a pod has too many containers");
+        let others = others.into_iter().map(Arc::new).collect();
+        self.cluster.containers.set_layout(service, PodLayout { name: name.to_owned(), cpu, memory, others });
+    }
+
+    /// Handles a timer of a pod or of its main container.
     pub(crate) fn pod_event(&mut self, cx: &mut Cx<'_, World>, pod: PodId, event: PodEvent) {
-        if event == PodEvent::Crash {
-            self.cluster.pods[pod].fate = None;
-            return self.crash(cx, pod, Cause::Crash);
+        let record = &mut self.cluster.pods[pod];
+        if event == PodEvent::Start && !record.containers[MAIN].is_launched() {
+            record.timer = None;
+            return self.start_containers(cx, pod);
         }
-        self.cluster.pods[pod].timer = None;
+        self.container_event(cx, pod, MAIN, event);
+    }
+
+    /// Handles a timer that [`Cluster::schedule_container`] has set for a sidecar or init container.
+    pub(crate) fn container_timer(&mut self, cx: &mut Cx<'_, World>, token: u64) {
+        let pod = self.servers[ReplicaId((token >> 16) as u32)].pod.expect("a pod's timers end with the pod");
+        self.container_event(cx, pod, (token >> 8) as u8, STEPS[usize::from(token as u8)]);
+    }
+
+    fn container_event(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8, event: PodEvent) {
+        self.cluster.pods[pod].containers[container].fired(event);
         match event {
-            PodEvent::Start => {
-                let waits = self.cluster.replica_sets[self.cluster.pods[pod].replica_set].template.needs.waits;
-                if waits && self.lacks(cx, pod) {
-                    return self.cluster.schedule_pod(cx, pod, LOOKS_EVERY, PodEvent::Start);
-                }
-                self.start_container(cx, pod);
-            }
-            PodEvent::Listen => {
-                self.end_startup_load(cx.now, pod);
-                if self.lacks(cx, pod) {
-                    return self.crash(cx, pod, Cause::MissingDependency);
-                }
-                self.listen(cx, pod);
-            }
-            PodEvent::Term => self.term(cx, pod),
-            PodEvent::Kill => self.kill(cx, pod),
-            PodEvent::Crash => unreachable!("seen to above"),
+            PodEvent::Start => self.start_container(cx, pod, container),
+            PodEvent::Listen => self.finish_startup(cx, pod, container),
+            PodEvent::Term => self.term(cx, pod, container),
+            PodEvent::Kill => self.kill(cx, pod, container),
+            PodEvent::Crash if container == MAIN => self.crash(cx, pod, Cause::Crash),
+            PodEvent::Crash => self.crash_container(cx, pod, container, Cause::OutOfMemory),
         }
     }
 
-    /// Gives a pod its place and a replica there.
+    /// Binds a pod to a node, and gives it a replica and control groups there.
     pub(crate) fn occupy(&mut self, cx: &mut Cx<'_, World>, pod: PodId, node: NodeId) {
         self.cluster.node(node).pods.push(pod);
         let place = self.cluster.node(node).place;
@@ -70,7 +95,11 @@ impl World {
         };
         let (subset, version) = (replica_set.subset, replica_set.version);
         let (weight, share) = (template.weight, Some(template.cpu_share).filter(|share| *share < 1.0));
-        let request = template.requests.unwrap_or_default().cpu;
+        // A pod's weight on its node is its whole request, so the main container also has that of idle sidecars.
+        let busy = self.cluster.containers.others(service).iter().filter(|other| other.uses_cpu());
+        let request = template.requests.unwrap_or_default().cpu.as_milli();
+        let request =
+            Cores::milli(busy.filter_map(|other| other.cpu).map(Cores::as_milli).fold(request, u64::saturating_sub));
         let id = self.new_replica(cx.now, (service, subset), weight, settings);
         let shared = self.cluster.node(node);
         let node = shared.pool.map(|_| (node, shared.allocatable.cpu));
@@ -78,7 +107,9 @@ impl World {
         self.servers.attach_cpu(cx.now, id, PodCpu { node, request, share, phase });
         let record = &mut self.cluster.pods[pod];
         (record.node, record.replica) = (Some(place.node), Some(id));
+        record.containers.sidecars().for_each(|sidecar| sidecar.attach(cx.now, &mut self.servers, id, node));
         let replica = &mut self.servers[id];
+        replica.is_proxied = record.containers.next_proxy(MAIN).is_some();
         (replica.pod, replica.reachability, replica.version) = (Some(pod), Reachability::Refusing, version);
         let backend = replica.backend;
         self.servers.pool_of(id).set_reached(backend, Reachability::Refusing);
@@ -151,44 +182,76 @@ impl World {
         self.servers[service].vacant.remove(index)
     }
 
-    /// A pod that is there from the beginning runs, and is as ready as it has been for long.
+    /// Runs a pod that exists when the run begins, as if it had started long ago.
     pub(crate) fn begin_running(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
-        let record = &self.cluster.pods[pod];
+        let record = &mut self.cluster.pods[pod];
+        record.containers.launch_all();
         let (node, replica_set) = (record.node.expect("a pod that runs has a node"), record.replica_set);
         self.cluster.node(node).images.push(replica_set);
-        self.run_container(cx, pod);
-        self.listen(cx, pod);
+        for container in self.cluster.pods[pod].containers.ids().rev() {
+            if self.cluster.pods[pod].containers[container].kind() != ContainerKind::Init {
+                self.run_container(cx, pod, container);
+                self.listen(cx, pod, container);
+            }
+        }
         self.replica_of(pod).warming_since = None;
         self.resume_probing(cx, pod);
         self.judge(cx, pod);
         self.route_now(pod);
     }
 
-    /// A container starts; it listens when its start-up is over.
-    fn start_container(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
-        self.run_container(cx, pod);
+    /// Starts the containers whose turn has come.
+    pub(super) fn start_containers(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
+        while let Some(container) = self.cluster.pods[pod].containers.launch_next() {
+            self.start_container(cx, pod, container);
+        }
+    }
+
+    fn lacks(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8) -> bool {
+        self.cluster.lacks(cx, (&self.servers, self.chaos.links()), pod, container)
+    }
+
+    /// Starts or restarts a container, unless it waits for its dependencies.
+    fn start_container(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8) {
+        let waits = self.cluster.replica_sets[self.cluster.pods[pod].replica_set].template.needs.waits;
+        if container == MAIN && waits && self.lacks(cx, pod, MAIN) {
+            return self.cluster.schedule_container(cx, pod, MAIN, LOOKS_EVERY, PodEvent::Start);
+        }
+        self.run_container(cx, pod, container);
         let record = &mut self.cluster.pods[pod];
         let template = &self.cluster.replica_sets[record.replica_set].template;
-        match &template.startup {
-            Some(startup) => {
+        match (&mut record.containers[container].sidecar, &template.startup) {
+            (Some(sidecar), _) if sidecar.template().starts_at_once() => self.listen(cx, pod, container),
+            (Some(sidecar), _) => {
+                if let Some(startup) = sidecar.start_up(cx, &mut self.servers) {
+                    self.cluster.schedule_container(cx, pod, container, startup, PodEvent::Listen);
+                }
+            }
+            (None, Some(startup)) => {
                 let startup = startup.draw(&mut record.draws);
                 self.start_up(cx, pod, startup);
             }
-            None if template.needs.services.is_empty() => self.listen(cx, pod),
-            None => self.cluster.schedule_pod(cx, pod, SimDuration::ZERO, PodEvent::Listen),
+            (None, None) if template.needs.services.is_empty() => self.listen(cx, pod, MAIN),
+            (None, None) => self.cluster.schedule_container(cx, pod, MAIN, SimDuration::ZERO, PodEvent::Listen),
         }
-        self.begin_probing(cx, pod);
+        self.begin_probing(cx, pod, container);
         self.judge(cx, pod);
     }
 
-    fn run_container(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
+    fn run_container(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8) {
         let now = cx.now;
         let record = &mut self.cluster.pods[pod];
-        record.phase = Phase::Running;
-        record.container = Container::Running;
         record.started.get_or_insert(now);
-        record.container_started = now;
-        record.ending = None;
+        let own = &mut record.containers[container];
+        own.start(now);
+        if let Some(sidecar) = &own.sidecar {
+            let is_probed = sidecar.template().probes.iter().any(|(kind, _)| *kind == ProbeKind::Startup);
+            if own.kind() == ContainerKind::NativeSidecar && !is_probed {
+                own.pass();
+            }
+            return self.cluster.watch_memory(cx, &self.servers, pod, container);
+        }
+        record.phase = Phase::Running;
         if let Some(replica) = record.replica {
             let worked = u64::try_from(self.servers[replica].working.integral(now)).unwrap_or(u64::MAX);
             cx.emit(Fact::Booted { replica, worked });
@@ -196,6 +259,26 @@ impl World {
         let service = self.cluster.replica_sets[record.replica_set].service;
         self.servers[service].levels.running.rise(now);
         self.start_defects(cx, pod);
+    }
+
+    /// Ends a startup: the process fails, listens or, in an init container, exits successfully.
+    fn finish_startup(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8) {
+        if container == MAIN {
+            self.end_startup_load(cx.now, pod);
+        }
+        if self.lacks(cx, pod, container) {
+            return self.crash_container(cx, pod, container, Cause::MissingDependency);
+        }
+        let own = &mut self.cluster.pods[pod].containers[container];
+        if own.sidecar.as_mut().is_some_and(|sidecar| sidecar.fails_startup()) {
+            return self.crash_container(cx, pod, container, Cause::Crash);
+        }
+        if own.kind() != ContainerKind::Init {
+            return self.listen(cx, pod, container);
+        }
+        own.exit(cx);
+        own.pass();
+        self.start_containers(cx, pod);
     }
 
     /// Begins a start-up. If it is CPU work, it takes longer where the pod is throttled or its node is saturated.
@@ -206,7 +289,7 @@ impl World {
                 None => self.servers.set_busy_cores(cx.now, id, self.servers[id].cores().unwrap_or(1).into()),
             }
         }
-        self.cluster.schedule_pod(cx, pod, duration, PodEvent::Listen);
+        self.cluster.schedule_container(cx, pod, MAIN, duration, PodEvent::Listen);
     }
 
     fn end_startup_load(&mut self, now: Time, pod: PodId) {
@@ -229,68 +312,30 @@ impl World {
         }
     }
 
-    /// The process starts to accept connections.
-    fn listen(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
-        let id = self.cluster.pods[pod].replica.expect("a pod that runs has a replica");
-        let (replica, service) = self.servers.with_service(id);
-        replica.warming_since = service.cpu.warm_up.map(|_| cx.now);
-        if !self.servers[id].settings.down {
+    /// Makes a process accept connections. The pod does so once its main container and all its proxies do.
+    fn listen(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8) {
+        let record = &mut self.cluster.pods[pod];
+        let id = record.replica.expect("a pod that runs has a replica");
+        if let Some(sidecar) = &record.containers[container].sidecar {
+            sidecar.start_background(cx, &mut self.servers);
+        } else {
+            let (replica, service) = self.servers.with_service(id);
+            replica.warming_since = service.cpu.warm_up.map(|_| cx.now);
+            if replica.settings.down {
+                return;
+            }
+        }
+        record.containers[container].listen();
+        let is_proxy = record.containers[container].is_proxy();
+        if record.containers.accept_requests() {
             self.set_reachability(cx, id, Reachability::Listening);
+        }
+        if container == MAIN {
             self.tell_components(cx, id, ProcessEvent::Listens);
-            self.recover_if_serving(cx, pod);
+        } else if is_proxy && cx.now > Time::ZERO {
+            self.disturb_components(cx);
         }
-    }
-
-    /// The container of a pod ends by itself, at once; unless it has just ended.
-    pub(crate) fn crash(&mut self, cx: &mut Cx<'_, World>, pod: PodId, cause: Cause) {
-        let record = &mut self.cluster.pods[pod];
-        if !matches!(record.container, Container::Running | Container::Stopping) {
-            return;
-        }
-        if record.deleting.is_none() {
-            let affected = Affected::Pod(record.replica_set, record.serial);
-            let incident = Incident { affected, cause, action: Action::Restart, since: cx.now };
-            record.incident.get_or_insert(incident);
-        }
-        self.end_container(cx, pod, Some(Outcome::Reset));
-        self.after_container(cx, pod);
-    }
-
-    /// The container has ended, and with it everything it had in hand: callers are told so, or if the
-    /// machine is dead (`None`), hear nothing.
-    pub(crate) fn end_container(&mut self, cx: &mut Cx<'_, World>, pod: PodId, outcome: Option<Outcome>) {
-        self.cluster.unschedule_pod(cx, pod);
-        let record = &mut self.cluster.pods[pod];
-        if let Some(fate) = record.fate.take() {
-            cx.cancel(fate);
-        }
-        let was_running = matches!(record.container, Container::Running | Container::Stopping);
-        record.container = Container::Terminated;
-        if was_running {
-            let service = self.cluster.replica_sets[record.replica_set].service;
-            self.servers[service].levels.running.fall(cx.now);
-        }
-        if let Some(replica) = self.cluster.pods[pod].replica {
-            let left = if outcome.is_some() { Reachability::Refusing } else { Reachability::Unreachable };
-            self.set_reachability(cx, replica, left);
-            self.tell_components(cx, replica, ProcessEvent::Ended);
-            self.drop_tasks(cx, replica, outcome);
-            self.cut_clients(cx, replica, outcome.is_none());
-            self.servers.forget_pause(cx, replica);
-        }
-    }
-
-    /// What follows the end of a container: the pod is gone, or starts it again.
-    pub(crate) fn after_container(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
-        if self.cluster.pods[pod].deleting.is_some() {
-            return self.remove_pod(cx, pod);
-        }
-        self.set_ready(cx, pod, false);
-        let record = &mut self.cluster.pods[pod];
-        record.restarts += 1;
-        record.container = Container::Waiting;
-        let again = record.crash_loop.ended(cx.now);
-        self.cluster.schedule_pod(cx, pod, again.since(cx.now), PodEvent::Start);
+        self.recover_if_serving(cx, pod);
     }
 
     /// Where a pod is, if it has a place.
@@ -305,10 +350,39 @@ impl World {
 }
 
 impl Cluster {
-    /// Schedules the next step in a pod's life, in place of the one that was to come.
-    pub(crate) fn schedule_pod(&mut self, cx: &mut Cx<'_, World>, pod: PodId, after: SimDuration, event: PodEvent) {
+    /// Schedules the next step of a container, in place of the pending one.
+    pub(crate) fn schedule_container(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        pod: PodId,
+        container: u8,
+        after: SimDuration,
+        step: PodEvent,
+    ) {
+        let record = &mut self.pods[pod];
+        let event = match record.replica.filter(|_| container != MAIN) {
+            Some(id) => Subsystem::Container.timer(u64::from(id.0) << 16 | u64::from(container) << 8 | step as u64),
+            None => Event::Pod { pod, event: step },
+        };
+        record.containers[container].schedule(cx, after, step, event);
+    }
+
+    /// Schedules the OOM kill of a running sidecar or init container anew, after its memory use has changed.
+    pub(super) fn watch_memory(&mut self, cx: &mut Cx<'_, World>, servers: &Servers, pod: PodId, container: u8) {
+        let record = &mut self.pods[pod];
+        let behind = record.replica.map_or(0, |replica| servers[replica].held());
+        let own = &mut record.containers[container];
+        let Some(sidecar) = own.sidecar.as_ref().filter(|_| own.runs()) else { return };
+        match sidecar.time_to_limit(cx.now.since(own.started()), behind) {
+            Some(after) => self.schedule_container(cx, pod, container, after, PodEvent::Crash),
+            None => own.cancel(cx, PodEvent::Crash),
+        }
+    }
+
+    /// Schedules the launch of a pod's containers.
+    pub(super) fn schedule_launch(&mut self, cx: &mut Cx<'_, World>, pod: PodId, after: SimDuration) {
         self.unschedule_pod(cx, pod);
-        self.pods[pod].timer = Some(cx.after(after, Event::Pod { pod, event }));
+        self.pods[pod].timer = Some(cx.after(after, Event::Pod { pod, event: PodEvent::Start }));
     }
 
     pub(crate) fn unschedule_pod(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
@@ -317,7 +391,7 @@ impl Cluster {
         }
     }
 
-    /// The image of a pod is fetched, unless its node has it already.
+    /// Pulls a pod's image, unless its node has it, and then launches its containers.
     pub(crate) fn fetch(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         let record = &mut self.pods[pod];
         let template = &self.replica_sets[record.replica_set].template;
@@ -328,7 +402,7 @@ impl Cluster {
         if !is_there {
             images.push(replica_set);
         }
-        self.schedule_pod(cx, pod, if is_there { SimDuration::ZERO } else { pull }, PodEvent::Start);
+        self.schedule_launch(cx, pod, if is_there { SimDuration::ZERO } else { pull });
     }
 
     /// A pod's incident is over, for good or bad.

@@ -13,11 +13,14 @@
 
 mod api;
 mod command;
+mod container_log;
+mod containers;
 mod control_plane;
 mod defects;
 mod drain;
 mod endpoint;
 mod lifecycle;
+mod metrics;
 mod needs;
 mod node;
 mod obstacles;
@@ -31,6 +34,7 @@ mod replica_set;
 mod scaling;
 mod scheduling;
 mod scraped;
+mod sidecar;
 mod stateful;
 mod survey;
 mod targets;
@@ -47,6 +51,9 @@ pub(crate) use api::Api;
 pub use command::Command;
 pub(crate) use command::Issued;
 pub use command::IssuedId;
+use container_log::ContainerLog;
+pub use container_log::{ContainerStats, ContainerStatus};
+pub(crate) use containers::{Container, MAIN};
 pub use control_plane::ControlPlane;
 use control_plane::Decisions;
 pub use defects::{Defects, Leak, UnderLoad};
@@ -54,7 +61,7 @@ pub use needs::Needs;
 pub(crate) use node::Node;
 pub use obstacles::{RefusedEvictions, Unready};
 pub use pod::PodEvent;
-pub(crate) use pod::{Container, PodRecord};
+pub(crate) use pod::PodRecord;
 pub use pressure::{EVICTION_MONITORING_PERIOD, EVICTION_PRESSURE_TRANSITION_PERIOD};
 pub use probing::{ProbeCheck, ProbeTemplate};
 pub(crate) use provider::Provider;
@@ -141,6 +148,7 @@ pub(crate) struct Cluster {
     endpoint_lags: BTreeMap<ServiceId, Sampler>,
     replica_sets: Table<ReplicaSetId, ReplicaSet>,
     pods: Slots<PodRecord, Pod>,
+    containers: ContainerLog,
     /// What is peculiar about versions.
     defects: Table<DefectsId, Defects>,
     releases: Table<ReleaseId, Releasing>,
@@ -239,6 +247,7 @@ impl Cluster {
             settings,
             replica_sets: Table::default(),
             pods: Slots::default(),
+            containers: ContainerLog::default(),
             defects: Table::default(),
             releases: Table::default(),
             deployments: Table::default(),

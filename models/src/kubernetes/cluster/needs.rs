@@ -8,18 +8,23 @@
 //! Docker Compose's `depends_on` with `service_healthy` also waits, but only on a manual start. Here the wait applies
 //! to every start. Pods that exist when the run begins count as already started.
 //!
+//! The main container connects through the pod's proxies, so it also needs them to listen.
+//!
 //! Not modelled: DNS failures at startup, and a dependency that the process needs again later.
 
 use sim_core::SimDuration;
 use sim_core::sim::Cx;
 
-use crate::chaos::Side;
+use super::Cluster;
+use super::containers::MAIN;
+use crate::chaos::{Links, Side};
 use crate::ids::{PodId, ReplicaId, ServiceId};
 use crate::kubernetes::incident::{Action, Affected, Cause, Incident};
 use crate::place::Reachability;
+use crate::service::Servers;
 use crate::world::{Fact, World};
 
-/// How often somebody looks who waits for others.
+/// How often a waiting container checks its dependencies.
 pub(super) const LOOKS_EVERY: SimDuration = SimDuration::from_secs(1);
 
 /// The services that a program needs to start.
@@ -31,15 +36,29 @@ pub struct Needs {
     pub waits: bool,
 }
 
-impl World {
-    /// Whether a pod's program cannot start, since it does not reach what it needs. What is being healed of the pod is put
-    /// down to that from now on.
-    pub(super) fn lacks(&mut self, cx: &mut Cx<'_, World>, pod: PodId) -> bool {
-        let record = &self.cluster.pods[pod];
-        let own = record.replica.expect("a pod that is started has a replica");
-        let needs = &self.cluster.replica_sets[record.replica_set].template.needs;
-        let Some(&service) = needs.services.iter().find(|service| !self.reaches(own, **service)) else { return false };
-        let record = &mut self.cluster.pods[pod];
+impl Cluster {
+    /// Whether a container cannot start because a dependency is unreachable. If so, that becomes the cause of the pod's
+    /// incident.
+    pub(super) fn lacks(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        (servers, links): (&Servers, &Links),
+        pod: PodId,
+        container: u8,
+    ) -> bool {
+        let record = &self.pods[pod];
+        let (own, containers) = (record.replica.expect("a pod that is started has a replica"), &record.containers);
+        let replica_set = &self.replica_sets[record.replica_set];
+        let sidecar = containers[container].sidecar.as_ref();
+        let needs = sidecar.map_or(&replica_set.template.needs.services, |sidecar| &sidecar.template().needs);
+        let is_down = |index: &u8| container == MAIN && containers[*index].is_proxy() && !containers[*index].listens();
+        let proxy = containers.ids().find(is_down);
+        let unreachable = needs.iter().find(|service| !self.reaches(servers, links, own, **service));
+        let Some(&service) = unreachable.or(proxy.and(needs.first())) else { return false };
+        if let Some(proxy) = proxy.filter(|_| unreachable.is_none() && !replica_set.template.needs.waits) {
+            self.containers.count(replica_set.service, proxy, |stats| stats.failed_startups += 1);
+        }
+        let record = &mut self.pods[pod];
         let affected = Affected::Pod(record.replica_set, record.serial);
         let cause = Cause::MissingDependency;
         let incident =
@@ -51,16 +70,15 @@ impl World {
         true
     }
 
-    /// Whether a replica gets through to one of a service that its balancer takes for ready.
-    fn reaches(&self, from: ReplicaId, service: ServiceId) -> bool {
-        let links = self.chaos.links();
-        let is_cut = |from, to| links.are_cut(from, to, &self.servers, &self.cluster);
-        self.servers[service].all_replicas().any(|id| {
-            let (replica, from, to) = (&self.servers[id], Side::Replica(from), Side::Replica(id));
+    /// Whether a replica can connect to a ready endpoint of a service.
+    fn reaches(&self, servers: &Servers, links: &Links, from: ReplicaId, service: ServiceId) -> bool {
+        let is_cut = |from, to| links.are_cut(from, to, servers, self);
+        servers[service].all_replicas().any(|id| {
+            let (replica, from, to) = (&servers[id], Side::Replica(from), Side::Replica(id));
             replica.is_ready_endpoint
                 && replica.reachability == Reachability::Listening
                 && !(is_cut(from, to) || is_cut(to, from))
-                && !links.are_refused(from, to, &self.servers, &self.cluster)
+                && !links.are_refused(from, to, servers, self)
         })
     }
 }

@@ -2,14 +2,12 @@
 
 use sim_core::{EventHandle, RequestRng, Time};
 
+use super::Cluster;
+use super::containers::{Container, Containers, MAIN};
 use super::probing::Probing;
-use super::scaling::Scrape;
 use crate::ids::{ReplicaId, ReplicaSetId};
-use crate::kubernetes::incident::Incident;
+use crate::kubernetes::incident::{Action, Affected, Cause, Incident};
 use crate::kubernetes::pod::Phase;
-use crate::kubernetes::pod::backoff::CrashLoop;
-use crate::kubernetes::pod::termination::Ending;
-use crate::kubernetes::scale::PodSample;
 use crate::place::NodeId;
 
 /// A pod.
@@ -25,23 +23,13 @@ pub(crate) struct PodRecord {
     /// Where it was sent, and the replica that it runs.
     pub(crate) node: Option<NodeId>,
     pub(crate) replica: Option<ReplicaId>,
-    pub(crate) container: Container,
-    /// When a container of it first started.
+    pub(crate) containers: Containers,
+    /// When its first container started.
     pub(crate) started: Option<Time>,
-    /// When the last one did.
-    pub(crate) container_started: Time,
-    /// When its container has to end, once it has been told.
-    pub(crate) ending: Option<Ending>,
-    /// When its program will crash, if it is made so.
-    pub(crate) fate: Option<EventHandle>,
-    /// What its replica had taken up when its container started.
+    /// The requests that its replica had started when the main container started.
     pub(crate) served_before: u64,
-    pub(crate) crash_loop: CrashLoop,
+    /// The probes of all its containers.
     pub(crate) probes: Vec<Probing>,
-    /// When it was last read for its autoscaler, and what came of the last readings.
-    pub(crate) scrape: Option<Scrape>,
-    pub(crate) samples: Vec<PodSample>,
-    pub(crate) restarts: u32,
     pub(crate) ready: bool,
     /// When that last changed.
     pub(crate) ready_changed: Time,
@@ -51,23 +39,10 @@ pub(crate) struct PodRecord {
     pub(crate) marked: bool,
     /// What is being healed of it, or by it.
     pub(crate) incident: Option<Incident>,
-    /// The next step of its life.
+    /// Pending until its containers can be launched, such as during the image pull.
     pub(crate) timer: Option<EventHandle>,
     /// Its own chance.
     pub(crate) draws: RequestRng,
-}
-
-/// What its container does.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Container {
-    /// It is being fetched, or waits for its next start.
-    Waiting,
-    /// It runs; whether the program in it listens yet is another matter.
-    Running,
-    /// It was told to stop, and finishes what it has begun.
-    Stopping,
-    /// It has ended.
-    Terminated,
 }
 
 /// What can happen to a pod at an instant.
@@ -85,7 +60,47 @@ pub enum PodEvent {
     Crash,
 }
 
+impl Cluster {
+    /// The record of a new pod of a replica set.
+    pub(super) fn pod_record(&self, now: Time, replica_set: ReplicaSetId, serial: u32, draws: RequestRng) -> PodRecord {
+        let owner = &self.replica_sets[replica_set];
+        let others = self.containers.others(owner.service);
+        PodRecord {
+            replica_set,
+            serial,
+            phase: Phase::Pending,
+            created: now,
+            assigned: None,
+            node: None,
+            replica: None,
+            containers: Containers::new(now, others, &self.settings.crash_loop, draws),
+            started: None,
+            served_before: 0,
+            probes: Probing::of_pod(&owner.template.probes, others),
+            ready: false,
+            ready_changed: now,
+            deleting: None,
+            marked: false,
+            incident: None,
+            timer: None,
+            draws,
+        }
+    }
+}
+
 impl PodRecord {
+    /// The state of the main container.
+    pub(crate) fn container(&self) -> Container {
+        self.containers[MAIN].state()
+    }
+
+    /// Records why a container must restart, and opens an incident unless the pod has one.
+    pub(super) fn fail(&mut self, now: Time, container: u8, cause: Cause) {
+        self.containers[container].fail(cause);
+        let affected = Affected::Pod(self.replica_set, self.serial);
+        self.incident.get_or_insert(Incident { affected, cause, action: Action::Restart, since: now });
+    }
+
     /// Whether it counts as one of its replica set's replicas.
     pub(crate) fn is_active(&self) -> bool {
         self.deleting.is_none() && !matches!(self.phase, Phase::Succeeded | Phase::Failed)

@@ -6,15 +6,17 @@
 //!
 //! Not modelled: soft eviction thresholds and disk pressure.
 
+use std::sync::Arc;
+
 use sim_core::sim::Cx;
 use sim_core::{Bytes, SimDuration, Time};
 
-use super::pod::Container;
+use super::containers::{Container, MAIN};
 use crate::ids::PodId;
 use crate::kubernetes::incident::Cause;
+use crate::kubernetes::pod::container::{ContainerTemplate, ContainerUsage};
 use crate::kubernetes::schedule::{Effect, Taint};
 use crate::place::NodeId;
-use crate::service::Memory;
 use crate::world::{Event, World};
 
 /// How often a kubelet looks whether memory is short (`evictionMonitoringPeriod`).
@@ -27,9 +29,12 @@ const EVICTION_MEMORY_AVAILABLE: Bytes = Bytes::new(100 << 20);
 const PRESSURE_TAINT: &str = "node.kubernetes.io/memory-pressure";
 
 impl World {
-    /// Kubelets look after their memory if there is any pod whose memory is known.
+    /// Starts the eviction checks of the kubelets, if the memory use of any container is known.
     pub(crate) fn start_kubelets(&mut self, cx: &mut Cx<'_, World>) {
-        let is_known = self.servers.services().iter().any(|service| service.settings.memory.is_some());
+        let uses_memory = |other: &Arc<ContainerTemplate>| other.usage != ContainerUsage::default();
+        let is_known = self.servers.services().entries().any(|(id, service)| {
+            service.settings.memory.is_some() || self.cluster.containers.others(id).iter().any(uses_memory)
+        });
         if self.cluster.scheduler.is_some() && is_known {
             cx.after(EVICTION_MONITORING_PERIOD, Event::CheckMemory);
         }
@@ -42,8 +47,8 @@ impl World {
             if node.removed || !node.alive {
                 continue;
             }
-            let used: u64 = node.pods.iter().map(|&pod| self.memory_used(pod, cx.now).count()).sum();
-            let is_pressed = used + EVICTION_MEMORY_AVAILABLE.count() > node.allocatable.memory.count();
+            let used = node.pods.iter().map(|&pod| self.memory_used(pod, cx.now).count()).fold(0, u64::saturating_add);
+            let is_pressed = used.saturating_add(EVICTION_MEMORY_AVAILABLE.count()) > node.allocatable.memory.count();
             if is_pressed {
                 self.press(cx, id);
             } else if node.pressed.is_some_and(|last| cx.now.since(last) >= EVICTION_PRESSURE_TRANSITION_PERIOD) {
@@ -63,10 +68,10 @@ impl World {
             let record = &self.cluster.pods[pod];
             let template = &self.cluster.replica_sets[record.replica_set].template;
             let requested = template.requests.unwrap_or_default().memory.count();
-            let above = self.memory_used(pod, cx.now).count() as i64 - requested as i64;
+            let above = i128::from(self.memory_used(pod, cx.now).count()) - i128::from(requested);
             (above <= 0, template.priority, std::cmp::Reverse(above), record.serial)
         };
-        let runs = |pod: &PodId| self.cluster.pods[*pod].container == Container::Running;
+        let runs = |pod: &PodId| self.cluster.pods[*pod].containers.iter().any(|one| one.state() == Container::Running);
         let pods = self.cluster.nodes[id].pods.iter().copied();
         if let Some(pod) = pods.filter(runs).min_by_key(rank) {
             self.evict_at_once(cx, pod, Cause::NodePressure);
@@ -83,17 +88,29 @@ impl World {
         self.schedule(cx);
     }
 
-    /// The memory that a pod uses, as far as that is known.
+    /// The memory that the containers of a pod use, as far as that is known.
     pub(crate) fn memory_used(&self, pod: PodId, now: Time) -> Bytes {
+        let containers = &self.cluster.pods[pod].containers;
+        let running = containers.ids().filter(|container| containers[*container].state() == Container::Running);
+        let is_known = |container: &u8| *container != MAIN || self.knows_memory(pod);
+        let used = running.filter(is_known).map(|container| self.container_memory(pod, container, now).count());
+        Bytes::new(used.fold(0, u64::saturating_add))
+    }
+
+    fn knows_memory(&self, pod: PodId) -> bool {
+        self.servers[self.cluster.replica_sets[self.cluster.pods[pod].replica_set].service].settings.memory.is_some()
+    }
+
+    /// The memory that a running container uses.
+    pub(super) fn container_memory(&self, pod: PodId, container: u8, now: Time) -> Bytes {
         let record = &self.cluster.pods[pod];
-        let Some(replica) = record.replica.filter(|_| record.container == Container::Running) else {
-            return Bytes::default();
-        };
-        let replica = &self.servers[replica];
+        let (replica, own) =
+            (&self.servers[record.replica.expect("a pod that runs has a replica")], &record.containers[container]);
+        if let Some(sidecar) = &own.sidecar {
+            return sidecar.memory(now.since(own.started()), replica.held());
+        }
         let memory = self.servers[replica.service].settings.memory;
-        let leaked = self.leaked(pod, now).count();
-        let others = leaked + replica.memory_taken();
-        let used = |memory: Memory| Bytes::new(memory.used(u64::from(replica.held())).count() + others);
-        memory.map_or(Bytes::default(), used)
+        let used = memory.map_or(0, |memory| memory.used(replica.held().into()).count() + replica.memory_taken());
+        Bytes::new(used + self.leaked(pod, now).count())
     }
 }

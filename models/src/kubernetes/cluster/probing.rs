@@ -3,23 +3,28 @@
 //! A probe goes from the pod's node directly to the replica. It queues and occupies a worker like any other request,
 //! and fails on timeout, so an overloaded but otherwise healthy replica fails its probes.
 //!
+//! The probes of a sidecar check that its process listens. A pod is ready when all its containers are.
+//!
 //! Pods that start together are probed in step for their whole lifetime. Pods that exist when the run begins get a
 //! random offset instead. This represents pods that started at different times, and the kubelet's rule that after its
 //! own restart, a probe worker waits a random fraction of its period (worker.go, `run`).
+
+use std::sync::Arc;
 
 use sim_core::sim::Cx;
 use sim_core::{Draw, EventHandle};
 
 use super::Cluster;
-use super::pod::Container;
+use super::containers::{Container, MAIN};
+use super::pod::PodRecord;
 use crate::ids::{PodId, SiteId};
-use crate::kubernetes::incident::{Action, Affected, Cause, Incident};
+use crate::kubernetes::incident::Cause;
+use crate::kubernetes::pod::container::{ContainerKind, ContainerTemplate};
 use crate::kubernetes::pod::probe::{
     ContainerState, ContainerView, ProbeKind, ProbeOutcome, ProbeSettings, ProbedPod, Prober, Tick, Verdict,
 };
 use crate::kubernetes::pod::{ContainerId, RestartPolicy};
 use crate::outcome::Outcome;
-use crate::place::Reachability;
 use crate::requests::call::{CallRecord, Origin};
 use crate::world::{Event, Fact, World};
 
@@ -49,52 +54,81 @@ pub enum ProbeCheck {
 /// A probe of one pod.
 #[derive(Clone, Debug)]
 pub(crate) struct Probing {
+    container: u8,
     prober: Prober,
     check: ProbeCheck,
     timer: Option<EventHandle>,
 }
 
 impl Probing {
-    pub(crate) fn new(template: &ProbeTemplate) -> Probing {
-        Probing { prober: Prober::new(template.kind, template.settings.clone()), check: template.check, timer: None }
+    /// The probes of a pod's main container, followed by those of its other containers.
+    pub(super) fn of_pod(main: &[ProbeTemplate], others: &[Arc<ContainerTemplate>]) -> Vec<Probing> {
+        let new = |container, kind, settings: &ProbeSettings, check| Probing {
+            container,
+            prober: Prober::new(kind, settings.clone()),
+            check,
+            timer: None,
+        };
+        let mut all: Vec<Probing> = main.iter().map(|one| new(MAIN, one.kind, &one.settings, one.check)).collect();
+        for (template, index) in others.iter().zip(1..) {
+            all.extend(template.probes.iter().map(|(kind, one)| new(index, *kind, one, ProbeCheck::Listening)));
+        }
+        all
+    }
+}
+
+impl PodRecord {
+    /// Whether the instance `id` of a container has passed its probes of this kind.
+    fn has_passed(&self, container: u8, id: ContainerId, kind: ProbeKind) -> bool {
+        let mut probes = self.probes.iter().filter(|one| one.container == container && one.prober.kind() == kind);
+        probes.all(|probing| probing.prober.verdict_of(id) == Verdict::Success)
+    }
+
+    /// Whether a container lets its pod be ready.
+    pub(super) fn is_container_ready(&self, container: u8) -> bool {
+        let own = &self.containers[container];
+        let passed = |kind| self.has_passed(container, ContainerId(own.restarts()), kind);
+        own.kind() == ContainerKind::Init
+            || own.runs() && [ProbeKind::Startup, ProbeKind::Readiness, ProbeKind::Deep].into_iter().all(passed)
     }
 }
 
 impl World {
-    /// Probes begin with the first container; they outlast its restarts.
-    pub(crate) fn begin_probing(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
+    /// Starts the probes of a container. They keep their rhythm across its restarts.
+    pub(super) fn begin_probing(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8) {
         for probe in 0..self.cluster.pods[pod].probes.len() {
-            if self.cluster.pods[pod].probes[probe].timer.is_none() {
+            let probing = &self.cluster.pods[pod].probes[probe];
+            if probing.container == container && probing.timer.is_none() {
                 self.probe(cx, pod, probe as u8);
             }
         }
     }
 
-    /// A pod that is there when the run begins has been probed for long: it has passed, unless it is made to
-    /// refuse connections, and its next probes come in the course of a period.
+    /// Starts the probes of a pod that exists when the run begins, each at a random offset. They have passed, unless
+    /// the pod is configured to refuse connections.
     pub(crate) fn resume_probing(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
-        let listens = self.replica_of(pod).reachability == Reachability::Listening;
         let record = &mut self.cluster.pods[pod];
         let mut phases = record.draws.branch(PHASES);
         for (probe, probing) in record.probes.iter_mut().enumerate() {
-            let prober = &mut probing.prober;
-            // What fails to live or to start would not be there.
-            prober.has_long_seen(ContainerId(record.restarts), listens || prober.kind().restarts());
+            let (prober, container) = (&mut probing.prober, &record.containers[probing.container]);
+            // A container that failed its liveness or startup probe would not be running.
+            prober.has_long_seen(ContainerId(container.restarts()), container.listens() || prober.kind().restarts());
             let phase = prober.settings().period.scale(phases.unit());
             probing.timer = Some(cx.after(phase, Event::Probe { pod, probe: probe as u8 }));
         }
     }
 
-    /// It is time for a probe.
+    /// Handles the timer of a probe.
     pub(crate) fn probe(&mut self, cx: &mut Cx<'_, World>, pod: PodId, probe: u8) {
-        let view = self.cluster.probed(pod);
+        let container = self.cluster.pods[pod].probes[usize::from(probe)].container;
+        let view = self.cluster.probed(pod, container);
         let probing = &mut self.cluster.pods[pod].probes[usize::from(probe)];
         let (tick, check, period) =
             (probing.prober.tick(cx.now, &view), probing.check, probing.prober.settings().period);
         probing.timer = (tick != Tick::Stop).then(|| cx.after(period, Event::Probe { pod, probe }));
         match (tick, check) {
             (Tick::Probe, ProbeCheck::Listening) => {
-                let listens = self.replica_of(pod).reachability == Reachability::Listening;
+                let listens = self.cluster.pods[pod].containers[container].listens();
                 let outcome = if listens { ProbeOutcome::Success } else { ProbeOutcome::Failure };
                 self.probe_ended(cx, pod, probe, outcome);
             }
@@ -121,46 +155,45 @@ impl World {
 
     fn probe_ended(&mut self, cx: &mut Cx<'_, World>, pod: PodId, probe: u8, outcome: ProbeOutcome) {
         let record = &mut self.cluster.pods[pod];
-        let prober = &mut record.probes[usize::from(probe)].prober;
+        let Probing { container, ref mut prober, .. } = record.probes[usize::from(probe)];
         let (kind, replica_set) = (prober.kind(), record.replica_set);
-        let change = prober.outcome(outcome);
-        cx.emit(Fact::Probed { replica_set, kind, ok: outcome == ProbeOutcome::Success });
-        match change {
-            Some(change) if kind.restarts() && change.to == Verdict::Failure => self.fail(cx, pod, kind),
-            _ => self.judge(cx, pod),
+        let verdict = prober.outcome(outcome).map(|change| change.to);
+        if container == MAIN {
+            cx.emit(Fact::Probed { replica_set, kind, ok: outcome == ProbeOutcome::Success });
         }
+        if kind.restarts() && verdict == Some(Verdict::Failure) {
+            return self.fail(cx, pod, container, kind);
+        }
+        let has_started = kind == ProbeKind::Startup && verdict == Some(Verdict::Success);
+        if has_started && record.containers[container].kind() == ContainerKind::NativeSidecar {
+            record.containers[container].pass();
+            self.start_containers(cx, pod);
+        }
+        self.judge(cx, pod);
     }
 
-    /// A container that failed its probe is stopped, with its grace, and started again.
-    fn fail(&mut self, cx: &mut Cx<'_, World>, pod: PodId, kind: ProbeKind) {
+    /// Restarts a container that has failed its liveness or startup probe, with its grace period.
+    fn fail(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8, kind: ProbeKind) {
         let record = &mut self.cluster.pods[pod];
-        if record.container != Container::Running || record.deleting.is_some() {
+        if record.containers[container].state() != Container::Running || record.deleting.is_some() {
             return;
         }
         let cause = if kind == ProbeKind::Startup { Cause::StartupProbe } else { Cause::LivenessProbe };
-        let affected = Affected::Pod(record.replica_set, record.serial);
-        record.incident.get_or_insert(Incident { affected, cause, action: Action::Restart, since: cx.now });
-        self.stop_container(cx, pod);
+        record.fail(cx.now, container, cause);
+        self.stop_container(cx, pod, container);
     }
 
-    /// Whether a pod may have traffic, by what is known of it and its node.
+    /// Updates the readiness of a pod from its containers and its node.
     ///
-    /// A dead machine reports nothing: its pods stay what they were until it is given up.
+    /// A dead node reports nothing, so its pods keep their status until it is marked NotReady.
     pub(crate) fn judge(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         let record = &self.cluster.pods[pod];
         let node = record.node.map(|node| &self.cluster.nodes[node]);
         if node.is_some_and(|node| !node.alive && node.ready) {
             return;
         }
-        let container = ContainerId(record.restarts);
-        let passed = |kind: ProbeKind| {
-            let mut probes = record.probes.iter().filter(|probing| probing.prober.kind() == kind);
-            probes.all(|probing| probing.prober.verdict_of(container) == Verdict::Success)
-        };
-        let node_ready = node.is_some_and(|node| node.ready);
-        let runs = matches!(record.container, Container::Running | Container::Stopping);
-        let gates = [ProbeKind::Startup, ProbeKind::Readiness, ProbeKind::Deep];
-        let ready = node_ready && runs && gates.into_iter().all(passed);
+        let ready = node.is_some_and(|node| node.ready)
+            && record.containers.ids().all(|container| record.is_container_ready(container));
         self.set_ready(cx, pod, ready);
     }
 }
@@ -174,19 +207,18 @@ impl Cluster {
         }
     }
 
-    /// A pod as its probers see it.
-    fn probed(&self, pod: PodId) -> ProbedPod {
+    /// A container and its pod as the container's probers see them.
+    fn probed(&self, pod: PodId, container: u8) -> ProbedPod {
         let record = &self.pods[pod];
-        // The next container gets its id when it starts: results of the last one stand until then.
-        let waits = record.container == Container::Waiting;
-        let id = ContainerId(record.restarts.saturating_sub(u32::from(waits)));
-        let state = match record.container {
+        let own = &record.containers[container];
+        // The next instance gets its id when it starts. Until then, the results of the previous one apply.
+        let id = ContainerId(own.restarts().saturating_sub(u32::from(own.state() == Container::Waiting)));
+        let state = match own.state() {
             Container::Waiting => ContainerState::Waiting,
-            Container::Running | Container::Stopping => ContainerState::Running(record.container_started),
+            Container::Running | Container::Stopping => ContainerState::Running(own.started()),
             Container::Terminated => ContainerState::Terminated,
         };
-        let mut startup = record.probes.iter().filter(|probing| probing.prober.kind() == ProbeKind::Startup);
-        let started = startup.all(|probing| probing.prober.verdict_of(id) == Verdict::Success);
+        let started = record.has_passed(container, id, ProbeKind::Startup);
         ProbedPod {
             phase: Some(record.phase),
             terminating: record.deleting.is_some(),

@@ -3,10 +3,13 @@
 use sim_core::sim::Cx;
 use sim_core::{Bytes, Cores, EventHandle, SimDuration, Time};
 
-use super::pod::Container;
+use super::containers::MAIN;
+use super::metrics::Scrape;
 use super::{Cluster, Command};
 use crate::ids::{ComponentId, PodId, ReplicaSetId, ServiceId, WorkloadId};
-use crate::kubernetes::scale::{PodReading, PodSample, Reading, Scale};
+use crate::kubernetes::pod::Resources;
+use crate::kubernetes::pod::container::ContainerKind;
+use crate::kubernetes::scale::{ContainerReading, Decision, PodReading, PodSample, Reading, Scale};
 use crate::world::{Event, Fact, World};
 
 /// What an autoscaler is shown besides its pods.
@@ -43,14 +46,6 @@ impl Scaling {
         let (counted, integrals) = (vec![0; sources.len()], vec![0; sources.len()]);
         Scaling { scale, sources, counted, integrals, asked: Time::ZERO, ticket: None }
     }
-}
-
-/// What had been counted of a pod when it was last scraped.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Scrape {
-    at: Time,
-    cpu: u128,
-    taken: u64,
 }
 
 impl World {
@@ -117,45 +112,38 @@ impl World {
     }
 
     fn scrape_pod(&mut self, now: Time, pod: PodId, delay: SimDuration) {
-        let record = &mut self.cluster.pods[pod];
-        let runs = matches!(record.container, Container::Running | Container::Stopping);
-        let Some(replica) = record.replica.filter(|_| runs) else {
-            record.scrape = None;
-            return;
-        };
-        let replica = &self.servers[replica];
-        let service = &self.servers[replica.service].settings;
-        let scrape = Scrape { at: now, cpu: replica.working.integral(now), taken: replica.taken };
-        let before = record.scrape.replace(scrape);
-        // A rate takes two readings of the same container.
-        let Some(before) = before.filter(|before| before.at >= record.container_started && before.at < now) else {
-            return;
-        };
-        let window = now.since(before.at);
-        let nanos = window.as_nanos();
-        let held = u64::from(replica.held());
-        let cpu = (scrape.cpu - before.cpu) as u64 as f64 * 1e3 / nanos as f64;
-        let memory = service.memory.map_or(0, |memory| memory.used(held).count() + replica.memory_taken());
-        let (requests, in_flight) =
-            (((scrape.taken - before.taken) as f64 * 1e12 / nanos as f64) as i64, held as i64 * 1_000);
-        let memory = Bytes::new(memory + self.leaked(pod, now).count());
-        let record = &mut self.cluster.pods[pod];
-        let sample = PodSample { at: now, window, cpu: Cores::milli((cpu + 0.5) as u64), memory, requests, in_flight };
-        let shown = record.samples.iter().rposition(|sample| sample.at + delay <= now).unwrap_or(0);
-        record.samples.drain(..shown);
-        record.samples.push(sample);
+        for container in self.cluster.pods[pod].containers.ids() {
+            let record = &self.cluster.pods[pod];
+            let own = &record.containers[container];
+            let scrape = record.replica.filter(|_| own.runs()).map(|replica| {
+                let replica = &self.servers[replica];
+                let cpu = match &own.sidecar {
+                    Some(sidecar) => (sidecar.cpu_usage(now, &self.servers).used * 1e9) as u128,
+                    None => replica.working.integral(now),
+                };
+                let memory = self.container_memory(pod, container, now);
+                Scrape { at: now, cpu, memory, requests: replica.taken, in_flight: replica.held() }
+            });
+            let started = own.started();
+            let metrics = &mut self.cluster.pods[pod].containers[container].metrics;
+            match scrape {
+                Some(scrape) => metrics.record(scrape, started, delay),
+                None => metrics.miss(),
+            }
+        }
     }
 
-    /// An autoscaler is asked.
+    /// Evaluates the autoscaler of a replica set.
     pub(crate) fn autoscale(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId) {
         let mut scaling = self.cluster.replica_sets[id].scaling.take().expect("only scaled deployments ask");
         let signals = self.read(cx.now, id, &mut scaling);
         // Its selector finds the pods of all versions.
         let sets = || self.cluster.versions(id).map(|set| &self.cluster.replica_sets[set]);
         let pods = sets().filter(|_| scaling.scale.looks_at_pods()).flat_map(|set| set.pods.iter().copied());
-        let pods: Vec<PodReading> = pods.map(|pod| self.cluster.pod_reading(cx.now, pod)).collect();
+        let pods: Vec<PodId> = pods.collect();
         let (desired, current) = (self.cluster.wanted(id), sets().map(|set| set.active).sum());
-        let decision = scaling.scale.decide(cx.now, &Reading { desired, current, pods: &pods, signals: &signals });
+        let reading = Reading { desired, current, pods: &[], signals: &signals };
+        let decision = self.cluster.ask_autoscaler(cx.now, &mut *scaling.scale, id, &pods, reading);
         if let Some(forecast) = decision.forecast {
             cx.emit(Fact::Forecast { replica_set: id, value: forecast.value, error: forecast.error });
         }
@@ -212,10 +200,35 @@ impl World {
 }
 
 impl Cluster {
-    /// A pod as its autoscaler sees it.
-    fn pod_reading(&self, now: Time, pod: PodId) -> PodReading {
+    /// Completes `reading` with the state of these pods and their containers, and passes it to an autoscaler.
+    fn ask_autoscaler(
+        &self,
+        now: Time,
+        scale: &mut dyn Scale,
+        id: ReplicaSetId,
+        pods: &[PodId],
+        reading: Reading<'_>,
+    ) -> Decision {
+        let read = |container| pods.iter().map(|pod| self.pod_reading(now, *pod, container)).collect::<Vec<_>>();
+        let mut whole = read(MAIN);
+        let Some(layout) = self.containers.layout(self.replica_sets[id].service) else {
+            return scale.decide(now, &Reading { pods: &whole, ..reading });
+        };
+        let mut containers = vec![ContainerReading::new(&layout.name, layout.cpu, layout.memory, whole.clone())];
+        for (other, index) in layout.others.iter().zip(1..).filter(|(other, _)| other.kind != ContainerKind::Init) {
+            containers.push(ContainerReading::new(&other.name, other.cpu, other.memory, read(index)));
+        }
+        if !layout.others.is_empty() {
+            for (index, pod) in whole.iter_mut().enumerate() {
+                *pod = total(*pod, containers.iter().map(|container| &container.pods[index]));
+            }
+        }
+        scale.decide_per_container(now, &Reading { pods: &whole, ..reading }, &containers)
+    }
+
+    /// A pod with the metrics of one of its containers.
+    fn pod_reading(&self, now: Time, pod: PodId, container: u8) -> PodReading {
         let record = &self.pods[pod];
-        let delay = self.settings.metrics.delay;
         PodReading {
             phase: record.phase,
             deleting: record.deleting.is_some(),
@@ -223,7 +236,26 @@ impl Cluster {
             started: record.started,
             ready_changed: record.started.map(|_| record.ready_changed),
             requests: self.replica_sets[record.replica_set].template.requests,
-            sample: record.samples.iter().rfind(|sample| sample.at + delay <= now).copied(),
+            sample: record.containers[container].metrics.visible(now, self.settings.metrics.delay),
         }
     }
+}
+
+/// The reading of a main container, with the requests and usage summed over all containers of its pod.
+fn total<'a>(main: PodReading, containers: impl Iterator<Item = &'a PodReading>) -> PodReading {
+    let add = |sum: Resources, cpu: Cores, memory: Bytes| Resources {
+        cpu: Cores::milli(sum.cpu.as_milli().saturating_add(cpu.as_milli())),
+        memory: Bytes::new(sum.memory.count().saturating_add(memory.count())),
+    };
+    let (mut requested, mut used) = (Resources::default(), Resources::default());
+    for container in containers {
+        let Resources { cpu, memory } = container.requests.unwrap_or_default();
+        requested = add(requested, cpu, memory);
+        // A container that was not running at the pod's scrape is missing from it.
+        if let Some(sample) = container.sample.filter(|sample| main.sample.is_some_and(|main| main.at <= sample.at)) {
+            used = add(used, sample.cpu, sample.memory);
+        }
+    }
+    let sample = main.sample.map(|sample| PodSample { cpu: used.cpu, memory: used.memory, ..sample });
+    PodReading { requests: Some(requested), sample, ..main }
 }

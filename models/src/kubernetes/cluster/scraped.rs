@@ -9,8 +9,10 @@
 
 use sim_core::{SimDuration, Time};
 
+use super::container_log::{ContainerStats, ContainerStatus};
 use crate::chaos::Side;
-use crate::ids::{PodId, ReplicaId, ReplicaSetId};
+use crate::ids::{PodId, ReplicaId, ReplicaSetId, ServiceId};
+use crate::kubernetes::pod::container::ContainerKind;
 use crate::place::{Place, Reachability};
 use crate::world::World;
 
@@ -46,6 +48,30 @@ impl World {
                 worked: u64::try_from(self.servers[replica].working.integral(now)).unwrap_or(u64::MAX),
             })
         })
+    }
+
+    /// Returns the status of each container of each pod that has a node.
+    pub fn container_statuses(&self, now: Time) -> impl Iterator<Item = ContainerStatus<'_>> {
+        self.cluster.pods.iter().filter(|pod| pod.replica.is_some()).flat_map(move |pod| {
+            pod.containers.iter().map(move |container| {
+                let sidecar = container.sidecar.as_deref();
+                ContainerStatus {
+                    replica_set: pod.replica_set,
+                    serial: pod.serial,
+                    name: sidecar.map(|sidecar| sidecar.template().name.as_str()),
+                    is_init: container.kind() != ContainerKind::Sidecar,
+                    restarts: container.restarts(),
+                    cpu: sidecar.filter(|_| container.runs()).map(|sidecar| sidecar.cpu_usage(now, &self.servers)),
+                }
+            })
+        })
+    }
+
+    /// Returns the statistics of each container in each sampling interval up to `now`, with the end of that interval.
+    ///
+    /// They cover services whose pods have several containers. The main container has the index 0.
+    pub fn container_history(&self, now: Time) -> impl Iterator<Item = (Time, ServiceId, u8, ContainerStats)> {
+        self.cluster.containers.history(now)
     }
 
     fn answers_scrape(&self, now: Time, from: Place, pod: PodId, id: ReplicaId) -> bool {

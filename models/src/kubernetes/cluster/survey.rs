@@ -3,10 +3,14 @@
 use sim_core::Time;
 use sim_core::sim::Cx;
 
-use crate::ids::ReplicaSetId;
+use super::Cluster;
+use super::containers::MAIN;
+use crate::ids::{PodId, ReplicaSetId};
 use crate::kubernetes::incident::Incident;
 use crate::kubernetes::pod::Phase;
+use crate::kubernetes::pod::container::ContainerKind;
 use crate::place::{Reachability, ZoneId};
+use crate::service::Servers;
 use crate::support::labelled::labelled;
 use crate::support::table::Id;
 use crate::world::{Fact, World};
@@ -76,7 +80,7 @@ impl World {
     pub fn pod_states(&self) -> impl Iterator<Item = (ReplicaSetId, u32, Option<ZoneId>, PodState)> {
         self.cluster.pods.iter().map(|pod| {
             let replica = pod.replica.map(|replica| &self.servers[replica]);
-            let has_run = pod.ready || pod.ready_changed > pod.created || pod.restarts > 0;
+            let has_run = pod.ready || pod.ready_changed > pod.created || pod.containers.restarts() > 0;
             let state = match replica {
                 Some(one) if one.reachability == Reachability::Unreachable || one.is_paused() => PodState::Down,
                 _ if !pod.is_active() => PodState::Ending,
@@ -104,6 +108,9 @@ impl World {
         self.cluster.survey_versions(cx, &self.servers);
         self.cluster.survey_api(cx);
         let mut values = [0; ClusterGauge::ALL.len()];
+        let sidecar_seconds = self.cluster.survey_containers(cx.now, &self.servers);
+        values[ClusterGauge::CpuUsed as usize] =
+            (sidecar_seconds * 1e3 / self.sample_every.as_secs_f64()).round() as u64;
         let mut add = |gauge: ClusterGauge, value: u64| {
             values[gauge as usize] = u64::saturating_add(values[gauge as usize], value);
         };
@@ -171,5 +178,49 @@ impl World {
             hours[index] += now.since(node.created).as_secs_f64() / 3_600.0;
         }
         hours
+    }
+}
+
+impl Cluster {
+    /// Ends the sampling interval of all containers. Returns the CPU seconds that sidecars and init containers used.
+    fn survey_containers(&mut self, now: Time, servers: &Servers) -> f64 {
+        let mut used = 0.0;
+        for id in self.replica_sets.ids() {
+            let service = self.replica_sets[id].service;
+            if self.containers.others(service).is_empty() {
+                continue;
+            }
+            for index in 0..self.replica_sets[id].pods.len() {
+                let pod = self.replica_sets[id].pods[index];
+                used += self.sample_containers(now, servers, pod);
+                let record = &self.pods[pod];
+                let is_alive = record.is_active() && record.node.is_some_and(|node| self.nodes[node].alive);
+                for container in record.containers.ids().filter(|container| is_alive && *container != MAIN) {
+                    let own = &record.containers[container];
+                    let is_blocking = match own.kind() {
+                        ContainerKind::Init => own.is_launched() && !own.is_passed(),
+                        _ => own.is_launched() && !record.is_container_ready(container),
+                    };
+                    self.containers.count(service, container, |stats| {
+                        stats.blocking += u64::from(is_blocking);
+                        stats.held += own.sidecar.as_ref().map_or(0, |sidecar| sidecar.held() as u64);
+                    });
+                }
+            }
+        }
+        self.containers.close(now);
+        used
+    }
+
+    /// Records the CPU statistics of a pod's sidecars and init containers. Returns the CPU seconds that they used.
+    pub(super) fn sample_containers(&mut self, now: Time, servers: &Servers, pod: PodId) -> f64 {
+        let record = &mut self.pods[pod];
+        let (service, mut used) = (self.replica_sets[record.replica_set].service, 0.0);
+        for (sidecar, index) in record.containers.sidecars().zip(1..) {
+            let usage = sidecar.sample(now, servers);
+            self.containers.count(service, index, |stats| stats.cpu = stats.cpu.plus(usage));
+            used += usage.used;
+        }
+        used
     }
 }

@@ -1,22 +1,24 @@
-//! Pod termination (SIGTERM, grace period, SIGKILL), and the choice of pods to delete when a replica set scales down.
+//! The end of containers and pods: crashes, graceful termination (SIGTERM, grace period, SIGKILL) and restarts. Also
+//! chooses the pods to delete when a replica set scales down.
 
 use sim_core::sim::Cx;
-use sim_core::{Draw, Time};
+use sim_core::{Draw, SimDuration, Time};
 
-use super::pod::Container;
+use super::containers::{Container, MAIN};
 use super::{Cluster, PodEvent};
 use crate::component::ProcessEvent;
 use crate::ids::{PodId, ReplicaSetId};
 use crate::kubernetes::incident::{Action, Affected, Cause, Incident};
 use crate::kubernetes::pod::delete_rank::{Deletable, DeleteRank};
-use crate::kubernetes::pod::termination::OnTerm;
+use crate::kubernetes::pod::termination::{OnTerm, Termination};
 use crate::kubernetes::schedule::PodKey;
 use crate::outcome::Outcome;
 use crate::place::Reachability;
+use crate::service::Servers;
 use crate::world::World;
 
 impl World {
-    /// A pod is to end: it leaves its balancer, and is given time to finish. False if it is ending.
+    /// Deletes a pod: it leaves its balancer and terminates gracefully. Returns false if it is already terminating.
     pub(crate) fn delete_pod(&mut self, cx: &mut Cx<'_, World>, pod: PodId, cause: Option<Cause>) -> bool {
         let Some(record) = self.cluster.pods.get_mut(pod) else { return false };
         if record.deleting.is_some() {
@@ -46,11 +48,9 @@ impl World {
         if let (Some(scheduler), Some(node)) = (&mut self.cluster.scheduler, node) {
             scheduler.set_terminating(cx.now, PodKey(pod.word()), node);
         }
-        let runs = self.cluster.pods[pod].container == Container::Running;
-        let heard = node.is_none_or(|node| self.cluster.nodes[node].alive);
-        if runs {
-            self.stop_container(cx, pod);
-        } else if heard && self.cluster.pods[pod].container != Container::Stopping {
+        if self.cluster.pods[pod].containers.any_runs() {
+            self.stop_pod(cx, pod);
+        } else if node.is_none_or(|node| self.cluster.nodes[node].alive) {
             self.remove_pod(cx, pod);
         }
         self.reconcile(cx, id);
@@ -67,60 +67,189 @@ impl World {
         }
     }
 
-    /// The kubelet ends a container that runs: first the pre-stop hook, then TERM, at last KILL.
-    pub(crate) fn stop_container(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
-        let record = &mut self.cluster.pods[pod];
-        let termination = &self.cluster.replica_sets[record.replica_set].template.termination;
-        let ending = termination.begin(cx.now);
-        record.container = Container::Stopping;
-        record.ending = Some(ending);
+    /// Begins the grace period of all running containers of a deleted pod. The others never start.
+    fn stop_pod(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
+        let ids = self.cluster.pods[pod].containers.ids();
+        for container in ids.clone() {
+            let own = &mut self.cluster.pods[pod].containers[container];
+            if own.state() == Container::Waiting {
+                own.exit(cx);
+            }
+        }
+        for container in ids {
+            // The pod is gone once its last container has exited.
+            if self.cluster.pod(pod).is_some_and(|record| record.containers[container].state() == Container::Running) {
+                self.stop_container(cx, pod, container);
+            }
+        }
+    }
+
+    /// Stops a running container: first the preStop hook, then SIGTERM, and finally SIGKILL.
+    pub(super) fn stop_container(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8) {
+        let ending = self.cluster.termination(pod, container).begin(cx.now);
+        self.cluster.pods[pod].containers[container].begin_stop(ending);
         if ending.term <= cx.now {
-            self.term(cx, pod);
+            self.term(cx, pod, container);
         } else {
-            self.cluster.schedule_pod(cx, pod, ending.term.since(cx.now), PodEvent::Term);
+            self.cluster.schedule_container(cx, pod, container, ending.term.since(cx.now), PodEvent::Term);
         }
     }
 
-    /// The program is told to stop: as a rule it listens no longer, and exits when it has finished.
-    pub(crate) fn term(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
+    /// Sends SIGTERM, unless the container is a native sidecar that must outlast others.
+    pub(crate) fn term(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8) {
+        let &Termination { on_term, grace_period, .. } = self.cluster.termination(pod, container);
+        let record = &mut self.cluster.pods[pod];
+        if let Some(deadline) = record.deleting.map(|since| since + grace_period)
+            && record.containers.defers_term(cx.now, container, deadline)
+        {
+            return self.cluster.schedule_container(cx, pod, container, deadline.since(cx.now), PodEvent::Term);
+        }
+        let id = record.replica.expect("a pod that runs has a replica");
+        let own = &mut record.containers[container];
+        let (kill, is_proxy) = (own.ending().kill, own.is_proxy());
+        // A paused process handles the signal when it continues.
+        let is_paused = container == MAIN && self.servers[id].is_paused() && kill > cx.now;
+        let mut is_done = false;
+        if on_term != OnTerm::Ignore && !is_paused {
+            own.drain();
+            is_done = on_term == OnTerm::Exit || self.is_idle(pod, container);
+            if container == MAIN || is_proxy {
+                self.set_reachability(cx, id, Reachability::Refusing);
+                if is_proxy {
+                    self.disturb_components(cx)
+                } else {
+                    self.tell_components(cx, id, ProcessEvent::Leaves)
+                }
+                // Requests in flight still get their responses.
+                self.cut_connections(cx, id);
+            }
+        }
+        if is_done || kill <= cx.now {
+            return self.kill(cx, pod, container);
+        }
+        self.cluster.schedule_container(cx, pod, container, kill.since(cx.now), PodEvent::Kill);
+    }
+
+    /// Whether a container has no requests in flight. A proxy also has those of the containers behind it.
+    fn is_idle(&self, pod: PodId, container: u8) -> bool {
         let record = &self.cluster.pods[pod];
-        let ending = record.ending.expect("a pod that is told to stop has been given a time");
-        let on_term = self.cluster.replica_sets[record.replica_set].template.termination.on_term;
-        let replica = self.replica_of(pod);
-        if replica.is_paused() && ending.kill > cx.now {
-            // A program that stands still hears of it when it goes on.
-            return self.cluster.schedule_pod(cx, pod, ending.kill.since(cx.now), PodEvent::Kill);
+        let is_main_idle = record.replica.is_none_or(|replica| self.servers[replica].held() == 0);
+        let mut behind = record.containers.iter().skip(container.into()).filter_map(|one| one.sidecar.as_ref());
+        match record.containers[container].is_proxy() {
+            true => is_main_idle && behind.all(|sidecar| sidecar.held() == 0),
+            false => is_main_idle || container != MAIN,
         }
-        let is_done = on_term == OnTerm::Exit || (on_term == OnTerm::Drain && replica.held() == 0);
-        if let Some(replica) = self.cluster.pods[pod].replica.filter(|_| on_term != OnTerm::Ignore) {
-            self.set_reachability(cx, replica, Reachability::Refusing);
-            self.tell_components(cx, replica, ProcessEvent::Leaves);
-            // What it has in hand it still answers.
-            self.cut_connections(cx, replica);
-        }
-        if is_done || ending.kill <= cx.now {
-            return self.kill(cx, pod);
-        }
-        self.cluster.schedule_pod(cx, pod, ending.kill.since(cx.now), PodEvent::Kill);
     }
 
-    /// The program is stopped, whatever it does.
-    pub(crate) fn kill(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
-        self.end_container(cx, pod, Some(Outcome::Reset));
-        self.after_container(cx, pod);
-    }
-
-    /// A replica that listens no longer has nothing more to do.
+    /// Lets draining containers exit once they are idle, and sends SIGTERM to native sidecars whose turn has come.
     pub(crate) fn drained(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
-        let record = &self.cluster.pods[pod];
-        if record.container == Container::Stopping && record.ending.is_some_and(|ending| ending.term <= cx.now) {
-            self.kill(cx, pod);
+        let Some(containers) = self.cluster.pod(pod).map(|record| &record.containers) else { return };
+        if let Some(done) = containers.ids().find(|one| containers[*one].is_draining() && self.is_idle(pod, *one)) {
+            self.kill(cx, pod, done);
+        } else if let Some(next) = containers.next_to_term() {
+            self.term(cx, pod, next);
         }
     }
 
-    /// A pod is gone, and its place free.
+    /// Makes the main container of a pod exit at once, if it runs.
+    pub(crate) fn crash(&mut self, cx: &mut Cx<'_, World>, pod: PodId, cause: Cause) {
+        self.crash_container(cx, pod, MAIN, cause);
+    }
+
+    /// Makes a container exit at once, if it runs.
+    pub(crate) fn crash_container(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8, cause: Cause) {
+        let record = &mut self.cluster.pods[pod];
+        if !record.containers[container].runs() {
+            return;
+        }
+        if record.deleting.is_none() {
+            record.fail(cx.now, container, cause);
+        }
+        self.kill(cx, pod, container);
+    }
+
+    /// Ends a container. It restarts after its backoff, unless the pod is being deleted.
+    pub(super) fn kill(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8) {
+        self.end_process(cx, pod, container, Some(Outcome::Reset));
+        let record = &self.cluster.pods[pod];
+        let is_deleted = record.deleting.is_some();
+        if is_deleted && !record.containers.any_runs() {
+            return self.remove_pod(cx, pod);
+        }
+        self.set_ready(cx, pod, false);
+        if !is_deleted {
+            let backoff = self.cluster.back_off(cx.now, pod, container);
+            self.cluster.schedule_container(cx, pod, container, backoff, PodEvent::Start);
+        }
+        self.drained(cx, pod);
+    }
+
+    /// Ends all containers of a pod at once. Requests in flight get `outcome`, or no response if the node is dead.
+    pub(crate) fn end_container(&mut self, cx: &mut Cx<'_, World>, pod: PodId, outcome: Option<Outcome>) {
+        self.cluster.unschedule_pod(cx, pod);
+        for container in self.cluster.pods[pod].containers.ids() {
+            self.end_process(cx, pod, container, outcome);
+        }
+    }
+
+    /// Ends the process of a container, and with it the requests that depend on that process.
+    fn end_process(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8, outcome: Option<Outcome>) {
+        let record = &mut self.cluster.pods[pod];
+        let (service, containers) = (self.cluster.replica_sets[record.replica_set].service, &mut record.containers);
+        let ran = containers[container].exit(cx);
+        if ran && container == MAIN {
+            self.servers[service].levels.running.fall(cx.now);
+        }
+        let Some(replica) = record.replica else { return };
+        let left = if outcome.is_some() { Reachability::Refusing } else { Reachability::Unreachable };
+        if container == MAIN {
+            self.set_reachability(cx, replica, left);
+            self.tell_components(cx, replica, ProcessEvent::Ended);
+            self.drop_tasks(cx, replica, outcome);
+            self.cut_clients(cx, replica, outcome.is_none());
+            return self.servers.forget_pause(cx, replica);
+        }
+        let held = containers.sidecar(container).stop(cx, &mut self.servers);
+        if !(ran && containers[container].is_proxy()) {
+            return;
+        }
+        let behind = self.servers[replica].held();
+        if record.deleting.is_some() && containers[MAIN].runs() {
+            let failed = held.len() as u64 + u64::from(behind);
+            self.cluster.containers.count(service, container, |stats| stats.failed_stopping += failed);
+        }
+        self.set_reachability(cx, replica, left);
+        held.into_iter().for_each(|task| self.abort_task(cx, task, outcome));
+        // Dropping the main container's tasks also ends its CPU work, which may be a startup if it holds none.
+        if behind > 0 {
+            self.drop_tasks(cx, replica, outcome);
+        }
+        if outcome.is_some() {
+            self.disconnect(cx, replica);
+        }
+        self.disturb_components(cx);
+    }
+
+    /// Removes or restarts a pod whose containers have all been ended. A restart runs its init containers again.
+    pub(crate) fn after_container(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
+        if self.cluster.pods[pod].deleting.is_some() {
+            return self.remove_pod(cx, pod);
+        }
+        self.set_ready(cx, pod, false);
+        let backoff = self.cluster.back_off(cx.now, pod, MAIN);
+        for container in self.cluster.pods[pod].containers.ids().skip(1) {
+            if self.cluster.pods[pod].containers[container].is_launched() {
+                self.cluster.back_off(cx.now, pod, container);
+            }
+        }
+        self.cluster.pods[pod].containers.reinitialise();
+        self.cluster.schedule_launch(cx, pod, backoff);
+    }
+
+    /// Removes a pod whose containers no longer run, and frees its place.
     pub(crate) fn remove_pod(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         self.cluster.unschedule_pod(cx, pod);
+        self.cluster.release_containers(cx, &mut self.servers, pod);
         self.cluster.unschedule(cx, pod);
         self.cluster.stop_probing(cx, pod);
         self.set_ready(cx, pod, false);
@@ -145,6 +274,30 @@ impl World {
 }
 
 impl Cluster {
+    fn termination(&self, pod: PodId, container: u8) -> &Termination {
+        let record = &self.pods[pod];
+        let sidecar = record.containers[container].sidecar.as_ref();
+        sidecar.map_or(&self.replica_sets[record.replica_set].template.termination, |one| &one.template().termination)
+    }
+
+    /// Counts the restart of a container that has exited, and returns its backoff.
+    fn back_off(&mut self, now: Time, pod: PodId, container: u8) -> SimDuration {
+        let record = &mut self.pods[pod];
+        let (backoff, cause) = record.containers[container].back_off(now);
+        self.containers.count(self.replica_sets[record.replica_set].service, container, |stats| {
+            (stats.restarts, stats.cause) = (stats.restarts + 1, cause.or(Some(Cause::NodeLost)));
+        });
+        backoff
+    }
+
+    /// Cancels the timers of a pod's containers, and removes the control groups of its sidecars.
+    fn release_containers(&mut self, cx: &mut Cx<'_, World>, servers: &mut Servers, pod: PodId) {
+        self.sample_containers(cx.now, servers, pod);
+        let containers = &mut self.pods[pod].containers;
+        containers.ids().for_each(|container| _ = containers[container].exit(cx));
+        containers.sidecars().for_each(|sidecar| sidecar.detach(servers));
+    }
+
     /// The pods that a replica set can do without, `count` of them, in the order of their ending: of several shards
     /// the fullest gives first.
     pub(crate) fn surplus(
@@ -189,7 +342,7 @@ impl Cluster {
             cost: 0,
             colocated: node.map_or(0, |node| node.pods.iter().filter(|pod| kin(pod)).count() as u32),
             ready_since: record.ready.then_some(record.ready_changed),
-            restarts: record.restarts,
+            restarts: record.containers.restarts(),
             created: Some(record.created),
             id: record.draws.branch(0).next_u64(),
         }

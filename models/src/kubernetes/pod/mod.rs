@@ -2,6 +2,7 @@
 
 pub mod backoff;
 pub mod budget;
+pub mod container;
 pub mod delete_rank;
 pub mod endpoints;
 pub mod probe;

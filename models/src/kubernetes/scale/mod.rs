@@ -21,7 +21,7 @@ pub use hpa::Hpa;
 pub use kpa::Kpa;
 pub use predictive::{History, Predictive};
 pub use queue_length::QueueLength;
-pub use reading::{PodReading, PodSample, Reading, Signal};
+pub use reading::{ContainerReading, PodReading, PodSample, Reading, Signal};
 pub use scheduled::{Scheduled, Window};
 pub use threshold::{MemoryThresholds, Step, Threshold};
 pub use unscaled::Unscaled;
@@ -43,6 +43,11 @@ pub trait Scale: DynClone {
     /// The caller does not clamp the result, so the implementation must apply its own minimum and maximum. A count that
     /// differs from [`Reading::desired`] becomes a command to the control plane, and may take effect after a delay.
     fn decide(&mut self, now: Time, reading: &Reading<'_>) -> Decision;
+
+    /// Like [`decide`](Self::decide), for pods whose containers are known. The default ignores the containers.
+    fn decide_per_container(&mut self, now: Time, reading: &Reading<'_>, _: &[ContainerReading<'_>]) -> Decision {
+        self.decide(now, reading)
+    }
 
     /// The time until the next call of [`decide`](Self::decide), and before the first. Must be greater than zero.
     fn period(&self) -> SimDuration;

@@ -37,7 +37,7 @@ pub struct PodReading {
     pub started: Option<Time>,
     /// The time of the last change of `ready`.
     pub ready_changed: Option<Time>,
-    /// The total resource requests of the pod's containers. `None` if any container has no request.
+    /// The total resource requests of the pod's long-running containers, if it has any. A missing request counts as 0.
     pub requests: Option<Resources>,
     /// The latest metrics sample that is visible to the autoscaler, if there is one.
     pub sample: Option<PodSample>,
@@ -47,6 +47,29 @@ impl PodReading {
     /// Whether the pod is running and ready.
     pub fn is_ready(&self) -> bool {
         self.phase == Phase::Running && self.ready == Some(true)
+    }
+}
+
+/// One long-running container of a deployment's pods: the main container or a sidecar.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ContainerReading<'a> {
+    /// The name of the container.
+    pub name: &'a str,
+    /// Its CPU request.
+    pub cpu: Option<Cores>,
+    /// Its memory request.
+    pub memory: Option<Bytes>,
+    /// The pods of [`Reading::pods`], each with the requests and usage of this container alone.
+    pub pods: Vec<PodReading>,
+}
+
+impl<'a> ContainerReading<'a> {
+    /// Creates the reading of a container, and gives `pods` its requests.
+    pub fn new(name: &'a str, cpu: Option<Cores>, memory: Option<Bytes>, mut pods: Vec<PodReading>) -> Self {
+        let requests = Resources { cpu: cpu.unwrap_or_default(), memory: memory.unwrap_or_default() };
+        pods.iter_mut().for_each(|pod| pod.requests = Some(requests));
+        ContainerReading { name, cpu, memory, pods }
     }
 }
 

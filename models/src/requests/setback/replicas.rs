@@ -125,7 +125,7 @@ impl World {
                 _ if !pod.is_active() => continue,
                 Reachability::Refusing => &mut states.down,
                 _ if replica.is_paused() => &mut states.paused,
-                _ if !pod.ready && pod.container == Container::Running => &mut states.unready,
+                _ if !pod.ready && pod.container() == Container::Running => &mut states.unready,
                 _ if is_slow => &mut states.slow,
                 _ if !backends.is_in_service(replica.backend) => continue,
                 _ if !backends.is_open(replica.backend) => &mut states.ejected,

@@ -30,6 +30,7 @@ impl Scenario {
         for (name, service) in &self.services {
             all.extend(self.capacity_limits(name, service));
             all.extend(self.lifecycle_limits(name, service));
+            all.extend(service.container_changes(name));
             for (endpoint, steps) in &service.endpoints {
                 walk(&format!("services.{}.endpoints.{}", key(name), key(endpoint)), steps, &mut |path, step| {
                     for (index, call) in step.calls().iter().enumerate() {
@@ -113,7 +114,7 @@ impl Scenario {
     fn is_short_of_cpu(&self, service: &Service, factor: u32) -> bool {
         let requested = |service: &Service| {
             let most = service.autoscaler.limits().map_or(service.replica_count(), |limits| limits.max);
-            f64::from(most) * service.pod.cpu.unwrap_or_default().as_milli() as f64
+            f64::from(most) * service.pod.effective_cpu().unwrap_or_default().as_milli() as f64
         };
         let total = self.services.values().map(requested).sum::<f64>() + f64::from(factor - 1) * requested(service);
         2.0 * total > self.nodes.values().map(|pool| f64::from(pool.count) * pool.cpu.as_milli() as f64).sum()

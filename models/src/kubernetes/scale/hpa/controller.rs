@@ -1,13 +1,14 @@
 //! The HPA's reconcile loop for one deployment. Source: `reconcileAutoscaler` in horizontal.go.
 
-use sim_core::{SimDuration, Time};
+use sim_core::{Bytes, Cores, SimDuration, Time};
 
 use super::behavior::Directions;
 use super::calculator::Calculator;
 use super::history::{Recommendation, Recommendations};
-use super::measure::Measure;
+use super::measure::{Measure, Resource};
 use super::rates::{self, Recent};
-use crate::kubernetes::scale::{Bounds, Decision, Reading, Reason, Scale};
+use super::requests::{Container, PodContainers};
+use crate::kubernetes::scale::{Bounds, ContainerReading, Decision, PodReading, Reading, Reason, Scale};
 
 /// What an HPA is told, in the controller's own units.
 #[derive(Clone, Debug, PartialEq)]
@@ -41,6 +42,8 @@ pub struct Conditions {
 #[derive(Clone, Debug)]
 pub struct Controller {
     spec: Spec,
+    /// The container that each metric is restricted to, if any. It can be shorter than the metrics.
+    scopes: Vec<Option<String>>,
     /// `None` until the first look.
     recommendations: Option<Recommendations>,
     recent: Recent,
@@ -51,7 +54,12 @@ impl Controller {
     /// One that has seen nothing yet.
     pub fn new(spec: Spec) -> Controller {
         let conditions = Conditions { able: Reason::SucceededGetScale, active: None, limited: None };
-        Controller { spec, recommendations: None, recent: Recent::default(), conditions }
+        Controller { spec, scopes: Vec::new(), recommendations: None, recent: Recent::default(), conditions }
+    }
+
+    /// Restricts each metric to the container that is given for it, as a `ContainerResource` metric is.
+    pub(super) fn scoped(self, scopes: Vec<Option<String>>) -> Controller {
+        Controller { scopes, ..self }
     }
 
     /// One with a past.
@@ -64,18 +72,21 @@ impl Controller {
         self.conditions
     }
 
-    /// The largest of what the metrics propose; the first failure if that is not enough to go by.
-    fn propose(&self, now: Time, reading: &Reading<'_>) -> Result<u32, Reason> {
+    /// The highest proposal of the metrics, or the reason why they cannot be used.
+    fn propose(&self, now: Time, reading: &Reading<'_>, containers: &[ContainerReading<'_>]) -> Result<u32, Reason> {
         let mut largest = None;
         let mut failure = None;
-        for measure in &self.spec.measures {
-            match self.spec.calculator.propose(now, measure, reading, &[]) {
-                Ok(proposal) => largest = largest.max(Some(proposal.replicas)),
-                Err(_) => failure = failure.or(Some(measure.failure())),
+        for (index, measure) in self.spec.measures.iter().enumerate() {
+            let scope = self.scopes.get(index).and_then(Option::as_deref);
+            let proposal = measured_pods(measure, scope, reading.pods, containers)
+                .and_then(|pods| self.spec.calculator.propose(now, measure, &Reading { pods, ..*reading }, &[]).ok());
+            match proposal {
+                Some(proposal) => largest = largest.max(Some(proposal.replicas)),
+                None => failure = failure.or(Some(measure.failure())),
             }
         }
         match (largest, failure) {
-            // Who cannot see everything may still add, but must not take away.
+            // With a metric missing, the controller may scale up but not down.
             (Some(replicas), Some(reason)) if replicas < reading.desired => Err(reason),
             (Some(replicas), _) => Ok(replicas),
             (None, reason) => Err(reason.unwrap_or(Reason::FailedGetResourceMetric)),
@@ -119,8 +130,40 @@ impl Controller {
     }
 }
 
+/// The pods as a metric sees them. `None` if its container does not exist, or a request that it needs is missing.
+fn measured_pods<'a>(
+    measure: &Measure,
+    scope: Option<&str>,
+    pods: &'a [PodReading],
+    containers: &'a [ContainerReading<'_>],
+) -> Option<&'a [PodReading]> {
+    if let Measure::Utilization(resource, _) = measure {
+        let container = |one: &ContainerReading<'_>| {
+            let request = match resource {
+                Resource::Cpu => one.cpu.map(Cores::as_milli),
+                Resource::Memory => one.memory.map(Bytes::count),
+            };
+            // Only the presence of each request matters here, and this keeps their sum in range.
+            Container { name: one.name.to_owned(), request: request.map(|request| i64::from(request > 0)) }
+        };
+        PodContainers { containers: containers.iter().map(container).collect(), pod_level: None }
+            .request(scope)
+            .ok()?;
+    }
+    scope.map_or(Some(pods), |name| containers.iter().find(|one| one.name == name).map(|one| one.pods.as_slice()))
+}
+
 impl Scale for Controller {
     fn decide(&mut self, now: Time, reading: &Reading<'_>) -> Decision {
+        self.decide_per_container(now, reading, &[])
+    }
+
+    fn decide_per_container(
+        &mut self,
+        now: Time,
+        reading: &Reading<'_>,
+        containers: &[ContainerReading<'_>],
+    ) -> Decision {
         let (current, bounds) = (reading.desired, self.spec.bounds);
         self.conditions = Conditions { able: Reason::SucceededGetScale, active: None, limited: None };
         // A restart must not scale down before it has watched for a whole window.
@@ -134,7 +177,7 @@ impl Scale for Controller {
         } else if current < bounds.min {
             (bounds.min, Reason::TooFewReplicas)
         } else {
-            match self.propose(now, reading) {
+            match self.propose(now, reading, containers) {
                 Ok(proposed) => {
                     self.conditions.active = Some(Reason::ValidMetricFound);
                     self.normalize(now, current, proposed)

@@ -12,7 +12,8 @@ use crate::support::refuse::refuse;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Metric {
-    /// The CPU usage of the pods. Set either `utilization` or `average`.
+    /// The CPU usage of the pods, summed over their containers. `utilization` fails unless every container, apart from
+    /// init containers, has a CPU request. Set either `utilization` or `average`.
     Cpu {
         /// The target usage as a whole percentage of the CPU request.
         /// Upstream: Kubernetes `resource.target.averageUtilization`.
@@ -22,7 +23,8 @@ pub enum Metric {
         #[serde(default)]
         average: Option<Cores>,
     },
-    /// The memory usage of the pods. Set either `utilization` or `average`.
+    /// The memory usage of the pods, summed over their containers. `utilization` fails unless every container, apart
+    /// from init containers, has a memory request. Set either `utilization` or `average`.
     Memory {
         /// The target usage as a whole percentage of the memory request.
         /// Upstream: Kubernetes `resource.target.averageUtilization`.
@@ -67,9 +69,60 @@ pub enum Metric {
         #[serde(default)]
         average: Option<f64>,
     },
+    /// The CPU usage of one container, whatever the requests and usage of the others. Set either `utilization` or
+    /// `average`. Upstream: Kubernetes `ContainerResource`.
+    ContainerCpu {
+        /// The name of the main container or of a sidecar. Upstream: Kubernetes `containerResource.container`.
+        container: String,
+        /// The target usage as a whole percentage of the container's CPU request.
+        #[serde(default)]
+        utilization: Option<Ratio>,
+        /// The target usage per container, in cores.
+        #[serde(default)]
+        average: Option<Cores>,
+    },
+    /// The memory usage of one container, whatever the requests and usage of the others. Set either `utilization` or
+    /// `average`. Upstream: Kubernetes `ContainerResource`.
+    ContainerMemory {
+        /// The name of the main container or of a sidecar. Upstream: Kubernetes `containerResource.container`.
+        container: String,
+        /// The target usage as a whole percentage of the container's memory request.
+        #[serde(default)]
+        utilization: Option<Ratio>,
+        /// The target usage per container, in bytes with a unit.
+        #[serde(default)]
+        average: Option<Bytes>,
+    },
+}
+
+/// A CPU or memory metric of an HPA.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct ResourceMetric<'a> {
+    /// The field that defines it, such as `cpu` or `metrics[0]`. Empty for the default metric.
+    pub field: String,
+    /// The resource.
+    pub resource: Resource,
+    /// The container that it measures, or `None` for whole pods.
+    pub container: Option<&'a str>,
+    /// The target as a percentage of the request, unless the target is an absolute amount.
+    pub utilization: Option<Ratio>,
 }
 
 impl Metric {
+    /// The resource, container and utilisation target of a CPU or memory metric.
+    pub(super) fn resource(&self) -> Option<(Resource, Option<&str>, Option<Ratio>)> {
+        match self {
+            Metric::Cpu { utilization, .. } => Some((Resource::Cpu, None, *utilization)),
+            Metric::Memory { utilization, .. } => Some((Resource::Memory, None, *utilization)),
+            Metric::ContainerCpu { container, utilization, .. } => Some((Resource::Cpu, Some(container), *utilization)),
+            Metric::ContainerMemory { container, utilization, .. } => {
+                Some((Resource::Memory, Some(container), *utilization))
+            }
+            _ => None,
+        }
+    }
+
     /// Whether it can be measured while there are no pods.
     pub(super) fn is_shared(&self) -> bool {
         matches!(self, Metric::Object { .. } | Metric::External { .. })
@@ -78,10 +131,10 @@ impl Metric {
     /// In the controller's units, with what it names added to `signals`; the error says what is wrong with it.
     pub(super) fn measure(&self, signals: &mut Vec<Signal>) -> Result<Measure, SettingsError> {
         match self {
-            Metric::Cpu { utilization, average } => {
+            Metric::Cpu { utilization, average } | Metric::ContainerCpu { utilization, average, .. } => {
                 resource(Resource::Cpu, *utilization, average.map(|cores| cores.as_milli() as f64 / 1e3))
             }
-            Metric::Memory { utilization, average } => {
+            Metric::Memory { utilization, average } | Metric::ContainerMemory { utilization, average, .. } => {
                 resource(Resource::Memory, *utilization, average.map(|bytes| bytes.count() as f64))
             }
             Metric::Requests { average } => {

@@ -12,7 +12,7 @@
 //! metric), [`history`] (stabilisation), [`behavior`], [`changes`] and [`rates`] (rate limits), and [`controller`] (the
 //! reconcile loop).
 //!
-//! Not modelled: usage per container. A pod is measured as a whole, although its [`requests`] are per container.
+//! A utilisation metric needs the [`requests`] of every container that it covers. Not modelled: pod-level requests.
 
 pub mod behavior;
 pub mod calculator;
@@ -26,7 +26,7 @@ pub mod rates;
 pub mod requests;
 pub mod usage;
 
-pub use metric::Metric;
+pub use metric::{Metric, ResourceMetric};
 
 pub(super) use metric::target;
 
@@ -153,6 +153,22 @@ impl Hpa {
         Ok((measures, signals))
     }
 
+    /// Returns its CPU and memory metrics, including the shorthands and the default.
+    pub fn resource_metrics(&self) -> Vec<ResourceMetric<'_>> {
+        let is_default = self.cpu.is_none() && self.memory.is_none() && self.metrics.is_empty();
+        let default = is_default.then(|| Ratio::new(f64::from(CPU_UTILIZATION) / 100.0));
+        let short =
+            [("", Resource::Cpu, default), ("cpu", Resource::Cpu, self.cpu), ("memory", Resource::Memory, self.memory)];
+        let short = short.into_iter().filter(|(.., target)| target.is_some()).map(|(field, resource, utilization)| {
+            ResourceMetric { field: field.to_owned(), resource, container: None, utilization }
+        });
+        let listed = self.metrics.iter().enumerate().filter_map(|(index, metric)| {
+            let (resource, container, utilization) = metric.resource()?;
+            Some(ResourceMetric { field: format!("metrics[{index}]"), resource, container, utilization })
+        });
+        short.chain(listed).collect()
+    }
+
     fn tolerances(&self) -> Tolerances {
         let own = |rules: Option<&ScalingRules>| rules.and_then(|rules| rules.tolerance).unwrap_or(self.tolerance);
         let behavior = self.behavior.as_ref();
@@ -230,6 +246,8 @@ impl Settings for Hpa {
                 Metric::Object { signal, .. } | Metric::External { signal, .. } => {
                     needs.push((format!("{place}.signal"), Need::Signal(signal.clone())));
                 }
+                // What a container metric needs depends on its container; see `resource_metrics`.
+                Metric::ContainerCpu { .. } | Metric::ContainerMemory { .. } => {}
                 Metric::Cpu { .. } | Metric::Requests { .. } | Metric::InFlight { .. } => {}
             }
         }
@@ -241,7 +259,9 @@ impl Settings for Hpa {
     }
 
     fn build(&self, _: &ScaleSurroundings) -> Box<dyn Scale> {
-        Box::new(Controller::new(self.spec()))
+        let short = self.cpu.iter().chain(&self.memory).map(|_| None);
+        let listed = self.metrics.iter().map(|metric| metric.resource()?.1.map(str::to_owned));
+        Box::new(Controller::new(self.spec()).scoped(short.chain(listed).collect()))
     }
 }
 

@@ -1,0 +1,196 @@
+//! Reads the containers of a pod template: which one is the application, and what role each of the others has.
+//!
+//! The application is the container that `kubectl.kubernetes.io/default-container` names, unless that is a well-known
+//! sidecar. Otherwise names, images, ports and CPU requests decide. Only well-known proxies are put on the request path.
+
+use super::workload::{container, hook, sleep};
+use crate::system::{Container, System, Workload};
+use crate::yaml::{Node, Wrong};
+
+/// Proxies that receive the pod's requests, by the name of their container or image.
+const PROXIES: &[&str] = &[
+    "istio-proxy",
+    "proxyv2",
+    "linkerd-proxy",
+    "envoy",
+    "envoy-sidecar",
+    "consul-dataplane",
+    "kuma-sidecar",
+    "kuma-dp",
+    "queue-proxy",
+    "oauth2-proxy",
+    "oauth-proxy",
+    "nginx",
+    "nginx-unprivileged",
+    "haproxy",
+];
+/// Words in the names of containers and images that assist an application.
+const HELPERS: &[&str] = &[
+    "sidecar",
+    "proxy",
+    "exporter",
+    "agent",
+    "shipper",
+    "collector",
+    "reloader",
+    "fluentd",
+    "fluent",
+    "fluentbit",
+    "filebeat",
+    "promtail",
+    "vector",
+    "otel",
+    "jaeger",
+    "datadog",
+    "statsd",
+    "metrics",
+    "log",
+    "logs",
+    "logger",
+    "logrotate",
+    "sync",
+    "cloudsql",
+    "pgbouncer",
+    "daprd",
+    "vault",
+    "sentinel",
+];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    Main,
+    Sidecar,
+    NativeSidecar,
+    Init,
+}
+
+/// A container of a pod template, with what the public [`Container`] does not say.
+#[derive(Clone, Debug)]
+pub(crate) struct Member {
+    pub(crate) container: Container,
+    pub(crate) role: Role,
+    pub(crate) image: String,
+    pub(crate) pre_stop_seconds: f64,
+    /// How long its command sleeps.
+    pub(crate) sleep_seconds: Option<f64>,
+}
+
+impl Member {
+    /// The name of its image, without the registry, the tag and the digest.
+    fn image_name(&self) -> &str {
+        let name = self.image.split('@').next().and_then(|path| path.rsplit('/').next());
+        name.and_then(|name| name.split(':').next()).unwrap_or_default()
+    }
+
+    fn is_known_proxy(&self) -> bool {
+        PROXIES.contains(&self.container.name.as_str()) || PROXIES.contains(&self.image_name())
+    }
+
+    /// Whether requests pass through it on their way to the main container.
+    pub(crate) fn is_proxy(&self) -> bool {
+        matches!(self.role, Role::Sidecar | Role::NativeSidecar) && self.is_known_proxy()
+    }
+
+    pub(crate) fn is_istio(&self) -> bool {
+        self.container.name == "istio-proxy" || self.image_name() == "proxyv2"
+    }
+
+    /// Whether its name or image has a word that marks a helper, and that the name of its workload does not have.
+    fn is_helper(&self, workload: &str) -> bool {
+        let words = |name: &str| name.split(['-', '_', '.']).map(str::to_owned).collect::<Vec<_>>();
+        let own = [words(&self.container.name), words(self.image_name())].concat();
+        own.iter().any(|word| HELPERS.contains(&word.as_str()) && !words(workload).contains(word))
+    }
+}
+
+/// Reads the init containers and the containers of a pod `template`, in that order.
+pub(super) fn members(template: &Node, workload: &str, system: &mut System) -> Result<Vec<Member>, Wrong> {
+    let pod = template.key("spec");
+    let (first, regular) = (pod.key("initContainers").items()?, pod.key("containers").items()?);
+    let mut members: Vec<Member> = Vec::new();
+    for (index, node) in first.iter().chain(regular).enumerate() {
+        let role = match node.key("restartPolicy").text() {
+            _ if index >= first.len() => Role::Sidecar,
+            Some("Always") => Role::NativeSidecar,
+            _ => Role::Init,
+        };
+        let container = container(node, workload, system)?;
+        if container.name.is_empty() && first.len() + regular.len() > 1 {
+            return Err(Wrong { line: node.line, message: "the container has no name".to_owned() });
+        }
+        if members.iter().any(|other| other.container.name == container.name) {
+            let message = format!("the pod has two containers called {:?}", container.name);
+            return Err(Wrong { line: node.line, message });
+        }
+        if first.len() + regular.len() > 1 && !node.at("lifecycle.postStart").is_null() {
+            let name = &container.name;
+            system.note(
+                workload,
+                format!("the postStart hook of {name}, which delays later containers, is not modelled"),
+            );
+        }
+        members.push(Member {
+            container,
+            role,
+            image: node.key("image").text_or(""),
+            pre_stop_seconds: hook(node.at("lifecycle.preStop"))?,
+            sleep_seconds: sleep(&[node.key("command"), node.key("args")]),
+        });
+    }
+    let default = template.at("metadata.annotations").key("kubectl.kubernetes.io/default-container").text();
+    let rank = |index: &usize| {
+        let (member, node) = (&members[first.len() + index], &regular[*index]);
+        let name = member.container.name.as_str();
+        let is_mesh = member.is_istio() || name == "linkerd-proxy";
+        (
+            !is_mesh,
+            default == Some(name),
+            name == workload,
+            !member.is_helper(workload),
+            !member.is_known_proxy() || workload.contains(name),
+            !node.key("ports").is_null(),
+            workload.contains(name) || name.contains(workload) || matches!(name, "app" | "main" | "server"),
+            std::cmp::Reverse(*index),
+        )
+    };
+    if let Some(main) = (0..regular.len()).max_by_key(rank) {
+        members[first.len() + main].role = Role::Main;
+    }
+    note_omissions(template, workload, &members, system);
+    Ok(members)
+}
+
+/// Notes what the cluster adds to the pod, or what the model leaves out.
+fn note_omissions(template: &Node, workload: &str, members: &[Member], system: &mut System) {
+    let says = |key: &str, value: &str| {
+        ["metadata.annotations", "metadata.labels"].iter().any(|at| template.at(at).key(key).text() == Some(value))
+    };
+    for (mesh, is_injected, command) in [
+        ("istio-proxy", says("sidecar.istio.io/inject", "true"), "istioctl kube-inject"),
+        ("linkerd-proxy", says("linkerd.io/inject", "enabled"), "linkerd inject --manual"),
+    ] {
+        if is_injected && !members.iter().any(|member| member.container.name == mesh) {
+            let text = format!("the injected sidecar {mesh} is not in the files; import the output of `{command}`");
+            system.note(workload, text);
+        }
+    }
+    if !template.at("spec.resources").is_null() {
+        system.note(workload, "pod-level resources are not modelled; only those of containers are imported");
+    }
+}
+
+impl Workload {
+    /// The container that runs the application.
+    pub(crate) fn main(&self) -> Option<&Container> {
+        self.main_member().map(|member| &member.container).or(self.containers.first())
+    }
+
+    pub(crate) fn main_member(&self) -> Option<&Member> {
+        self.members.iter().find(|member| member.role == Role::Main)
+    }
+
+    /// The main container or the sidecar with this name.
+    pub(crate) fn running(&self, name: &str) -> Option<&Member> {
+        self.members.iter().find(|member| member.role != Role::Init && member.container.name == name)
+    }
+}

@@ -1,0 +1,259 @@
+//! Schema of a pod's sidecars and init containers, and the candidate changes that fix their common problems.
+
+use models::pod::Resources;
+use models::pod::container::{ContainerKind, ContainerUsage, effective_request};
+use models::pod::probe::{ProbeKind, ProbeSettings};
+use models::pod::termination::OnTerm;
+use models::scale::Autoscaler;
+use models::scale::hpa::measure::Resource;
+use models::scale::hpa::{Hpa, Metric, ResourceMetric};
+use schema_derive::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sim_core::strategy::CandidateChange;
+use sim_core::{Bytes, Cores, Distribution, Ratio, SimDuration};
+
+use super::{Pod, Probes, Service};
+use crate::text::{inline, key};
+
+/// The factor by which candidate changes raise a limit.
+const FACTOR: u64 = 4;
+/// The worker threads of a proxy, as in Istio's default `concurrency`.
+const THREADS_DEFAULT: u32 = 2;
+
+/// A sidecar or init container. It has its own requests, limits, probes and restart backoff. Follows Kubernetes 1.33.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct PodContainer {
+    /// Name of the container in metrics, fault targets and HPA metrics. Upstream: Kubernetes `name`.
+    pub name: String,
+    /// When the container starts and stops: Sidecar, NativeSidecar or Init. Default: Sidecar.
+    #[serde(default)]
+    pub kind: ContainerKind,
+    /// CPU request, in cores. Without one, an HPA cannot compute the pod's CPU utilisation. Default: `cpu_limit`, if
+    /// set. Upstream: Kubernetes `resources.requests.cpu`.
+    pub cpu: Option<Cores>,
+    /// CPU limit of this container alone, in cores. Default: no limit. Upstream: Kubernetes `resources.limits.cpu`.
+    pub cpu_limit: Option<Cores>,
+    /// Memory request, in bytes with a unit. Default: `memory_limit`, if set. Upstream: Kubernetes
+    /// `resources.requests.memory`.
+    pub memory: Option<Bytes>,
+    /// Memory limit, above which this container alone is OOM-killed. Default: no limit. Upstream: Kubernetes
+    /// `resources.limits.memory`.
+    pub memory_limit: Option<Bytes>,
+    /// Background CPU use and memory use: `(cpu: "50m", memory: "60MiB")`. Default: none.
+    #[serde(default)]
+    pub usage: ContainerUsage,
+    /// CPU time per request, which makes the container a proxy, as in a service mesh. Each request passes through it
+    /// before it reaches the main container, and fails while it does not listen. Probes bypass it. Default: none.
+    pub work: Option<Distribution>,
+    /// Number of requests that a proxy works on at once. Others wait in its queue. Requires `work`. Default: 2.
+    /// Upstream: Envoy `--concurrency`.
+    pub threads: Option<u32>,
+    /// Time from container start until the process listens or, for an init container, exits. Default: 0s.
+    pub startup: Option<Distribution>,
+    /// Whether `startup` is CPU work on one core, which a CPU limit or a saturated node slows down. Default: false.
+    #[serde(default)]
+    pub startup_busy: bool,
+    /// Probability that the process fails at the end of its startup, and is restarted with backoff. Default: 0%.
+    #[serde(default)]
+    pub failure_rate: Ratio,
+    /// Services that must be reachable at the end of its startup. Otherwise the process fails, and is restarted with
+    /// backoff. Default: none.
+    #[serde(default)]
+    pub needs: Vec<String>,
+    /// Startup, liveness and readiness probes, which check that the process listens. Init containers have none.
+    /// Default: none.
+    #[serde(default)]
+    pub probes: Probes,
+    /// Duration of its preStop hook, within the pod's grace period. Default: 0s. Upstream: Kubernetes
+    /// `lifecycle.preStop`.
+    #[serde(default)]
+    pub pre_stop: SimDuration,
+    /// How the process handles SIGTERM. A proxy that drains refuses new requests, and exits when the pod has none in
+    /// flight. Default: Drain.
+    #[serde(default)]
+    pub on_term: OnTerm,
+}
+
+impl PodContainer {
+    /// The CPU request, which defaults to the limit.
+    pub fn cpu_request(&self) -> Option<Cores> {
+        self.cpu.or(self.cpu_limit)
+    }
+
+    /// The memory request, which defaults to the limit.
+    pub fn memory_request(&self) -> Option<Bytes> {
+        self.memory.or(self.memory_limit)
+    }
+
+    /// The number of requests that it works on at once.
+    pub fn thread_count(&self) -> u32 {
+        self.threads.unwrap_or(THREADS_DEFAULT)
+    }
+
+    /// The cores that it can use for requests on average, given its threads, its limit and its background use.
+    pub fn usable_cores(&self) -> f64 {
+        let left = |limit: Cores| limit.as_milli().saturating_sub(self.usage.cpu.as_milli()) as f64 / 1e3;
+        self.cpu_limit.map_or(f64::INFINITY, left).min(self.thread_count().into())
+    }
+
+    /// The field, kind and settings of each probe that it has.
+    pub fn all_probes(&self) -> impl Iterator<Item = (&'static str, ProbeKind, &ProbeSettings)> {
+        let Probes { startup, liveness, readiness, deep } = &self.probes;
+        let all = [
+            ("startup", ProbeKind::Startup, startup),
+            ("liveness", ProbeKind::Liveness, liveness),
+            ("readiness", ProbeKind::Readiness, readiness),
+            ("deep", ProbeKind::Deep, deep),
+        ];
+        all.into_iter().filter_map(|(field, kind, settings)| Some((field, kind, settings.as_ref()?)))
+    }
+
+    /// Whether it has a request for a resource.
+    pub fn requests(&self, resource: Resource) -> bool {
+        match resource {
+            Resource::Cpu => self.cpu_request().is_some(),
+            Resource::Memory => self.memory_request().is_some(),
+        }
+    }
+
+    /// Candidate changes, with paths relative to the container. `title` names it.
+    fn changes(&self, title: &str) -> Vec<Vec<CandidateChange>> {
+        let mut all = Vec::new();
+        let mut offer = |field: &str, value: String, about: String| {
+            all.push(vec![CandidateChange::new(field, value, about)]);
+        };
+        if let Some(limit) = self.cpu_limit.filter(|_| self.work.is_some() || self.startup_busy) {
+            let limit = Cores::milli(limit.as_milli().saturating_mul(FACTOR));
+            offer("cpu_limit", format!("\"{limit}\""), format!("raise the CPU limit of {title} to {limit}"));
+        }
+        if self.work.is_some() && self.usable_cores() >= f64::from(self.thread_count()) {
+            let threads = self.thread_count().saturating_mul(FACTOR as u32);
+            offer("threads", threads.to_string(), format!("raise the threads of {title} to {threads}"));
+        }
+        if let Some(limit) = self.memory_limit {
+            let limit = Bytes::new(limit.count().saturating_mul(FACTOR));
+            offer("memory_limit", format!("\"{limit}\""), format!("raise the memory limit of {title} to {limit}"));
+        }
+        if self.probes.liveness.is_some() {
+            offer("probes.liveness", "None".to_owned(), format!("remove the liveness probe of {title}"));
+        }
+        if self.work.is_some() {
+            let native = CandidateChange::new("kind", "NativeSidecar", format!("make {title} a native sidecar"));
+            let probe = "(period: \"1s\", failure_threshold: 600)";
+            let probe = CandidateChange::new("probes.startup", probe, format!("add a startup probe to {title}"));
+            let native = (self.kind == ContainerKind::Sidecar).then_some(native);
+            let is_racing = self.startup.is_some() && self.probes.startup.is_none();
+            all.push(native.into_iter().chain(is_racing.then_some(probe)).collect());
+        }
+        all.retain(|changes| !changes.is_empty());
+        all
+    }
+}
+
+impl Pod {
+    /// The CPU that the whole pod requests of its node, if any container requests some.
+    pub fn effective_cpu(&self) -> Option<Cores> {
+        self.effective(self.cpu.map(Cores::as_milli), |one| one.cpu_request().map(Cores::as_milli)).map(Cores::milli)
+    }
+
+    /// The memory that the whole pod requests of its node, if any container requests some.
+    pub fn effective_memory(&self) -> Option<Bytes> {
+        self.effective(self.memory.map(Bytes::count), |one| one.memory_request().map(Bytes::count)).map(Bytes::new)
+    }
+
+    /// What the whole pod requests of its node, if it requests anything.
+    pub fn requests(&self) -> Option<Resources> {
+        let (cpu, memory) = (self.effective_cpu(), self.effective_memory());
+        (cpu.is_some() || memory.is_some())
+            .then(|| Resources { cpu: cpu.unwrap_or_default(), memory: memory.unwrap_or_default() })
+    }
+
+    fn effective(&self, main: Option<u64>, of: fn(&PodContainer) -> Option<u64>) -> Option<u64> {
+        main.or_else(|| self.containers.iter().find_map(of))?;
+        Some(effective_request(main.unwrap_or(0), self.containers.iter().map(|one| (one.kind, of(one).unwrap_or(0)))))
+    }
+
+    /// Its ordinary and native sidecars, each with its index in `containers`.
+    pub fn sidecars(&self) -> impl Iterator<Item = (usize, &PodContainer)> {
+        self.containers.iter().enumerate().filter(|(_, container)| container.kind != ContainerKind::Init)
+    }
+
+    /// The first sidecar that lacks the request which an HPA metric needs, with its index in `containers`.
+    pub fn lacking_request(&self, metric: &ResourceMetric<'_>) -> Option<(usize, &PodContainer)> {
+        let is_needed = metric.container.is_none() && metric.utilization.is_some();
+        self.sidecars().find(|(_, sidecar)| is_needed && !sidecar.requests(metric.resource))
+    }
+}
+
+impl Service {
+    /// The name of the main container of the service called `name`.
+    pub fn main_container<'a>(&'a self, name: &'a str) -> &'a str {
+        self.pod.name.as_deref().unwrap_or(name)
+    }
+
+    /// Its HPAs, each with its path relative to the service.
+    pub fn hpas(&self) -> impl Iterator<Item = (String, &Hpa)> {
+        let of_groups = self.groups.iter().enumerate();
+        let of_groups =
+            of_groups.filter_map(|(at, one)| Some((format!("groups[{at}].autoscaler"), one.autoscaler.as_ref()?)));
+        std::iter::once(("autoscaler".to_owned(), &self.autoscaler)).chain(of_groups).filter_map(
+            |(path, autoscaler)| {
+                if let Autoscaler::Hpa(hpa) = autoscaler { Some((path, hpa)) } else { None }
+            },
+        )
+    }
+
+    /// The candidate changes to the containers of the service called `name`, with full paths.
+    pub(super) fn container_changes(&self, name: &str) -> Vec<Vec<CandidateChange>> {
+        let mut all: Vec<Vec<CandidateChange>> = Vec::new();
+        let below =
+            |changes: Vec<CandidateChange>, path: &str| changes.into_iter().map(|one| one.below(path)).collect();
+        for (path, hpa) in self.hpas().filter(|_| self.pod.sidecars().next().is_some()) {
+            for metric in hpa.resource_metrics().iter().filter(|metric| metric.container.is_none()) {
+                all.push(self.missing_requests(name, metric));
+                all.push(below(main_container_only(hpa, metric, name, self.main_container(name)), &path));
+            }
+        }
+        for (index, container) in self.pod.containers.iter().enumerate() {
+            let changes = container.changes(&format!("container {} of {name}", container.name));
+            all.extend(changes.into_iter().map(|changes| below(changes, &format!("pod.containers[{index}]"))));
+        }
+        all.retain(|changes| !changes.is_empty());
+        all.into_iter().map(|changes| below(changes, &format!("services.{}", key(name)))).collect()
+    }
+
+    /// Gives each sidecar the request that a metric needs: what it uses when idle, or else a small amount.
+    fn missing_requests(&self, name: &str, metric: &ResourceMetric<'_>) -> Vec<CandidateChange> {
+        let lacking =
+            self.pod.sidecars().filter(|(_, one)| metric.utilization.is_some() && !one.requests(metric.resource));
+        let change = |(index, sidecar): (usize, &PodContainer)| {
+            let (field, noun, value) = match metric.resource {
+                Resource::Cpu => ("cpu", "CPU", sidecar.usage.cpu.max(Cores::milli(100)).to_string()),
+                Resource::Memory => ("memory", "memory", sidecar.usage.memory.max(Bytes::new(64 << 20)).to_string()),
+            };
+            let about = format!("give container {} of {name} a {noun} request of {value}", sidecar.name);
+            CandidateChange::new(&format!("pod.containers[{index}].{field}"), format!("\"{value}\""), about)
+        };
+        lacking.map(change).collect()
+    }
+}
+
+/// Replaces a utilisation metric of whole pods with one of their main container. Paths are relative to the HPA.
+fn main_container_only(hpa: &Hpa, metric: &ResourceMetric<'_>, service: &str, main: &str) -> Vec<CandidateChange> {
+    let (container, utilization @ Some(_)) = (main.to_owned(), metric.utilization) else { return Vec::new() };
+    let (scoped, noun) = match metric.resource {
+        Resource::Cpu => (Metric::ContainerCpu { container, utilization, average: None }, "CPU"),
+        Resource::Memory => (Metric::ContainerMemory { container, utilization, average: None }, "memory"),
+    };
+    let about = format!("scale {service} on the {noun} of container {main} alone (ContainerResource)");
+    if metric.field.starts_with("metrics") {
+        return vec![CandidateChange::new(&metric.field, inline(&scoped), about)];
+    }
+    let metrics: Vec<String> = hpa.metrics.iter().chain([&scoped]).map(inline).collect();
+    let removal = CandidateChange::new(&metric.field, "None", format!("remove the {noun} target for whole pods"));
+    std::iter::once(CandidateChange::new("metrics", format!("[{}]", metrics.join(", ")), about))
+        .chain((!metric.field.is_empty()).then_some(removal))
+        .collect()
+}

@@ -1,0 +1,31 @@
+//! The statistics of each container over time.
+
+use std::collections::BTreeMap;
+
+use models::cluster::ContainerStats;
+use models::service::ServiceId;
+use models::world::World;
+use sim_core::Time;
+
+use super::Measure;
+
+/// The statistics of each sampling interval with its end, by service and container.
+pub(super) type ContainerHistory = BTreeMap<(ServiceId, u8), Vec<(Time, ContainerStats)>>;
+
+pub(super) fn by_container(world: &World, now: Time) -> ContainerHistory {
+    let mut all = ContainerHistory::new();
+    for (at, service, container, stats) in world.container_history(now) {
+        all.entry((service, container)).or_default().push((at, stats));
+    }
+    all
+}
+
+impl Measure {
+    /// The statistics of a container in the intervals that end after `from` and no later than `to`. The main container
+    /// has the index 0.
+    pub(crate) fn container_stats(&self, service: ServiceId, container: u8, from: Time, to: Time) -> ContainerStats {
+        let samples = self.containers.get(&(service, container)).into_iter().flatten();
+        let samples = samples.filter(|(at, _)| (from < *at || from == Time::ZERO) && *at <= to);
+        samples.fold(ContainerStats::default(), |sum, (_, stats)| sum.plus(*stats))
+    }
+}

@@ -1,0 +1,85 @@
+//! The HPA with pods of several containers, and the fixes that `advise` finds.
+
+use super::{assert_cause, metric, run, scenario};
+use crate::support::scratch::Scratch;
+
+/// One pod that uses 100m, which is all that its main container requests.
+fn scaled(sidecars: &str, metrics: &str) -> String {
+    let hpa = format!(r#"Hpa(max: 10, cpu_initialization: "0s", {metrics})"#);
+    let service = format!(r#"autoscaler: {hpa}, pod: (name: "app", cpu: "100m", containers: [{sidecars}])"#);
+    scenario(&service, "")
+}
+
+fn replicas(sidecars: &str, metrics: &str) -> f64 {
+    metric(&run(&scaled(sidecars, metrics)), "service", "api", "replicas.desired.end")
+}
+
+const POD: &str = r#"cpu: "28%""#;
+const APP: &str = r#"metrics: [ContainerCpu(container: "app", utilization: "28%")]"#;
+
+#[test]
+fn utilisation_needs_the_request_of_every_long_running_container() {
+    assert_eq!(replicas("", POD), 4.0);
+    assert_eq!(replicas(r#"(name: "a")"#, POD), 1.0);
+    assert_eq!(replicas(r#"(name: "a", kind: NativeSidecar)"#, POD), 1.0);
+    assert_eq!(replicas(r#"(name: "a", kind: Init)"#, POD), 4.0);
+    assert_eq!(replicas(r#"(name: "a")"#, r#"metrics: [Cpu(average: "28m")]"#), 4.0);
+}
+
+#[test]
+fn pod_utilisation_sums_usage_and_requests_without_init_containers() {
+    assert_eq!(replicas(r#"(name: "a", cpu: "100m")"#, POD), 2.0);
+    assert_eq!(replicas(r#"(name: "a", kind: Init, cpu: "4")"#, POD), 4.0);
+    assert_eq!(replicas(r#"(name: "a", cpu: "100m", work: "10ms")"#, POD), 4.0);
+}
+
+#[test]
+fn a_container_metric_ignores_the_other_containers() {
+    for sidecar in [r#"(name: "a")"#, r#"(name: "a", cpu: "2")"#, r#"(name: "a", usage: (cpu: "1"))"#] {
+        assert_eq!(replicas(sidecar, APP), 4.0, "{sidecar}");
+    }
+    let proxy = r#"(name: "a", cpu: "100m", work: "5ms", memory: "100MiB", usage: (memory: "90MiB"))"#;
+    assert_eq!(replicas(proxy, r#"metrics: [ContainerCpu(container: "a", utilization: "28%")]"#), 2.0);
+    assert_eq!(replicas(proxy, r#"metrics: [ContainerMemory(container: "a", utilization: "50%")]"#), 10.0);
+}
+
+#[test]
+fn a_failing_metric_lets_others_scale_up_but_not_down() {
+    let both = format!(r#"{POD}, {APP}, downscale_stabilization: "0s""#);
+    assert_eq!(replicas(r#"(name: "a")"#, &both), 4.0);
+    let many = scaled(r#"(name: "a")"#, &both).replace("autoscaler:", "replicas: 8, autoscaler:");
+    assert_eq!(metric(&run(&many), "service", "api", "replicas.desired.end"), 8.0);
+}
+
+/// A pod that serves 10 req/s of a load that rises to 15 req/s.
+fn overloaded() -> String {
+    let text = scaled(r#"(name: "logs")"#, r#"cpu: "20%""#).replace(r#"cpu: "100m""#, r#"cpu: "1""#);
+    text.replace("10ms", "100ms").replace(r#""10/s""#, r#"Ramp([("0s", "4/s"), ("2min", "15/s")])"#)
+}
+
+#[test]
+fn the_root_cause_names_the_missing_request() {
+    assert_cause(&run(&overloaded()), "because container logs has no CPU request");
+}
+
+#[test]
+fn advise_finds_the_usual_fixes() {
+    let race = scenario(
+        r#"replicas: 2, pod: (termination: (pre_stop: "5s"), containers: [(name: "proxy", work: "1ms")])"#,
+        r#"releases: [(service: "api", when: At("20s"), version: (name: "v2"))]"#,
+    );
+    let throttled = scenario(r#"pod: (containers: [(name: "proxy", work: "5ms", cpu_limit: "20m")])"#, "");
+    for (text, fixes) in [
+        (overloaded(), &["services.api.pod.containers[0].cpu=", "services.api.autoscaler.metrics=[ContainerCpu("][..]),
+        (race, &["services.api.pod.containers[0].kind=NativeSidecar"]),
+        (throttled, &["services.api.pod.containers[0].cpu_limit="]),
+    ] {
+        let scratch = Scratch::new("container-advice", "s.ron", &text);
+        let output = scratch.run(&["advise", "s.ron", "-q", "--runs", "100", "--format", "json"]);
+        let advice: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+        for fix in fixes {
+            let mut cures = advice["cures"].as_array().unwrap().iter().filter(|cure| cure["meets_slo"] == true);
+            assert!(cures.any(|cure| cure["set"][0].as_str().unwrap().starts_with(fix)), "{fix}: {advice:#}");
+        }
+    }
+}

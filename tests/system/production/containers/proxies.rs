@@ -1,0 +1,89 @@
+//! Sidecars on the request path, and their CPU use.
+
+use super::{assert_cause, assert_near, failed, faults, metric, restarts, run, scenario};
+
+const RELEASE: &str = r#"releases: [(service: "api", when: At("20s"), version: (name: "v2"))]"#;
+const STARTUP_PROBE: &str = r#"probes: (startup: (period: "1s", failure_threshold: 30))"#;
+
+/// Two pods that are deregistered before they stop, with a proxy that has these further fields.
+fn meshed(pod: &str, proxy: &str, rest: &str) -> String {
+    let containers = format!(r#"containers: [(name: "proxy", work: "2ms", {proxy})]"#);
+    scenario(&format!(r#"replicas: 2, pod: ({pod} termination: (pre_stop: "5s"), {containers})"#), rest)
+}
+
+#[test]
+fn a_proxy_adds_its_work_to_each_request_and_counts_it_as_its_own() {
+    let results = run(&meshed("", r#"usage: (cpu: "50m")"#, ""));
+    assert_near(metric(&results, "workload", "users", "latency.mean"), 12.0, 0.01);
+    assert_near(metric(&results, "service", "api", "containers.proxy.cpu"), 0.02 + 2.0 * 0.05, 0.001);
+    assert_near(metric(&results, "service", "api", "cpu"), 5.0, 0.1);
+}
+
+#[test]
+fn a_proxy_is_throttled_by_its_own_limit() {
+    // 10m are left for requests, which is 5 req/s.
+    let proxy = r#"(name: "proxy", work: "2ms", cpu_limit: "60m", usage: (cpu: "50m"))"#;
+    let results = run(&scenario(&format!(r#"pod: (cpu_limit: "4", containers: [{proxy}])"#), ""));
+    assert_near(metric(&results, "workload", "users", "ok"), 600.0, 5.0);
+    assert!(metric(&results, "service", "api", "containers.proxy.throttled") > 95.0);
+    assert_eq!(metric(&results, "service", "api", "cpu.throttled"), 0.0);
+    assert_cause(&results, "sidecar proxy of api is throttled by its CPU limit of 60m");
+}
+
+#[test]
+fn a_slow_proxy_saturates_and_its_queue_can_fill_its_memory() {
+    let slow = faults("Slow(500)", r#"service: "api", container: "proxy""#, &[20]);
+    assert_cause(&run(&meshed("", "", &slow)), "sidecar proxy of api is saturated");
+    let results = run(&meshed("", r#"memory_limit: "50MiB", usage: (memory_per_request: "1MiB")"#, &slow));
+    assert!(restarts(&results, "proxy") >= 2.0);
+    assert_eq!(restarts(&results, "api"), 0.0);
+}
+
+#[test]
+fn background_use_competes_for_the_node() {
+    let pod = r#"pod: (cpu: "500m", containers: [(name: "logs", cpu: "500m", usage: (cpu: "1"))])"#;
+    let text = scenario(pod, r#"nodes: { "n": (count: 1, cpu: "1", memory: "1GiB") }"#);
+    let results = run(&text.replace(r#""db": ("#, r#""db": (workers: None, "#));
+    assert_near(metric(&results, "workload", "users", "latency.mean"), 20.0, 0.1);
+    assert_near(metric(&results, "cluster", "", "cpu.used"), 100.0, 1.5);
+}
+
+#[test]
+fn requests_fail_while_the_proxy_is_down_but_the_main_container_passes_its_probes() {
+    let service = r#"probes: (liveness: (endpoint: "get", period: "1s", failure_threshold: 2)),
+        pod: (containers: [(name: "proxy", work: "2ms", startup: "20s")])"#;
+    let results = run(&scenario(service, &faults("Crash", r#"service: "api", container: "proxy""#, &[10])));
+    assert_near(failed(&results), 200.0, 1.0);
+    assert_eq!((restarts(&results, "proxy"), restarts(&results, "api")), (1.0, 0.0));
+}
+
+#[test]
+fn an_ordinary_proxy_stops_too_early_and_a_native_one_does_not() {
+    let results = run(&meshed("", "", RELEASE));
+    assert!(failed(&results) >= 5.0);
+    assert_cause(&results, "sidecar proxy of api stops while the main container is still serving");
+    for fix in ["kind: NativeSidecar", r#"pre_stop: "6s""#] {
+        assert_eq!(failed(&run(&meshed("", fix, RELEASE))), 0.0, "{fix}");
+    }
+}
+
+#[test]
+fn a_pod_gets_requests_before_its_proxy_listens_unless_a_probe_holds_it_back() {
+    for kind in ["Sidecar", "NativeSidecar"] {
+        let proxy = format!(r#"kind: {kind}, startup: "8s", pre_stop: "6s","#);
+        let results = run(&meshed("", &proxy, RELEASE));
+        assert!(failed(&results) >= 50.0, "{kind}");
+        assert_cause(&results, "sidecar proxy of api does not listen yet when its pods get requests");
+        assert_eq!(failed(&run(&meshed("", &format!("{proxy} {STARTUP_PROBE}"), RELEASE))), 0.0, "{kind}");
+    }
+}
+
+#[test]
+fn an_application_that_connects_at_startup_crashes_beside_an_ordinary_proxy() {
+    let crashes = |kind: &str| {
+        let proxy = format!(r#"kind: {kind}, startup: "8s", {STARTUP_PROBE}"#);
+        restarts(&run(&meshed(r#"needs: ["db"], startup: "1s","#, &proxy, RELEASE)), "api")
+    };
+    // In each of the two pods, it fails after 1 s and 2 s, and succeeds after its backoff of 10 s.
+    assert_eq!((crashes("Sidecar"), crashes("NativeSidecar")), (4.0, 0.0));
+}
