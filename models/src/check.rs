@@ -11,7 +11,7 @@ use sim_core::{Observer, SimDuration, Time};
 
 use crate::connection::Owner;
 use crate::ids::{ComponentId, InjectionId, PodId, ReplicaId, ReplicaSetId, ServiceId};
-use crate::kubernetes::cluster::{Command, Container, Issued};
+use crate::kubernetes::cluster::{Command, Issued, MAIN};
 use crate::kubernetes::incident::{Affected, Incident};
 use crate::outcome::Outcome;
 use crate::place::{NodeId, Reachability};
@@ -91,8 +91,7 @@ impl World {
         assert_eq!(kept, (busy, waiting, working), "busy, waiting and working of service {}", id.0);
         let replica_sets = self.cluster.replica_sets().iter().filter(|replica_set| replica_set.service == id);
         let pods = replica_sets.flat_map(|replica_set| &replica_set.pods);
-        let runs = |container| matches!(container, Container::Running | Container::Stopping);
-        let running = pods.filter(|&&pod| runs(self.cluster[pod].container)).count() as u64;
+        let running = pods.filter(|&&pod| self.cluster[pod].containers[MAIN].runs()).count() as u64;
         assert_eq!(levels.running.value(), running, "running replicas of service {}", id.0);
     }
 
@@ -123,7 +122,7 @@ impl World {
             Some(pod) => {
                 let record = self.cluster.pod(pod).unwrap_or_else(|| panic!("the pod of {id:?} is gone"));
                 assert_eq!(record.replica, Some(id), "a pod must refer to its replica");
-                matches!(record.container, Container::Running | Container::Stopping)
+                record.containers[MAIN].runs()
             }
             // Without a pod, only those run that no replica set ever had.
             None => !self.cluster.replica_sets().iter().any(|one| one.service == replica.service),
@@ -158,14 +157,7 @@ impl World {
                 let node = &self.cluster[node];
                 assert!(!node.removed, "{pod:?} is on a node that is gone");
                 assert_eq!(node.pods.iter().filter(|&&other| other == pod).count(), 1, "{pod:?} is on its node once");
-                let rests = matches!(record.container, Container::Waiting | Container::Terminated);
-                assert!(node.alive || rests, "{pod:?} runs on a dead node");
-                match record.container {
-                    Container::Waiting => assert!(!node.alive || record.timer.is_some(), "{pod:?} has no start timer"),
-                    Container::Stopping => assert!(record.timer.is_some(), "{pod:?} has no termination timer"),
-                    Container::Terminated => assert!(!node.alive, "{pod:?} is left terminated on a live node"),
-                    Container::Running => assert!(record.deleting.is_none(), "{pod:?} is deleted but still running"),
-                }
+                record.containers.check(node.alive, record.deleting.is_some(), record.timer.is_some());
             }
         }
         let kept = (replica_set.active, replica_set.ready, replica_set.marked);

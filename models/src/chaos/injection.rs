@@ -116,6 +116,14 @@ impl World {
         self.requests.details.set_fault_status(fault, status);
     }
 
+    /// Aims a fault at the container with this name in its target pods, instead of their main container.
+    ///
+    /// Sidecars are affected only by [`Crash`](super::Crash), [`Slow`](super::Slow), [`CpuStress`](super::CpuStress) and
+    /// [`MemoryStress`](super::MemoryStress). Call this before the world starts.
+    pub fn set_target_container(&mut self, fault: FaultId, container: &str) {
+        self.cluster.set_target_container(fault, container);
+    }
+
     /// Lets a broken check of the steady state end all chaos, if it breaks while a fault is active.
     pub fn guard_chaos(&mut self) {
         self.chaos.guarded = true;
@@ -391,7 +399,7 @@ impl World {
     pub(super) fn apply_effect(&mut self, cx: &mut Cx<'_, World>, injection: &mut Injection, effect: Effect) {
         for &pod in &injection.pods {
             if self.cluster.pod(pod).is_some() {
-                self.add_effect(cx, pod, injection.id, effect.clone());
+                self.add_effect(cx, pod, (injection.fault, injection.id), effect.clone());
             }
         }
         injection.effects.push(effect);
@@ -404,7 +412,7 @@ impl World {
             if !injection.newcomers || !self.cluster.is_target_pod(&injection.target, pod) {
                 continue;
             }
-            let (id, effects) = (injection.id, injection.effects.clone());
+            let (id, effects) = ((injection.fault, injection.id), injection.effects.clone());
             self.chaos.active[index].pods.push(pod);
             effects.into_iter().for_each(|effect| self.add_effect(cx, pod, id, effect));
         }

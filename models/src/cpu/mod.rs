@@ -28,7 +28,7 @@ use self::history::History;
 use self::scheduler::{Scheduler, Slot};
 use crate::ids::{ReplicaId, ServiceId, TaskId};
 use crate::place::NodeId;
-use crate::world::{Event, World};
+use crate::world::{Event, Subsystem, World};
 
 /// The kubelet's default `cpuCFSQuotaPeriod`.
 const PERIOD: SimDuration = SimDuration::from_millis(100);
@@ -43,6 +43,16 @@ pub(crate) enum Job {
     Startup {
         is_last: bool,
     },
+    /// A thread of the sidecar or init container with this index.
+    Sidecar(u8, SidecarJob),
+}
+
+/// What a thread of a sidecar or init container works on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SidecarJob {
+    Request(TaskId),
+    Startup,
+    Background,
 }
 
 /// The control group of a replica.
@@ -63,6 +73,8 @@ pub(crate) struct CgroupSpec {
     pub(crate) cores: Option<u32>,
     /// A random number. The kernel starts the periods of each group at a random offset.
     pub(crate) phase: u64,
+    /// Whether it is another container of the replica's pod. Its usage is then not the replica's.
+    pub(crate) is_sidecar: bool,
 }
 
 /// A replica's CPU usage: whole cores, and millionths of another core.
@@ -73,6 +85,8 @@ struct Member {
     replica: ReplicaId,
     service: ServiceId,
     spec: CgroupSpec,
+    /// The event of the node's timer when this group is due.
+    timer: Event,
     /// The counters at the latest sample.
     sampled: Counters,
 }
@@ -107,9 +121,8 @@ impl Host {
             }
             cx.cancel(event);
         }
-        self.timer = next.map(|(due, slot)| {
-            (cx.after(due.since(cx.now), Event::Share(member(&self.members, slot).replica)), (due, slot))
-        });
+        self.timer =
+            next.map(|(due, slot)| (cx.after(due.since(cx.now), member(&self.members, slot).timer), (due, slot)));
     }
 }
 
@@ -148,8 +161,9 @@ impl Cpus {
         let Host { scheduler, members, .. } = &mut self.hosts[host as usize];
         let slot = scheduler.add(Cgroup::new(weight, max_rate, quota));
         members.resize(members.len().max(slot as usize + 1), None);
+        let timer = if spec.is_sidecar { Subsystem::SidecarCpu.timer(host.into()) } else { Event::Share(owner.0) };
         members[slot as usize] =
-            Some(Member { replica: owner.0, service: owner.1, spec, sampled: Counters::default() });
+            Some(Member { replica: owner.0, service: owner.1, spec, timer, sampled: Counters::default() });
         Some(CgroupId { host, slot })
     }
 
@@ -167,8 +181,10 @@ impl Cpus {
     pub(crate) fn remove(&mut self, id: CgroupId) {
         let Host { scheduler, members, .. } = &mut self.hosts[id.host as usize];
         let member = members[id.slot as usize].take().expect("a control group is removed once");
-        self.history
-            .add(member.service, CpuUsage::between(&member.sampled, scheduler.group(id.slot).latest_counters()));
+        if !member.spec.is_sidecar {
+            self.history
+                .add(member.service, CpuUsage::between(&member.sampled, scheduler.group(id.slot).latest_counters()));
+        }
         if scheduler.remove(id.slot) {
             self.free.push(id.host);
             member.spec.node.into_iter().for_each(|(node, _)| self.by_node[node.0 as usize] = None);
@@ -239,7 +255,10 @@ impl Cpus {
                     (cores, 1..) if group.rate == group.max_rate => (cores + 1, 0),
                     usage => usage,
                 };
-                uses(member(&host.members, slot).replica, usage);
+                let member = member(&host.members, slot);
+                if !member.spec.is_sidecar {
+                    uses(member.replica, usage);
+                }
             },
         );
         host.set_timer(cx, host.scheduler.next());
@@ -274,6 +293,18 @@ impl Cpus {
         CpuUsage::between(&Counters::default(), self.hosts[id.host as usize].scheduler.group(id.slot).latest_counters())
     }
 
+    /// The statistics of a group from its creation to `now`.
+    pub(crate) fn usage_at(&self, now: Time, id: CgroupId) -> CpuUsage {
+        CpuUsage::between(&Counters::default(), &self.hosts[id.host as usize].scheduler.group(id.slot).counters(now))
+    }
+
+    /// The sidecar's group that a [`Subsystem::SidecarCpu`] timer is for, and the replica of its pod.
+    pub(crate) fn due_sidecar(&self, token: u64) -> (CgroupId, ReplicaId) {
+        let Host { members, timer, .. } = &self.hosts[token as usize];
+        let (_, (_, slot)) = timer.expect("a node's timer is pending until it is handled");
+        (CgroupId { host: token as u32, slot }, member(members, slot).replica)
+    }
+
     /// Counts CPU time that a request needs in addition because its process is warming up.
     pub(crate) fn count_warm_up(&mut self, service: ServiceId, extra: SimDuration) {
         self.history.add(service, CpuUsage { warm_up: extra.as_secs_f64(), ..CpuUsage::default() });
@@ -287,12 +318,12 @@ impl Cpus {
             for (slot, member) in (0..).zip(members).filter_map(|(slot, member)| Some((slot, member.as_mut()?))) {
                 let counters = scheduler.group(slot).counters(now);
                 let usage = CpuUsage::between(&std::mem::replace(&mut member.sampled, counters), &counters);
-                pods.push((member.service, usage));
+                pods.push((member.service, usage, member.spec.is_sidecar));
             }
-            for &(service, usage) in &pods {
-                let others = pods.iter().filter(|(other, of_other)| *other != service && of_other.used > 0.0);
-                let busiest = || others.max_by(|(_, one), (_, other)| one.used.total_cmp(&other.used));
-                let neighbour = (usage.starved > 0.0).then(busiest).flatten().map(|(other, _)| *other);
+            for &(service, usage, _) in pods.iter().filter(|(.., is_sidecar)| !is_sidecar) {
+                let others = pods.iter().filter(|(other, of_other, _)| *other != service && of_other.used > 0.0);
+                let busiest = || others.max_by(|(_, one, _), (_, other, _)| one.used.total_cmp(&other.used));
+                let neighbour = (usage.starved > 0.0).then(busiest).flatten().map(|(other, ..)| *other);
                 self.history.add(service, CpuUsage { neighbour, ..usage });
             }
         }

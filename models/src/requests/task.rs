@@ -12,7 +12,7 @@ use sim_core::{Draw, RequestRng, SimDuration, Time};
 use crate::cpu::{CgroupId, Job};
 use crate::ids::{CallId, ReplicaId, ServiceId, SiteId, WorkloadId};
 pub use crate::ids::{Task, TaskId};
-use crate::kubernetes::cluster::{Container, PodEvent};
+use crate::kubernetes::cluster::{Container, MAIN, PodEvent};
 use crate::network::Route;
 use crate::outcome::Outcome;
 use crate::place::{Reachability, RegionId};
@@ -186,15 +186,28 @@ impl World {
         }
     }
 
-    /// An attempt that needs more of a look is taken up, waits, or is refused.
+    /// Handles an attempt that cannot take the fast path.
     fn receive(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
+        let replica = &self.servers[self.requests.tasks[id].replica];
+        if replica.is_proxied { self.pass_proxies(cx, id, MAIN) } else { self.accept(cx, id, replica.reachability) }
+    }
+
+    /// Records that a proxy sidecar has an attempt, which counts as delayed from `on_time`.
+    pub(crate) fn hold_in_proxy(&mut self, id: TaskId, on_time: Time) {
+        self.requests.tasks[id].reached = ON_THE_WAY;
+        self.note(id, WaitOrFailure::Wait(Kind::Contention, on_time), None);
+    }
+
+    /// Starts, queues or refuses an attempt at a process that is in the state `reachability`.
+    pub(crate) fn accept(&mut self, cx: &mut Cx<'_, World>, id: TaskId, reachability: Reachability) {
         self.enter_place(id);
         let task = &mut self.requests.tasks[id];
+        task.reached = cx.now;
         let (replica, service) = self.servers.with_service(task.replica);
         if let Some(defects) = replica.settings.defects {
             task.at = self.requests.plan.begin_instead(task.at, &self.cluster[defects].endpoints);
         }
-        match replica.reachability {
+        match reachability {
             Reachability::Listening => {}
             Reachability::Refusing => return self.answer(cx, id, Outcome::Refused),
             Reachability::Unreachable => return self.lose(cx, id),
@@ -445,12 +458,23 @@ impl World {
             Some(Job::Startup { is_last: true }) => {
                 // A container that is being stopped never listens.
                 if let Some(pod) = self.servers[of].pod
-                    && self.cluster[pod].container == Container::Running
+                    && self.cluster[pod].container() == Container::Running
                 {
-                    self.cluster.schedule_pod(cx, pod, SimDuration::ZERO, PodEvent::Listen);
+                    self.cluster.schedule_container(cx, pod, MAIN, SimDuration::ZERO, PodEvent::Listen);
                 }
             }
             _ => {}
+        }
+    }
+
+    /// Handles the CPU timer of a node when the control group of a sidecar is due.
+    pub(crate) fn share_with_sidecar(&mut self, cx: &mut Cx<'_, World>, token: u64) {
+        let (cgroup, of) = self.servers.cpus.due_sidecar(token);
+        let (_, job) = self.servers.cpus.finish(cx.now, cgroup);
+        self.servers.reschedule_and_wake(cx, cgroup);
+        self.note_delayed_threads();
+        if let Some(Job::Sidecar(container, job)) = job {
+            self.sidecar_job_done(cx, of, container, job);
         }
     }
 

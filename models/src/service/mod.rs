@@ -323,6 +323,8 @@ pub(crate) struct Replica {
     shedders: BTreeMap<u8, Shedder>,
     /// Its control group. Without one, each worker has its own core.
     pub(crate) cgroup: Option<CgroupId>,
+    /// Whether its requests pass through a proxy sidecar first.
+    pub(crate) is_proxied: bool,
     /// The cores that its requests share, whatever the number of workers.
     shared_cores: Option<u32>,
     /// When its process began to listen, until it is found to have warmed up.
@@ -372,6 +374,7 @@ impl Replica {
             line,
             shedders: BTreeMap::new(),
             cgroup: None,
+            is_proxied: false,
             shared_cores: None,
             warming_since: None,
             working: TimeWeighted::default(),
@@ -431,6 +434,7 @@ impl Replica {
             && self.settings.error_rate.to_bits() == 0
             && self.held_max == u32::MAX
             && self.warming_since.is_none()
+            && !self.is_proxied
     }
 
     /// Whether it turns away who has come out of the line just now, having waited so long.

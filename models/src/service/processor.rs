@@ -86,7 +86,7 @@ impl Servers {
         let of_share = pod.share.zip(replica.cores()).map(|(share, cores)| (share * f64::from(cores) * 1e3) as u64);
         let limit = service.cpu.limit.or(of_share.map(Cores::milli));
         let PodCpu { node, request, phase, .. } = pod;
-        let spec = CgroupSpec { node, request, limit, cores: replica.shared_cores, phase };
+        let spec = CgroupSpec { node, request, limit, cores: replica.shared_cores, phase, is_sidecar: false };
         replica.cgroup = self.cpus.create(now, (id, replica.service), spec);
     }
 
@@ -151,7 +151,7 @@ impl Servers {
 
     /// Reschedules a node, and leaves the tasks that this delays to its timer.
     #[inline(never)]
-    fn reschedule_and_wake(&mut self, cx: &mut Cx<'_, World>, cgroup: CgroupId) {
+    pub(crate) fn reschedule_and_wake(&mut self, cx: &mut Cx<'_, World>, cgroup: CgroupId) {
         self.reschedule(cx, cgroup);
         self.cpus.wake_for_delayed(cx, cgroup);
     }

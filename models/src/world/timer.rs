@@ -15,10 +15,19 @@ pub(crate) enum Subsystem {
     StatefulSet,
     Volume,
     Connections,
+    Container,
+    SidecarCpu,
 }
 
 impl Subsystem {
-    const ALL: [Subsystem; 4] = [Subsystem::Remote, Subsystem::StatefulSet, Subsystem::Volume, Subsystem::Connections];
+    const ALL: [Subsystem; 6] = [
+        Subsystem::Remote,
+        Subsystem::StatefulSet,
+        Subsystem::Volume,
+        Subsystem::Connections,
+        Subsystem::Container,
+        Subsystem::SidecarCpu,
+    ];
 
     /// The event that hands `token` back to this subsystem.
     pub(crate) fn timer(self, token: u64) -> Event {
@@ -34,6 +43,8 @@ impl World {
             Some(Subsystem::StatefulSet) => self.queue_sync(ReplicaSetId(token as u16)),
             Some(Subsystem::Volume) => self.wake_volume(cx, token),
             Some(Subsystem::Connections) => self.fire_connection_timer(cx, token),
+            Some(Subsystem::Container) => self.container_timer(cx, token),
+            Some(Subsystem::SidecarCpu) => self.share_with_sidecar(cx, token),
             None => self.ask_component(cx, id, |component, env| component.wake(env, token)),
         }
     }

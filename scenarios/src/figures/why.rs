@@ -25,6 +25,7 @@ mod calls;
 mod chain;
 mod components;
 mod connections;
+mod containers;
 mod cpu;
 mod evidence;
 mod graph;

@@ -8,6 +8,7 @@ mod author;
 mod chaos;
 mod cluster;
 mod connections;
+mod containers;
 mod extras;
 mod fuzz;
 mod mutant;
@@ -206,4 +207,9 @@ fn random_scenarios_hold_together_with_connections() {
         let text = if seed % 4 < 2 { text } else { extras::extend(seed, &text) };
         (connections::extend(seed, &text), Promise::None)
     });
+}
+
+#[test]
+fn random_clusters_hold_together_with_sidecars_and_init_containers() {
+    try_all(SEEDS / 5, |seed| (containers::extend(seed, &Cluster::new(seed).scenario()), Promise::None));
 }

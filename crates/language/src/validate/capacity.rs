@@ -37,6 +37,7 @@ pub fn overloads(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     let piece = scenario.duration / PIECES;
     let mut worst = vec![(SimDuration::ZERO, Load::default()); scenario.services.len()];
     let mut polling = vec![0.0_f64; worst.len()];
+    let mut peaks = polling.clone();
     let mut before = Vec::new();
     for begin in (0..PIECES).map(|index| piece * index) {
         let rates: Vec<f64> = scenario.workloads.values().map(|workload| workload.rate_from(begin, piece)).collect();
@@ -48,7 +49,10 @@ pub fn overloads(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
         // If all went well, more would be asked further down than is certain.
         let most = traffic(vec![1.0; worst.len()]).loads();
         let share = most.iter().map(|load| (1.0 / load.utilisation).min(1.0)).collect();
-        for ((worst, polling), load) in worst.iter_mut().zip(&mut polling).zip(traffic(share).loads()) {
+        for (((worst, polling), peak), load) in
+            worst.iter_mut().zip(&mut polling).zip(&mut peaks).zip(traffic(share).loads())
+        {
+            *peak = peak.max(load.asked);
             *polling = polling.max(load.polling);
             if load.utilisation > worst.1.utilisation {
                 *worst = (begin, load);
@@ -58,7 +62,10 @@ pub fn overloads(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     }
     let overloaded = scenario.services.iter().zip(worst).filter(|(_, (_, load))| load.utilisation > UTILISATION_MAX);
     let saturated = overloaded.map(|((name, service), (begin, load))| warning(name, service, begin, load));
-    saturated.chain(poll_loops::warnings(scenario, &polling)).collect()
+    saturated
+        .chain(poll_loops::warnings(scenario, &polling))
+        .chain(super::containers::warnings(scenario, inputs, &peaks))
+        .collect()
 }
 
 fn warning(name: &str, service: &Service, begin: SimDuration, load: Load) -> Problem {

@@ -71,6 +71,12 @@ impl Judge<'_> {
         if let Some(name) = target.component.as_ref().or(from.component.as_ref()) {
             return self.no_effect_on_component(name);
         }
+        // Validation has checked that a fault can affect the sidecar that it names.
+        let is_named =
+            |service: &Service| service.pod.sidecars().any(|(_, one)| target.container.as_ref() == Some(&one.name));
+        if self.any_service(|_, service| is_named(service)) {
+            return None;
+        }
         let (is_inert, reason, help) = match what {
             Disruption::DiskStress(_) => (
                 !self.has_step(|step| matches!(step, Step::Sleep(_))),

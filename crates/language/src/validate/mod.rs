@@ -14,6 +14,7 @@ mod caveats;
 mod cluster;
 mod components;
 mod connections;
+mod containers;
 mod cycles;
 mod expect;
 mod faults;
@@ -77,6 +78,7 @@ pub fn validate(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     }
     check.components();
     check.connections();
+    check.containers();
     check.faults();
     check.search();
     check.releases();

@@ -1,4 +1,4 @@
-//! Service endpoints: tracks pod readiness and propagates it to load balancers.
+//! The way into a pod: propagates its readiness to load balancers, and passes requests through its proxy sidecars.
 //!
 //! As in kube-proxy, a service without ready endpoints falls back to terminating pods that are still serving.
 //!
@@ -8,9 +8,13 @@
 use sim_core::sim::Cx;
 use sim_core::{Sampler, SimDuration, Time};
 
-use crate::ids::{PodId, ReplicaId, ServiceId};
+use super::PodEvent;
+use super::containers::{Container, MAIN};
+use crate::cpu::SidecarJob;
+use crate::ids::{PodId, ReplicaId, ServiceId, TaskId};
 use crate::kubernetes::pod::endpoints::{Conditions, EndpointPod};
 use crate::place::Reachability;
+use crate::requests::call::Origin;
 use crate::service::Replica;
 use crate::world::{Due, Event, World};
 
@@ -153,6 +157,66 @@ impl World {
         let endpoint = EndpointPod { phase: record.phase, has_address: true, ready, terminating };
         let selected = self.cluster.replica_sets[record.replica_set].selected;
         (selected && endpoint.is_endpoint(true)).then(|| endpoint.conditions(false))
+    }
+
+    /// Passes a request to the first proxy that follows the container `after`, or else to the main container.
+    ///
+    /// The kubelet's probes bypass the proxies.
+    #[inline(never)]
+    pub(crate) fn pass_proxies(&mut self, cx: &mut Cx<'_, World>, task: TaskId, after: u8) {
+        let (id, draws) = (self.requests[task].replica, self.requests[task].draws);
+        let Replica { pod, reachability, service, .. } = self.servers[id];
+        let Some(pod) = pod.filter(|_| reachability != Reachability::Unreachable) else {
+            return self.accept(cx, task, reachability);
+        };
+        let call = self.requests.calls().get(self.requests[task].call);
+        let is_probe = call.is_some_and(|call| matches!(call.origin, Origin::Probe(..)));
+        let record = &mut self.cluster.pods[pod];
+        if !record.containers[MAIN].listens() {
+            return self.accept(cx, task, Reachability::Refusing);
+        }
+        let Some(proxy) = record.containers.next_proxy(after).filter(|_| !is_probe) else {
+            return self.accept(cx, task, Reachability::Listening);
+        };
+        let own = &record.containers[proxy];
+        if !own.listens() {
+            let (is_stopping, is_starting) = (record.deleting.is_some(), own.state() == Container::Running);
+            self.cluster.containers.count(service, proxy, |stats| {
+                stats.failed_stopping += u64::from(is_stopping);
+                stats.refused_starting += u64::from(is_starting);
+            });
+            return self.accept(cx, task, Reachability::Refusing);
+        }
+        let age = cx.now.since(own.started());
+        let sidecar = record.containers.sidecar(proxy);
+        let work = sidecar.accept(cx, &mut self.servers, task, draws);
+        let is_full = sidecar.time_to_limit(age, self.servers[id].held()) == Some(SimDuration::ZERO);
+        self.hold_in_proxy(task, cx.now + work);
+        if is_full {
+            // The sender of this request may be in the middle of its own step, so the kill is an event of its own.
+            self.cluster.schedule_container(cx, pod, proxy, SimDuration::ZERO, PodEvent::Crash);
+        }
+    }
+
+    /// Continues with what a thread of a sidecar or init container has finished.
+    pub(crate) fn sidecar_job_done(&mut self, cx: &mut Cx<'_, World>, of: ReplicaId, container: u8, job: SidecarJob) {
+        let pod = self.servers[of].pod.expect("the threads of a pod end with the pod");
+        let containers = &mut self.cluster.pods[pod].containers;
+        match job {
+            // A container that is being stopped never listens.
+            SidecarJob::Startup if containers[container].state() != Container::Running => {}
+            SidecarJob::Startup => {
+                self.cluster.schedule_container(cx, pod, container, SimDuration::ZERO, PodEvent::Listen)
+            }
+            SidecarJob::Background => containers.sidecar(container).run_background(cx, &mut self.servers),
+            SidecarJob::Request(task) => {
+                containers.sidecar(container).finish(cx, &mut self.servers, task);
+                if !self.requests.drop_called_off(task) {
+                    self.pass_proxies(cx, task, container);
+                }
+                self.drained(cx, pod);
+            }
+        }
     }
 
     /// Whether the balancer sends requests to a pod.

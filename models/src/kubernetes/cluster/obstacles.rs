@@ -84,7 +84,7 @@ impl Cluster {
             (_, Some(incident)) => Unready::Restarting(incident.cause),
             (Reachability::Listening, None) => Unready::FailingProbe,
             _ if replica.settings.down => Unready::FailingProbe,
-            _ if pod.restarts > 0 => Unready::Restarting(Cause::Crash),
+            _ if pod.containers.restarts() > 0 => Unready::Restarting(Cause::Crash),
             _ => Unready::Starting,
         }
     }

@@ -8,17 +8,14 @@ use sim_core::dist::Sampler;
 use sim_core::sim::Cx;
 use sim_core::{Draw, RequestRng, SimDuration, Time};
 
-use super::pod::Container;
-use super::probing::Probing;
 use super::stateful::Decision;
-use super::{Cluster, Command, Needs, PodRecord, ProbeTemplate, Scaling};
+use super::{Command, Needs, PodRecord, ProbeTemplate, Scaling};
 use crate::chaos::Occurrence;
 use crate::ids::{DefectsId, DeploymentId, PodId, ReplicaSetId, ServiceId};
 use crate::kubernetes::incident::Incident;
-use crate::kubernetes::pod::backoff::CrashLoop;
+use crate::kubernetes::pod::Resources;
 use crate::kubernetes::pod::budget::DisruptionBudget;
 use crate::kubernetes::pod::termination::Termination;
-use crate::kubernetes::pod::{Phase, Resources};
 use crate::kubernetes::schedule::{BudgetId, ClassId};
 use crate::kubernetes::stateful::{Holdup, StatefulSet};
 use crate::place::{Place, RegionId, ZoneId};
@@ -40,7 +37,7 @@ pub struct Template {
     pub down: bool,
     /// The zones it may run in, region by region; one nameless zone if there are none.
     pub zones: Vec<Vec<(RegionId, ZoneId)>>,
-    /// What each asks of its node, in all; the base of utilisation.
+    /// Each pod's effective resource request, over all its containers.
     pub requests: Option<Resources>,
     /// Who makes room first when memory runs short; lower goes first.
     pub priority: i32,
@@ -269,40 +266,14 @@ impl World {
     }
 
     fn new_pod(&mut self, now: Time, id: ReplicaSetId) -> PodId {
-        let Cluster { replica_sets, pods, settings, .. } = &mut self.cluster;
-        let replica_set = &mut replica_sets[id];
+        let replica_set = &mut self.cluster.replica_sets[id];
         let serial = replica_set.serial;
         replica_set.serial += 1;
         replica_set.active += 1;
         let draws = replica_set.draws.branch(u64::from(serial));
-        let pod = pods.insert_with(|| PodRecord {
-            replica_set: id,
-            serial,
-            phase: Phase::Pending,
-            created: now,
-            assigned: None,
-            node: None,
-            replica: None,
-            container: Container::Waiting,
-            started: None,
-            container_started: now,
-            ending: None,
-            fate: None,
-            served_before: 0,
-            crash_loop: CrashLoop::new(&settings.crash_loop),
-            probes: replica_set.template.probes.iter().map(Probing::new).collect(),
-            scrape: None,
-            samples: Vec::new(),
-            restarts: 0,
-            ready: false,
-            ready_changed: now,
-            deleting: None,
-            marked: false,
-            incident: None,
-            timer: None,
-            draws,
-        });
-        replica_set.pods.push(pod);
+        let record = self.cluster.pod_record(now, id, serial, draws);
+        let pod = self.cluster.pods.insert_with(|| record);
+        self.cluster.replica_sets[id].pods.push(pod);
         self.touch(id);
         pod
     }

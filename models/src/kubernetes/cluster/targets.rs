@@ -1,11 +1,14 @@
-//! Resolves the target of a fault to pods, nodes and locations.
+//! Resolves the target of a fault to pods, containers, nodes and locations.
 
 use sim_core::order::Order;
+use sim_core::sim::Cx;
 
 use super::{Cluster, Container};
 use crate::chaos::Target;
-use crate::ids::{PodId, PoolId, ServiceId};
+use crate::ids::{FaultId, InjectionId, PodId, PoolId, ServiceId};
 use crate::place::{NodeId, Place, RegionId, ZoneId};
+use crate::service::{Effect, Servers};
+use crate::world::World;
 
 impl Cluster {
     /// What a pod's lots go by: its replica set and its number there.
@@ -29,7 +32,7 @@ impl Cluster {
         let runs = |pod: &PodId| {
             let record = &self.pods[*pod];
             let on_node = record.node.is_some_and(|node| self.is_on(target, node) && self.is_up(node));
-            record.deleting.is_none() && record.container == Container::Running && on_node
+            record.deleting.is_none() && record.container() == Container::Running && on_node
         };
         pods.filter(|pod| self.is_of(target, *pod)).filter(runs).collect()
     }
@@ -115,5 +118,42 @@ impl Cluster {
     pub(crate) fn ready(&self, service: ServiceId) -> u32 {
         let replica_sets = self.replica_sets.iter().filter(|one| one.service == service);
         replica_sets.map(|replica_set| replica_set.ready).sum()
+    }
+}
+
+impl Cluster {
+    pub(crate) fn set_target_container(&mut self, fault: FaultId, container: &str) {
+        self.containers.set_target(fault, container);
+    }
+
+    /// The container of a pod that a fault affects, if the pod has it.
+    pub(crate) fn targeted_container(&self, fault: FaultId, pod: PodId) -> Option<u8> {
+        self.containers.target(fault, self.replica_sets[self.pods[pod].replica_set].service)
+    }
+
+    pub(crate) fn add_sidecar_effect(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        servers: &Servers,
+        (pod, container): (PodId, u8),
+        injection: InjectionId,
+        effect: Effect,
+    ) {
+        self.pods[pod].containers.sidecar(container).add_effect(injection, effect);
+        self.watch_memory(cx, servers, pod, container);
+    }
+
+    pub(crate) fn remove_sidecar_effects(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        servers: &Servers,
+        pod: PodId,
+        injection: InjectionId,
+    ) {
+        for container in self.pods[pod].containers.ids().skip(1) {
+            if self.pods[pod].containers.sidecar(container).remove_effects(injection) {
+                self.watch_memory(cx, servers, pod, container);
+            }
+        }
     }
 }

@@ -47,11 +47,14 @@ impl World {
         let here =
             |id: &TaskId| self.requests.tasks[*id].replica == of && self.requests.tasks[*id].reached != ON_THE_WAY;
         let dropped: Vec<TaskId> = self.requests.tasks.ids().filter(here).collect();
-        for id in dropped {
-            match outcome {
-                Some(outcome) => self.answer(cx, id, outcome),
-                None => self.lose(cx, id),
-            }
+        dropped.into_iter().for_each(|id| self.abort_task(cx, id, outcome));
+    }
+
+    /// Ends a task whose process has exited: with `outcome`, or without a response if its node is dead.
+    pub(crate) fn abort_task(&mut self, cx: &mut Cx<'_, World>, id: TaskId, outcome: Option<Outcome>) {
+        match outcome {
+            Some(outcome) => self.answer(cx, id, outcome),
+            None => self.lose(cx, id),
         }
     }
 

@@ -121,8 +121,10 @@ fn last_progress(replication: &Replication, sets: &[ReplicaSetId], from: Time, t
 /// The mean time in seconds from the scheduling of a pod until its probes can pass. Recorded times are not known here.
 fn startup(service: &Service, of_version: Option<&Distribution>) -> f64 {
     let times = [service.pod.pull.as_ref(), of_version.or(service.pod.startup.as_ref())].into_iter().flatten();
+    let times = times.chain(service.pod.containers.iter().filter_map(|container| container.startup.as_ref()));
     let means = times.filter(|time| time.recordings().is_empty()).filter_map(|time| time.mean(&Recordings::default()));
     let probes = service.probes().into_iter().filter_map(|(.., probe)| probe);
+    let probes = probes.chain(service.pod.containers.iter().flat_map(|one| one.all_probes()).map(|(.., probe)| probe));
     let attach = service.stateful.and_then(|set| set.volume).map_or(0.0, |volume| volume.attach_time().as_secs_f64());
     attach + means.sum::<f64>() + probes.map(|probe| probe.initial_delay.as_secs_f64()).fold(0.0, f64::max)
 }

@@ -35,6 +35,7 @@ impl Inquiry<'_> {
             && self.extend_at(chain, Kind::Paused, at)
             || is_main(self.replicas(id, |states| states.ejected)) && self.explain_ejection(chain, id)
             || is_main(self.replicas(id, |states| states.unready)) && self.explain_readiness(chain, id)
+            || self.explain_container(chain, id)
             || self.explain_terminations(chain, id)
             || is_main(self.replicas(id, |states| states.lost)) && self.explain_lost_nodes(chain, id)
             || self.explain_scale_in(chain, id)

@@ -143,6 +143,7 @@ impl<'a> Inquiry<'a> {
         match (last.kind, last.at) {
             (Kind::Network, _) => self.locate_network_fault(chain, last),
             (kind, Part::Component(id)) => self.explain_component(chain, id, kind),
+            (Kind::Contention, Part::Service(id)) if self.explain_proxy(chain, id) => {}
             (kind, Part::Service(id))
                 if (is_overload(kind) || kind == Kind::SlowServer) && self.explain_warm_up(chain, id) => {}
             (kind, Part::Service(id)) if is_overload(kind) && self.explain_neighbour(chain, id) => {}

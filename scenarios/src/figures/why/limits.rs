@@ -35,7 +35,8 @@ impl<'a> Inquiry<'a> {
 
     fn limit(&self, id: ServiceId) -> Option<Cause> {
         let cpu = || self.starvation(id).or_else(|| self.throttling(id));
-        self.holdup(id).or_else(|| self.unschedulable(id)).or_else(cpu).or_else(|| self.autoscaler_maximum(id))
+        let pods = self.holdup(id).or_else(|| self.unschedulable(id)).or_else(|| self.missing_request(id));
+        pods.or_else(cpu).or_else(|| self.autoscaler_maximum(id))
     }
 
     /// That a service's pods wait for nodes, if they do.
