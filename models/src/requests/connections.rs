@@ -126,6 +126,9 @@ impl World {
         if settings.is_balanced_per_request() {
             return false;
         }
+        if let Some(subset) = self.servers[service].versions.as_ref().and_then(|versions| versions.mirror()) {
+            self.mirror(cx, id, u16::from(subset));
+        }
         // The channel looks up the name only when it needs an address.
         if self.chaos.links().are_disturbed()
             && let Some(outcome) = self.fails_at_once(cx, id, false)

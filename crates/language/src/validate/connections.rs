@@ -100,7 +100,7 @@ pub fn connection_hazards(scenario: &Scenario) -> Vec<Problem> {
     let mut problems = Vec::new();
     for one in scenario.connection_uses() {
         if !one.client.is_multiplexed() && one.client.keepalive != Some(0) {
-            problems.extend(race(scenario, one.caller, one.to, one.client.idle_timeout));
+            problems.extend(race(scenario, (one.caller, one.is_workload), one.to, one.client.idle_timeout));
         }
         problems.extend(bypassed(&scenario.services[one.to], &one));
     }
@@ -111,13 +111,18 @@ pub fn connection_hazards(scenario: &Scenario) -> Vec<Problem> {
             Component::PgBouncer(pool) => (&pool.to, (pool.min == 0).then_some(pool.idle_timeout)),
             _ => continue,
         };
-        problems.extend(race(scenario, name, to, idle_timeout.filter(|timeout| *timeout > SimDuration::ZERO)));
+        problems.extend(race(scenario, (name, false), to, idle_timeout.filter(|timeout| *timeout > SimDuration::ZERO)));
     }
     problems
 }
 
 /// The warnings for a client that sends one request at a time, and closes idle connections after `client`.
-fn race(scenario: &Scenario, caller: &str, to: &str, client: Option<SimDuration>) -> Vec<Problem> {
+fn race(
+    scenario: &Scenario,
+    (caller, is_workload): (&str, bool),
+    to: &str,
+    client: Option<SimDuration>,
+) -> Vec<Problem> {
     let server = scenario.services[to].server.idle_timeout;
     let Some(server) = server.filter(|server| client.is_none_or(|client| client >= *server)) else { return Vec::new() };
     let path = format!("services.{}.server.idle_timeout", key(to));
@@ -128,7 +133,7 @@ fn race(scenario: &Scenario, caller: &str, to: &str, client: Option<SimDuration>
     );
     let help = format!("make the idle timeout of {to} longer than that of {caller}");
     let mut problems = vec![Problem::new(Code::StartOrder, &path, message).help(help)];
-    if !has_latency(scenario) {
+    if !has_latency(scenario, is_workload) {
         let message = format!("the keep-alive race between {caller} and {to} is not simulated without network latency");
         let help = "add `network: ()` to the scenario, or give its latencies values above 0s";
         problems.push(Problem::new(Code::Unmeasured, path, message).help(help));
@@ -136,11 +141,13 @@ fn race(scenario: &Scenario, caller: &str, to: &str, client: Option<SimDuration>
     problems
 }
 
-/// Whether messages between pods on different nodes take time.
-fn has_latency(scenario: &Scenario) -> bool {
+/// Whether messages from a workload, or else between pods on different nodes, take time.
+fn has_latency(scenario: &Scenario, is_workload: bool) -> bool {
     let Some(network) = &scenario.network else { return !scenario.regions.is_empty() };
     let zero = Distribution::Constant(SimDuration::ZERO);
-    network.same_zone != zero || network.same_region != zero || scenario.regions.len() > 1
+    // Workloads share no zone with any pod.
+    let crosses_zones = is_workload || scenario.regions.values().any(|region| region.zones > 1);
+    (!is_workload && network.same_zone != zero) || (crosses_zones && network.same_region != zero)
 }
 
 /// A warning if a caller that resolves addresses by itself ignores settings of the service's balancer.

@@ -52,21 +52,26 @@ impl World {
             EligibleReplicas::Nobody => Some(BackendId::NOBODY),
         };
         if let Some(upstream) = mirror {
-            let copy = CallRecord {
-                origin: Origin::Mirror,
-                upstream,
-                blame: Blame::None,
-                open: 0,
-                attempts: 0,
-                picked: None,
-                tried: None,
-                in_flight: false,
-                ..self.requests[id]
-            };
-            let copy = self.requests.begin(cx, || copy);
-            cx.emit(Fact::Repeated { site, by: Repeat::Shadow });
-            self.agenda.push_back(Due::Mirror(copy));
+            self.mirror(cx, id, upstream);
         }
         chosen
+    }
+
+    /// Sends a copy of an attempt to the upstream of a version that receives shadow traffic.
+    pub(in crate::requests) fn mirror(&mut self, cx: &mut Cx<'_, World>, id: CallId, upstream: u16) {
+        let copy = CallRecord {
+            origin: Origin::Mirror,
+            upstream,
+            blame: Blame::None,
+            open: 0,
+            attempts: 0,
+            picked: None,
+            tried: None,
+            in_flight: false,
+            ..self.requests[id]
+        };
+        cx.emit(Fact::Repeated { site: copy.site, by: Repeat::Shadow });
+        let copy = self.requests.begin(cx, || copy);
+        self.agenda.push_back(Due::Mirror(copy));
     }
 }

@@ -93,6 +93,8 @@ impl Runtime<'_, '_> {
     fn handle(&mut self, id: ConnectionId, deadline: Deadline) {
         let (now, connection) = (self.cx.now, self.table()[id]);
         let is_in_touch = self.obstacle_of(id).is_none();
+        // The kernel of a paused process acknowledges data, but only the process responds to pings.
+        let is_paused = is_in_touch && self.servers[connection.to.replica].is_paused();
         match deadline {
             Deadline::Handshake(Handshake::Syn) => self.send_syn(id),
             Deadline::Handshake(Handshake::Refused(error)) => self.fail_handshake(id, error, false),
@@ -108,6 +110,10 @@ impl Runtime<'_, '_> {
             Deadline::Drained if is_in_touch => self.reset(id),
             Deadline::MaxAge | Deadline::Drained | Deadline::ServerIdle => self.close_at_server(id, Closure::Graceful),
             Deadline::ClientIdle => self.close(id),
+            Deadline::Ping if is_paused => self.table()[id].stall(now, Time::MAX),
+            Deadline::PingTimeout if is_in_touch && !is_paused && connection.is_accepted() => {
+                self.table()[id].hear(now)
+            }
             Deadline::PingTimeout => self.abort(id, Outcome::Reset),
             Deadline::Retransmit(_) if is_in_touch && connection.closure() == Some(Closure::Silent) => {
                 self.abort(id, Outcome::Reset);

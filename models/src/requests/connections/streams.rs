@@ -189,10 +189,13 @@ impl Runtime<'_, '_> {
             self.arm(id);
             return Some(outcome);
         };
-        self.release(key, id, outcome != Outcome::Lost);
+        // A server can also respond with the outcome of its own failed operation, which leaves this connection intact.
+        let is_response = matches!(self.requests.details.get(call, outcome), Some(ErrorDetail::Status(_)));
+        self.release(key, id, is_response || outcome != Outcome::Lost);
         let connections = &mut self.requests.connections;
         let protocol = connections.route(key.channel).settings.protocol;
         match (outcome, connection.closure()) {
+            _ if is_response => Some(outcome),
             (Outcome::Refused, Some(Closure::Graceful)) if protocol != HttpProtocol::Http1 => {
                 connections.record(connection.service, |stats| stats.refused_streams += 1);
                 if protocol == HttpProtocol::Grpc {

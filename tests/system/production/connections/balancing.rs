@@ -55,9 +55,9 @@ fn l7_balancing_and_channel_pools_load_all_pods_evenly() {
 
 #[test]
 fn http1_keep_alive_is_sticky_unless_connections_are_replaced() {
-    // The most recently used connection carries every request that does not overlap another: 1 / (1 + 0.15) or more.
-    let sticky = run(&gateway("replicas: 6", "", ""));
-    assert!((sticky.served[0] + sticky.served[1]) as f64 > 0.85 * sticky.responses.len() as f64, "{:?}", sticky.served);
+    // A client opens only as many connections as it has concurrent requests, and each stays on its replica.
+    let sticky = run(&gateway("replicas: 20", "", ""));
+    assert!(sticky.stats.opened <= 10 && sticky.replicas_used() as u64 == sticky.stats.opened, "{:?}", sticky.served);
     for (client, requests_per_connection) in [("keepalive: 0", 1.0), ("max_requests: 10", 10.0)] {
         let run = run(&gateway("replicas: 6", client, ""));
         assert_near(run.stats.calls as f64 / run.stats.opened as f64, requests_per_connection, 0.04);
@@ -130,4 +130,24 @@ fn metrics_exist_only_for_services_with_connections() {
     assert_eq!(metric("api", "connections.opened"), Some(2.0));
     assert_near(metric("api", "connections.unused_replicas").unwrap(), 4.0, 0.01);
     assert_eq!(metric("gateway", "connections.open"), None);
+}
+
+#[test]
+fn a_rolling_update_with_a_pre_stop_delay_loses_no_request() {
+    let api = r#"replicas: 3, pod: (termination: (pre_stop: "5s"))"#;
+    let release = r#"releases: [(service: "api", when: At("5s"), version: (name: "v2"))],"#;
+    for client in ["protocol: Grpc", "protocol: Http2, balancing: L7", "protocol: Http1"] {
+        let run = run(&gateway(api, client, release));
+        assert!(run.failed() == 0 && run.stats.opened >= 4, "{client}: {:?}", run.stats);
+    }
+}
+
+#[test]
+fn requests_on_a_sticky_connection_are_mirrored() {
+    let api = r#"replicas: 2, rollout: BlueGreen(mirror: true,
+        before: (checks: [ErrorRate(max: "5%")], interval: "1min", count: 4))"#;
+    let release = r#"releases: [(service: "api", when: At("5s"), version: (name: "v2"))],"#;
+    let mirrored = |client| run(&gateway(api, client, release)).served[2..].iter().sum::<u64>() as f64;
+    assert!(mirrored("balancing: L7") > 1_000.0);
+    assert_near(mirrored("protocol: Grpc"), mirrored("balancing: L7"), 0.01);
 }

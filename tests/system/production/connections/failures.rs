@@ -92,7 +92,7 @@ fn the_connect_timeout_applies_only_to_new_connections() {
 fn a_retry_policy_recognises_a_connect_timeout() {
     let client = r#"balancing: L7, keepalive: 0, connect_timeout: "300ms""#;
     let retry = |on: &str| format!("Retry(attempts: 2, elsewhere: true, retry_on: [{on}]), {TIMEOUT}");
-    assert!(disturbed(client, &retry("ConnectionError"), LOST_NODE).failed() < 10);
+    assert!(disturbed(client, &retry("ConnectFailure"), LOST_NODE).failed() < 10);
     assert!(disturbed(client, &retry("Status(503)"), LOST_NODE).failed() > 200);
 }
 
@@ -124,4 +124,36 @@ fn the_connections_of_a_caller_end_with_its_process() {
         workloads: { "users": (to: "web/get", users: (count: 5, think: "10ms")) },
         faults: [(what: Crash, target: (service: "web"), when: At("10s"))]"#);
     assert_eq!((run.count(Outcome::Reset), run.stats.opened, run.stats.open), (5, 2, 1));
+}
+
+#[test]
+fn pings_detect_a_paused_server() {
+    let pause = |lasts: &str| format!(r#"what: Pause, target: (service: "api", pod: 0), lasts: "{lasts}""#);
+    let client = r#"protocol: Grpc, ping: (interval: "10s", timeout: "5s")"#;
+    assert_near(disturbed(client, TIMEOUT, &pause("60s")).last_failure(), 25.0, 0.02);
+    assert_eq!(disturbed(client, TIMEOUT, &pause("12s")).stats.opened, 1);
+}
+
+#[test]
+fn a_connection_that_the_server_closed_behind_a_partition_is_reset_afterwards() {
+    let run = run(r#"duration: "100s", network: (),
+        services: { "api": (server: (idle_timeout: "10s"), endpoints: { "get": [Sleep("1ms")] }) },
+        workloads: { "users": (to: "api/get", users: (count: 1, think: "30s"), connection: ()) },
+        faults: [(what: Partition, target: (service: "api"), when: At("35s"), lasts: "10s")]"#);
+    let outcomes: Vec<Outcome> = run.responses.iter().map(|response| response.1).collect();
+    assert_eq!(outcomes, [Outcome::Ok, Outcome::Reset, Outcome::Ok]);
+}
+
+#[test]
+fn an_abandoned_request_frees_its_slot_in_a_proxy() {
+    // Hedges and timeouts abandon attempts while they connect, while they wait for a connection, and after sending.
+    let run = run(r#"duration: "60s", network: (same_region: "20ms"),
+        services: { "api": (replicas: 2, workers: None, proxy: (maxconn: 3),
+            endpoints: { "get": [Sleep(Exponential(mean: "100ms"))] }) },
+        workloads: { "users": (to: "api/get", rate: Steps([("0s", "60/s"), ("30s", "1/s")]),
+            connection: (balancing: L7, clients: 1, max_connections: 2),
+            policies: [Timeout("500ms"), Hedge(after: "100ms")]) }"#);
+    let late: Vec<Outcome> = run.responses.iter().filter(|one| one.0 > 45.0).map(|one| one.1).collect();
+    assert!(run.stats.waits > 100 && run.count(Outcome::Timeout) > 100, "{:?}", run.stats);
+    assert!(late.iter().filter(|outcome| **outcome == Outcome::Ok).count() > 5, "{late:?}");
 }
