@@ -221,6 +221,7 @@ guides! {
     calibration: "calibration",
     capacity_planning: "capacity-planning",
     ci: "ci",
+    connections: "connections",
     custom_strategies: "custom-strategies",
     distributed_runs: "distributed-runs",
     fault_search: "fault-search",

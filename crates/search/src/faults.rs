@@ -70,7 +70,12 @@ fn victims(scenario: &Scenario, kind: Kind, share: u32) -> Vec<(Option<String>, 
         Kind::Partition => pods.chain(members).chain(remote).collect(),
         Kind::DiskStress => pods.chain(members).collect(),
         Kind::Pause | Kind::Errors | Kind::LoseNodes | Kind::Latency | Kind::Loss => pods.chain(remote).collect(),
-        Kind::Disconnect if scenario.workloads.values().all(|workload| workload.clients.is_none()) => Vec::new(),
+        Kind::Disconnect
+            if scenario.workloads.values().all(|workload| workload.clients.is_none())
+                && scenario.connection_uses().is_empty() =>
+        {
+            Vec::new()
+        }
         Kind::Drain => drainable(scenario).map(|name| (Some(name.clone()), Extent::One)).collect(),
         Kind::DnsFailure => scenario.services.keys().map(whole).collect(),
         Kind::ExpiredCertificate => scenario.services.keys().map(whole).chain(remote).collect(),

@@ -217,6 +217,7 @@ impl Judge<'_> {
     fn has_connections(&self, service: &str) -> bool {
         let mut clients = self.scenario.workloads.values().filter(|workload| workload.clients.is_some());
         self.scenario.components.values().any(|component| component.connects_to() == Some(service))
+            || self.scenario.connection_uses().iter().any(|one| one.to == service)
             || clients.any(|workload| workload.targets().iter().any(|(_, to)| split_reference(to).0 == service))
     }
 }
