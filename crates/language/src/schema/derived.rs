@@ -217,7 +217,6 @@ impl Scenario {
                 service.replicas.get_or_insert(1);
             }
             service.pod = service.filled_pod();
-            service.proxy = service.filled_proxy();
             service.fill_in_volume();
             for group in &mut service.groups {
                 group.autoscaler.get_or_insert_with(|| service.autoscaler.clone());
