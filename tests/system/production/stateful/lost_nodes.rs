@@ -1,6 +1,6 @@
 //! A pod on a lost node, and what frees it. A new pod is ready 28 s after it has a node and its volume is free.
 
-use super::{PARALLEL, SCENARIO, Timeline, assert_at, assert_cause};
+use super::{PARALLEL, SCENARIO, Timeline, assert_at, assert_cause, causes};
 use crate::support::incidents::run;
 
 /// The node is marked unreachable at 165 s, and its pods are evicted at 465 s.
@@ -97,4 +97,12 @@ fn a_node_that_fails_during_the_attachment_starts_it_again() {
         (do: ForceDeletePods, when: At("200s")),
     ]"#;
     assert_at(recovery(&[LOST, force]), 200 + 28);
+}
+
+#[test]
+fn an_outage_that_ends_with_a_failover_is_not_blamed_on_the_stuck_pod() {
+    let overrides =
+        ["services.database.stateful=(volume: ())", "workloads.readers.rate=5/s", "workloads.writers.rate=5/s"];
+    let causes = causes(&crate::support::run("primary-failover", &overrides));
+    assert!(causes.contains("lost nodes") && !causes.contains("not replaced"), "{causes}");
 }
