@@ -15,6 +15,12 @@ impl Inquiry<'_> {
     /// What held up the pods of a StatefulSet for much of the period, if anything did. Lesser reasons are evidence.
     pub(super) fn holdup(&self, id: ServiceId) -> Option<Cause> {
         let (from, to) = (self.time(self.during.start), self.time(self.during.end));
+        // A failover ends an outage without any pod being replaced.
+        let near_end = self.time(self.during.end.saturating_sub(2))..=to + self.layout.scenario.step().as_secs_f64();
+        let mut elections = self.measure.cluster.elected.0.iter();
+        if elections.any(|(time, pod)| self.is_pod_of(*pod, id) && near_end.contains(&time.as_secs_f64())) {
+            return None;
+        }
         let overlap = |holdup: &Holdup| {
             holdup.until.map_or(to, |until| until.as_secs_f64().min(to)) - holdup.from.as_secs_f64().max(from)
         };
