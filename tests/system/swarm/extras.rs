@@ -19,10 +19,22 @@ const OF_SERVICES: &[&str] = &[
     r#"routing.slow_start=(window: "20s")"#,
     "routing.endpoint_lag=3s",
     r#"proxy=(hold: true, queue_timeout: "20s")"#,
+    r#"autoscaler=Kpa(target: 2, max: 6, stable_window: "6s")"#,
 ];
-const OF_QUEUES: &[&str] = &["fifo=true", "prefetch=0"];
+const OF_QUEUES: &[&str] = &["fifo=true", "prefetch=0", "queue_type=Quorum", "visibility_timeout=3s"];
 const OF_BROKERS: &[&str] = &[r#"publisher=(timeout: "1s")"#, r#"publisher=(timeout: "1s", buffer: 20)"#];
-const FAULTS: &[&str] = &["Partition", "LoseNodes", "Pause", r#"Errors("30%")"#, r#"Loss("30%")"#];
+const OF_CACHES: &[&str] = &["shared=true", "timeout=50ms", "required=true"];
+const OF_LOCKS: &[&str] = &["session_timeout=3s"];
+const OF_REMOTE: &[&str] = &["location=(zone: 0)"];
+const FAULTS: &[&str] = &[
+    "Partition",
+    "LoseNodes",
+    "Pause",
+    "ExpiredCertificate",
+    r#"Errors("30%")"#,
+    r#"Loss(share: "30%")"#,
+    r#"Latency(delay: Exponential(mean: "300ms"))"#,
+];
 
 /// The scenario with a random choice of those additions that are valid in it.
 pub(super) fn extend(seed: u64, text: &str) -> String {
@@ -37,9 +49,10 @@ pub(super) fn extend(seed: u64, text: &str) -> String {
     let mut faults = Vec::new();
     for (name, component) in &scenario.components {
         let settings = match component {
-            Component::Queue(_) => [OF_QUEUES, OF_BROKERS].concat(),
-            Component::Stream(_) => OF_BROKERS.to_vec(),
-            Component::Cache(_) | Component::Lock(_) => Vec::new(),
+            Component::Queue(_) => [OF_QUEUES, OF_BROKERS, OF_REMOTE].concat(),
+            Component::Stream(_) => [OF_BROKERS, OF_REMOTE].concat(),
+            Component::Cache(_) => [OF_CACHES, OF_REMOTE].concat(),
+            Component::Lock(_) => [OF_LOCKS, OF_REMOTE].concat(),
             _ => continue,
         };
         overrides.extend(settings.iter().map(|setting| format!("components.{name}.{setting}")));

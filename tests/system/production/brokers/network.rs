@@ -32,6 +32,16 @@ fn partitioned_consumers_receive_nothing_and_then_catch_up() {
 }
 
 #[test]
+fn dead_consumers_cause_an_incident_although_no_request_fails() {
+    for broker in ALL {
+        let results = run(broker, r#"what: LoseNodes, target: (service: "worker")"#, &["faults[0].lasts=1h"]);
+        assert_eq!(value(&results, "users", "failed"), 0.0);
+        let backlog = results.troubles.iter().find(|incident| incident.harm() == Harm::Backlog);
+        assert!(backlog.is_some_and(|incident| incident.to_s.is_none()), "{broker}");
+    }
+}
+
+#[test]
 fn messages_do_not_cross_a_partition_between_regions() {
     assert_between(value(&incidents::run("queue-partition", &[]), "jobs", "delay.p99"), 110_000.0, 135_000.0);
 }
@@ -71,7 +81,8 @@ fn a_partitioned_stream_consumer_cannot_commit() {
     let overrides = [
         "components.orders.commit=Records(1)",
         r#"services.worker=(workers: 1, endpoints: { "do": [Sleep("100ms")] })"#,
-        r#"workloads.users=(to: "api/put", keys: Uniform(keys: 10000), arrivals: Herd(at: "55s", count: 150, within: "1ms"))"#,
+        "workloads.users.rate=None",
+        r#"workloads.users.arrivals=Herd(at: "55s", count: 150, within: "1ms")"#,
     ];
     let fault = r#"faults=[(what: Partition, target: (service: "worker"), when: At("1min"), lasts: "3min")]"#;
     let results = incidents::run("broker-partition", &[&overrides[..], &[fault]].concat());
