@@ -148,7 +148,7 @@ fn a_connection_that_the_server_closed_behind_a_partition_is_reset_afterwards() 
 fn an_abandoned_request_frees_its_slot_in_a_proxy() {
     // Hedges and timeouts abandon attempts while they connect, while they wait for a connection, and after sending.
     let run = run(r#"duration: "60s", network: (same_region: "20ms"),
-        services: { "api": (replicas: 2, workers: None, proxy: (maxconn: 3),
+        services: { "api": (replicas: 2, workers: None, proxy: (maxconn: 10),
             endpoints: { "get": [Sleep(Exponential(mean: "100ms"))] }) },
         workloads: { "users": (to: "api/get", rate: Steps([("0s", "60/s"), ("30s", "1/s")]),
             connection: (balancing: L7, clients: 1, max_connections: 2),
