@@ -109,9 +109,14 @@ pub(super) fn members(template: &Node, workload: &str, system: &mut System) -> R
     let (first, regular) = (pod.key("initContainers").items()?, pod.key("containers").items()?);
     let mut members: Vec<Member> = Vec::new();
     for (index, node) in first.iter().chain(regular).enumerate() {
-        let role = match node.key("restartPolicy").text() {
+        let restarts = node.key("restartPolicy").read("Always, OnFailure or Never", |policy| match policy {
+            "Always" => Some(true),
+            "OnFailure" | "Never" => Some(false),
+            _ => None,
+        })?;
+        let role = match restarts {
             _ if index >= first.len() => Role::Sidecar,
-            Some("Always") => Role::NativeSidecar,
+            Some(true) => Role::NativeSidecar,
             _ => Role::Init,
         };
         let container = container(node, workload, system)?;

@@ -3,7 +3,7 @@
 use super::service::{bytes, cores, probes};
 use super::span;
 use crate::kubernetes::{Member, Role};
-use crate::ron::{Entry, element, field, fields, list, plain, text};
+use crate::ron::{Entry, Ron, element, field, fields, list, plain, text};
 use crate::system::Workload;
 
 /// The placeholder for a proxy's CPU time per request.
@@ -17,8 +17,10 @@ const ISTIO_DRAIN_SECONDS: f64 = 5.0;
 pub(super) fn containers(workload: &Workload, is_named: bool) -> Vec<Entry> {
     let Some(main) = workload.main_member().map(|main| main.container.name.as_str()) else { return Vec::new() };
     let others: Vec<Entry> = workload.members.iter().filter(|one| one.role != Role::Main).map(container).collect();
-    let has_name = (is_named || !others.is_empty()) && main != workload.name && !main.is_empty();
-    let mut all = Vec::from_iter(has_name.then(|| field("name", text(main))));
+    let is_default =
+        main == workload.name && main.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '-');
+    let has_name = (is_named || !others.is_empty()) && !is_default && !main.is_empty();
+    let mut all = Vec::from_iter(has_name.then(|| field("name", name(main))));
     let has_choice = workload.members.iter().any(|one| one.role == Role::Sidecar);
     let choice = has_choice.then(|| format!("The service's own settings are those of the container {main}."));
     let is_idle = |one: &Member| matches!(one.role, Role::Sidecar | Role::NativeSidecar) && !one.is_proxy();
@@ -28,9 +30,14 @@ pub(super) fn containers(workload: &Workload, is_named: bool) -> Vec<Entry> {
     all
 }
 
+/// A container's name, in which characters that Kubernetes rejects, as in a template's placeholder, become hyphens.
+pub(super) fn name(name: &str) -> Ron {
+    text(name.replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_', "-"))
+}
+
 fn container(member: &Member) -> Entry {
     let container = &member.container;
-    let mut all = vec![field("name", text(&container.name))];
+    let mut all = vec![field("name", name(&container.name))];
     match member.role {
         Role::Init => all.push(field("kind", plain("Init"))),
         Role::NativeSidecar => all.push(field("kind", plain("NativeSidecar"))),

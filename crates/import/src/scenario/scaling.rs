@@ -44,7 +44,7 @@ impl System {
                 (true, true) => "ContainerCpu",
                 (true, false) => "ContainerMemory",
             };
-            let container = container.map(|name| field("container", text(name)));
+            let container = container.map(|name| field("container", super::containers::name(name)));
             listed.push(element(fields(variant, container.into_iter().chain([target]).collect())));
         }
         all.extend((!listed.is_empty()).then(|| field("metrics", list(listed))));

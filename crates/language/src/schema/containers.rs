@@ -205,6 +205,24 @@ impl Service {
         )
     }
 
+    /// The highest CPU utilisation that its pods can reach, as a fraction of their request, if the requests of sidecars
+    /// keep that from ever making `hpa` scale up.
+    pub fn unreachable_cpu_target(&self, hpa: &Hpa) -> Option<f64> {
+        let metrics = hpa.resource_metrics();
+        let is_on_pods = |metric: &&ResourceMetric<'_>| metric.resource == Resource::Cpu && metric.container.is_none();
+        let target = metrics.iter().filter(is_on_pods).filter_map(|metric| metric.utilization).map(Ratio::fraction);
+        let own = hpa.behavior.as_ref().and_then(|behavior| behavior.scale_up.as_ref()?.tolerance);
+        let threshold = target.reduce(f64::min)? * (1.0 + own.unwrap_or(hpa.tolerance).fraction());
+        let cores = |amount: Cores| amount.as_milli() as f64 / 1e3;
+        let (mut usable, mut requested) = (self.usable_cores()?, cores(self.filled_pod().cpu?));
+        let alone = usable / requested;
+        for (_, sidecar) in self.pod.sidecars() {
+            usable += cores(sidecar.usage.cpu) + if sidecar.work.is_some() { sidecar.usable_cores() } else { 0.0 };
+            requested += cores(sidecar.cpu_request()?);
+        }
+        Some(usable / requested).filter(|ceiling| *ceiling <= threshold && threshold < alone)
+    }
+
     /// The candidate changes to the containers of the service called `name`, with full paths.
     pub(super) fn container_changes(&self, name: &str) -> Vec<Vec<CandidateChange>> {
         let mut all: Vec<Vec<CandidateChange>> = Vec::new();

@@ -213,13 +213,22 @@ fn words(resource: Resource) -> (&'static str, &'static str) {
     if resource == Resource::Cpu { ("cpu", "CPU") } else { ("memory", "memory") }
 }
 
-/// Returns warnings about HPA metrics that always fail, containers that can never start, and saturated proxies. `peaks`
+/// Returns warnings about HPA metrics that cannot work, containers that can never start, and saturated proxies. `peaks`
 /// has the highest load of each service, in req/s.
 pub(super) fn warnings(scenario: &Scenario, inputs: &Inputs, peaks: &[f64]) -> Vec<Problem> {
     let mut all = Vec::new();
     for ((name, service), &load) in scenario.services.iter().zip(peaks) {
         let path = |index: usize| format!("services.{}.pod.containers[{index}]", key(name));
-        for (_, hpa) in service.hpas() {
+        for (field, hpa) in service.hpas() {
+            if let Some(ceiling) = service.unreachable_cpu_target(hpa) {
+                let message = format!(
+                    "the HPA of {name} cannot scale up on CPU: with the requests of the sidecars, utilisation cannot \
+                     exceed {:.0}%",
+                    100.0 * ceiling
+                );
+                let help = format!("scale on `ContainerCpu(container: {:?}, …)`", service.main_container(name));
+                all.push(Problem::new(Code::Overload, format!("services.{}.{field}", key(name)), message).help(help));
+            }
             let metrics = hpa.resource_metrics();
             let failing = metrics.iter().filter_map(|metric| Some((metric, service.pod.lacking_request(metric)?)));
             let count = (hpa.metrics.len() + hpa.cpu.iter().chain(&hpa.memory).count()).max(1);

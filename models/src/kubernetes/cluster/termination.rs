@@ -59,7 +59,7 @@ impl World {
 
     /// A pod ends at once, without grace, and another is to take its place.
     pub(crate) fn evict_at_once(&mut self, cx: &mut Cx<'_, World>, pod: PodId, cause: Cause) {
-        self.end_container(cx, pod, Some(Outcome::Reset));
+        self.end_containers(cx, pod, Some(Outcome::Reset));
         if self.cluster.pods[pod].deleting.is_some() {
             self.remove_pod(cx, pod);
         } else {
@@ -185,7 +185,7 @@ impl World {
     }
 
     /// Ends all containers of a pod at once. Requests in flight get `outcome`, or no response if the node is dead.
-    pub(crate) fn end_container(&mut self, cx: &mut Cx<'_, World>, pod: PodId, outcome: Option<Outcome>) {
+    pub(crate) fn end_containers(&mut self, cx: &mut Cx<'_, World>, pod: PodId, outcome: Option<Outcome>) {
         self.cluster.unschedule_pod(cx, pod);
         for container in self.cluster.pods[pod].containers.ids() {
             self.end_process(cx, pod, container, outcome);
@@ -231,7 +231,7 @@ impl World {
     }
 
     /// Removes or restarts a pod whose containers have all been ended. A restart runs its init containers again.
-    pub(crate) fn after_container(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
+    pub(crate) fn restart_or_remove(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         if self.cluster.pods[pod].deleting.is_some() {
             return self.remove_pod(cx, pod);
         }

@@ -1,6 +1,6 @@
 //! The HPA with pods of several containers, and the fixes that `advise` finds.
 
-use super::{assert_cause, metric, run, scenario};
+use super::{metric, run, scenario};
 use crate::support::scratch::Scratch;
 
 /// One pod that uses 100m, which is all that its main container requests.
@@ -54,12 +54,15 @@ fn a_failing_metric_lets_others_scale_up_but_not_down() {
 /// A pod that serves 10 req/s of a load that rises to 15 req/s.
 fn overloaded() -> String {
     let text = scaled(r#"(name: "logs")"#, r#"cpu: "20%""#).replace(r#"cpu: "100m""#, r#"cpu: "1""#);
+    let text = text.replace("autoscaler:", "workers: 1, autoscaler:");
     text.replace("10ms", "100ms").replace(r#""10/s""#, r#"Ramp([("0s", "4/s"), ("2min", "15/s")])"#)
 }
 
 #[test]
 fn the_root_cause_names_the_missing_request() {
-    assert_cause(&run(&overloaded()), "because container logs has no CPU request");
+    let results = run(&overloaded());
+    let root = &results.troubles[0].why.chain.last().unwrap().claim;
+    assert!(root.ends_with("because container logs has no CPU request"), "{root}");
 }
 
 #[test]
@@ -71,7 +74,7 @@ fn advise_finds_the_usual_fixes() {
     let throttled = scenario(r#"pod: (containers: [(name: "proxy", work: "5ms", cpu_limit: "20m")])"#, "");
     for (text, fixes) in [
         (overloaded(), &["services.api.pod.containers[0].cpu=", "services.api.autoscaler.metrics=[ContainerCpu("][..]),
-        (race, &["services.api.pod.containers[0].kind=NativeSidecar"]),
+        (race.replace("10/s", "100/s"), &["services.api.pod.containers[0].kind=NativeSidecar"]),
         (throttled, &["services.api.pod.containers[0].cpu_limit="]),
     ] {
         let scratch = Scratch::new("container-advice", "s.ron", &text);

@@ -35,25 +35,26 @@ fn service(manifest: &str) -> Service {
 
 #[test]
 fn a_sidecar_without_a_request_keeps_the_hpa_from_scaling() {
-    let (manifest, ramp) = (manifest("sidecar-no-request"), r#"Ramp([("0s", "20/s"), ("8min", "80/s")])"#);
-    let results = run(&loaded(&manifest, "100ms", ramp));
+    let (manifest, ramp) = (manifest("sidecar-no-request"), r#"Ramp([("0s", "5/s"), ("8min", "65/s")])"#);
+    let results = run(&loaded(&manifest, "400ms", ramp));
     assert_eq!(metric(&results, "service", "gateway", "replicas.desired.max"), 5.0);
     assert_eq!(results.checks[0].verdict, Verdict::Fail);
     assert_cause(&results, "because container proxy has no CPU request");
     let scoped = manifest
         .replace("type: Resource, resource: {", "type: ContainerResource, containerResource: { container: gateway,");
-    assert!(metric(&run(&loaded(&scoped, "100ms", ramp)), "service", "gateway", "replicas.desired.max") >= 12.0);
+    assert!(metric(&run(&loaded(&scoped, "400ms", ramp)), "service", "gateway", "replicas.desired.max") >= 12.0);
 }
 
 #[test]
 fn limits_apply_to_each_container_and_an_idle_sidecar_halves_the_utilisation() {
     let text = loaded(&manifest("sidecar-limits"), "20ms", "200/s").replace(r#""10min""#, r#""90s""#);
-    let results = run(&text);
+    let results = run(&text.replace("workers: None", "workers: 4"));
     assert_eq!(metric(&results, "service", "gateway", "replicas.desired.max"), 5.0);
     assert_eq!(results.checks[0].verdict, Verdict::Fail);
     // Five pods of 500m have the CPU for 125 req/s.
-    assert_near(metric(&results, "service", "gateway", "cpu"), 100.0, 1.0);
-    assert!(metric(&results, "workload", "customers", "ok") <= 125.0 * 90.0);
+    assert_near(metric(&results, "workload", "customers", "ok") / 90.0, 125.0, 1.0);
+    assert_cause(&results, "throttled by its CPU limit of 500m");
+    assert_cause(&results, "utilisation cannot exceed 50%");
 }
 
 #[test]
@@ -77,6 +78,7 @@ fn the_application_is_found_wherever_it_is_listed() {
         ("shop", "", "{ name: web, image: 'nginx:1', ports: [{ containerPort: 80 }] }, { name: php }", "php"),
         ("shop", "", "{ name: exporter, ports: [{ containerPort: 9113 }] }, { name: nginx }", "nginx"),
         ("shop", "", "{ name: a }, { name: b, ports: [{ containerPort: 80 }] }", "b"),
+        ("shop", "", "{ name: <APP> }, { name: cloud-sql-proxy }", "-APP-"),
         ("log-api", "", "{ name: fluentd }, { name: log-server }", "log-server"),
     ] {
         let manifest = deployment(workload, &format!("{metadata} spec: {{ containers: [{containers}] }}"));
@@ -110,6 +112,8 @@ fn init_containers_native_sidecars_and_hooks_are_kept_apart() {
 fn what_cannot_be_imported_is_reported() {
     let twice = try_import(&deployment("shop", "spec: { containers: [{ name: a }, { name: a }] }"));
     assert_eq!(twice.unwrap_err().message, "the pod has two containers called \"a\"");
+    let misspelt = try_import(&deployment("shop", "spec: { initContainers: [{ name: a, restartPolicy: always }] }"));
+    assert_eq!(misspelt.unwrap_err().message, "expected Always, OnFailure or Never, found \"always\"");
     let injected = "metadata: { labels: { sidecar.istio.io/inject: 'true' } }, spec: { containers: [{ name: a }] }";
     assert!(try_import(&deployment("shop", injected)).unwrap().contains("injected sidecar istio-proxy is not in"));
     let unknown = "type: ContainerResource, containerResource: { container: app,";

@@ -136,20 +136,22 @@ fn the_effective_request_is_the_larger_of_the_initialisation_and_the_sum() {
         (format!("{init}, {native}"), 2_000),
         (format!("{native}, {init}"), 2_200),
     ] {
-        let pod = load(&with(&containers, "")).scenario.services["api"].filled_pod();
+        let pod =
+            load(&scenario(&format!("workers: 1, pod: (containers: [{containers}])"), "")).scenario.services["api"]
+                .filled_pod();
         assert_eq!(pod.requests().unwrap().cpu.as_milli(), expected, "{containers}");
     }
-    // The db pod takes one of the eight cores, and three pods of api fit into the rest.
-    let service = format!("replicas: 5, pod: (containers: [{init}])");
-    let results = run(&scenario(&service, r#"nodes: { "n": (count: 1, cpu: "8", memory: "8GiB") }"#));
+    // The db pod takes four of the eleven cores, and three pods of api fit into the rest.
+    let service = format!("replicas: 5, workers: 1, pod: (containers: [{init}])");
+    let results = run(&scenario(&service, r#"nodes: { "n": (count: 1, cpu: "11", memory: "8GiB") }"#));
     assert_eq!(metric(&results, "service", "api", "replicas.ready.max"), 3.0);
 }
 
 #[test]
 fn the_memory_of_a_sidecar_can_get_its_pod_evicted() {
-    let nodes = r#"nodes: { "n": (count: 1, cpu: "8", memory: "1GiB") }"#;
+    let nodes = r#"nodes: { "n": (count: 1, cpu: "16", memory: "1GiB") }"#;
     let results = run(&with(r#"(name: "logs", usage: (leak_per_hour: "36GiB"))"#, nodes));
-    assert_eq!(metric(&results, "cluster", "", "healing.replace.node_pressure.succeeded"), 1.0);
+    assert_eq!(metric(&results, "cluster", "", "healing.replace.node_pressure.unfinished"), 1.0);
 }
 
 #[test]

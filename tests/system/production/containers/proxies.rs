@@ -16,7 +16,7 @@ fn a_proxy_adds_its_work_to_each_request_and_counts_it_as_its_own() {
     let results = run(&meshed("", r#"usage: (cpu: "50m")"#, ""));
     assert_near(metric(&results, "workload", "users", "latency.mean"), 12.0, 0.01);
     assert_near(metric(&results, "service", "api", "containers.proxy.cpu"), 0.02 + 2.0 * 0.05, 0.001);
-    assert_near(metric(&results, "service", "api", "cpu"), 5.0, 0.1);
+    assert_near(metric(&results, "service", "api", "cpu"), 100.0 * 0.1 / 8.0, 0.02);
 }
 
 #[test]
@@ -59,8 +59,9 @@ fn requests_fail_while_the_proxy_is_down_but_the_main_container_passes_its_probe
 
 #[test]
 fn an_ordinary_proxy_stops_too_early_and_a_native_one_does_not() {
+    let run = |text: &str| run(&text.replace("10/s", "100/s"));
     let results = run(&meshed("", "", RELEASE));
-    assert!(failed(&results) >= 5.0);
+    assert!(failed(&results) >= 50.0);
     assert_cause(&results, "sidecar proxy of api stops while the main container is still serving");
     for fix in ["kind: NativeSidecar", r#"pre_stop: "6s""#] {
         assert_eq!(failed(&run(&meshed("", fix, RELEASE))), 0.0, "{fix}");

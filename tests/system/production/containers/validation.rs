@@ -55,6 +55,17 @@ fn references_to_containers_are_checked() {
 }
 
 #[test]
+fn check_warns_of_a_target_that_an_idle_sidecar_puts_out_of_reach() {
+    let warns = |target: &str| {
+        let pod = r#"pod: (cpu_limit: "500m", containers: [(name: "logs", cpu: "500m")])"#;
+        let text = scenario(&format!(r#"autoscaler: Hpa(max: 2, cpu: "{target}"), {pod}"#), "");
+        Scratch::new("container-ceiling", "s.ron", &text).say(&["check", "s.ron"]).1.contains("cannot scale up")
+    };
+    // 50% is within the tolerance of a 46% target.
+    assert_eq!([warns("65%"), warns("46%"), warns("45%")], [true, true, false]);
+}
+
+#[test]
 fn check_warns_of_a_missing_request_and_of_a_saturated_proxy() {
     let service = r#"autoscaler: Hpa(max: 2), pod: (containers: [(name: "proxy", work: "1s", threads: 1)])"#;
     let (_, said) = Scratch::new("container-warnings", "s.ron", &scenario(service, "")).say(&["check", "s.ron"]);
