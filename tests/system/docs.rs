@@ -221,6 +221,7 @@ guides! {
     calibration: "calibration",
     capacity_planning: "capacity-planning",
     ci: "ci",
+    containers: "containers",
     connections: "connections",
     custom_strategies: "custom-strategies",
     distributed_runs: "distributed-runs",

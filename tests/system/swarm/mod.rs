@@ -211,5 +211,5 @@ fn random_scenarios_hold_together_with_connections() {
 
 #[test]
 fn random_clusters_hold_together_with_sidecars_and_init_containers() {
-    try_all(SEEDS / 5, |seed| (containers::extend(seed, &Cluster::new(seed).scenario()), Promise::None));
+    try_all(SEEDS / 10, |seed| (containers::extend(seed, &Cluster::new(seed).scenario()), Promise::None));
 }

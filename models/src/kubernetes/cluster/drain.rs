@@ -122,7 +122,7 @@ impl World {
             if self.cluster.nodes[id].alive {
                 self.cluster.strand_volume(pod, id);
             }
-            self.end_container(cx, pod, None);
+            self.end_containers(cx, pod, None);
             self.delete_pod(cx, pod, Some(cause));
             // On a node that is down, it would otherwise wait for the kubelet.
             if self.cluster.pods.get(pod).is_some() {

@@ -99,7 +99,7 @@ impl World {
         for index in 0..self.cluster.node(id).pods.len() {
             let pod = self.cluster.node(id).pods[index];
             self.cluster.strand_volume(pod, id);
-            self.end_container(cx, pod, None);
+            self.end_containers(cx, pod, None);
             self.queue_sync(self.cluster.pods[pod].replica_set);
         }
         true
@@ -129,7 +129,7 @@ impl World {
                 self.cut_connections(cx, replica);
             }
             self.queue_sync(self.cluster.pods[pod].replica_set);
-            self.after_container(cx, pod);
+            self.restart_or_remove(cx, pod);
             if self.cluster.pod(pod).is_some() && self.cluster.awaits_volume(pod) {
                 self.cluster.launch(cx, pod);
             }

@@ -156,7 +156,7 @@ impl World {
             self.cluster.launch(cx, pod);
         } else {
             // The node is down, but the control plane does not know that yet.
-            self.end_container(cx, pod, None);
+            self.end_containers(cx, pod, None);
         }
         true
     }

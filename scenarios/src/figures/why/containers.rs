@@ -34,8 +34,19 @@ impl Inquiry<'_> {
         format!("{noun} {} of {}", container.name, name(self.layout, Part::Service(id)))
     }
 
-    /// That the HPA of a service cannot scale it because a sidecar has no request, if that is so.
-    pub(super) fn missing_request(&self, id: ServiceId) -> Option<Cause> {
+    /// That a sidecar keeps the HPA of a service from scaling up, if one does.
+    pub(super) fn blocked_hpa(&self, id: ServiceId) -> Option<Cause> {
+        let (service, at) = (self.service(id), Part::Service(id));
+        let diluted = || {
+            let ceiling = service.hpas().find_map(|(_, hpa)| service.unreachable_cpu_target(hpa))?;
+            let claim = format!("the HPA of {} cannot reach its CPU target", name(self.layout, at));
+            let seen = format!("with the requests of the sidecars, utilisation cannot exceed {:.0}%", 100.0 * ceiling);
+            Some(self.finding("sidecar request", at, format!("{claim}, because {seen}"), Vec::new()))
+        };
+        self.missing_request(id).or_else(diluted).filter(|_| self.autoscaler_maximum(id).is_none())
+    }
+
+    fn missing_request(&self, id: ServiceId) -> Option<Cause> {
         let (service, at) = (self.service(id), Part::Service(id));
         let metrics: Vec<_> = service.hpas().flat_map(|(_, hpa)| hpa.resource_metrics()).collect();
         let (metric, (_, sidecar)) = metrics.iter().find_map(|one| Some((one, service.pod.lacking_request(one)?)))?;
@@ -80,7 +91,7 @@ impl Inquiry<'_> {
             return false;
         }
         let sites = self.sites_to(id);
-        match self.missing_request(id) {
+        match self.blocked_hpa(id) {
             Some(cause) => _ = chain.push(cause, at),
             None => _ = self.earliest_first(&self.during).iter().any(|part| part.explain_load(chain, &sites)),
         }

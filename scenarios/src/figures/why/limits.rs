@@ -22,12 +22,15 @@ impl<'a> Inquiry<'a> {
 
     /// Adds the limit that keeps a service from getting more capacity, if there is one.
     pub(super) fn explain_limit(&self, chain: &mut Chain, id: ServiceId) -> bool {
-        self.limit(id).is_some_and(|limit| chain.push(limit, Part::Service(id)))
+        let is_limited = self.limit(id).is_some_and(|limit| chain.push(limit, Part::Service(id)));
+        self.blocked_hpa(id).is_some_and(|cause| chain.push(cause, Part::Service(id))) || is_limited
     }
 
     /// Adds what `explain` finds, after the limit that kept the service from absorbing it.
     pub(super) fn behind_limit(&self, chain: &mut Chain, id: ServiceId, explain: &dyn Fn(&mut Chain) -> bool) -> bool {
         match self.limit(id) {
+            // An autoscaler exists to absorb load, so its failure is the root cause.
+            _ if self.blocked_hpa(id).is_some() => self.explain_limit(chain, id),
             Some(limit) => chain.push_if(limit, Part::Service(id), explain),
             None => explain(chain),
         }
@@ -35,7 +38,7 @@ impl<'a> Inquiry<'a> {
 
     fn limit(&self, id: ServiceId) -> Option<Cause> {
         let cpu = || self.starvation(id).or_else(|| self.throttling(id));
-        let pods = self.holdup(id).or_else(|| self.unschedulable(id)).or_else(|| self.missing_request(id));
+        let pods = self.holdup(id).or_else(|| self.unschedulable(id));
         pods.or_else(cpu).or_else(|| self.autoscaler_maximum(id))
     }
 
@@ -51,7 +54,7 @@ impl<'a> Inquiry<'a> {
     }
 
     /// That a service's autoscaler is at its maximum for much of the period, if it is.
-    fn autoscaler_maximum(&self, id: ServiceId) -> Option<Cause> {
+    pub(super) fn autoscaler_maximum(&self, id: ServiceId) -> Option<Cause> {
         let (service, at) = (self.service(id), Part::Service(id));
         let within = self.time(self.during.start)..=self.time(self.during.end);
         let at_maximum = |(group, set): (Group, ReplicaSetId)| {
