@@ -126,10 +126,10 @@ pub struct ErrorStatuses {
 pub enum DependencyStatus {
     /// This status, whatever the failure was. An application that does not handle the error returns 500.
     Always(u16),
-    /// As nginx 1.26: passes a response's status on. A timeout becomes 504, a call that a policy rejects 503, and any
+    /// As nginx 1.22: passes a response's status on. A timeout becomes 504, a call that a policy rejects 503, and any
     /// other failure 502.
     Nginx,
-    /// As Envoy 1.26: passes a response's status on. A response timeout becomes 504, and any other failure 503.
+    /// As Envoy: passes a response's status on. A response timeout becomes 504, and any other failure 503.
     Envoy,
 }
 

@@ -149,7 +149,12 @@ impl<'a> Scope<'a> {
         for (index, cause) in chain.iter().enumerate() {
             let place = if index + 1 == chain.len() { Place::Root } else { Place::Chain };
             let kind = Kind::ALL.into_iter().find(|kind| kind.label() == cause.kind);
-            let kind = kind.or((cause.kind == "overload").then_some(Kind::Queue));
+            let kind = kind.or(match cause.kind.as_str() {
+                "overload" => Some(Kind::Queue),
+                // Addresses go stale when pods are replaced.
+                "stale addresses" => Some(Kind::NoBackend),
+                _ => None,
+            });
             for part in self.mark_named(&cause.at, place) {
                 self.symptoms.extend(kind.map(|kind| (part, kind)));
                 if let (Part::Service(id), Place::Root) = (part, place) {

@@ -141,6 +141,8 @@ impl<'a> Inquiry<'a> {
     /// Asks what brought about the last thing that requests waited for or failed on.
     fn ask(&self, chain: &mut Chain, last: &DegradationCause) {
         match (last.kind, last.at) {
+            // Neither the replicas nor the network are at fault.
+            (Kind::Refused | Kind::Reset | Kind::Network, _) if self.connection_cause(last).is_some() => {}
             (Kind::Network, _) => self.locate_network_fault(chain, last),
             (kind, Part::Component(id)) => self.explain_component(chain, id, kind),
             (Kind::Contention, Part::Service(id)) if self.explain_proxy(chain, id) => {}
@@ -148,8 +150,6 @@ impl<'a> Inquiry<'a> {
                 if (is_overload(kind) || kind == Kind::SlowServer) && self.explain_warm_up(chain, id) => {}
             (kind, Part::Service(id)) if is_overload(kind) && self.explain_neighbour(chain, id) => {}
             (kind, Part::Service(id)) if is_overload(kind) => self.explain_overload(chain, id),
-            // The replicas are not at fault.
-            (Kind::Refused | Kind::Reset, _) if self.connection_cause(last).is_some() => {}
             (Kind::NoBackend | Kind::Refused | Kind::Reset, Part::Service(id)) => _ = self.explain_missing(chain, id),
             (Kind::Throttled | Kind::NoConnection, Part::Service(id)) => {
                 let sites = last.site.filter(|_| last.kind == Kind::Throttled);

@@ -43,6 +43,13 @@ impl<'a> Inquiry<'a> {
         2.0 * count as f64 >= failures.map(|(_, count)| count).sum::<f64>()
     }
 
+    /// `count` as a share of the attempts to a service.
+    fn of_attempts(&self, id: ServiceId, count: u64, what: &str) -> Evidence {
+        let sent = self.demand(id, &self.during) * self.seconds(&self.during);
+        let all = sent.max(self.connection_counts(id).calls.max(count) as f64);
+        Evidence::Share { share: count as f64 / all, of: format!("of calls {what}") }
+    }
+
     /// A more specific cause than `setback`, if a connection mechanism is behind it.
     pub(super) fn connection_cause(&self, setback: &DegradationCause) -> Option<Cause> {
         let Part::Service(id) = setback.at else { return None };
@@ -50,14 +57,19 @@ impl<'a> Inquiry<'a> {
         match setback.kind {
             Kind::Reset if self.accounts_for(stats.idle_resets, setback) => self.race(id, from, &stats),
             Kind::Reset if stats.expired > 0 && self.incidents(id, &self.during).is_empty() => self.cut_at_max_age(id),
-            Kind::NoConnection if stats.worker_refusals > stats.waits => self.worker_connections(id, &stats),
+            Kind::NoConnection if stats.worker_refusals > stats.waits => self.worker_connections(id),
             Kind::NoConnection if stats.waits > 0 || self.connection_level(id, |stats| stats.waiting) > 0.0 => {
                 self.client_queue(id, from)
             }
             Kind::Unresolved | Kind::Refused if self.accounts_for(stats.stale_calls, setback) => {
-                let calls =
-                    Evidence::Seen(format!("{} calls went to pods that are gone or not ready", stats.stale_calls));
+                let calls = self.of_attempts(id, stats.stale_calls, "go to pods that are gone or not ready");
                 self.stale_addresses(id, from, calls)
+            }
+            Kind::Network if self.accounts_for(stats.premature_timeouts, setback) => {
+                let (limit, to) = (self.client(from, id)?.effective_connect_timeout(), name(self.layout, setback.at));
+                let claim =
+                    format!("the connect timeout of {limit} from {from} to {to} is shorter than a normal handshake");
+                Some(self.finding("connect timeout", setback.at, claim, Vec::new()))
             }
             _ => None,
         }
@@ -74,7 +86,7 @@ impl<'a> Inquiry<'a> {
             let evidence = silent.then(|| Evidence::Seen("it sends no keepalive pings".to_owned()));
             return Some(self.finding("dead connection", setback.at, claim, evidence.into_iter().collect()));
         }
-        (stats.connect_timeouts > 0).then(|| {
+        (stats.connect_timeouts > 0 && self.connection_cause(setback).is_none()).then(|| {
             let limit = Evidence::Seen(format!("the connect timeout is {}", client.effective_connect_timeout()));
             self.finding(
                 "connect timeout",
@@ -92,11 +104,11 @@ impl<'a> Inquiry<'a> {
             Some(theirs) => format!(", and that of {from} is {theirs}"),
             None => format!(", and {from} has none"),
         });
-        let evidence = [
-            format!("its idle timeout is {timeout}{}", theirs.unwrap_or_default()),
-            format!("this keep-alive race reset {} of {} calls", stats.idle_resets, stats.calls),
+        let evidence = vec![
+            Evidence::Seen(format!("its idle timeout is {timeout}{}", theirs.unwrap_or_default())),
+            self.of_attempts(id, stats.idle_resets, "are reset by this keep-alive race"),
         ];
-        Some(self.finding("keep-alive race", at, claim, evidence.map(Evidence::Seen).into()))
+        Some(self.finding("keep-alive race", at, claim, evidence))
     }
 
     fn cut_at_max_age(&self, id: ServiceId) -> Option<Cause> {
@@ -106,14 +118,11 @@ impl<'a> Inquiry<'a> {
         Some(self.finding("connection age", at, claim, vec![Evidence::Seen(format!("the grace period is {grace}"))]))
     }
 
-    fn worker_connections(&self, id: ServiceId, stats: &ConnectionStats) -> Option<Cause> {
+    fn worker_connections(&self, id: ServiceId) -> Option<Cause> {
         let (limit, at) = (self.service(id).server.worker_connections?, Part::Service(id));
         let claim = format!("{} has used up its worker_connections", name(self.layout, at));
-        let evidence = [
-            format!("the limit is {limit} per replica, for clients and upstreams together"),
-            format!("{} connections could not be opened", stats.worker_refusals),
-        ];
-        Some(self.finding("worker connections", at, claim, evidence.map(Evidence::Seen).into()))
+        let evidence = Evidence::Seen(format!("the limit is {limit} per replica, for clients and upstreams together"));
+        Some(self.finding("worker connections", at, claim, vec![evidence]))
     }
 
     /// That calls queue in the client, because all its streams or connections are in use.

@@ -94,14 +94,35 @@ fn connections_to_a_lost_node_are_named() {
 }
 
 #[test]
+fn a_connect_timeout_below_the_handshake_is_not_blamed_on_the_network() {
+    let overrides = [
+        r#"services.front.upstreams.api=(balancing: L7, connect_timeout: "100ms", round_trips: 3)"#,
+        r#"network=(same_node: "20ms", same_zone: "20ms", same_region: "20ms")"#,
+    ];
+    assert_eq!(chain(&run("connection-causes", &overrides)), "connect timeout at api");
+    assert_diagnosed(&overrides, "connect timeout at api", "connect_timeout");
+}
+
+#[test]
+fn a_release_is_the_trigger_of_stale_addresses() {
+    let client = r#"services.front.upstreams.api=(balancing: L7, resolve: Every("30s"))"#;
+    let release = r#"releases=[(service: "api", version: (name: "v2"), when: At("10s"))]"#;
+    let results = run("connection-causes", &[client, release]);
+    assert_eq!(chain(&results), "stale addresses at api");
+    let trigger = &results.troubles[0].trigger;
+    assert!(trigger.as_ref().is_some_and(|trigger| trigger.contains("v2")), "{trigger:?}");
+}
+
+#[test]
 fn a_crash_is_not_mistaken_for_the_keep_alive_race() {
     let overrides = [
         "services.front.upstreams.api=(balancing: L7)",
         r#"services.api.server=(idle_timeout: "1s")"#,
+        "services.api.pod.startup=10s",
         r#"faults=[(what: Crash, target: (service: "api"), when: At("20s"))]"#,
     ];
     let results = run("connection-causes", &overrides);
-    assert!(chain(&results).ends_with("crash at api"), "{}", chain(&results));
+    assert!(chain(&results).ends_with("killed at api"), "{}", chain(&results));
 }
 
 #[test]

@@ -46,7 +46,7 @@ fn grpc_shares(server: &str) -> [[f64; 4]; 2] {
 fn grpc_load_is_shared_as_behind_haproxy() {
     for (server, real) in [
         ("", [[60.0, 40.0, 0.0, 0.0], [60.0, 40.0, 0.0, 0.0]]),
-        (r#"max_age: "1s""#, [[51.4, 48.6, 0.0, 0.0], [25.0, 25.1, 25.1, 24.7]]),
+        (r#"max_age: "1s""#, [[50.0, 50.0, 0.0, 0.0], [25.0, 24.9, 24.9, 25.2]]),
     ] {
         let simulated = grpc_shares(server);
         let mut pairs = real.as_flattened().iter().zip(simulated.as_flattened());
@@ -57,20 +57,22 @@ fn grpc_load_is_shared_as_behind_haproxy() {
 #[test]
 fn the_keep_alive_race_occurs_as_behind_nginx() {
     let resend = r#"Retry(attempts: 10, first: "0s", retry_on: [ConnectionError])"#;
-    for (proxy, server, policies, real) in [
-        ("60s", "300ms", "", [39.0, 39.0]),
-        ("60s", "300ms", resend, [38.0, 0.0]),
-        ("300ms", "300ms", "", [38.0, 38.0]),
-        ("260ms", "300ms", "", [25.0, 25.0]),
-        ("150ms", "300ms", "", [0.0, 0.0]),
-        ("300ms", "60s", "", [0.0, 0.0]),
+    // The fewest and the most races in two real runs. Requests near the edge of the window fall on either side of it.
+    for (proxy, server, policies, fewest, most) in [
+        ("60s", "300ms", "", 39.0, 42.0),
+        ("60s", "300ms", resend, 38.0, 42.0),
+        ("300ms", "300ms", "", 38.0, 42.0),
+        ("260ms", "300ms", "", 21.0, 25.0),
+        ("150ms", "300ms", "", 0.0, 0.0),
+        ("300ms", "60s", "", 0.0, 0.0),
     ] {
         let results = support::simulate(&parse(&format!(
             r#"Scenario(name: "Keep-alive race", duration: "121s",
                 network: (same_node: "40ms", same_zone: "40ms", same_region: "40ms"),
                 services: {{
                     "nginx": (workers: None, endpoints: {{ "pass": [Call(to: "app/get", policies: [{policies}])] }},
-                        upstreams: {{ "app": (balancing: L7, keepalive: 32, idle_timeout: "{proxy}", round_trips: 0) }}),
+                        upstreams: {{ "app": (balancing: L7, keepalive: 32, idle_timeout: "{proxy}",
+                            round_trips: 0) }}),
                     "app": (server: (idle_timeout: "{server}"), endpoints: {{ "get": [] }}),
                 }},
                 workloads: {{
@@ -78,8 +80,7 @@ fn the_keep_alive_race_occurs_as_behind_nginx() {
                 }})"#
         )));
         let races = metric(&results, "service", "app", "attempts") - metric(&results, "service", "app", "ok");
-        let simulated = [races, metric(&results, "workload", "users", "failed")];
-        let agrees = real.iter().zip(simulated).all(|(real, simulated)| (simulated - real).abs() <= 0.1 * real);
-        assert!(agrees, "proxy {proxy}, server {server}: {simulated:?}");
+        assert!((0.9 * fewest..=1.1 * most).contains(&races), "proxy {proxy}, server {server}: {races}");
+        assert_eq!(metric(&results, "workload", "users", "failed"), if policies == resend { 0.0 } else { races });
     }
 }

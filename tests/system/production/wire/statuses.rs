@@ -124,8 +124,8 @@ fn a_full_queue_responds_with_the_status_for_overload() {
 #[test]
 fn the_status_survives_hedging_and_a_budget() {
     let api = r#"replicas: 2, workers: None, endpoints: { "get": [Sleep("10ms"), Fail(503)] }"#;
-    let call = r#"Retry(attempts: 2, first: "0s", retry_on: [Status(503)], budget: Tokens(per_call: "100%", size: 1000)),
-        Hedge(after: "1ms")"#;
+    let call = r#"Retry(attempts: 2, first: "0s", retry_on: [Status(503)],
+        budget: Tokens(per_call: "100%", size: 1000)), Hedge(after: "1ms")"#;
     assert_eq!(System { call, api, ..System::default() }.attempts("api").round(), 4.0);
 }
 
@@ -175,6 +175,15 @@ fn invalid_statuses_are_reported() {
         let problems = system.load().err().unwrap_or_else(|| panic!("accepted: {message}"));
         assert!(problems.contains(message), "{problems}");
     }
+}
+
+#[test]
+fn statuses_that_nothing_selects_on_get_a_warning() {
+    let warnings = |users: &str| {
+        let system = System { users, gateway: "statuses: (dependency: Nginx)", api: HEALTHY, ..System::default() };
+        scenarios::validate::unused_statuses(&system.load().unwrap().scenario).len()
+    };
+    assert_eq!((warnings("Retry()"), warnings(&retry("GatewayError"))), (1, 0));
 }
 
 #[test]

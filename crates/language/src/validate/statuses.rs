@@ -1,0 +1,29 @@
+//! Warns about error statuses that nothing distinguishes.
+
+use models::policy::CallPolicy;
+
+use crate::layout::each_call;
+use crate::schema::Scenario;
+use crate::text::{Code, Problem, key};
+
+/// Returns a warning for each service's `statuses` if no policy or health check selects on a status. The scenario must
+/// be valid.
+pub fn unused_statuses(scenario: &Scenario) -> Vec<Problem> {
+    let mut is_used = scenario.services.values().any(|service| {
+        service.outliers.is_some() || service.health.as_ref().is_some_and(|health| !health.statuses.is_empty())
+    });
+    each_call(scenario, &mut |_, _, policies| {
+        is_used |= policies.iter().any(|policy| match policy {
+            CallPolicy::Retry(retry) => !retry.retry_on.is_empty(),
+            CallPolicy::CircuitBreaker(breaker) => breaker.counts.is_some(),
+            _ => false,
+        });
+    });
+    let unused = scenario.services.iter().filter(|(_, service)| !is_used && !service.statuses.is_default());
+    let warn = |name: &str| {
+        let message = "`statuses` has no effect, because no policy or health check selects on a status";
+        Problem::new(Code::Unmeasured, format!("services.{}.statuses", key(name)), message)
+            .help("set `retry_on` of a Retry, or `counts` of a CircuitBreaker")
+    };
+    unused.map(|(name, _)| warn(name)).collect()
+}
