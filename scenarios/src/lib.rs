@@ -92,6 +92,7 @@ fn warnings_of(Loaded { scenario, inputs, .. }: &Loaded, source: &Source) -> Dia
         [validate::overloads(scenario, inputs), validate::deadlocks(scenario), validate::unmeasured(inputs)].concat();
     found.extend(validate::strict_budgets(scenario));
     found.extend(validate::connection_hazards(scenario));
+    found.extend(validate::unused_statuses(scenario));
     found.extend(validate::held_releases(scenario));
     found.extend(validate::ineffective_faults(scenario));
     found.extend(validate::assumed_holds(scenario));

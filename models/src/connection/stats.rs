@@ -32,6 +32,8 @@ pub struct ConnectionStats {
     pub connect_failures: u64,
     /// Connections that timed out while opening.
     pub connect_timeouts: u64,
+    /// Those of `connect_timeouts` whose limit is shorter than a handshake on a healthy network.
+    pub premature_timeouts: u64,
     /// Calls that were queued for a stream or a connection.
     pub waits: u64,
     /// The total time that calls spent in those queues.
@@ -56,6 +58,7 @@ impl ConnectionStats {
             refused_streams: self.refused_streams + later.refused_streams,
             connect_failures: self.connect_failures + later.connect_failures,
             connect_timeouts: self.connect_timeouts + later.connect_timeouts,
+            premature_timeouts: self.premature_timeouts + later.premature_timeouts,
             waits: self.waits + later.waits,
             waited: self.waited + later.waited,
             worker_refusals: self.worker_refusals + later.worker_refusals,

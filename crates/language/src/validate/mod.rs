@@ -32,6 +32,7 @@ mod scaling;
 mod search;
 mod services;
 mod stateful;
+mod statuses;
 mod steps;
 mod targets;
 mod waits;
@@ -57,6 +58,7 @@ pub use cycles::deadlocks;
 pub use ineffective::ineffective_faults;
 pub use nesting::{NestedUse, nested_use};
 pub use stateful::held_releases;
+pub use statuses::unused_statuses;
 
 /// Returns all errors in `scenario`. `inputs` holds the data files that it refers to.
 pub fn validate(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {

@@ -211,11 +211,14 @@ impl Runtime<'_, '_> {
     fn fail_handshake(&mut self, id: ConnectionId, error: ConnectError, is_timeout: bool) {
         let Some(key) = self.group_of(id) else { return };
         let Connection { service, to, .. } = self.table()[id];
+        let round_trip = self.network.round_trip(self.network_route(key.channel.client, to.replica));
         let connections = &mut self.requests.connections;
+        let settings = connections.route(key.channel).settings;
+        let handshake = round_trip * u64::from(settings.round_trips) + settings.connect_time;
         connections.record(service, |stats| {
+            stats.premature_timeouts += u64::from(is_timeout && handshake >= settings.effective_connect_timeout());
             *(if is_timeout { &mut stats.connect_timeouts } else { &mut stats.connect_failures }) += 1;
         });
-        let settings = connections.route(key.channel).settings;
         let resolver = connections.resolvers.get_mut(&key.channel).filter(|_| settings.balancing == BalancingLayer::L4);
         // gRPC's `pick_first` tries every address before it fails a call.
         let tries_next = resolver.is_some_and(|resolver| resolver.skip(to)) && settings.protocol == HttpProtocol::Grpc;
