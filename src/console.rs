@@ -2,12 +2,14 @@
 //!
 //! A closed pipe (`gameday list | head -1`) is not an error. The remaining output is dropped.
 
+use std::collections::BTreeSet;
 use std::env;
 use std::io::{self, ErrorKind, IsTerminal, Write};
 use std::path::Path;
 
 use ::console::Term;
 use anyhow::Context;
+use scenarios::Loaded;
 use scenarios::text::Diagnostics;
 
 use crate::args::{Global, When};
@@ -91,6 +93,15 @@ impl Console {
 
     fn colors_errors(&self) -> bool {
         self.color.unwrap_or_else(|| io::stderr().is_terminal())
+    }
+
+    /// Warns where the simulation of these scenarios may be more optimistic than the real system, once per setting.
+    pub(crate) fn caveats<'a>(&self, scenarios: impl IntoIterator<Item = &'a Loaded>) {
+        let mut paths = BTreeSet::new();
+        let found = scenarios.into_iter().flat_map(|one| scenarios::validate::caveats(&one.scenario, &one.inputs));
+        for caveat in found.filter(|caveat| paths.insert(caveat.path.clone())) {
+            self.warning(&format!("{} (at {})", caveat.message, caveat.path));
+        }
     }
 
     /// Prints the errors and warnings of a scenario.

@@ -114,8 +114,9 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Says that some points never settle, where a warm-up was looked for.
-    pub(crate) fn note_unsettled(&self, prepared: &Prepared) {
+    /// Warns about what qualifies the results: caveats, limits on cost without a price, and points that never settle.
+    pub(crate) fn qualify(&self, prepared: &Prepared) {
+        self.console.caveats(&prepared.scenarios);
         for limit in &prepared.plan.limits {
             let named = limit.text.split(['<', '>']).next().unwrap_or_default().trim();
             if named.rsplit('.').next() == Some(sim_core::metric::COST) && limit.metric.name != sim_core::metric::COST {

@@ -39,6 +39,7 @@ pub(crate) fn advise(args: &AdviseArgs, console: &Console) -> anyhow::Result<Exi
             return Ok(Exit::Invalid);
         }
     };
+    console.caveats(candidates.prepared.scenarios.first());
     let plan = candidates.prepared.plan.clone();
     let place = args.out.as_ref().map(|path| Place::begin(path, &plan, args.shard.is_some(), console)).transpose()?;
     let reporter = StudyReporter::new(args.progress, console.is_quiet());

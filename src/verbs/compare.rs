@@ -166,7 +166,7 @@ fn compare_runs(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
             return Ok(Exit::Invalid);
         }
     };
-    session.note_unsettled(&prepared);
+    session.qualify(&prepared);
     warn_not_compared(recordings.adapt(&mut prepared.plan)?.iter(), console);
     let plan = &prepared.plan;
     let mut place = args.study.out.as_ref().map(|path| Place::begin(path, plan, false, console)).transpose()?;

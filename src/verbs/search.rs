@@ -42,6 +42,7 @@ pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exi
             return Ok(Exit::Invalid);
         }
     };
+    console.caveats([&subject.given]);
     let stem = Path::new(&args.file).file_stem().unwrap_or_default().to_string_lossy();
     let place = args.out.clone().unwrap_or_else(|| Path::new("results").join(format!("{stem}-search")));
     let folder = Folder::begin(&place, Kind::Search)?;

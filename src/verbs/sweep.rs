@@ -25,7 +25,7 @@ pub(crate) fn sweep(args: &SweepArgs, console: &Console) -> anyhow::Result<Exit>
             return Ok(Exit::Invalid);
         }
     };
-    session.note_unsettled(&prepared);
+    session.qualify(&prepared);
     if args.dry_run {
         let threads = session.threads.current_num_threads();
         match args.study.format {

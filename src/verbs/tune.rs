@@ -29,7 +29,7 @@ pub(crate) fn tune(args: &TuneArgs, console: &Console) -> anyhow::Result<Exit> {
     if prepared.plan.goal.is_none() {
         bail!("a goal is required, such as --goal \"min cost\"");
     }
-    session.note_unsettled(&prepared);
+    session.qualify(&prepared);
     let place = args.study.out.as_ref().map(|path| Place::begin(path, &prepared.plan, false, console)).transpose()?;
     let reporter = StudyReporter::new(args.study.progress, console.is_quiet());
     let nowhere = ();
