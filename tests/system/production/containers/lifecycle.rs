@@ -141,9 +141,9 @@ fn the_effective_request_is_the_larger_of_the_initialisation_and_the_sum() {
                 .filled_pod();
         assert_eq!(pod.requests().unwrap().cpu.as_milli(), expected, "{containers}");
     }
-    // The db pod takes four of the eleven cores, and three pods of api fit into the rest.
+    // The pods of api are placed first. Without their init container, all five would fit.
     let service = format!("replicas: 5, workers: 1, pod: (containers: [{init}])");
-    let results = run(&scenario(&service, r#"nodes: { "n": (count: 1, cpu: "11", memory: "8GiB") }"#));
+    let results = run(&scenario(&service, r#"nodes: { "n": (count: 1, cpu: "7", memory: "8GiB") }"#));
     assert_eq!(metric(&results, "service", "api", "replicas.ready.max"), 3.0);
 }
 
