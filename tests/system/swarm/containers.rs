@@ -68,7 +68,7 @@ pub(super) fn extend(seed: u64, text: &str) -> String {
             text.replacen("faults: [", &format!("faults: [{fault}, "), 1)
         });
     }
-    if seed % 3 == 0 {
+    if seed.is_multiple_of(3) {
         let scoped = r#"metrics: [ContainerCpu(container: "c0", average: "10m")])"#;
         edit(&mut text, &mut |_, text| text.replacen(r#"cpu: "60%")"#, scoped, 1));
     }

@@ -170,7 +170,8 @@ mod tests {
     #[test]
     fn each_policy_takes_the_steps_of_the_upstream_controller() {
         use Step::{Create, Delete};
-        let cases: [(&str, u32, u32, &[Step], &[Step]); 10] = [
+        type Steps<'a> = &'a [Step];
+        let cases: [(&str, u32, u32, Steps<'_>, Steps<'_>); 10] = [
             ("n--", 3, 1, &[Create(NEW)], &[Create(NEW), Create(NEW)]),
             ("N-n", 3, 1, &[], &[Create(NEW)]),
             ("tnn", 3, 1, &[], &[]),

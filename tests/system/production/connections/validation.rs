@@ -35,7 +35,7 @@ fn settings_without_an_effect_are_rejected() {
     ];
     for (api, upstreams, workload, expected) in cases {
         let source = Source::new("test", format!("Scenario(name: \"test\", {})", fields(api, upstreams, workload)));
-        let errors = scenarios::parse(&source, Path::new(".")).err().expect(expected).render(false);
+        let errors = scenarios::parse(&source, Path::new(".")).expect_err(expected).render(false);
         assert!(errors.contains(expected), "{errors}");
     }
 }
