@@ -6,6 +6,10 @@ use super::{Graph, amount, number, span, work};
 use crate::ron::{Entry, Ron, element, entry, field, fields, list, map, plain, text};
 use crate::system::{Call, Container, Probe, System, Upstream, Workload};
 
+/// The concurrent requests of a container with a CPU limit: Tomcat's default. Without any bound, an overloaded pod
+/// would spread its CPU over ever more requests, and complete fewer than its limit allows.
+const WORKERS: u32 = 200;
+
 impl System {
     /// How many pods there are when the run begins: an autoscaler keeps its minimum.
     pub(crate) fn replicas(&self, workload: &Workload) -> u32 {
@@ -39,10 +43,9 @@ impl System {
         let limits = workload.main().map(Container::effective_limits).unwrap_or_default();
         let cpu_limit = limits.cpu_millis;
         if let Some(limit) = cpu_limit {
-            // All requests share what the limit leaves, however many there are.
             let cores = (limit / 1e3).ceil().max(1.0);
             let sharing = fields("Sharing", vec![field("cores", plain(cores))]);
-            all.extend([field("workers", plain("None")), field("discipline", sharing)]);
+            all.extend([field("workers", plain(WORKERS)).guess(true), field("discipline", sharing)]);
         }
         if let Some(limit) = limits.memory_bytes {
             let none = || text("0B");

@@ -47,12 +47,12 @@ fn a_sidecar_without_a_request_keeps_the_hpa_from_scaling() {
 
 #[test]
 fn limits_apply_to_each_container_and_an_idle_sidecar_halves_the_utilisation() {
-    let text = loaded(&manifest("sidecar-limits"), "20ms", "200/s").replace(r#""10min""#, r#""90s""#);
-    let results = run(&text.replace("workers: None", "workers: 4"));
+    let text = loaded(&manifest("sidecar-limits"), "20ms", "200/s");
+    let results = run(&text);
     assert_eq!(metric(&results, "service", "gateway", "replicas.desired.max"), 5.0);
     assert_eq!(results.checks[0].verdict, Verdict::Fail);
-    // Five pods of 500m have the CPU for 125 req/s.
-    assert_near(metric(&results, "workload", "customers", "ok") / 90.0, 125.0, 1.0);
+    // Five pods of 500m have the CPU for 125 req/s. The work of the last 1,000 requests is half done at the end.
+    assert_near(metric(&results, "workload", "customers", "ok") / 600.0, 125.0 - 500.0 / 600.0, 1.0);
     assert_cause(&results, "throttled by its CPU limit of 500m");
     assert_cause(&results, "utilisation cannot exceed 50%");
 }
