@@ -3,7 +3,7 @@
 use models::amount::Amount;
 use models::rollout::Rollout;
 use models::rollout::sync::PodReplacement;
-use models::stateful::{StatefulUpdate, VolumeScope};
+use models::stateful::{PodManagement, StatefulUpdate, VolumeScope};
 
 use super::Check;
 use super::targets::replicas_max;
@@ -32,6 +32,22 @@ pub fn held_releases(scenario: &Scenario) -> Vec<Problem> {
             ),
         };
         Some(Problem::new(Code::Unmeasured, format!("services.{}.stateful.{field}", key(name)), message).help(help))
+    };
+    scenario.services.iter().filter_map(problem).collect()
+}
+
+/// Returns a warning for each StatefulSet with a release whose `min_ready` does not slow the update down. The scenario
+/// must be valid.
+pub fn ignored_min_ready(scenario: &Scenario) -> Vec<Problem> {
+    let problem = |(name, service): (&String, &Service)| {
+        let releases = scenario.releases.iter().filter(|release| release.service == *name);
+        let mut rollouts = releases.filter_map(|release| release.rollout.as_ref().or(service.rollout.as_ref()));
+        let waits = rollouts.any(|one| matches!(one, Rollout::Rolling(rolling) if rolling.min_ready.as_nanos() > 0));
+        service.stateful.filter(|stateful| waits && stateful.pod_management == PodManagement::Parallel)?;
+        let message =
+            format!("with Parallel, an update of {name} does not wait for `min_ready`, as in Kubernetes 1.31");
+        let path = format!("services.{}.stateful.pod_management", key(name));
+        Some(Problem::new(Code::Unmeasured, path, message).help("use OrderedReady, or delay the readiness probe"))
     };
     scenario.services.iter().filter_map(problem).collect()
 }

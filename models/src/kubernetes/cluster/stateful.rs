@@ -16,7 +16,9 @@ use super::{Cluster, PodRecord};
 use crate::delivery::rollout::earlier;
 use crate::ids::{PodId, ReplicaSetId};
 use crate::kubernetes::incident::{Affected, Incident};
-use crate::kubernetes::stateful::{Claim, Controller, Holdup, Member, Readiness, Spec, StatefulSet, Step};
+use crate::kubernetes::stateful::{
+    Claim, Controller, Holdup, Member, PodManagement, Readiness, Spec, StatefulSet, Step,
+};
 use crate::world::{Subsystem, World};
 
 /// The state of all StatefulSets.
@@ -112,7 +114,7 @@ impl Cluster {
     /// Panics unless the StatefulSet of a replica set is consistent, and its controller has nothing left to decide.
     pub(crate) fn check_stateful_set(&self, id: ReplicaSetId) {
         let head = self.head_of(id);
-        let (pods, (spec, _)) = (self.ordinals(head), self.stateful_spec(head));
+        let (pods, (spec, min_ready)) = (self.ordinals(head), self.stateful_spec(head));
         let sets = || self.versions(head).map(|set| &self.replica_sets[set]);
         assert_eq!(
             pods.len(),
@@ -121,18 +123,23 @@ impl Cluster {
         );
         assert_eq!(sets().map(|set| set.desired).sum::<u32>(), spec.replicas, "desired pods of {head:?}");
         // The time is not known here, so only ready pods that are certainly available count as such.
-        let (members, _) = self.members(Time::ZERO, &pods, self.stateful_spec(head).1);
+        let (members, _) = self.members(Time::ZERO, &pods, min_ready);
         let steps = self.stateful.sets[&head].controller.clone().sync(&spec, &members);
         assert!(!steps.iter().any(|step| matches!(step, Step::Create(_))), "{head:?} has not created a pod");
         pods.values().for_each(|pod| self.check_volume(*pod));
     }
 
-    /// The desired state of a StatefulSet, and its `minReadySeconds`.
+    /// The desired state of a StatefulSet, and the `minReadySeconds` that its controller waits for.
     fn stateful_spec(&self, head: ReplicaSetId) -> (Spec, SimDuration) {
         let replicas = self.wanted(head);
         let (current, update, rolling) = self.revisions(head);
         let max_unavailable = rolling.map_or(1, |rolling| rolling.max_unavailable.of_rounded_down(replicas).max(1));
-        let min_ready = rolling.map_or(self.stateful.sets[&head].min_ready, |rolling| rolling.min_ready);
+        let running = &self.stateful.sets[&head];
+        let min_ready = match running.settings.pod_management {
+            PodManagement::OrderedReady => rolling.map_or(running.min_ready, |rolling| rolling.min_ready),
+            // Kubernetes 1.31 checks availability only in ordered mode.
+            PodManagement::Parallel => SimDuration::ZERO,
+        };
         (Spec { replicas, current, update, max_unavailable }, min_ready)
     }
 

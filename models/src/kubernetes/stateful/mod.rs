@@ -74,7 +74,8 @@ pub enum PodManagement {
     /// even a rollback waits until a broken pod is deleted.
     #[default]
     OrderedReady,
-    /// Pods are created and scaled in all at once. Updates still proceed from the highest ordinal.
+    /// Pods are created and scaled in all at once. Updates still proceed from the highest ordinal, but as in
+    /// Kubernetes 1.31 they do not wait for `min_ready`.
     Parallel,
 }
 

@@ -3,7 +3,7 @@
 use models::cluster::PodState;
 
 use super::{PARALLEL, Pod, SCENARIO, Timeline, assert_at, assert_cause};
-use crate::support::incidents::run;
+use crate::support::incidents::{load, run};
 
 const RELEASE: &str = r#"releases=[(service: "db", when: At("1min"), version: (name: "v2"))]"#;
 const BROKEN: &str = r#"releases[0].version.startup="1h""#;
@@ -80,6 +80,16 @@ fn an_update_replaces_one_pod_at_a_time_from_the_highest_ordinal() {
     ]);
     assert_eq!([1, 2].map(|ordinal| two.first(0, ordinal, is_updated)), [Some(60); 2]);
     assert_at(two.first(0, 0, is_updated), 60 + 28);
+}
+
+#[test]
+fn only_an_ordered_update_waits_for_min_ready() {
+    let patient = r#"services.db.rollout=Rolling(max_surge: 0, max_unavailable: 1, min_ready: "1min")"#;
+    for (setting, wait, warnings) in [("seed=1", 60, 0), (PARALLEL, 0, 1)] {
+        let overrides = ["duration=3min", RELEASE, patient, setting];
+        assert_at(Timeline::of(&overrides).first(0, 1, is_updated), 60 + 28 + wait);
+        assert_eq!(scenarios::validate::ignored_min_ready(&load(SCENARIO, &overrides).scenario).len(), warnings);
+    }
 }
 
 #[test]
