@@ -28,8 +28,8 @@ pub(super) fn metrics(
     for (container, index) in service.pod.containers.iter().zip(1..) {
         let stats = stats(index);
         add(&container.name, "restarts", "times", stats.restarts as f64);
-        let works = container.work.is_some() || container.startup_busy;
-        if works || container.usage.cpu.as_milli() > 0 {
+        let works = container.work.is_some() || container.startup_busy || container.usage.cpu.as_milli() > 0;
+        if works {
             add(&container.name, "cpu", "cores", stats.cpu.used / measure.measured(replication.end).as_secs_f64());
         }
         if works && container.cpu_limit.is_some() {

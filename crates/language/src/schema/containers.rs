@@ -209,8 +209,13 @@ impl Service {
     /// keep that from ever making `hpa` scale up.
     pub fn unreachable_cpu_target(&self, hpa: &Hpa) -> Option<f64> {
         let metrics = hpa.resource_metrics();
-        let is_on_pods = |metric: &&ResourceMetric<'_>| metric.resource == Resource::Cpu && metric.container.is_none();
-        let target = metrics.iter().filter(is_on_pods).filter_map(|metric| metric.utilization).map(Ratio::fraction);
+        let is_cpu = |metric: &&ResourceMetric<'_>| metric.resource == Resource::Cpu;
+        // The requests of sidecars do not dilute the CPU use of one container, or an absolute target.
+        let is_diluted = |metric: &ResourceMetric<'_>| metric.container.is_none() && metric.utilization.is_some();
+        if !metrics.iter().filter(is_cpu).all(is_diluted) {
+            return None;
+        }
+        let target = metrics.iter().filter(is_cpu).filter_map(|metric| metric.utilization).map(Ratio::fraction);
         let own = hpa.behavior.as_ref().and_then(|behavior| behavior.scale_up.as_ref()?.tolerance);
         let threshold = target.reduce(f64::min)? * (1.0 + own.unwrap_or(hpa.tolerance).fraction());
         let cores = |amount: Cores| amount.as_milli() as f64 / 1e3;

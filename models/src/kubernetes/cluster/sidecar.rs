@@ -2,7 +2,8 @@
 //!
 //! A proxy works on each request once, before the main container receives it. Requests wait for its threads in an
 //! unbounded queue, as on the event loops of Envoy's workers. Steady background use is a thread with a fixed rate, in a
-//! control group of its own, so it needs no events. It counts towards the container's CPU limit.
+//! control group of its own, so it needs no events. It counts towards the container's CPU limit, and is throttled if it
+//! exceeds that.
 //!
 //! Not modelled: the proxy's work for outgoing calls, and its routing, retries and timeouts.
 
@@ -57,7 +58,12 @@ impl Sidecar {
 
     /// The rate of the background thread, in millicores.
     fn background_rate(&self) -> u64 {
-        self.template.cpu_limit.map_or(u64::MAX, Cores::as_milli).min(self.template.usage.cpu.as_milli())
+        self.template.usage.cpu.as_milli()
+    }
+
+    /// The CPU limit, if the background threads alone exceed it.
+    fn exceeded_limit(&self) -> Option<Cores> {
+        self.template.cpu_limit.filter(|limit| self.template.usage.cpu > *limit)
     }
 
     fn background_threads(&self) -> u32 {
@@ -73,12 +79,12 @@ impl Sidecar {
             CgroupSpec { node, request, phase: self.draws.next_u64(), is_sidecar: true, ..CgroupSpec::default() };
         if template.work.is_some() || template.startup_busy {
             let spent = if is_shared { background } else { 0 };
-            let limit = template.cpu_limit.map(|limit| Cores::milli(limit.as_milli() - spent));
+            let limit = template.cpu_limit.map(|limit| Cores::milli(limit.as_milli().saturating_sub(spent)));
             self.cgroup = servers.cpus.create(now, owner, CgroupSpec { limit, cores: Some(self.threads()), ..spec });
         }
         if background > 0 {
-            self.background =
-                servers.cpus.create(now, owner, CgroupSpec { cores: Some(self.background_threads()), ..spec });
+            let (limit, cores) = (self.exceeded_limit(), Some(self.background_threads()));
+            self.background = servers.cpus.create(now, owner, CgroupSpec { limit, cores, ..spec });
         }
     }
 
@@ -108,9 +114,12 @@ impl Sidecar {
     /// Starts the background threads, if there are any.
     pub(super) fn start_background(&self, cx: &mut Cx<'_, World>, servers: &mut Servers) {
         let Some(cgroup) = self.background else { return };
-        // Half a millicore makes up for rounding up.
-        let share = (self.background_rate() as f64 - 0.5) / (1e3 * f64::from(self.background_threads()));
-        servers.cpus.restrict(cx.now, cgroup, share.min(1.0));
+        // Throttled threads always have a backlog, so they run at full speed until the quota is spent.
+        if self.exceeded_limit().is_none() {
+            // Half a millicore makes up for rounding up.
+            let share = (self.background_rate() as f64 - 0.5) / (1e3 * f64::from(self.background_threads()));
+            servers.cpus.restrict(cx.now, cgroup, share.min(1.0));
+        }
         (0..self.background_threads()).for_each(|_| self.run_background(cx, servers));
     }
 

@@ -66,6 +66,22 @@ fn the_root_cause_names_the_missing_request() {
 }
 
 #[test]
+fn a_missing_request_is_not_blamed_if_another_metric_scales_up() {
+    let memory = r#"memory: (base: "1MiB", per_request: "0B", limit: "1GiB"), workers: 1,"#;
+    for (sidecar, metrics) in [
+        (r#"(name: "logs", cpu: "1m")"#, r#"cpu: "90%", memory: "80%""#),
+        (r#"(name: "logs")"#, &format!("{POD}, {APP}")),
+    ] {
+        let text = scaled(sidecar, metrics).replace(r#"cpu: "100m""#, r#"cpu: "1", memory: "1GiB""#);
+        let text = text.replace("autoscaler:", &format!("{memory} autoscaler:")).replace("10ms", "100ms");
+        let results = run(&text.replace(r#""10/s""#, r#"Ramp([("0s", "2/s"), ("30s", "2/s"), ("31s", "15/s")])"#));
+        assert!(metric(&results, "service", "api", "replicas.desired.max") > 1.0, "{metrics}");
+        let chain = &results.troubles[0].why.chain;
+        assert!(!chain.is_empty() && chain.iter().all(|cause| cause.kind != "missing request"), "{chain:?}");
+    }
+}
+
+#[test]
 fn advise_finds_the_usual_fixes() {
     let race = scenario(
         r#"replicas: 2, pod: (termination: (pre_stop: "5s"), containers: [(name: "proxy", work: "1ms")])"#,

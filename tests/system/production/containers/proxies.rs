@@ -49,6 +49,28 @@ fn background_use_competes_for_the_node() {
 }
 
 #[test]
+fn background_use_above_the_limit_is_throttled() {
+    for (usage, used, throttled) in [("80m", 0.08, 0.0), ("500m", 0.1, 100.0), ("2500m", 0.1, 100.0)] {
+        let pod = format!(r#"pod: (containers: [(name: "logs", cpu_limit: "100m", usage: (cpu: "{usage}"))])"#);
+        let results = run(&scenario(&pod, ""));
+        assert_near(metric(&results, "service", "api", "containers.logs.cpu"), used, 0.001);
+        assert_near(metric(&results, "service", "api", "containers.logs.throttled"), throttled, 0.5);
+    }
+}
+
+#[test]
+fn a_blocked_rollout_names_the_container_that_its_pods_wait_for() {
+    for (container, claim) in [
+        (r#"kind: Init, failure_rate: "100%""#, "init container a of api fails"),
+        (r#"kind: Init, startup: "1h""#, "init container a of api has not finished"),
+        (r#"startup: "1h", probes: (readiness: ())"#, "sidecar a of api is not ready"),
+    ] {
+        let pod = format!(r#"pod: (containers: [(name: "a", {container})])"#);
+        assert_cause(&run(&scenario(&format!(r#"{pod}, rollout: Rolling(progress_deadline: "30s")"#), RELEASE)), claim);
+    }
+}
+
+#[test]
 fn requests_fail_while_the_proxy_is_down_but_the_main_container_passes_its_probes() {
     let service = r#"probes: (liveness: (endpoint: "get", period: "1s", failure_threshold: 2)),
         pod: (containers: [(name: "proxy", work: "2ms", startup: "20s")])"#;
