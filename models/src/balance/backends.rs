@@ -46,8 +46,10 @@ pub struct Backends {
     weight_sums: Vec<u64>,
     open_weight: u64,
     in_flight: u64,
-    /// Who leads, where a leader is elected.
+    /// The leader, if the service uses leader election.
     pub(super) elected: Option<BackendId>,
+    /// Whether the last leader has been deposed, and has no successor yet.
+    pub(crate) awaits_election: bool,
     /// The proxy's limit on the calls in flight to each backend.
     pub(super) maxconn: Option<u32>,
 }

@@ -39,6 +39,17 @@ fn a_pool_that_cannot_connect_leads_to_the_missing_primary() {
 }
 
 #[test]
+fn writes_that_find_no_primary_do_not_blame_the_replicas_that_serve() {
+    let light = ["duration=3min", "workloads.readers.rate=5/s", "workloads.writers.rate=5/s"];
+    let results = crate::support::run("primary-failover", &light);
+    assert_eq!(outline(chain(&results)), "no primary at database < lost node at database");
+    assert!(chain(&results)[0].claim.starts_with("database has no primary until the failover at 0:02:2"));
+    let all = r#"faults=[(what: LoseNodes, target: (service: "database"), when: At("2min"))]"#;
+    let results = crate::support::run("primary-failover", &[&light[..], &[all]].concat());
+    assert!(!outline(chain(&results)).contains("no primary"), "{}", outline(chain(&results)));
+}
+
+#[test]
 fn a_failing_readiness_probe_leads_to_the_dependency_that_it_calls() {
     let results = run("readiness-dependency", &[]);
     let expected = "no backend at api < readiness probe at api < open breaker at search < error at elastic";

@@ -36,7 +36,7 @@ pub struct ReplicaStates {
     pub slow: u32,
     /// Ready replicas that get less than a tenth of the requests of the busiest one.
     pub idle: u32,
-    /// Shards of a database whose primary does not listen.
+    /// Shards of a database whose primary does not listen, or whose listening replicas wait for an election.
     pub leaderless: u32,
 }
 
@@ -140,8 +140,12 @@ impl World {
             for shard in service.upstreams.chunks(usize::from(service.subsets())) {
                 let primaries =
                     shard.iter().filter_map(|one| Some(one.replicas[one.pool.backends().elected()?.index()]));
-                let listens = primaries.map(|id| self.servers[id].reachability == Reachability::Listening).max();
-                states.leaderless += u32::from(listens == Some(false));
+                let listens = |id: ReplicaId| self.servers[id].reachability == Reachability::Listening;
+                let awaits_election = || {
+                    shard.iter().any(|one| one.pool.backends().awaits_election)
+                        && shard.iter().flat_map(|one| one.replicas.iter().copied()).any(listens)
+                };
+                states.leaderless += u32::from(primaries.map(listens).max().map_or_else(awaits_election, |up| !up));
             }
         }
         states
