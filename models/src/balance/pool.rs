@@ -187,6 +187,7 @@ impl Pool {
     /// This backend leads from now on, or none.
     pub(crate) fn elect(&mut self, leader: Option<BackendId>) {
         self.backends.elected = leader;
+        self.backends.awaits_election = leader.is_none();
     }
 
     /// Changes a backend's share of traffic; 0 takes it out.

@@ -213,3 +213,13 @@ fn random_scenarios_hold_together_with_connections() {
 fn random_clusters_hold_together_with_sidecars_and_init_containers() {
     try_all(SEEDS / 10, |seed| (containers::extend(seed, &Cluster::new(seed).scenario()), Promise::None));
 }
+
+#[test]
+fn random_clusters_hold_together_with_sidecars_stateful_sets_and_connections_at_once() {
+    try_all(SEEDS / 15, |seed| {
+        let text = containers::extend(seed, &Cluster::new(seed).scenario());
+        let text = if seed % 4 == 0 { text } else { stateful::extend(seed, &text) };
+        let text = if seed % 3 == 0 { extras::extend(seed, &text) } else { text };
+        (connections::extend(seed, &text), Promise::None)
+    });
+}

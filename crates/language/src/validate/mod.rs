@@ -57,7 +57,7 @@ pub use connections::connection_hazards;
 pub use cycles::deadlocks;
 pub use ineffective::ineffective_faults;
 pub use nesting::{NestedUse, nested_use};
-pub use stateful::held_releases;
+pub use stateful::{held_releases, ignored_min_ready};
 pub use statuses::unused_statuses;
 
 /// Returns all errors in `scenario`. `inputs` holds the data files that it refers to.

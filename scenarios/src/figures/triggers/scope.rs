@@ -153,6 +153,7 @@ impl<'a> Scope<'a> {
                 "overload" => Some(Kind::Queue),
                 // Addresses go stale when pods are replaced.
                 "stale addresses" => Some(Kind::NoBackend),
+                "no primary" => Some(Kind::NoBackend),
                 _ => None,
             });
             for part in self.mark_named(&cause.at, place) {

@@ -24,7 +24,8 @@ impl Inquiry<'_> {
     /// Adds why replicas of a service do not serve. Returns false if no reason shows.
     pub(super) fn explain_missing(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let at = Part::Service(id);
-        if self.explain_lag_limit(chain, id) || self.explain_no_primary(chain, id) {
+        let lacks_only_primary = self.narrow_to_primary(chain, id);
+        if self.explain_lag_limit(chain, id) || !lacks_only_primary && self.explain_no_primary(chain, id) {
             return true;
         }
         let is_pending = self.unschedulable(id).is_some_and(|cause| chain.push(cause, at));
@@ -40,7 +41,10 @@ impl Inquiry<'_> {
             || is_main(self.replicas(id, |states| states.lost)) && self.explain_lost_nodes(chain, id)
             || self.explain_scale_in(chain, id)
             || !is_pending && self.explain_rollout(chain, id);
-        is_pending || is_explained
+        if let Some(blocking) = self.blocking_container(id).filter(|_| is_explained && chain.part() == at) {
+            chain.root().evidence.push(Evidence::Seen(blocking.claim));
+        }
+        is_pending || is_explained || lacks_only_primary
     }
 
     /// The mean number of a service's replicas that can serve requests.
@@ -66,16 +70,29 @@ impl Inquiry<'_> {
         chain.push(self.finding("failover lag limit", at, claim, vec![Evidence::Seen(seen)]), at)
     }
 
+    /// Replaces the claim that a database has no available replica if only its primary is missing.
+    fn narrow_to_primary(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        let at = Part::Service(id);
+        let is_too_wide =
+            chain.part() == at && chain.root().kind == Kind::NoBackend.label() && self.serving(id, &self.during) >= 0.5;
+        let Some(cause) = self.no_primary(id).filter(|_| is_too_wide) else { return false };
+        let cause = Cause { kind: cause.kind, claim: cause.claim, ..chain.root().clone() };
+        chain.replace_root(cause, at);
+        true
+    }
+
     /// Adds that a single-leader database has no primary, if that is so.
     pub(super) fn explain_no_primary(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        self.no_primary(id).is_some_and(|cause| chain.push(cause, Part::Service(id)))
+    }
+
+    fn no_primary(&self, id: ServiceId) -> Option<Cause> {
         let (scenario, at) = (self.layout.scenario, Part::Service(id));
         let has_primary = scenario.components.iter().any(|(name, component)| {
             matches!(component, Component::Database(data) if matches!(data.replication, Replication::Leader(_)))
                 && scenario.keeps(self.service(id), name)
         });
-        let Some(first) = self.first_step_with(id, |states| states.leaderless).filter(|_| has_primary) else {
-            return false;
-        };
+        let first = self.first_step_with(id, |states| states.leaderless).filter(|_| has_primary)?;
         let mut elections = self.measure.cluster.elected.0.iter();
         let failover = elections.find(|(time, pod)| self.is_pod_of(*pod, id) && time.as_secs_f64() > self.time(first));
         let end = match failover {
@@ -87,7 +104,7 @@ impl Inquiry<'_> {
         };
         let claim = format!("{} has no primary {end}", name(self.layout, at));
         let evidence = self.of_terminations(id, &(first..self.during.end)).into_iter().collect();
-        chain.push(self.finding("no primary", at, claim, evidence), at)
+        Some(self.finding("no primary", at, claim, evidence))
     }
 
     fn explain_ejection(&self, chain: &mut Chain, id: ServiceId) -> bool {

@@ -5,6 +5,7 @@ use models::cluster::ContainerStats;
 use models::incident;
 use models::pod::container::ContainerKind;
 use models::requests::setback::Part;
+use models::scale::hpa::Hpa;
 use models::scale::hpa::measure::Resource;
 use models::service::ServiceId;
 use models::world::Gauge;
@@ -36,19 +37,29 @@ impl Inquiry<'_> {
 
     /// That a sidecar keeps the HPA of a service from scaling up, if one does.
     pub(super) fn blocked_hpa(&self, id: ServiceId) -> Option<Cause> {
-        let (service, at) = (self.service(id), Part::Service(id));
-        let diluted = || {
-            let ceiling = service.hpas().find_map(|(_, hpa)| service.unreachable_cpu_target(hpa))?;
-            let claim = format!("the HPA of {} cannot reach its CPU target", name(self.layout, at));
-            let seen = format!("with the requests of the sidecars, utilisation cannot exceed {:.0}%", 100.0 * ceiling);
-            Some(self.finding("sidecar request", at, format!("{claim}, because {seen}"), Vec::new()))
-        };
-        self.missing_request(id).or_else(diluted).filter(|_| self.autoscaler_maximum(id).is_none())
+        let cause = self.service(id).hpas().find_map(|(_, hpa)| {
+            // One working metric is enough to scale up.
+            let is_sole = hpa.metrics.len() + hpa.cpu.iter().chain(&hpa.memory).count() <= 1;
+            let cause = self.missing_request(id, hpa, is_sole).or_else(|| self.unreachable_target(id, hpa));
+            cause.filter(|_| is_sole || !self.scales_up(id))
+        });
+        cause.filter(|_| self.autoscaler_maximum(id).is_none())
     }
 
-    fn missing_request(&self, id: ServiceId) -> Option<Cause> {
+    /// Whether the desired replica count of a service rises during or after the period.
+    fn scales_up(&self, id: ServiceId) -> bool {
+        let from = self.time(self.during.start);
+        self.layout
+            .pods_of(id)
+            .filter_map(|set| self.measure.cluster.replica_sets.get(usize::from(set.0)))
+            .any(|set| set.counts.windows(2).any(|pair| pair[1].0.as_secs_f64() >= from && pair[1].1 > pair[0].1))
+    }
+
+    /// That a metric fails for lack of a request. Load rarely shows in memory, so that counts only as the sole metric.
+    fn missing_request(&self, id: ServiceId, hpa: &Hpa, is_sole: bool) -> Option<Cause> {
         let (service, at) = (self.service(id), Part::Service(id));
-        let metrics: Vec<_> = service.hpas().flat_map(|(_, hpa)| hpa.resource_metrics()).collect();
+        let mut metrics = hpa.resource_metrics();
+        metrics.retain(|metric| is_sole || metric.resource == Resource::Cpu);
         let (metric, (_, sidecar)) = metrics.iter().find_map(|one| Some((one, service.pod.lacking_request(one)?)))?;
         let noun = if metric.resource == Resource::Cpu { "CPU" } else { "memory" };
         let claim = format!(
@@ -57,6 +68,13 @@ impl Inquiry<'_> {
             sidecar.name
         );
         Some(self.finding("missing request", at, claim, vec![Evidence::Seen("FailedGetResourceMetric".to_owned())]))
+    }
+
+    fn unreachable_target(&self, id: ServiceId, hpa: &Hpa) -> Option<Cause> {
+        let (ceiling, at) = (self.service(id).unreachable_cpu_target(hpa)?, Part::Service(id));
+        let claim = format!("the HPA of {} cannot reach its CPU target", name(self.layout, at));
+        let seen = format!("with the requests of the sidecars, utilisation cannot exceed {:.0}%", 100.0 * ceiling);
+        Some(self.finding("sidecar request", at, format!("{claim}, because {seen}"), Vec::new()))
     }
 
     /// Adds the proxy of a service that is short of CPU, if there is one.
@@ -121,6 +139,13 @@ impl Inquiry<'_> {
             };
             Some(self.finding(kind, at, claim, vec![Evidence::Seen(seen)]))
         };
+        let cause = self.restarting_container(id).or_else(|| all.iter().find_map(race));
+        cause.is_some_and(|cause| chain.push(cause, at))
+    }
+
+    /// The sidecar or init container that restarts during the period or is in backoff, if there is one.
+    pub(super) fn restarting_container(&self, id: ServiceId) -> Option<Cause> {
+        let at = Part::Service(id);
         // A container can stay in backoff for minutes after its latest restart.
         let earlier = self.containers(id, self.during.start);
         let restart = |((container, stats), (_, whole)): (&(&PodContainer, ContainerStats), &(_, ContainerStats))| {
@@ -141,7 +166,19 @@ impl Inquiry<'_> {
                 std::iter::once(format!("restarts so far: {}", whole.restarts)).chain(seen).map(Evidence::Seen);
             Some(self.finding(&cause.label().replace('_', " "), at, claim, evidence.collect()))
         };
-        let cause = all.iter().zip(&earlier).find_map(restart).or_else(|| all.iter().find_map(race));
-        cause.is_some_and(|cause| chain.push(cause, at))
+        self.containers(id, 1).iter().zip(&earlier).find_map(restart)
+    }
+
+    /// The sidecar or init container that pods wait for in the middle of the period, unless one restarts.
+    pub(super) fn blocking_container(&self, id: ServiceId) -> Option<Cause> {
+        let middle = self.during.start + self.during.len() / 2;
+        if !self.during.contains(&middle) || self.restarting_container(id).is_some() {
+            return None;
+        }
+        let then = self.over(middle..middle + 1);
+        let (container, _) = then.containers(id, 0).into_iter().find(|(_, stats)| stats.blocking > 0)?;
+        let state = if container.kind == ContainerKind::Init { "has not finished" } else { "is not ready" };
+        let claim = format!("{} {state}", self.container_title(id, container));
+        Some(self.finding("waiting for container", Part::Service(id), claim, Vec::new()))
     }
 }

@@ -143,7 +143,7 @@ fn same_zone_routing_is_named_when_it_saturates_a_zone() {
 #[test]
 fn the_lag_limit_is_named_when_it_prevents_a_failover() {
     let lagging = ["workloads.writers.rate=10/s", "components.rows.record_size=20KiB"];
-    assert_eq!(chain(&run("patroni-lag", &lagging)), "no backend at db < failover lag limit at db");
+    assert_eq!(chain(&run("patroni-lag", &lagging)), "no primary at db < failover lag limit at db");
     let raised = [&lagging[..], &["components.rows.replication.maximum_lag_on_failover=30MiB"]].concat();
     let results = run("patroni-lag", &raised);
     let mut causes = results.troubles.iter().flat_map(|incident| &incident.why.chain);

@@ -68,9 +68,11 @@ impl Inquiry<'_> {
         let pods = &self.layout.pods[usize::from(set.0)];
         let (service, of) = (pods.service, &pods.name);
         let finding = |kind, claim| self.found(kind, Part::Service(service), claim);
+        let root = |cause| Finding { cause, at: Some(Part::Service(service)) }.root();
         if let Some(cause) = self.holdup(service) {
-            return Finding { cause, at: Some(Part::Service(service)) }.root();
+            return root(cause);
         }
+        let blocking = || self.blocking_container(service).map(root);
         match why {
             Unready::Unschedulable => {
                 let unfit = replication.unplaced.iter().find(|(other, ..)| *other == set);
@@ -89,15 +91,16 @@ impl Inquiry<'_> {
             }
             Unready::Restarting(cause) => {
                 let claim = format!("pods of {of} keep restarting ({})", cause.label().replace('_', " "));
-                finding("crash loop", claim).root()
+                finding("crash loop", claim).or_deeper(self.restarting_container(service).map(root).unwrap_or_default())
             }
             Unready::NodeDown => finding("lost node", format!("pods of {of} are on nodes that are down")).root(),
             Unready::FailingProbe => {
                 let probes = self.sites(&|caller, callee| caller == Caller::Probes && callee == service);
                 finding("failing probe", format!("pods of {of} fail their probes"))
-                    .or_deeper(self.explain_calls(&probes))
+                    .or_deeper(blocking().unwrap_or_else(|| self.explain_calls(&probes)))
             }
-            _ => finding("slow start", format!("pods of {of} are still starting")).root(),
+            _ => finding("slow start", format!("pods of {of} are still starting"))
+                .or_deeper(blocking().unwrap_or_default()),
         }
     }
 }
