@@ -46,6 +46,10 @@ struct Backoff {
     until: Time,
 }
 
+fn next_backoff(delay: SimDuration) -> SimDuration {
+    delay.scale(BACKOFF_FACTOR).min(BACKOFF_MAX)
+}
+
 #[derive(Clone, Debug, Default)]
 struct Group {
     /// The connections with a free stream, in the order in which they got one.
@@ -76,13 +80,16 @@ impl Groups {
         if error.is_none() && group.active < settings.min_connections {
             return Slot::Open;
         }
+        // A gRPC channel that has failed keeps failing calls while it reconnects (gRFC A62).
+        if let Some(backoff) = group.backoff.filter(|_| group.established == 0) {
+            return Slot::Fail(backoff.error);
+        }
         if settings.min_connections > 1 && !group.available.is_empty() {
             group.available.rotate_left(1);
         }
         let is_lifo = !settings.is_multiplexed() && settings.reuse == ReuseOrder::Lifo;
         match (if is_lifo { group.available.back() } else { group.available.front() }, error) {
             (Some(id), _) => Slot::Use(*id),
-            (None, Some(error)) if group.active == 0 => Slot::Fail(error),
             (None, None) if settings.effective_max_connections().is_none_or(|most| group.active < most) => Slot::Open,
             (None, _) => Slot::Wait,
         }
@@ -137,12 +144,30 @@ impl Groups {
         });
     }
 
-    /// Starts or lengthens the backoff of a group. `jitter` is uniform between 0 and 1.
-    pub(crate) fn back_off(&mut self, now: Time, key: GroupKey, error: ConnectError, jitter: f64) {
+    /// Starts or lengthens the backoff of a group, after an attempt from `started` to `now` has failed. `jitter` is
+    /// uniform between 0 and 1.
+    ///
+    /// A real client reconnects in the background, whereas here a call starts each attempt. That attempt stands for the
+    /// latest one that was due, so that rare calls do not keep the backoff short.
+    pub(crate) fn back_off(&mut self, (started, now): (Time, Time), key: GroupKey, error: ConnectError, jitter: f64) {
         let backoff = &mut self.0.entry(key).or_default().backoff;
-        let delay = backoff.map_or(BACKOFF_FIRST, |last| last.delay.scale(BACKOFF_FACTOR).min(BACKOFF_MAX));
-        let until = now + delay.scale(1.0 + BACKOFF_JITTER * (2.0 * jitter - 1.0));
+        let (mut due, mut delay) = match *backoff {
+            // The connections of a pool fail together, and each has its own backoff.
+            Some(last) if started < last.until => return,
+            Some(last) => (last.until, next_backoff(last.delay)),
+            None => (started, BACKOFF_FIRST),
+        };
+        while due + delay <= started {
+            (due, delay) = (due + delay, next_backoff(delay));
+        }
+        let until = due + now.since(started) + delay.scale(1.0 + BACKOFF_JITTER * (2.0 * jitter - 1.0));
         *backoff = Some(Backoff { error, delay, until });
+    }
+
+    /// The least time that gRPC allows an attempt to connect after earlier ones have failed: its next backoff.
+    pub(crate) fn min_connect_timeout(&self, key: GroupKey) -> SimDuration {
+        let backoff = self.0.get(&key).and_then(|group| group.backoff);
+        backoff.map_or(SimDuration::ZERO, |backoff| next_backoff(backoff.delay))
     }
 
     pub(crate) fn enqueue(&mut self, key: GroupKey, call: CallId) {

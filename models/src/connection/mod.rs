@@ -4,11 +4,13 @@
 //! connections form *groups*: one for the whole service with L4 balancing, and one per replica with L7 balancing. A call
 //! occupies one *stream* of a connection, and an HTTP/1.1 connection has a single stream.
 //!
-//! The rules follow gRFC A9 (maximum age, idle time), grpc-go's DNS resolver, Envoy's connection pools and nginx's
-//! upstream keepalive module. This module has the settings and the pure state; `requests/connections` runs them.
+//! The rules follow gRFCs A6 (transparent retry), A9 (maximum age, idle time) and A62 (failing fast), grpc-go's backoff
+//! and DNS resolver, Envoy's connection pools, and nginx's upstream keepalive module and `ngx_drain_connections`. This
+//! module has the settings and the pure state; `requests/connections` runs them.
 //!
 //! Not modelled: the CPU cost of TLS, flow control, head-of-line blocking, the accept queue and port exhaustion.
 
+mod attempts;
 mod groups;
 mod leases;
 mod resolver;
@@ -17,6 +19,7 @@ mod state;
 mod stats;
 mod table;
 
+pub(crate) use attempts::Attempts;
 pub(crate) use groups::{ConnectError, Groups, Slot};
 pub(crate) use leases::Leases;
 pub(crate) use resolver::Resolver;

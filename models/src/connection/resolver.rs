@@ -31,6 +31,12 @@ impl Resolver {
         Resolver { cursor: first % addresses.len().max(1), addresses, failed: 0, resolved: now, expires }
     }
 
+    /// Replaces the addresses with those of a later lookup. The count of failures is kept, or a client whose lookups
+    /// are faster than its attempts would never finish trying them.
+    pub(crate) fn update(&mut self, later: Resolver) {
+        *self = Resolver { failed: self.failed, ..later };
+    }
+
     /// Whether the next call needs a lookup.
     pub(crate) fn has_expired(&self, now: Time) -> bool {
         self.expires <= now
@@ -61,7 +67,7 @@ impl Resolver {
         if self.current() == Some(address) {
             self.advance();
         }
-        self.failed = (self.failed + 1) % self.addresses.len().max(1);
+        self.failed = if self.failed + 1 < self.addresses.len() { self.failed + 1 } else { 0 };
         self.failed > 0
     }
 

@@ -7,7 +7,7 @@ use sim_core::{SettingsError, SimDuration};
 use crate::ids::{ServiceId, WorkloadId};
 use crate::support::refuse::refuse;
 
-/// When Linux stops retransmitting a SYN, with the default `tcp_syn_retries` of 6.
+/// When Linux stops retransmitting a SYN, with the default `tcp_syn_retries` of 6 and no `tcp_syn_linear_timeouts`.
 const SYN_TIMEOUT: SimDuration = SimDuration::from_secs(127);
 /// The minimum connect timeout of gRPC's connection backoff protocol.
 const GRPC_CONNECT_TIMEOUT: SimDuration = SimDuration::from_secs(20);
@@ -80,7 +80,8 @@ pub enum HttpProtocol {
     /// HTTP/2 as in Envoy: requests share a connection, and another is opened at the server's `max_streams`.
     Http2,
     /// gRPC: requests share a connection and queue at the server's `max_streams`. A request that the server refuses as
-    /// it shuts down is resent. After a failed connection, calls fail at once during a backoff of 1s to 2min.
+    /// it shuts down is resent once. After a failed connection, calls fail at once until the client has reconnected,
+    /// which it tries with a backoff of 1s to 2min.
     Grpc,
 }
 
@@ -151,8 +152,8 @@ pub struct ClientConnections {
     /// Whether a replica is selected per connection (L4) or per request (L7). Default: L4.
     pub balancing: BalancingLayer,
     /// How the client learns of replicas. With any value but Watch, it resolves a headless Service and bypasses the
-    /// service's `balancer`: L4 connects to one address until that fails, and L7 uses all in turn. A connection to the
-    /// address of a deleted pod times out. Default: Watch.
+    /// service's `balancer`: L4 connects to one address until that fails, and L7 uses all in turn. It uses the
+    /// replicas in its own region if there are any. A connection to a deleted pod times out. Default: Watch.
     pub resolve: NameResolution,
     /// For workloads only: the number of client processes in each region. Each request comes from a random one.
     /// Default: one per user of a closed workload. An open workload must set it.
@@ -179,7 +180,8 @@ pub struct ClientConnections {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_requests: Option<u32>,
     /// Time limit for opening a connection. It does not apply to requests on an open one, which need a `Timeout` policy.
-    /// Default: 20s for Grpc, otherwise Linux's limit of 127s. Upstream: nginx `proxy_connect_timeout`.
+    /// After a failure, gRPC extends it to its backoff. Default: 20s for Grpc, otherwise Linux's limit of 127s.
+    /// Upstream: nginx `proxy_connect_timeout`, gRPC `MIN_CONNECT_TIMEOUT`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub connect_timeout: Option<SimDuration>,
     /// Network round trips to open a connection: 1 for TCP, 2 with TLS 1.3, and 3 with TLS 1.2. Default: 1.

@@ -164,6 +164,11 @@ impl Connection {
         self.handshake.is_some()
     }
 
+    /// When the first SYN was sent. It is valid only while the connection opens.
+    pub(crate) fn handshake_started(&self) -> Time {
+        self.since
+    }
+
     /// Whether the server holds it.
     pub(crate) fn is_accepted(&self) -> bool {
         self.server == ServerSide::Accepted

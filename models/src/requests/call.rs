@@ -375,6 +375,9 @@ impl World {
                     if let Some(picked) = call.picked.filter(|_| to == To::Another) {
                         self.requests.tried.push(&mut call.tried, picked.backend);
                     }
+                    if site.connects && to == To::Another {
+                        self.requests.connections.attempts.avoid_latest(id);
+                    }
                     call.keeps_to = to == To::TheSame && call.picked.is_some();
                     if call.forks > 0 {
                         self.end_forks(cx, id, layer);

@@ -2,6 +2,7 @@
 
 mod balancing;
 mod failures;
+mod grpc;
 mod keep_alive;
 mod names;
 mod validation;

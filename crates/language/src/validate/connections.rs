@@ -3,6 +3,7 @@
 use models::balance::Balancer;
 use models::component::Component;
 use models::connection::{ClientConnections, NameResolution};
+use models::rollout::Rollout;
 use sim_core::{Distribution, SimDuration};
 
 use super::Check;
@@ -99,19 +100,22 @@ impl Check<'_> {
 pub fn connection_hazards(scenario: &Scenario) -> Vec<Problem> {
     let mut problems = Vec::new();
     for one in scenario.connection_uses() {
-        if !one.client.is_multiplexed() && one.client.keepalive != Some(0) {
+        if !one.client.is_multiplexed() && one.client.keepalive != Some(0) && one.client.max_requests != Some(1) {
             problems.extend(race(scenario, (one.caller, one.is_workload), one.to, one.client.idle_timeout));
         }
-        problems.extend(bypassed(&scenario.services[one.to], &one));
+        problems.extend(bypassed(scenario, &one));
     }
     for (name, component) in &scenario.components {
-        let (to, idle_timeout) = match component {
+        let (to, lifetime, idle_timeout) = match component {
             // A pool closes no idle connection that it needs for its minimum size.
-            Component::Pool(pool) => (&pool.to, (pool.least() == 0).then(|| pool.effective_idle_timeout())),
-            Component::PgBouncer(pool) => (&pool.to, (pool.min == 0).then_some(pool.idle_timeout)),
+            Component::Pool(pool) => {
+                (&pool.to, pool.lifetime, (pool.least() == 0).then(|| pool.effective_idle_timeout()))
+            }
+            Component::PgBouncer(pool) => (&pool.to, pool.lifetime, (pool.min == 0).then_some(pool.idle_timeout)),
             _ => continue,
         };
-        problems.extend(race(scenario, (name, false), to, idle_timeout.filter(|timeout| *timeout > SimDuration::ZERO)));
+        let idle_timeout = idle_timeout.filter(|timeout| *timeout > SimDuration::ZERO).unwrap_or(lifetime);
+        problems.extend(race(scenario, (name, false), to, Some(idle_timeout.min(lifetime))));
     }
     problems
 }
@@ -151,16 +155,23 @@ fn has_latency(scenario: &Scenario, is_workload: bool) -> bool {
 }
 
 /// A warning if a caller that resolves addresses by itself ignores settings of the service's balancer.
-fn bypassed(service: &Service, one: &ConnectionUse<'_>) -> Option<Problem> {
+fn bypassed(scenario: &Scenario, one: &ConnectionUse<'_>) -> Option<Problem> {
+    let service = &scenario.services[one.to];
+    let splits_traffic = scenario.releases.iter().filter(|release| release.service == one.to).any(|release| {
+        let rollout = release.rollout.as_ref().or(service.rollout.as_ref());
+        matches!(rollout, Some(Rollout::Canary(_) | Rollout::Progressive(_) | Rollout::AbTest(_)))
+    });
     let settings = [
         ("balancer", !matches!(service.balancer, Balancer::RoundRobin(_))),
         ("health", service.health.is_some()),
         ("outliers", service.outliers.is_some()),
         ("routing.locality", service.routing.locality.is_some()),
         ("routing.slow_start", service.routing.slow_start.is_some()),
+        ("rollout", splits_traffic),
     ];
     let (field, _) = settings.into_iter().find(|(_, is_set)| *is_set && one.client.resolve != NameResolution::Watch)?;
-    let message = format!("`{field}` of {} does not apply to {}, which selects replicas itself", one.to, one.caller);
+    let message =
+        format!("`{field}` of {} does not route calls from {}, which selects replicas itself", one.to, one.caller);
     let problem = Problem::new(Code::Unmeasured, format!("{}.resolve", one.path), message);
     Some(problem.help("remove `resolve` to use the service's load balancer"))
 }

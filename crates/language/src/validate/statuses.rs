@@ -1,5 +1,6 @@
 //! Warns about error statuses that nothing distinguishes.
 
+use models::outcome::ErrorClass;
 use models::policy::CallPolicy;
 
 use crate::layout::each_call;
@@ -12,10 +13,13 @@ pub fn unused_statuses(scenario: &Scenario) -> Vec<Problem> {
     let mut is_used = scenario.services.values().any(|service| {
         service.outliers.is_some() || service.health.as_ref().is_some_and(|health| !health.statuses.is_empty())
     });
+    let has_status = |class: &ErrorClass| {
+        matches!(class, ErrorClass::GatewayError | ErrorClass::ServerError | ErrorClass::Status(_))
+    };
     each_call(scenario, &mut |_, _, policies| {
         is_used |= policies.iter().any(|policy| match policy {
-            CallPolicy::Retry(retry) => !retry.retry_on.is_empty(),
-            CallPolicy::CircuitBreaker(breaker) => breaker.counts.is_some(),
+            CallPolicy::Retry(retry) => retry.retry_on.iter().any(has_status),
+            CallPolicy::CircuitBreaker(breaker) => breaker.counts.iter().any(has_status),
             _ => false,
         });
     });
@@ -23,7 +27,7 @@ pub fn unused_statuses(scenario: &Scenario) -> Vec<Problem> {
     let warn = |name: &str| {
         let message = "`statuses` has no effect, because no policy or health check selects on a status";
         Problem::new(Code::Unmeasured, format!("services.{}.statuses", key(name)), message)
-            .help("set `retry_on` of a Retry, or `counts` of a CircuitBreaker")
+            .help("use a status in `retry_on` of a Retry, or in `counts` of a CircuitBreaker")
     };
     unused.map(|(name, _)| warn(name)).collect()
 }

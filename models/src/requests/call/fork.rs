@@ -75,6 +75,9 @@ impl World {
             ..call
         });
         requests.forks.entry(id).or_default().push(fork);
+        if requests.plan.sites[call.site].connects {
+            requests.connections.attempts.fork(id, fork, elsewhere);
+        }
         cx.emit(Fact::Forked { call: id, fork });
         self.agenda.push_back(Due::Admit(fork, layer + 1));
     }

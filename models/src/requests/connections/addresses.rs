@@ -62,11 +62,28 @@ impl Runtime<'_, '_> {
         }
     }
 
-    fn store_addresses(&mut self, channel: ChannelKey, resolved: Time, addresses: Arc<[Address]>) {
+    /// Stores the result of a lookup. Each region has its own headless Service, so a client uses other regions only if
+    /// its own has no address.
+    fn store_addresses(&mut self, channel: ChannelKey, resolved: Time, mut addresses: Arc<[Address]>) {
+        let region = self.place(channel.client).region;
+        let is_local = |address: &Address| self.servers[address.replica].settings.place.region == region;
+        if addresses.iter().any(is_local) && !addresses.iter().all(is_local) {
+            addresses = addresses.iter().copied().filter(is_local).collect();
+        }
         let connections = &mut self.requests.connections;
         let &ClientRoute { service, settings, .. } = connections.route(channel);
         let first = connections.draws(service).below(addresses.len().max(1));
-        connections.resolvers.insert(channel, Resolver::new(resolved, addresses, first, settings.resolve));
+        let resolver = Resolver::new(resolved, addresses, first, settings.resolve);
+        match connections.resolvers.get_mut(&channel) {
+            Some(earlier) => earlier.update(resolver),
+            None => _ = connections.resolvers.insert(channel, resolver),
+        }
+    }
+
+    /// Whether packets reach any address that a channel has resolved, or will resolve before its next connection.
+    pub(super) fn has_reachable_address(&mut self, channel: ChannelKey) -> bool {
+        let addresses = self.resolver(channel).map(|resolver| resolver.addresses().to_vec()).unwrap_or_default();
+        addresses.into_iter().any(|address| self.obstacle(channel.client, address).is_none())
     }
 
     /// The addresses of a channel, of which there is at least one. A failed lookup leaves the previous ones in use.
@@ -92,7 +109,7 @@ impl Runtime<'_, '_> {
         if !self.awaits_any_address(key) {
             return self.request(call, key);
         }
-        let pick = self.pick_for_request(channel);
+        let pick = self.pick_for_request(call, channel);
         self.follow(call, key, pick);
     }
 
@@ -104,7 +121,7 @@ impl Runtime<'_, '_> {
     /// Routes the calls that wait for any connection of a channel to open.
     pub(super) fn serve_unrouted(&mut self, key: GroupKey) {
         while let Some(call) = self.requests.connections.groups.first_queued(key) {
-            let pick = self.pick_for_request(key.channel);
+            let pick = self.pick_for_request(call, key.channel);
             if let Pick::Pending(_) = pick {
                 return;
             }
@@ -119,7 +136,10 @@ impl Runtime<'_, '_> {
             self.requests.connections.record(service, |stats| stats.stale_calls += 1);
         }
         match pick {
-            Pick::Ready(address) => self.request(call, GroupKey { address: Some(address), ..key }),
+            Pick::Ready(address) => {
+                self.requests.connections.attempts.record(call, address);
+                self.request(call, GroupKey { address: Some(address), ..key });
+            }
             Pick::Pending(obstacle) => self.enqueue(call, key, cause(obstacle)),
             Pick::Failed(error) => self.fail_to_connect(call, error),
             Pick::NoSockets => self.fail_for_lack_of_sockets(call, key.channel.client),
@@ -127,8 +147,9 @@ impl Runtime<'_, '_> {
     }
 
     /// Round robin over the resolved addresses. gRPC skips those without an established connection, and opens one in the
-    /// background. It does not wait for an address whose latest attempt has failed.
-    fn pick_for_request(&mut self, channel: ChannelKey) -> Pick {
+    /// background. It does not wait for an address whose latest attempt has failed. A retry with `elsewhere` takes an
+    /// address that it has tried only if no other is usable.
+    fn pick_for_request(&mut self, call: CallId, channel: ChannelKey) -> Pick {
         let is_grpc = self.requests.connections.route(channel).settings.protocol == HttpProtocol::Grpc;
         let count = match self.resolver(channel) {
             Ok(resolver) => resolver.addresses().len(),
@@ -146,10 +167,13 @@ impl Runtime<'_, '_> {
                 self.advance(id);
             }
             let groups = &self.requests.connections.groups;
-            if !is_grpc || groups.is_ready(key) {
+            let is_ready = !is_grpc || groups.is_ready(key);
+            if is_ready && !self.requests.connections.attempts.avoided(call).contains(&address) {
                 return Pick::Ready(address);
             }
             best = match (groups.error(key), best) {
+                (_, tried @ Pick::Ready(_)) => tried,
+                _ if is_ready => Pick::Ready(address),
                 (None, _) => Pick::Pending(self.obstacle(channel.client, address).unwrap_or(ConnectError::Network)),
                 (Some(_), pending @ Pick::Pending(_)) => pending,
                 (Some(error), _) => Pick::Failed(error),

@@ -54,7 +54,10 @@ impl Runtime<'_, '_> {
         match connection.owner {
             Owner::Channel(key) => {
                 let client = &connections.route(key.channel).settings;
-                timeouts.connect = client.effective_connect_timeout();
+                if connection.is_connecting() {
+                    timeouts.connect =
+                        client.effective_connect_timeout().max(connections.groups.min_connect_timeout(key));
+                }
                 (timeouts.client_idle, timeouts.ping) = (client.idle_timeout.unwrap_or(never), client.ping);
             }
             Owner::Persistent(workload, _) => {
@@ -210,7 +213,8 @@ impl Runtime<'_, '_> {
 
     fn fail_handshake(&mut self, id: ConnectionId, error: ConnectError, is_timeout: bool) {
         let Some(key) = self.group_of(id) else { return };
-        let Connection { service, to, .. } = self.table()[id];
+        let connection = self.table()[id];
+        let Connection { service, to, .. } = connection;
         let round_trip = self.network.round_trip(self.network_route(key.channel.client, to.replica));
         let connections = &mut self.requests.connections;
         let settings = connections.route(key.channel).settings;
@@ -221,9 +225,12 @@ impl Runtime<'_, '_> {
         });
         let resolver = connections.resolvers.get_mut(&key.channel).filter(|_| settings.balancing == BalancingLayer::L4);
         // gRPC's `pick_first` tries every address before it fails a call.
-        let tries_next = resolver.is_some_and(|resolver| resolver.skip(to)) && settings.protocol == HttpProtocol::Grpc;
+        let tries_next = resolver.is_some_and(|resolver| resolver.skip(to))
+            && settings.protocol == HttpProtocol::Grpc
+            // Its attempts overlap, so all unreachable addresses time out together.
+            && (!is_timeout || self.has_reachable_address(key.channel));
         if !tries_next {
-            self.back_off(key, error);
+            self.back_off(key, connection.handshake_started(), error);
         }
         while let Some(&call) = self.table().calls(id).first() {
             self.requests.connections.table.take_stream(self.cx.now, call);
@@ -242,12 +249,12 @@ impl Runtime<'_, '_> {
     }
 
     /// Starts the reconnection backoff of a gRPC client. A proxy, which balances each request, has none.
-    pub(super) fn back_off(&mut self, key: GroupKey, error: ConnectError) {
+    pub(super) fn back_off(&mut self, key: GroupKey, started: Time, error: ConnectError) {
         let connections = &mut self.requests.connections;
         let route = connections.route(key.channel);
         if route.settings.protocol == HttpProtocol::Grpc && !route.settings.is_balanced_per_request() {
             let jitter = connections.draws(route.service).unit();
-            connections.groups.back_off(self.cx.now, key, error, jitter);
+            connections.groups.back_off((started, self.cx.now), key, error, jitter);
         }
     }
 

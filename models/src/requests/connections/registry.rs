@@ -7,8 +7,8 @@ use sim_core::rng::hash_words;
 use sim_core::{Draw, RequestRng, Seed, Time};
 
 use crate::connection::{
-    Address, Caller, ChannelKey, Client, ClientConnections, Connection, ConnectionId, ConnectionStats, ConnectionTable,
-    GroupKey, Groups, Leases, Owner, Resolver, ServerConnections, Stream,
+    Address, Attempts, Caller, ChannelKey, Client, ClientConnections, Connection, ConnectionId, ConnectionStats,
+    ConnectionTable, GroupKey, Groups, Leases, Owner, Resolver, ServerConnections, Stream,
 };
 use crate::ids::{CallId, ReplicaId, ServiceId, TaskId};
 use crate::outcome::Outcome;
@@ -64,6 +64,7 @@ pub(crate) struct Connections {
     pub(super) table: ConnectionTable,
     pub(super) leases: Leases,
     pub(super) groups: Groups,
+    pub(in crate::requests) attempts: Attempts,
     pub(super) resolvers: BTreeMap<ChannelKey, Resolver>,
     pub(super) routes: Vec<ClientRoute>,
     pub(super) route_ids: BTreeMap<(Caller, ServiceId), u32>,
@@ -139,10 +140,17 @@ impl Connections {
         for (key, queue) in self.groups.queues() {
             waiting[self.route(key.channel).service.index()] += queue.len() as u64;
         }
-        // The number of clients that have resolved each service, and of those that know each replica.
-        let (mut clients, mut known) = (vec![0; waiting.len()], vec![0; servers.replicas().len()]);
+        // The number of clients that have resolved each service in each region, and of those that know each replica.
+        let (mut clients, mut known) = (BTreeMap::new(), vec![0; servers.replicas().len()]);
+        let region = |replica: ReplicaId| servers[replica].settings.place.region.0;
         for (channel, resolver) in self.resolvers.iter().filter(|(_, resolver)| !resolver.has_expired(now)) {
-            clients[self.route(*channel).service.index()] += 1;
+            let mut regions = Vec::new();
+            for region in resolver.addresses().iter().map(|address| region(address.replica)) {
+                if !regions.contains(&region) {
+                    regions.push(region);
+                    *clients.entry((self.route(*channel).service, region)).or_insert(0_u32) += 1;
+                }
+            }
             let current = resolver.addresses().iter().filter(|address| servers[address.replica].pod == address.pod);
             current.for_each(|address| known[address.replica.index()] += 1);
         }
@@ -155,7 +163,8 @@ impl Connections {
                 if is_published(servers, replica) {
                     stats.ready += 1;
                     stats.unconnected += u64::from(!was_connected);
-                    stats.unresolved += u64::from(known[replica.index()] < clients[service.index()]);
+                    let resolved = clients.get(&(service, region(replica))).copied().unwrap_or(0);
+                    stats.unresolved += u64::from(known[replica.index()] < resolved);
                 }
             }
             self.history.push((now, service, stats));

@@ -66,12 +66,15 @@ impl Runtime<'_, '_> {
         if let Owner::Channel(key) = self.requests.connections.table[id].owner { Some(key) } else { None }
     }
 
-    pub(super) fn network_route(&self, client: Client, to: ReplicaId) -> Route {
-        let from = match client {
+    pub(super) fn place(&self, client: Client) -> Place {
+        match client {
             Client::Replica(replica) => self.servers[replica].settings.place,
             Client::Customer(_, region, _) => Place { region, zone: ZoneId(u16::MAX), node: NodeId(u32::MAX) },
-        };
-        self.network.route(from, self.servers[to].settings.place)
+        }
+    }
+
+    pub(super) fn network_route(&self, client: Client, to: ReplicaId) -> Route {
+        self.network.route(self.place(client), self.servers[to].settings.place)
     }
 
     /// What stops packets between a client and an address, if anything does.

@@ -80,7 +80,7 @@ impl Runtime<'_, '_> {
         let to = match key.address.map_or_else(|| self.pick_for_connection(call, key.channel), Ok) {
             Ok(to) => to,
             Err(error) => {
-                self.back_off(key, error);
+                self.back_off(key, self.cx.now, error);
                 return self.fail_to_connect(call, error);
             }
         };
@@ -88,7 +88,11 @@ impl Runtime<'_, '_> {
         let Some(id) = self.begin_connection(key, to, is_watched && key.address.is_none()) else {
             return self.fail_for_lack_of_sockets(call, key.channel.client);
         };
-        self.attach(call, key, id);
+        // After a failure, gRPC reconnects in the background, and no call waits for an unreachable server.
+        match self.requests.connections.groups.error(key).filter(|_| self.obstacle_of(id).is_some()) {
+            Some(error) => self.fail_to_connect(call, error),
+            None => self.attach(call, key, id),
+        }
         self.advance(id);
     }
 
@@ -192,13 +196,14 @@ impl Runtime<'_, '_> {
         // A server can also respond with the outcome of its own failed operation, which leaves this connection intact.
         let is_response = matches!(self.requests.details.get(call, outcome), Some(ErrorDetail::Status(_)));
         self.release(key, id, is_response || outcome != Outcome::Lost);
+        let attempt = self.requests[call].attempts;
         let connections = &mut self.requests.connections;
         let protocol = connections.route(key.channel).settings.protocol;
         match (outcome, connection.closure()) {
             _ if is_response => Some(outcome),
             (Outcome::Refused, Some(Closure::Graceful)) if protocol != HttpProtocol::Http1 => {
                 connections.record(connection.service, |stats| stats.refused_streams += 1);
-                if protocol == HttpProtocol::Grpc {
+                if protocol == HttpProtocol::Grpc && connections.attempts.resend(call, attempt) {
                     return None;
                 }
                 self.requests.details.set(call, outcome, ErrorDetail::RefusedStream);

@@ -63,3 +63,36 @@ fn cached_addresses_outlast_a_dns_failure() {
     let outage = r#"faults: [(what: DnsFailure(), target: (service: "api"), when: At("10s"), lasts: "60s")]"#;
     assert_eq!(resolved("", r#"balancing: L7, keepalive: 0, resolve: Every("5s")"#, outage).failed(), 0);
 }
+
+#[test]
+fn a_retry_or_hedge_elsewhere_avoids_the_address_that_it_has_tried() {
+    let failed = |policy: &str| {
+        let run = run(&format!(
+            r#"duration: "30s", services: {{ "api": (replicas: 2, endpoints: {{ "get": [Sleep("1ms")] }}) }},
+            workloads: {{ "users": (to: "api/get", rate: "20/s", policies: [{policy}],
+                connection: (clients: 1, balancing: L7, resolve: AtStart, connect_timeout: "1s")) }}, {REPLACE}"#
+        ));
+        assert!(run.stats.stale_calls > 100, "{:?}", run.stats);
+        run.failed()
+    };
+    assert!(failed(r#"Retry(attempts: 2, first: "0s")"#) > 50);
+    assert_eq!(failed(r#"Retry(attempts: 2, first: "0s", elsewhere: true)"#), 0);
+    assert_eq!(failed(r#"Hedge(after: "500ms", elsewhere: true)"#), 0);
+}
+
+#[test]
+fn a_client_resolves_the_replicas_of_its_own_region() {
+    let run = |regions: &str| {
+        run(&format!(
+            r#"duration: "10s",
+            regions: {{ "eu": (city: "london"), "de": (city: "frankfurt"), "jp": (city: "tokyo") }},
+            services: {{ "api": (replicas: 2, regions: [{regions}], endpoints: {{ "get": [Sleep("1ms")] }}) }},
+            workloads: {{ "users": (to: "api/get", from: "eu", rate: "20/s",
+                connection: (clients: 1, balancing: L7, resolve: AtStart)) }}"#
+        ))
+    };
+    let local = run(r#""eu", "jp""#);
+    assert_eq!((local.replicas_used(), local.stats.unresolved), (2, 0));
+    assert!(local.mean_latency() < 10.0, "{}", local.mean_latency());
+    assert_eq!(run(r#""de", "jp""#).replicas_used(), 4);
+}

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use scenarios::text::Source;
-use scenarios::validate::connection_hazards;
+use scenarios::validate::{caveats, connection_hazards};
 
 use super::load;
 
@@ -61,4 +61,36 @@ fn check_warns_of_the_race_and_of_a_network_that_hides_it() {
 fn check_warns_of_a_balancer_that_a_caller_bypasses() {
     let warnings = |client| connection_hazards(&load(&fields("health: ()", client, "")).scenario).len();
     assert_eq!((warnings(r#""api": (resolve: AtStart)"#), warnings(r#""api": ()"#)), (1, 0));
+}
+
+#[test]
+fn hazards_that_a_run_cannot_show_are_caveats_of_its_verdict() {
+    let paths = |more: &str, api: &str, client: &str| {
+        let loaded = load(&format!("{more} {}", fields(api, &format!(r#""api": ({client})"#), "")));
+        caveats(&loaded.scenario, &loaded.inputs).into_iter().map(|problem| problem.path).collect::<Vec<_>>()
+    };
+    let racing = r#"server: (idle_timeout: "5s")"#;
+    assert_eq!(paths("", racing, ""), ["services.api.server.idle_timeout"]);
+    assert!(paths("network: (),", racing, "").is_empty());
+    assert!(paths("", racing, "max_requests: 1").is_empty());
+    let canary = r#"releases: [(service: "api", when: At("0s"), version: (name: "v2"),
+        rollout: Canary(steps: [SetWeight(10), Pause("5min")]))],"#;
+    assert_eq!(paths(canary, "", "balancing: L7, resolve: AtStart"), ["services.web.upstreams.api.resolve"]);
+    assert!(paths(canary, "", "balancing: L7").is_empty());
+}
+
+#[test]
+fn a_pool_does_not_race_if_its_connections_expire_first() {
+    let warnings = |idle_timeout: &str| {
+        let loaded = load(&format!(
+            r#"duration: "1s", network: (), components: {{ "up": Pool(to: "api", max: 2, lifetime: "30min") }},
+            services: {{
+                "api": (server: (idle_timeout: "{idle_timeout}"), endpoints: {{ "get": [Sleep("1ms")] }}),
+                "web": (endpoints: {{ "get": [Use(of: "up", steps: [Call(to: "api/get")])] }}),
+            }},
+            workloads: {{ "users": (to: "web/get", rate: "1/s") }}"#
+        ));
+        connection_hazards(&loaded.scenario).len()
+    };
+    assert_eq!((warnings("10min"), warnings("8h")), (1, 0));
 }

@@ -58,13 +58,14 @@ fn grpc_load_is_shared_as_behind_haproxy() {
 fn the_keep_alive_race_occurs_as_behind_nginx() {
     let resend = r#"Retry(attempts: 10, first: "0s", retry_on: [ConnectionError])"#;
     // The fewest and the most races in two real runs. Requests near the edge of the window fall on either side of it.
-    for (proxy, server, policies, fewest, most) in [
-        ("60s", "300ms", "", 39.0, 42.0),
-        ("60s", "300ms", resend, 38.0, 42.0),
-        ("300ms", "300ms", "", 38.0, 42.0),
-        ("260ms", "300ms", "", 21.0, 25.0),
-        ("150ms", "300ms", "", 0.0, 0.0),
-        ("300ms", "60s", "", 0.0, 0.0),
+    // The last column is the simulated count in docs/validation.md, which is exact because the arrivals are replayed.
+    for (proxy, server, policies, fewest, most, documented) in [
+        ("60s", "300ms", "", 39.0, 42.0, 37.0),
+        ("60s", "300ms", resend, 38.0, 42.0, 36.0),
+        ("300ms", "300ms", "", 38.0, 42.0, 37.0),
+        ("260ms", "300ms", "", 21.0, 25.0, 21.0),
+        ("150ms", "300ms", "", 0.0, 0.0, 0.0),
+        ("300ms", "60s", "", 0.0, 0.0, 0.0),
     ] {
         let results = support::simulate(&parse(&format!(
             r#"Scenario(name: "Keep-alive race", duration: "121s",
@@ -81,6 +82,7 @@ fn the_keep_alive_race_occurs_as_behind_nginx() {
         )));
         let races = metric(&results, "service", "app", "attempts") - metric(&results, "service", "app", "ok");
         assert!((0.9 * fewest..=1.1 * most).contains(&races), "proxy {proxy}, server {server}: {races}");
+        assert_eq!(races, documented, "proxy {proxy}, server {server}");
         assert_eq!(metric(&results, "workload", "users", "failed"), if policies == resend { 0.0 } else { races });
     }
 }

@@ -184,6 +184,7 @@ fn statuses_that_nothing_selects_on_get_a_warning() {
         scenarios::validate::unused_statuses(&system.load().unwrap().scenario).len()
     };
     assert_eq!((warnings("Retry()"), warnings(&retry("GatewayError"))), (1, 0));
+    assert_eq!(warnings(&retry("ConnectFailure, Timeout")), 1);
 }
 
 #[test]
