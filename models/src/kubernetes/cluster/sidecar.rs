@@ -37,6 +37,8 @@ pub(crate) struct Sidecar {
     background: Option<CgroupId>,
     serving: Vec<TaskId>,
     queue: VecDeque<(TaskId, SimDuration)>,
+    /// The requests that the current process has passed on.
+    forwarded: u64,
     effects: Vec<(InjectionId, Effect)>,
     /// Its CPU statistics at the latest sample.
     sampled: CpuUsage,
@@ -44,8 +46,8 @@ pub(crate) struct Sidecar {
 
 impl Sidecar {
     pub(super) fn new(template: Arc<ContainerTemplate>, index: u8, draws: RequestRng) -> Sidecar {
-        let (cgroup, background, serving, queue, effects, sampled) = Default::default();
-        Sidecar { template, index, draws, cgroup, background, serving, queue, effects, sampled }
+        let (cgroup, background, serving, queue, forwarded, effects, sampled) = Default::default();
+        Sidecar { template, index, draws, cgroup, background, serving, queue, forwarded, effects, sampled }
     }
 
     pub(super) fn template(&self) -> &ContainerTemplate {
@@ -136,6 +138,7 @@ impl Sidecar {
                 servers.reschedule_and_wake(cx, cgroup);
             }
         }
+        self.forwarded = 0;
         self.serving.drain(..).chain(self.queue.drain(..).map(|(task, _)| task)).collect()
     }
 
@@ -162,6 +165,7 @@ impl Sidecar {
     /// Frees the thread that has worked on a request.
     pub(super) fn finish(&mut self, cx: &mut Cx<'_, World>, servers: &mut Servers, task: TaskId) {
         self.serving.retain(|other| *other != task);
+        self.forwarded += 1;
         self.serve_next(cx, servers);
     }
 
@@ -198,7 +202,9 @@ impl Sidecar {
     pub(super) fn memory(&self, age: SimDuration, behind: u32) -> Bytes {
         let usage = &self.template.usage;
         let leaked = (usage.leak_per_hour.count() as f64 * age.as_secs_f64() / 3_600.0) as u64;
-        let requests = usage.memory_per_request.count().saturating_mul(self.held() as u64 + u64::from(behind));
+        // The main container may still hold requests from before a restart of the proxy.
+        let in_flight = self.held() as u64 + self.forwarded.min(behind.into());
+        let requests = usage.memory_per_request.count().saturating_mul(in_flight);
         let taken = self.effects.iter().map(|(_, effect)| if let Effect::Memory(bytes) = effect { *bytes } else { 0 });
         Bytes::new(taken.chain([leaked, requests]).fold(usage.memory.count(), u64::saturating_add))
     }

@@ -192,7 +192,7 @@ impl World {
         }
     }
 
-    /// Ends the process of a container, and with it the requests that depend on that process.
+    /// Ends the process of a container, and fails the requests that depend on that process.
     fn end_process(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8, outcome: Option<Outcome>) {
         let record = &mut self.cluster.pods[pod];
         let (service, containers) = (self.cluster.replica_sets[record.replica_set].service, &mut record.containers);
@@ -213,17 +213,13 @@ impl World {
         if !(ran && containers[container].is_proxy()) {
             return;
         }
-        let behind = self.servers[replica].held();
-        if record.deleting.is_some() && containers[MAIN].runs() {
-            let failed = held.len() as u64 + u64::from(behind);
+        let is_early = record.deleting.is_some() && containers[MAIN].runs();
+        let failed = held.len() as u64 + self.reset_proxied(cx, replica);
+        if is_early {
             self.cluster.containers.count(service, container, |stats| stats.failed_stopping += failed);
         }
         self.set_reachability(cx, replica, left);
         held.into_iter().for_each(|task| self.abort_task(cx, task, outcome));
-        // Dropping the main container's tasks also ends its CPU work, which may be a startup if it holds none.
-        if behind > 0 {
-            self.drop_tasks(cx, replica, outcome);
-        }
         if outcome.is_some() {
             self.disconnect(cx, replica);
         }

@@ -78,6 +78,9 @@ fn the_application_is_found_wherever_it_is_listed() {
         ("shop", "", "{ name: web, image: 'nginx:1', ports: [{ containerPort: 80 }] }, { name: php }", "php"),
         ("shop", "", "{ name: exporter, ports: [{ containerPort: 9113 }] }, { name: nginx }", "nginx"),
         ("shop", "", "{ name: a }, { name: b, ports: [{ containerPort: 80 }] }", "b"),
+        ("shop", "", "{ name: redis, ports: [{ containerPort: 6379 }] }, { name: java, image: 'a/shop:1' }", "java"),
+        ("shop", "", "{ name: s }, { name: b, resources: { requests: { cpu: 2 } } }", "b"),
+        ("pg", "", "{ name: postgresql }, { name: backup, ports: [{ containerPort: 8432 }] }", "postgresql"),
         ("shop", "", "{ name: <APP> }, { name: cloud-sql-proxy }", "-APP-"),
         ("log-api", "", "{ name: fluentd }, { name: log-server }", "log-server"),
     ] {

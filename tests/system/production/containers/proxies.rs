@@ -80,6 +80,33 @@ fn requests_fail_while_the_proxy_is_down_but_the_main_container_passes_its_probe
 }
 
 #[test]
+fn the_main_container_finishes_the_requests_that_a_crashed_proxy_has_reset() {
+    let service = r#"workers: None, pod: (containers: [(name: "proxy", work: "2ms")])"#;
+    let text = scenario(service, &faults("Crash", r#"service: "api", container: "proxy""#, &[30]));
+    let steps = |crashes: bool| {
+        let text = if crashes { text.clone() } else { scenario(service, "") };
+        run(&text.replace(r#"Work("10ms")"#, r#"Sleep("1950ms"), Call(to: "db/query")"#))
+    };
+    let (calm, crashed) = (steps(false), steps(true));
+    assert_near(failed(&crashed), 20.0, 1.0);
+    let queries = |results| metric(results, "service", "db", "requests");
+    assert_near(queries(&crashed), queries(&calm), 1.0);
+}
+
+#[test]
+fn a_proxy_can_crash_while_requests_wait_for_a_model_to_load() {
+    let overrides = [
+        "duration=1min",
+        "workloads.reviews.rate=1/s",
+        r#"services.models.pod.containers=[(name: "proxy", work: "1ms")]"#,
+        r#"faults=[(what: Crash, target: (service: "models", container: "proxy"), when: At("20s"))]"#,
+    ];
+    let results = crate::support::run("cold-model", &overrides);
+    assert_eq!(metric(&results, "service", "models", "containers.proxy.restarts"), 1.0);
+    assert!(metric(&results, "workload", "reviews", "failed") > 0.0);
+}
+
+#[test]
 fn an_ordinary_proxy_stops_too_early_and_a_native_one_does_not() {
     let run = |text: &str| run(&text.replace("10/s", "100/s"));
     let results = run(&meshed("", "", RELEASE));
