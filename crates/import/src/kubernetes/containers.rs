@@ -1,7 +1,7 @@
 //! Reads the containers of a pod template: which one is the application, and what role each of the others has.
 //!
-//! The application is the container that `kubectl.kubernetes.io/default-container` names, unless that is a well-known
-//! sidecar. Otherwise names, images, ports and CPU requests decide. Only well-known proxies are put on the request path.
+//! The application is the container that `kubectl.kubernetes.io/default-container` names, unless that is a mesh
+//! proxy. Otherwise names, images, ports and CPU requests decide. Only well-known proxies are put on the request path.
 
 use super::workload::{container, hook, sleep};
 use crate::system::{Container, System, Workload};
@@ -54,6 +54,7 @@ const HELPERS: &[&str] = &[
     "daprd",
     "vault",
     "sentinel",
+    "backup",
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,6 +94,14 @@ impl Member {
 
     pub(crate) fn is_istio(&self) -> bool {
         self.container.name == "istio-proxy" || self.image_name() == "proxyv2"
+    }
+
+    /// Whether its name or image suggests that it is the application of a workload.
+    fn resembles(&self, workload: &str) -> bool {
+        let has_words = |whole: &str, part: &str| format!("-{whole}-").contains(&format!("-{part}-"));
+        let is_alike = |name: &str| has_words(workload, name) || has_words(name, workload);
+        let name = self.container.name.as_str();
+        matches!(name, "app" | "main" | "server") || is_alike(name) || is_alike(self.image_name())
     }
 
     /// Whether its name or image has a word that marks a helper, and that the name of its workload does not have.
@@ -153,8 +162,9 @@ pub(super) fn members(template: &Node, workload: &str, system: &mut System) -> R
             name == workload,
             !member.is_helper(workload),
             !member.is_known_proxy() || workload.contains(name),
+            member.resembles(workload),
             !node.key("ports").is_null(),
-            workload.contains(name) || name.contains(workload) || matches!(name, "app" | "main" | "server"),
+            member.container.requests.cpu_millis.map(|millis| millis as u64),
             std::cmp::Reverse(*index),
         )
     };

@@ -9,6 +9,7 @@ use crate::component::ProcessEvent;
 use crate::ids::{ReplicaId, TaskId};
 use crate::kubernetes::incident::Cause;
 use crate::outcome::Outcome;
+use crate::requests::call::Origin;
 use crate::requests::setback::Kind;
 use crate::world::{Event, Transit, World};
 
@@ -48,6 +49,25 @@ impl World {
             |id: &TaskId| self.requests.tasks[*id].replica == of && self.requests.tasks[*id].reached != ON_THE_WAY;
         let dropped: Vec<TaskId> = self.requests.tasks.ids().filter(here).collect();
         dropped.into_iter().for_each(|id| self.abort_task(cx, id, outcome));
+    }
+
+    /// Resets the requests that a replica has received through a proxy sidecar which has exited. Its process finishes
+    /// them all the same. Returns their number.
+    pub(crate) fn reset_proxied(&mut self, cx: &mut Cx<'_, World>, of: ReplicaId) -> u64 {
+        let is_proxied = |id: &TaskId| {
+            let task = &self.requests.tasks[*id];
+            let call = self.requests.calls.get(task.call).filter(|call| call.awaits(task.attempt));
+            task.replica == of
+                && task.reached != ON_THE_WAY
+                && call.is_some_and(|call| !matches!(call.origin, Origin::Probe(..)))
+        };
+        let reset: Vec<TaskId> = self.requests.tasks.ids().filter(is_proxied).collect();
+        for &id in &reset {
+            self.note_answer(id, Outcome::Reset);
+            let TaskRecord { call, attempt, .. } = self.requests.tasks[id];
+            cx.after(SimDuration::ZERO, Event::Reply { call, attempt, outcome: Outcome::Reset });
+        }
+        reset.len() as u64
     }
 
     /// Ends a task whose process has exited: with `outcome`, or without a response if its node is dead.
