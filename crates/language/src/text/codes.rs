@@ -44,8 +44,8 @@ pub enum Code {
     /// The load on a service exceeds its capacity. This is a warning, because the overload may be intended.
     Overload = 18,
     /// A deadlock is possible: services have a circular startup dependency, requests nest their uses of a pool or lock
-    /// that is too small for that, or a disruption budget never allows an eviction. This is a warning, because the
-    /// system works until the deadlock occurs.
+    /// that is too small for that, or a disruption budget never allows an eviction. It also reports idle timeouts that
+    /// allow a keep-alive race. This is a warning, because the system works until the deadlock or race occurs.
     StartOrder = 19,
     /// The scenario contains placeholder values marked `// guess`. This is a warning; the run uses them as written.
     Guess = 20,

@@ -7,7 +7,7 @@ use models::rollout::Rollout;
 use sim_core::{Distribution, SimDuration};
 
 use super::Check;
-use crate::schema::{ConnectionUse, Scenario, Service, Workload};
+use crate::schema::{ConnectionUse, Scenario, Service, Step, Workload, split_reference};
 use crate::text::{Code, Problem, key};
 
 /// The maximum number of client processes of a workload. It guards against typos.
@@ -61,6 +61,10 @@ impl Check<'_> {
         self.named_service(path, to);
         if self.scenario.services.contains_key(to) && !caller.callees().contains(&to) {
             self.invalid(path, format!("these settings have no effect, because {name} does not call {to}"));
+        } else if caller.callees().contains(&to)
+            && !caller.endpoints.values().any(|steps| calls_without_pool(self.scenario, steps, to))
+        {
+            self.invalid(path, format!("these settings have no effect, because {name} calls {to} only through a pool"));
         }
         if client.clients.is_some() {
             self.invalid(&format!("{path}.clients"), "applies only to workloads; each replica is one client");
@@ -93,6 +97,15 @@ impl Check<'_> {
         let help = "use `balancing: L7` with the default `resolve`";
         self.advise(Code::InvalidValue, &one.path, format!("{} {reason}", one.to), help);
     }
+}
+
+/// Whether `steps` call a service while they hold no pooled connection to it.
+fn calls_without_pool(scenario: &Scenario, steps: &[Step], to: &str) -> bool {
+    let is_pool = |name: &String| scenario.components.get(name).is_some_and(|one| one.connects_to() == Some(to));
+    steps.iter().filter(|step| !matches!(step, Step::Use(usage) if is_pool(&usage.of))).any(|step| {
+        step.calls().iter().any(|call| split_reference(&call.to).0 == to)
+            || step.inside("").into_iter().any(|(_, inner)| calls_without_pool(scenario, inner, to))
+    })
 }
 
 /// Returns warnings about connection settings: idle timeouts that allow the keep-alive race, a race that cannot show

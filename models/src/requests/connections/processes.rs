@@ -69,6 +69,15 @@ impl Runtime<'_, '_> {
         }
     }
 
+    /// Closes the connections of channels to a process that exits without a GOAWAY, so gRPC resends nothing.
+    pub(crate) fn close_unannounced(&mut self, replica: ReplicaId) {
+        let table = &self.requests.connections.table;
+        let open = table.to(replica).filter(|id| table[*id].is_accepted() && self.group_of(*id).is_some());
+        for id in open.collect::<Vec<ConnectionId>>() {
+            self.close_at_server(id, Closure::Abrupt);
+        }
+    }
+
     /// Resets the connections of channels to a replica that keeps running, with the requests on them.
     pub(super) fn reset_channels(&mut self, replica: ReplicaId) {
         let table = &self.requests.connections.table;

@@ -60,3 +60,19 @@ fn a_refused_call_is_resent_only_once() {
     let twice = run("3200ms");
     assert!(twice.failed() > 0 && twice.failed() == twice.count(Outcome::Refused), "{:?}", twice.stats);
 }
+
+#[test]
+fn a_server_that_exits_without_a_goaway_resets_the_calls_on_their_way() {
+    let run = |on_term: &str| {
+        run(&format!(
+            r#"duration: "12s", network: (same_region: "50ms"),
+            services: {{ "api": (replicas: 2, pod: (termination: (pre_stop: "5s", on_term: {on_term})),
+                endpoints: {{ "get": [] }}) }},
+            workloads: {{ "users": (to: "api/get", rate: "200/s", connection: (clients: 1, protocol: Grpc)) }},
+            faults: [(what: DeletePods, target: (service: "api", pod: 0), when: At("5s"))]"#
+        ))
+    };
+    assert_eq!(run("Drain").failed(), 0);
+    let exited = run("Exit");
+    assert!(exited.failed() > 3 && exited.failed() == exited.count(Outcome::Reset), "{:?}", exited.stats);
+}

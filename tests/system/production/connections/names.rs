@@ -86,7 +86,7 @@ fn a_client_resolves_the_replicas_of_its_own_region() {
         run(&format!(
             r#"duration: "10s",
             regions: {{ "eu": (city: "london"), "de": (city: "frankfurt"), "jp": (city: "tokyo") }},
-            services: {{ "api": (replicas: 2, regions: [{regions}], endpoints: {{ "get": [Sleep("1ms")] }}) }},
+            services: {{ "api": (replicas: 4, regions: [{regions}], endpoints: {{ "get": [Sleep("1ms")] }}) }},
             workloads: {{ "users": (to: "api/get", from: "eu", rate: "20/s",
                 connection: (clients: 1, balancing: L7, resolve: AtStart)) }}"#
         ))

@@ -94,3 +94,21 @@ fn a_pool_does_not_race_if_its_connections_expire_first() {
     };
     assert_eq!((warnings("10min"), warnings("8h")), (1, 0));
 }
+
+#[test]
+fn settings_for_calls_that_always_use_a_pool_are_rejected() {
+    let parse = |more: &str| {
+        let text = format!(
+            r#"Scenario(name: "test", duration: "1s", components: {{ "up": Pool(to: "api", max: 2) }},
+            services: {{
+                "api": (endpoints: {{ "get": [Sleep("1ms")] }}),
+                "web": (upstreams: {{ "api": (protocol: Grpc) }},
+                    endpoints: {{ "get": [Use(of: "up", steps: [Call(to: "api/get")]), {more}] }}),
+            }},
+            workloads: {{ "users": (to: "web/get", rate: "1/s") }})"#
+        );
+        scenarios::parse(&Source::new("test", text), Path::new(".")).err().map(|errors| errors.render(false))
+    };
+    assert!(parse("").is_some_and(|errors| errors.contains("web calls api only through a pool")));
+    assert_eq!(parse(r#"Call(to: "api/get")"#), None);
+}
