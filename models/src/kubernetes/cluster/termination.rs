@@ -120,6 +120,9 @@ impl World {
                 } else {
                     self.tell_components(cx, id, ProcessEvent::Leaves)
                 }
+                if on_term == OnTerm::Exit {
+                    self.connections(cx).close_unannounced(id);
+                }
                 // Requests in flight still get their responses.
                 self.cut_connections(cx, id);
             }
