@@ -70,7 +70,7 @@ const fn recipe(
 
 const CAUSES: Recipe = recipe("causes", "cause", "requests", "Failed or slow requests by first cause", 1);
 
-const RECIPES: [Recipe; 13] = [
+const RECIPES: [Recipe; 21] = [
     recipe("traffic", "workload", "offered", "Offered load by workload", 2),
     recipe("traffic", "workload", "failed", "Failed requests by workload", 2),
     recipe("latency", "workload", "p99", "p99 latency by workload", 2),
@@ -79,6 +79,14 @@ const RECIPES: [Recipe; 13] = [
     recipe("service_latency", "service", "p99", "p99 latency by service", 1),
     recipe("utilisation", "service", "busy", "Worker utilisation by service", 1),
     recipe("utilisation", "service", "cpu", "CPU utilisation by service", 1),
+    recipe("cpu", "service", "throttled", "Throttled CPU periods by service", 1),
+    recipe("cpu", "service", "starved", "Time waiting for a saturated node by service", 1),
+    recipe("sidecars", "container", "cpu", "CPU usage by sidecar", 1),
+    recipe("sidecars", "container", "throttled", "Throttled CPU periods by sidecar", 1),
+    recipe("connections", "service", "open", "Open connections by service", 1),
+    recipe("connections", "service", "unused_replicas", "Ready replicas without a connection by service", 1),
+    recipe("connections", "service", "waiting", "Calls waiting for a connection by service", 1),
+    recipe("connections", "service", "errors", "Failed and reset connections by service", 1),
     recipe("queue", "service", "waiting", "Queue length by service", 1),
     recipe("error_budget", "objective", "left", "Remaining error budget by SLO", 1),
     recipe("regions", "region", "offered", "Offered load by client region", 2),
@@ -371,6 +379,7 @@ impl<'a> Chooser<'a> {
         let axis = scale.axis(&lines, TICKS)?;
         let noun = match series.name.as_str() {
             "calls" => "calls",
+            "connections" => "errors",
             "traffic" | "regions" | "causes" => "requests",
             // Components and policies also count messages, records and tokens.
             _ => "count",

@@ -21,6 +21,7 @@ pub(crate) mod names;
 mod pipeline;
 mod reading;
 mod release;
+mod resources;
 mod spread;
 mod telemetry;
 pub(crate) mod timeline;
@@ -312,6 +313,7 @@ pub(crate) fn series(layout: &Layout<'_>, replication: &Replication) -> Vec<Seri
     }
     list.extend(why::series(layout, measure));
     list.push(utilisation(scenario, measure));
+    list.extend(resources::series(scenario, measure));
     list.extend(cluster::series(layout, replication));
     list.extend(release::series(layout, replication));
     list.extend(reading::series(layout, replication));

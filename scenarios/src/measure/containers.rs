@@ -24,8 +24,9 @@ impl Measure {
     /// The statistics of a container in the intervals that end after `from` and no later than `to`. The main container
     /// has the index 0.
     pub(crate) fn container_stats(&self, service: ServiceId, container: u8, from: Time, to: Time) -> ContainerStats {
-        let samples = self.containers.get(&(service, container)).into_iter().flatten();
-        let samples = samples.filter(|(at, _)| (from < *at || from == Time::ZERO) && *at <= to);
+        let samples = self.containers.get(&(service, container)).map_or(&[][..], Vec::as_slice);
+        let first = samples.partition_point(|(at, _)| *at <= from && from > Time::ZERO);
+        let samples = samples[first..].iter().take_while(|(at, _)| *at <= to);
         samples.fold(ContainerStats::default(), |sum, (_, stats)| sum.plus(*stats))
     }
 }

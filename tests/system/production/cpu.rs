@@ -160,3 +160,12 @@ fn jobs_that_outlast_the_run_count_as_starved() {
     let results = run("node-cpu", &["duration=10s", r#"services.api.endpoints.get=[Work("1h")]"#]);
     assert_near(metric(&results, "service", "api", "cpu.starved"), 100.0 * 15.0 / 16.0, 0.01);
 }
+
+#[test]
+fn throttling_is_a_time_series_only_of_services_with_a_limit() {
+    let results = run("idle-limit", &[r#"services.proxy.endpoints.get=[Work("50ms")]"#, "workloads.users.rate=20/s"]);
+    let series = results.series.iter().find(|series| series.name == "cpu").expect("the pod has a limit");
+    assert_eq!(series.groups[0].values[0].last(), Some(&100.0));
+    let unlimited = run("idle-limit", &["services.proxy.pod.cpu_limit=None"]);
+    assert!(unlimited.series.iter().all(|series| series.name != "cpu"));
+}
