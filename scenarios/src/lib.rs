@@ -95,6 +95,7 @@ fn warnings_of(Loaded { scenario, inputs, .. }: &Loaded, source: &Source) -> Dia
     found.extend(validate::unused_statuses(scenario));
     found.extend(validate::held_releases(scenario));
     found.extend(validate::ignored_min_ready(scenario));
+    found.extend(validate::undeclared_egress(scenario));
     found.extend(validate::ineffective_faults(scenario));
     found.extend(validate::assumed_holds(scenario));
     found.extend(source.guessed());

@@ -108,6 +108,7 @@ impl Assembly<'_> {
         (template.startup, template.startup_busy) = (container.startup.as_ref().map(sampler), container.startup_busy);
         template.failure_rate = container.failure_rate.fraction();
         template.needs = container.needs.iter().map(|name| self.layout.service(name)).collect();
+        template.egress = container.egress.iter().map(|name| self.layout.service(name)).collect();
         template.probes = container.all_probes().map(|(_, kind, settings)| (kind, settings.clone())).collect();
         template.termination =
             Termination { pre_stop: container.pre_stop, on_term: container.on_term, ..pod.termination };

@@ -19,6 +19,7 @@ const OF_SIDECARS: &[&[&str]] = &[
     &[
         "",
         r#"work: "1ms","#,
+        r#"egress: ["s1"],"#,
         r#"work: Exponential(mean: "20ms"), threads: 1, usage: (cpu: "20m"),"#,
         r#"work: "5ms", usage: (memory_per_request: "1MiB"),"#,
         r#"usage: (cpu: "1500m", leak_per_hour: "200MiB"),"#,

@@ -47,6 +47,10 @@ pub struct PodContainer {
     /// CPU time per request, which makes the container a proxy, as in a service mesh. Each request passes through it
     /// before it reaches the main container, and fails while it does not listen. Probes bypass it. Default: none.
     pub work: Option<Distribution>,
+    /// Services that the main container calls through this sidecar, as through the Cloud SQL Auth Proxy. New calls to
+    /// them are refused while the sidecar does not listen. Default: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub egress: Vec<String>,
     /// Number of requests that a proxy works on at once. Others wait in its queue. Requires `work`. Default: 2.
     /// Upstream: Envoy `--concurrency`.
     pub threads: Option<u32>,
@@ -139,7 +143,7 @@ impl PodContainer {
         if self.probes.liveness.is_some() {
             offer("probes.liveness", "None".to_owned(), format!("remove the liveness probe of {title}"));
         }
-        if self.work.is_some() {
+        if self.work.is_some() || !self.egress.is_empty() {
             let native = CandidateChange::new("kind", "NativeSidecar", format!("make {title} a native sidecar"));
             let probe = "(period: \"1s\", failure_threshold: 600)";
             let probe = CandidateChange::new("probes.startup", probe, format!("add a startup probe to {title}"));

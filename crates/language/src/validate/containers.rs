@@ -17,6 +17,8 @@ use crate::text::{Code, Problem, key};
 /// The longest name that Kubernetes allows for a container.
 const NAME_MAX: usize = 63;
 const THREADS_MAX: u32 = 1_024;
+/// Parts of the usual names of sidecars through which an application reaches its database.
+const DATABASE_PROXIES: &[&str] = &["sql-proxy", "sql-auth-proxy", "cloudsql", "alloydb", "pgbouncer", "proxysql"];
 
 impl Check<'_> {
     /// Checks the containers of all services, and everything that refers to them.
@@ -29,6 +31,7 @@ impl Check<'_> {
                 let path = format!("{path}.pod.containers[{index}]");
                 self.container_resources(&path, container);
                 self.container_lifecycle(&path, container);
+                self.container_egress(&path, service, container);
             }
             for (field, hpa) in service.hpas() {
                 self.container_metrics(&format!("{path}.{field}"), name, service, hpa);
@@ -155,6 +158,19 @@ impl Check<'_> {
         }
     }
 
+    fn container_egress(&mut self, path: &str, service: &Service, container: &PodContainer) {
+        let mut called = service.callees();
+        called.extend(service.pod.needs.iter().map(String::as_str));
+        for (index, name) in container.egress.iter().enumerate() {
+            let at = format!("{path}.egress[{index}]");
+            if container.kind == ContainerKind::Init {
+                self.invalid(&at, "an init container exits before calls are made; use `kind: NativeSidecar`");
+            } else if !called.contains(&name.as_str()) || !self.scenario.services.contains_key(name) {
+                self.unknown(&at, "called service", name, called.iter().copied());
+            }
+        }
+    }
+
     /// Checks that each `ContainerResource` metric names a long-running container that has what the metric needs.
     fn container_metrics(&mut self, path: &str, name: &str, service: &Service, hpa: &Hpa) {
         let main = service.main_container(name);
@@ -206,6 +222,23 @@ impl Check<'_> {
             self.advise(Code::InvalidValue, path, message, "set the container's `work`");
         }
     }
+}
+
+/// Returns a warning for each sidecar that is named like a database proxy, but that no call is declared to need.
+pub fn undeclared_egress(scenario: &Scenario) -> Vec<Problem> {
+    let mut all = Vec::new();
+    for (name, service) in &scenario.services {
+        for (index, sidecar) in service.pod.sidecars().filter(|(_, sidecar)| sidecar.egress.is_empty()) {
+            if DATABASE_PROXIES.iter().any(|part| sidecar.name.contains(part)) && !sidecar.name.contains("exporter") {
+                let message =
+                    format!("calls of {name} are assumed to succeed while container {} is down", sidecar.name);
+                let path = format!("services.{}.pod.containers[{index}]", key(name));
+                let help = "list the services that are called through it in the container's `egress`";
+                all.push(Problem::new(Code::Unmeasured, path, message).help(help));
+            }
+        }
+    }
+    all
 }
 
 /// The field and the noun of a resource.

@@ -23,6 +23,8 @@ pub struct ContainerStats {
     pub refused_starting: u64,
     /// Requests that this proxy refused or reset in a terminating pod, although the main container was still serving.
     pub failed_stopping: u64,
+    /// Outgoing calls of the main container that failed because this sidecar did not listen.
+    pub refused_egress: u64,
     /// Startups of the main container that failed because this proxy did not listen yet.
     pub failed_startups: u64,
     /// The pods in which this container held up the main container or the pod's readiness at the end of the interval.
@@ -42,6 +44,7 @@ impl ContainerStats {
             cause: later.cause.or(self.cause),
             refused_starting: self.refused_starting + later.refused_starting,
             failed_stopping: self.failed_stopping + later.failed_stopping,
+            refused_egress: self.refused_egress + later.refused_egress,
             failed_startups: self.failed_startups + later.failed_startups,
             blocking: self.blocking.max(later.blocking),
             held: self.held.max(later.held),

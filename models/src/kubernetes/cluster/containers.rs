@@ -18,6 +18,7 @@ use sim_core::{EventHandle, RequestRng, SimDuration, Time};
 use super::PodEvent;
 use super::metrics::MetricSeries;
 use super::sidecar::Sidecar;
+use crate::ids::ServiceId;
 use crate::kubernetes::incident::Cause;
 use crate::kubernetes::pod::backoff::{CrashLoop, CrashLoopSettings};
 use crate::kubernetes::pod::container::{ContainerKind, ContainerTemplate};
@@ -105,6 +106,11 @@ impl ContainerRecord {
 
     pub(super) fn is_proxy(&self) -> bool {
         self.sidecar.as_ref().is_some_and(|sidecar| sidecar.template().work.is_some())
+    }
+
+    /// Whether the main container calls a service through it.
+    pub(super) fn forwards_to(&self, service: ServiceId) -> bool {
+        self.sidecar.as_ref().is_some_and(|sidecar| sidecar.template().egress.contains(&service))
     }
 
     /// When it last started.

@@ -44,6 +44,7 @@ impl World {
         others: Vec<ContainerTemplate>,
     ) {
         assert!(others.len() <= CONTAINERS_MAX, "a pod has too many containers");
+        others.iter().flat_map(|other| &other.egress).for_each(|to| self.requests.route_through_sidecars(*to));
         let others = others.into_iter().map(Arc::new).collect();
         self.cluster.containers.set_layout(service, PodLayout { name: name.to_owned(), cpu, memory, others });
     }

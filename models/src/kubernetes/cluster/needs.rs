@@ -8,7 +8,7 @@
 //! Docker Compose's `depends_on` with `service_healthy` also waits, but only on a manual start. Here the wait applies
 //! to every start. Pods that exist when the run begins count as already started.
 //!
-//! The main container connects through the pod's proxies, so it also needs them to listen.
+//! The main container connects through the pod's proxies and egress sidecars, so it also needs them to listen.
 //!
 //! Not modelled: DNS failures at startup, and a dependency that the process needs again later.
 
@@ -16,7 +16,7 @@ use sim_core::SimDuration;
 use sim_core::sim::Cx;
 
 use super::Cluster;
-use super::containers::MAIN;
+use super::containers::{Container, MAIN};
 use crate::chaos::{Links, Side};
 use crate::ids::{PodId, ReplicaId, ServiceId};
 use crate::kubernetes::incident::{Action, Affected, Cause, Incident};
@@ -51,7 +51,11 @@ impl Cluster {
         let replica_set = &self.replica_sets[record.replica_set];
         let sidecar = containers[container].sidecar.as_ref();
         let needs = sidecar.map_or(&replica_set.template.needs.services, |sidecar| &sidecar.template().needs);
-        let is_down = |index: &u8| container == MAIN && containers[*index].is_proxy() && !containers[*index].listens();
+        let is_down = |index: &u8| {
+            let other = &containers[*index];
+            let is_on_path = other.is_proxy() || needs.iter().any(|service| other.forwards_to(*service));
+            container == MAIN && is_on_path && !other.listens()
+        };
         let proxy = containers.ids().find(is_down);
         let unreachable = needs.iter().find(|service| !self.reaches(servers, links, own, **service));
         let Some(&service) = unreachable.or(proxy.and(needs.first())) else { return false };
@@ -67,6 +71,23 @@ impl Cluster {
             incident.cause = cause;
             cx.emit(Fact::Lacked { pod: affected, service });
         }
+        true
+    }
+
+    /// Whether a pod calls a service through a sidecar that does not listen. If so, the call is counted as refused.
+    #[cold]
+    pub(crate) fn refuses_egress(&mut self, pod: PodId, to: ServiceId) -> bool {
+        let Some(record) = self.pods.get(pod) else { return false };
+        let containers = &record.containers;
+        let is_down = |index: &u8| containers[*index].forwards_to(to) && !containers[*index].listens();
+        // The calls of a process that has exited run on, but nobody sees their outcome.
+        let Some(sidecar) = containers.ids().find(is_down).filter(|_| containers[MAIN].runs()) else { return false };
+        let is_starting = containers[sidecar].state() == Container::Running;
+        self.containers.count(self.replica_sets[record.replica_set].service, sidecar, |stats| {
+            stats.refused_egress += 1;
+            stats.failed_stopping += u64::from(record.deleting.is_some());
+            stats.refused_starting += u64::from(is_starting);
+        });
         true
     }
 

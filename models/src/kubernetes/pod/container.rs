@@ -79,6 +79,8 @@ pub struct ContainerTemplate {
     pub termination: Termination,
     /// The CPU time for each request, if requests pass through this container.
     pub work: Option<Sampler>,
+    /// The services that the main container calls through it.
+    pub egress: Vec<ServiceId>,
     /// The number of requests that it works on at once. 0 counts as 1.
     pub threads: u32,
 }

@@ -4,7 +4,7 @@ use language::schema::PodContainer;
 use models::cluster::ContainerStats;
 use models::incident;
 use models::pod::container::ContainerKind;
-use models::requests::setback::Part;
+use models::requests::setback::{Kind, Part};
 use models::scale::hpa::Hpa;
 use models::scale::hpa::measure::Resource;
 use models::service::ServiceId;
@@ -116,8 +116,34 @@ impl Inquiry<'_> {
         true
     }
 
-    /// Adds the sidecar or init container that keeps pods of a service from serving, if there is one.
+    /// Adds the sidecar or init container that keeps pods of a service from serving, or that of a caller which keeps
+    /// calls from reaching them.
     pub(super) fn explain_container(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        self.explain_egress(chain, id) || self.explain_own_container(chain, id)
+    }
+
+    /// Replaces the claim that a service refuses connections if the egress sidecar of a caller does.
+    fn explain_egress(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        let (to, scenario) = (name(self.layout, Part::Service(id)), self.layout.scenario);
+        if chain.part() != Part::Service(id) || chain.root().kind != Kind::Refused.label() {
+            return false;
+        }
+        let calls = &self.measure.services[usize::from(id.0)].calls.steps[self.during.clone()];
+        let failed = calls.iter().map(|step| step.failed as f64).sum::<f64>();
+        let refuses = |(sidecar, stats): &(&PodContainer, ContainerStats)| {
+            sidecar.egress.iter().any(|other| other == to) && stats.refused_egress as f64 > SIGNIFICANT * failed
+        };
+        let mut callers = scenario.services.keys().map(|name| self.layout.service(name));
+        let found = callers.find_map(|caller| Some((caller, self.containers(caller, 0).into_iter().find(refuses)?.0)));
+        let Some((caller, sidecar)) = found else { return false };
+        let (at, claim) =
+            (Part::Service(caller), format!("{} refuses calls to {to}", self.container_title(caller, sidecar)));
+        chain.replace_root(self.finding(Kind::Refused.label(), at, claim, Vec::new()), at);
+        self.explain_own_container(chain, caller);
+        true
+    }
+
+    fn explain_own_container(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let at = Part::Service(id);
         let all = self.containers(id, 1);
         let calls = &self.measure.services[usize::from(id.0)].calls.steps[self.during.clone()];

@@ -69,7 +69,7 @@ fn the_root_cause_names_the_missing_request() {
 fn a_missing_request_is_not_blamed_if_another_metric_scales_up() {
     let memory = r#"memory: (base: "1MiB", per_request: "0B", limit: "1GiB"), workers: 1,"#;
     for (sidecar, metrics) in [
-        (r#"(name: "logs", cpu: "1m")"#, r#"cpu: "90%", memory: "80%""#),
+        (r#"(name: "logs", cpu: "1m")"#, r#"cpu: "50%", memory: "80%""#),
         (r#"(name: "logs")"#, &format!("{POD}, {APP}")),
     ] {
         let text = scaled(sidecar, metrics).replace(r#"cpu: "100m""#, r#"cpu: "1", memory: "1GiB""#);

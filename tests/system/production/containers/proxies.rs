@@ -107,6 +107,25 @@ fn a_proxy_can_crash_while_requests_wait_for_a_model_to_load() {
 }
 
 #[test]
+fn calls_through_an_egress_sidecar_fail_while_it_does_not_listen() {
+    let text = |sidecar: &str, rest: &str| {
+        let pod = format!(r#"termination: (pre_stop: "5s"), containers: [(name: "cloud-sql-proxy", {sidecar})]"#);
+        let text = scenario(&format!("replicas: 2, pod: ({pod})"), rest).replace("10/s", "100/s");
+        text.replace(r#"Work("10ms")"#, r#"Call(to: "db/query")"#).replace(r#""2min""#, r#""50s""#)
+    };
+    let warnings = |text: &str| scenarios::validate::undeclared_egress(&super::load(text).scenario).len();
+    let (ordinary, native) = (text(r#"egress: ["db"]"#, RELEASE), r#"egress: ["db"], kind: NativeSidecar"#);
+    assert_eq!((warnings(&text("", RELEASE)), warnings(&ordinary)), (1, 0));
+    let results = run(&ordinary);
+    assert!(failed(&results) >= 50.0);
+    assert_cause(&results, "sidecar cloud-sql-proxy of api refuses calls to db");
+    assert_cause(&results, "stops while the main container is still serving");
+    assert_eq!(failed(&run(&text(native, RELEASE))), 0.0);
+    let crash = faults("Crash", r#"service: "api", container: "cloud-sql-proxy""#, &[10]);
+    assert_near(failed(&run(&text(r#"egress: ["db"], startup: "3s""#, &crash))), 300.0, 2.0);
+}
+
+#[test]
 fn an_ordinary_proxy_stops_too_early_and_a_native_one_does_not() {
     let run = |text: &str| run(&text.replace("10/s", "100/s"));
     let results = run(&meshed("", "", RELEASE));

@@ -27,6 +27,8 @@ fn contradictory_containers_are_rejected() {
         (r#"name: "a", probes: (liveness: (endpoint: "get"))"#, "has no endpoints"),
         (r#"name: "a", threads: 4"#, "`threads` requires `work`"),
         (r#"name: "a", work: "1ms", threads: 0"#, "between 1 and"),
+        (r#"name: "a", egress: ["db"]"#, "called service"),
+        (r#"name: "a", kind: Init, egress: ["db"]"#, "exits before calls are made"),
         (r#"name: "a", work: "1ms", cpu_limit: "1", usage: (cpu: "1")"#, "no CPU is left"),
         (r#"name: "a", startup_busy: true"#, "requires `startup`"),
         (r#"name: "a", needs: ["dv"]"#, "unknown service"),
