@@ -166,11 +166,18 @@ impl World {
     #[inline]
     pub(crate) fn send(&mut self, cx: &mut Cx<'_, World>, id: CallId) {
         let call = &mut self.requests.calls[id];
+        let site = &self.requests.plan.sites[call.site];
+        let (service, connects) = (site.service, site.connects);
+        if site.has_egress
+            && let Some(pod) = call.caller.checked_sub(1).and_then(|caller| self.servers[ReplicaId(caller)].pod)
+            && self.cluster.refuses_egress(pod, service)
+        {
+            call.keeps_to = false;
+            return self.settle(cx, id, Outcome::Refused);
+        }
         if call.keeps_to {
             return self.send_back(cx, id);
         }
-        let site = &self.requests.plan.sites[call.site];
-        let (service, connects) = (site.service, site.connects);
         if let Some(connection) = self.requests.borrowed_connection(id) {
             return self.send_pooled(cx, id, connection);
         }

@@ -107,6 +107,14 @@ impl Requests {
         (site.target, site.service)
     }
 
+    /// Makes calls to a service check the egress sidecars of their caller.
+    pub(crate) fn route_through_sidecars(&mut self, service: ServiceId) {
+        for site in self.plan.sites.ids() {
+            let site = &mut self.plan.sites[site];
+            site.has_egress |= site.service == service;
+        }
+    }
+
     /// All endpoints and call sites.
     pub(crate) fn plan(&self) -> &Plan {
         &self.plan

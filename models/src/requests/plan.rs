@@ -157,6 +157,8 @@ pub(crate) struct CallSite {
     pub(crate) is_plain: bool,
     /// Whether its calls can use or open connections.
     pub(super) connects: bool,
+    /// Whether some pods call its service through a sidecar.
+    pub(super) has_egress: bool,
     /// What its calls ask for.
     pub(crate) asks: Asks,
 }
@@ -247,7 +249,15 @@ impl Plan {
         let service = self.endpoints[target].service;
         let policies: Vec<SitePolicy> = policies.into_iter().map(SitePolicy::new).collect();
         let is_plain = policies.iter().all(SitePolicy::has_habit);
-        self.sites.push(CallSite { target, service, policies, is_plain, connects: false, asks: Asks::Own })
+        self.sites.push(CallSite {
+            target,
+            service,
+            policies,
+            is_plain,
+            connects: false,
+            has_egress: false,
+            asks: Asks::Own,
+        })
     }
 
     /// Lets the calls of a site ask for something else than the request's own key.

@@ -2,14 +2,14 @@
 
 use models::component::Component;
 
-use super::{connection_hazards, held_releases, ineffective_faults, overloads};
+use super::{connection_hazards, held_releases, ineffective_faults, overloads, undeclared_egress};
 use crate::inputs::Inputs;
 use crate::schema::Scenario;
 use crate::text::{Code, Problem, key};
 
 /// Returns the warnings that a run shows beside its verdict: faults whose effect is not simulated, stream consumers
-/// that rely on parallel partitions, the [`connection_hazards`] that a run cannot show, [`assumed_holds`] and
-/// [`held_releases`]. The scenario must be valid.
+/// that rely on parallel partitions, the [`connection_hazards`] that a run cannot show, [`assumed_holds`],
+/// [`held_releases`] and [`undeclared_egress`]. The scenario must be valid.
 pub fn caveats(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     let mut found = ineffective_faults(scenario);
     if scenario.components.values().any(|component| matches!(component, Component::Stream(_))) {
@@ -18,6 +18,7 @@ pub fn caveats(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     found.extend(connection_hazards(scenario).into_iter().filter(|problem| problem.code == Code::Unmeasured));
     found.extend(assumed_holds(scenario));
     found.extend(held_releases(scenario));
+    found.extend(undeclared_egress(scenario));
     found
 }
 

@@ -54,6 +54,7 @@ pub use budgets::strict_budgets;
 pub use capacity::overloads;
 pub use caveats::{assumed_holds, caveats};
 pub use connections::connection_hazards;
+pub use containers::undeclared_egress;
 pub use cycles::deadlocks;
 pub use ineffective::ineffective_faults;
 pub use nesting::{NestedUse, nested_use};
