@@ -1,6 +1,7 @@
 //! Looks up the outcome and impact of each release for the HTML report, the terminal and the summary text.
 
 use sim_core::figure::MetricValue;
+use sim_core::harm::Harm;
 use sim_core::metric;
 use sim_core::results::{DegradedPeriod, Results};
 use sim_core::trigger::Role;
@@ -101,6 +102,11 @@ impl Release<'_> {
     /// The metric with the index `at` in [`FIGURES`], formatted.
     pub(crate) fn figure(&self, at: usize) -> String {
         let Some(figure) = self.figures[at] else { return words::NOTHING.to_owned() };
+        // These metrics leave out slow requests by default, so a zero would contradict an incident that counts them.
+        let is_harm = [metric::HARMED, metric::USERS_HARMED].contains(&FIGURES[at].0);
+        if is_harm && figure.value == 0.0 && self.incidents.iter().any(|(one, _)| one.harm() == Harm::Requests) {
+            return words::NOTHING.to_owned();
+        }
         if figure.metric.unit == "s" { words::lasting(figure.value) } else { cluster::count(figure) }
     }
 }

@@ -5,11 +5,15 @@ use models::cluster::ReleaseId;
 use models::rollout::Phase;
 use models::service::ServiceId;
 use sim_core::figure::MetricValue;
+use sim_core::harm::Harm;
 use sim_core::metric;
-use sim_core::results::{Group, Series, Table};
+use sim_core::results::{DegradedPeriod, Group, Series, Table};
 
 use super::{CHANCE, Replication, explain, triggers, troubles};
 use crate::measure::release::{ReleaseMeter, VersionCount};
+
+/// The causes through which a rollout fails requests although its version is healthy and enough pods are ready.
+const UNTRACED: [&str; 5] = ["warm-up", "stale addresses", "pinned connections", "uneven load", "cold cache"];
 
 /// The metrics of each release that no pipeline deploys.
 pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<MetricValue> {
@@ -17,20 +21,34 @@ pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
     let blamed = if meters.is_empty() { Vec::new() } else { blamed(layout, replication) };
     let of = |(index, name): (usize, &String)| {
         let meter = meters.get(&ReleaseId(index as u16)).cloned().unwrap_or_default();
-        one(name, &meter, blamed.iter().filter(|release| *release == name).count())
+        let own = blamed.iter().filter(|(release, _)| release == name);
+        one(name, &meter, &own.map(|(_, incident)| incident).collect::<Vec<_>>())
     };
     // A pipeline can deploy a release repeatedly, so those outcomes are metrics of the pipeline.
     let alone = layout.releases.iter().enumerate().filter(|(_, name)| !layout.scenario.is_pushed(name));
     alone.flat_map(of).collect()
 }
 
-/// For each incident whose inferred trigger is a release, the name of that release.
-fn blamed(layout: &Layout<'_>, replication: &Replication) -> Vec<String> {
+/// Each incident whose inferred trigger is a release, after the name of that release.
+fn blamed(layout: &Layout<'_>, replication: &Replication) -> Vec<(String, DegradedPeriod)> {
     let incidents = explain(layout, replication, troubles(layout, replication));
-    triggers::suspects(layout, replication, &incidents).into_iter().filter_map(|event| event?.release).collect()
+    let suspects = triggers::suspects(layout, replication, &incidents).into_iter().zip(incidents);
+    suspects.filter_map(|(event, incident)| Some((event?.release?, incident))).collect()
 }
 
-fn one(name: &str, meter: &ReleaseMeter, incidents: usize) -> Vec<MetricValue> {
+/// The failed requests of those incidents of a release whose root cause no single attempt shows.
+fn untraced(incidents: &[&DegradedPeriod]) -> u64 {
+    let is_untraced = |incident: &&&DegradedPeriod| {
+        let mut kinds = incident.why.chain.iter().map(|cause| cause.kind.as_str());
+        incident.harm() == Harm::Requests && kinds.any(|kind| UNTRACED.contains(&kind))
+    };
+    incidents.iter().filter(is_untraced).map(|incident| incident.failed).sum()
+}
+
+fn one(name: &str, meter: &ReleaseMeter, incidents: &[&DegradedPeriod]) -> Vec<MetricValue> {
+    let harmed = meter.harmed.max(untraced(incidents));
+    // An incident does not record whose requests it affected.
+    let users = if meter.harmed == 0 && harmed > 0 { f64::NAN } else { meter.users.len() as f64 };
     let figure = |metric: &str, unit, value| MetricValue::new("release", name, metric, unit, value);
     let ended = |phase| f64::from(meter.ended.is_some_and(|(_, end)| end == phase));
     let harmed_since = meter.harmed_first.or(meter.began);
@@ -46,9 +64,9 @@ fn one(name: &str, meter: &ReleaseMeter, incidents: usize) -> Vec<MetricValue> {
         figure("promoted", CHANCE, ended(Phase::Promoted)),
         figure(metric::ROLLED_BACK, CHANCE, ended(Phase::RolledBack)),
         figure("took", "s", seconds(meter.began, meter.ended.map(|(at, _)| at))),
-        figure("harmed", "requests", meter.harmed as f64).lower(),
-        figure(metric::USERS_HARMED, "users", meter.users.len() as f64).lower(),
-        figure(metric::INCIDENTS, "incidents", incidents as f64).counted().lower().rare(),
+        figure("harmed", "requests", harmed as f64).lower(),
+        figure(metric::USERS_HARMED, "users", users).lower(),
+        figure(metric::INCIDENTS, "incidents", incidents.len() as f64).counted().lower().rare(),
         figure("detect", "s", seconds(harmed_since, meter.detected)).lower(),
         figure("recover", "s", seconds(meter.harmed_first, recovered)).lower(),
         figure("judged", "requests", if meter.judged > 0 { meter.judged as f64 } else { f64::NAN }),

@@ -10,6 +10,7 @@
 //! | `imbalance` | Why do some replicas get all the load? |
 //! | `connections` | Is a connection limit, a stale address or the keep-alive race behind it? |
 //! | `availability` | Why do replicas not serve? |
+//! | `cold_start` | Has the service scaled to zero? |
 //! | `components` | Why does a pool, lock or model make requests wait? |
 //! | `slowness` | What takes longer than before? |
 //! | `limits` | Which limit binds? |
@@ -23,6 +24,7 @@ mod baseline;
 mod caches;
 mod calls;
 mod chain;
+mod cold_start;
 mod components;
 mod connections;
 mod containers;
@@ -47,12 +49,14 @@ use models::chaos::Named;
 use models::cluster::ReplicaSetId;
 use models::requests::plan::SiteId;
 use models::requests::setback::{DegradationCause, Held, Holder, Kind, Part};
+use models::service::ServiceId;
 use sim_core::harm::Harm;
 use sim_core::order::Order;
 use sim_core::results::DegradedPeriod;
 use sim_core::why::Why;
 
 use self::graph::SitePlace;
+pub(super) use self::graph::lease_store;
 pub(super) use self::summary::{series, table};
 use super::{Replication, triggers};
 use crate::measure::Measure;
@@ -101,6 +105,8 @@ struct Inquiry<'a> {
     during: Range<usize>,
     /// The steps before this one are the baseline.
     onset: usize,
+    /// The service whose pod terminations an earlier link of the chain has counted.
+    counted: Option<ServiceId>,
 }
 
 /// Observed causes that have the same [`subject`].
@@ -167,7 +173,8 @@ impl<'a> Inquiry<'a> {
             steps.partition_point(|step| step.end.as_secs_f64() - step.length.as_secs_f64() / 2.0 < seconds)
         };
         let onset = trouble.from_s.map_or(0, at);
-        Inquiry { layout, places, replication, measure, onset, during: onset..trouble.to_s.map_or(steps.len(), at) }
+        let during = onset..trouble.to_s.map_or(steps.len(), at);
+        Inquiry { layout, places, replication, measure, onset, during, counted: None }
     }
 
     /// The causes, and the part at their root.

@@ -126,7 +126,9 @@ impl Ranking<'_> {
         let spec = self.specs[index].clone();
         let (place, services) = affected(scope, &spec, record, at);
         let mechanisms = mechanism::of_injection(scope.layout.scenario, index);
-        let fit = mechanisms.iter().map(|one| one.fit(scope, place, &services, begun)).max().unwrap_or_default();
+        let mut fit = mechanisms.iter().map(|one| one.fit(scope, place, &services, begun)).max().unwrap_or_default();
+        let component = spec.target.component.as_deref().map(|name| scope.layout.component(name));
+        fit.explains |= component.is_some_and(|id| mechanisms.iter().any(|one| one.shows_at(scope, id)));
         let precedence = if record.is_some() { Precedence::Fault } else { Precedence::Action };
         // A blocked drain is an incident of the drain itself, whichever services it disturbs.
         let is_blocked = scope.incident.harm() == Harm::BlockedDrain && matches!(mechanisms[..], [Mechanism::Drain]);
@@ -168,7 +170,8 @@ impl Ranking<'_> {
         self.add(Candidate { precedence, begun, ended: replaced.map(Time::as_secs_f64), place, fit: defects }, &|| {
             event.clone()
         });
-        if !is_final || begun >= scope.since {
+        // Stale addresses do harm only once the old pods have stopped, which can be long after the promotion.
+        if !is_final || begun >= scope.since || scope.has_stale_addresses(&release.service) {
             let rollout = Candidate { precedence, begun, ended: None, place, fit: fit(&Mechanism::Churn) };
             self.add(rollout, &|| event.clone());
         }

@@ -3,7 +3,8 @@
 use language::schema::{Scenario, Version};
 use models::chaos::Disruption;
 use models::chaos::people::OperatorAction;
-use models::requests::setback::Kind;
+use models::component::ComponentId;
+use models::requests::setback::{Kind, Part};
 use models::service::ServiceId;
 use sim_core::harm::Harm;
 use sim_core::{Distribution, Recordings};
@@ -181,6 +182,22 @@ impl Mechanism {
             Mechanism::Other => (is_in_chain, true),
         };
         Fit { explains, is_severe }
+    }
+
+    /// Whether the incident shows the symptoms of this mechanism at a component.
+    pub(super) fn shows_at(self, scope: &Scope<'_>, id: ComponentId) -> bool {
+        let is_root = scope.place(Part::Component(id)) == Place::Root;
+        // A store has this symptom if a database whose leader lease it holds has no primary.
+        let has_lost_lease = scope.shows_at(id, &[Kind::NoBackend]);
+        match self {
+            // A short delay is enough to saturate a lock, because it adds to the time for which the lock is held.
+            Mechanism::Network(is_severe) => {
+                (is_root && scope.shows_at(id, &[Kind::Network, Kind::Wait])) || (is_severe && has_lost_lease)
+            }
+            Mechanism::Failures(kind, rate) => rate >= SEVERE_RATE && (has_lost_lease || scope.shows_at(id, &[kind])),
+            Mechanism::Slowdown(factor) => factor >= SEVERE_FACTOR && has_lost_lease,
+            _ => false,
+        }
     }
 }
 

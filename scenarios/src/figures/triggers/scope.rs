@@ -14,6 +14,7 @@ use sim_core::results::DegradedPeriod;
 use super::mechanism::OVERLOAD;
 use crate::figures::Replication;
 use crate::figures::troubles::requests::{BAD, PAUSE, served};
+use crate::figures::why::lease_store;
 
 /// A symptom counts if it accounts for this fraction of the bad requests, or of the holders of one resource.
 const NOTABLE: f64 = 0.15;
@@ -73,6 +74,16 @@ impl<'a> Scope<'a> {
     /// Whether one of `kinds` was observed at one of `services`.
     pub(super) fn shows(&self, services: &[ServiceId], kinds: &[Kind]) -> bool {
         services.iter().any(|id| kinds.iter().any(|kind| self.symptoms.contains(&(Part::Service(*id), *kind))))
+    }
+
+    /// Whether one of `kinds` was observed at a component.
+    pub(super) fn shows_at(&self, id: ComponentId, kinds: &[Kind]) -> bool {
+        kinds.iter().any(|kind| self.symptoms.contains(&(Part::Component(id), *kind)))
+    }
+
+    /// Whether the root cause is that a client has stale addresses for the service with this name.
+    pub(super) fn has_stale_addresses(&self, service: &str) -> bool {
+        self.incident.why.chain.last().is_some_and(|root| root.kind == "stale addresses" && root.at == service)
     }
 
     /// Whether one of `kinds` was observed anywhere.
@@ -150,7 +161,7 @@ impl<'a> Scope<'a> {
             let place = if index + 1 == chain.len() { Place::Root } else { Place::Chain };
             let kind = Kind::ALL.into_iter().find(|kind| kind.label() == cause.kind);
             let kind = kind.or(match cause.kind.as_str() {
-                "overload" => Some(Kind::Queue),
+                "overload" | "cold start" => Some(Kind::Queue),
                 // Addresses go stale when pods are replaced.
                 "stale addresses" => Some(Kind::NoBackend),
                 "no primary" => Some(Kind::NoBackend),
@@ -158,6 +169,13 @@ impl<'a> Scope<'a> {
             });
             for part in self.mark_named(&cause.at, place) {
                 self.symptoms.extend(kind.map(|kind| (part, kind)));
+                // No request uses the store behind a leader lease, but the primary depends on it.
+                if let (Part::Service(id), "no primary") = (part, cause.kind.as_str())
+                    && let Some(store) = lease_store(self.layout, id)
+                {
+                    self.mark(Part::Component(store), Place::Chain);
+                    self.symptoms.insert((Part::Component(store), Kind::NoBackend));
+                }
                 if let (Part::Service(id), Place::Root) = (part, place) {
                     self.upstream(id).into_iter().for_each(|caller| self.mark(Part::Service(caller), Place::Near));
                 }

@@ -8,6 +8,7 @@ use std::ops::Range;
 use language::layout::Caller;
 use models::component::Component;
 use models::component::database::replication::Replication;
+use models::council::ConsensusGroupId;
 use models::incident::{self, Affected, Incident};
 use models::requests::plan::SiteId;
 use models::requests::setback::{Kind, Part};
@@ -18,6 +19,7 @@ use sim_core::figure::Better;
 use sim_core::why::{Cause, Evidence};
 
 use super::chain::Chain;
+use super::graph::lease_store;
 use super::{Inquiry, LIKELY, MENTIONED, name, ranked, versioned};
 
 impl Inquiry<'_> {
@@ -25,6 +27,9 @@ impl Inquiry<'_> {
     pub(super) fn explain_missing(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let at = Part::Service(id);
         let lacks_only_primary = self.narrow_to_primary(chain, id);
+        if lacks_only_primary && self.explain_lease_store(chain, id) {
+            return true;
+        }
         if self.explain_lag_limit(chain, id) || !lacks_only_primary && self.explain_no_primary(chain, id) {
             return true;
         }
@@ -83,7 +88,31 @@ impl Inquiry<'_> {
 
     /// Adds that a single-leader database has no primary, if that is so.
     pub(super) fn explain_no_primary(&self, chain: &mut Chain, id: ServiceId) -> bool {
-        self.no_primary(id).is_some_and(|cause| chain.push(cause, Part::Service(id)))
+        let is_new = self.no_primary(id).is_some_and(|cause| chain.push(cause, Part::Service(id)));
+        if is_new {
+            self.explain_lease_store(chain, id);
+        }
+        is_new
+    }
+
+    /// Adds that the store with the leader lock of a database has no leader. The primary then cannot renew its lease
+    /// and steps down, and no other replica can take over.
+    fn explain_lease_store(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        let (Some(store), Some(first)) =
+            (lease_store(self.layout, id), self.first_step_with(id, |states| states.leaderless))
+        else {
+            return false;
+        };
+        let group = ConsensusGroupId::Component(store);
+        let during = self.leaderless(group);
+        // The database can take longer to recover than the store.
+        if during.is_none() && self.over(self.lead_up(first)).leaderless(group).is_none() {
+            return false;
+        }
+        let at = Part::Component(store);
+        let [store, database] = [at, Part::Service(id)].map(|part| name(self.layout, part));
+        let claim = format!("{store} has lost its leader, so no replica of {database} can hold the leader lease");
+        chain.push(self.finding("no leader", at, claim, during.into_iter().collect()), at)
     }
 
     fn no_primary(&self, id: ServiceId) -> Option<Cause> {
@@ -181,7 +210,9 @@ impl Inquiry<'_> {
         }
         let first = self.step_at(theirs.iter().map(|one| one.since.as_secs_f64()).fold(f64::INFINITY, f64::min));
         match cause {
-            incident::Cause::LivenessProbe | incident::Cause::StartupProbe => self.explain_probes(chain, id, first),
+            incident::Cause::LivenessProbe | incident::Cause::StartupProbe => {
+                Inquiry { counted: Some(id), ..self.clone() }.explain_probes(chain, id, first);
+            }
             incident::Cause::OutOfMemory => self.explain_memory(chain, id, first),
             incident::Cause::MissingDependency => {
                 let lacked = self.measure.cluster.lacked.0.iter().filter(|(_, (pod, _))| self.is_pod_of(*pod, id));

@@ -145,6 +145,8 @@ impl<'a> Inquiry<'a> {
             (Kind::Refused | Kind::Reset | Kind::Network, _) if self.connection_cause(last).is_some() => {}
             (Kind::Network, _) => self.locate_network_fault(chain, last),
             (kind, Part::Component(id)) => self.explain_component(chain, id, kind),
+            (kind, Part::Service(id))
+                if (is_overload(kind) || kind == Kind::NoBackend) && self.explain_cold_start(chain, id) => {}
             (Kind::Contention, Part::Service(id)) if self.explain_proxy(chain, id) => {}
             (kind, Part::Service(id))
                 if (is_overload(kind) || kind == Kind::SlowServer) && self.explain_warm_up(chain, id) => {}

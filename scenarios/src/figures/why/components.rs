@@ -6,6 +6,7 @@ use std::ops::Range;
 
 use language::validate::nested_use;
 use models::component::{Component, ComponentId};
+use models::reading;
 use models::requests::setback::{DegradationCause, Held, Kind, Part};
 use models::service::ServiceId;
 use models::world::Gauge;
@@ -14,7 +15,7 @@ use sim_core::why::Evidence;
 
 use super::chain::Chain;
 use super::load::FULL;
-use super::{Inquiry, Link, name};
+use super::{CERTAIN, Inquiry, Link, SEEN_MIN, name};
 use crate::figures::mean;
 use crate::figures::reading::over_time;
 use crate::measure::reading::ReadingMeter;
@@ -61,7 +62,43 @@ impl Inquiry<'_> {
             }
             _ => Vec::new(),
         };
-        _ = self.earliest_first(&self.during).iter().any(|part| part.explain_callers(chain, &sites));
+        let has_more_load = self.earliest_first(&self.during).iter().any(|part| part.explain_callers(chain, &sites));
+        if !has_more_load && matches!(component, Component::Lock(_)) {
+            self.explain_round_trips(chain, id);
+        }
+    }
+
+    /// Adds that more requests than before are on their way to a shared lock. Its releases are then delayed too.
+    fn explain_round_trips(&self, chain: &mut Chain, id: ComponentId) {
+        let at = Part::Component(id);
+        let in_transit = |steps: &Range<usize>| {
+            let holders = self.measure.setbacks[steps.clone()].iter().flat_map(|step| &step.holders);
+            let delayed = holders.filter(|(holder, _)| {
+                matches!(holder.held, Held::Place(_))
+                    && holder.kept_by.is_some_and(|cause| cause.kind == Kind::Network && cause.at == at)
+            });
+            delayed.map(|(_, count)| *count as f64).sum::<f64>() / steps.len() as f64
+        };
+        let during = in_transit(&self.during);
+        if during * self.during.len() as f64 >= SEEN_MIN && during > 2.0 * self.before(in_transit) {
+            let claim = format!("round trips to {} take longer than before", name(self.layout, at));
+            let evidence = vec![Evidence::Seen("it stays held until a release reaches it".to_owned())];
+            chain.push(self.finding(Kind::Network.label(), at, claim, evidence), at);
+        }
+    }
+
+    /// Whether a component completes operations in most steps of the period.
+    pub(super) fn responds(&self, id: ComponentId) -> bool {
+        self.measure.components[usize::from(id.0)].iter().any(|meter| {
+            let shows_work = match meter.reading.kind {
+                reading::Kind::Span => true,
+                reading::Kind::Count(_) | reading::Kind::Share => meter.reading.better != Better::Lower,
+                reading::Kind::Level(_) | reading::Kind::Loss(_) => false,
+            };
+            let values = over_time(meter, &self.measure.run.steps);
+            let active = values[self.during.clone()].iter().filter(|value| **value > 0.0).count();
+            shows_work && active as f64 > CERTAIN * self.during.len() as f64
+        })
     }
 
     /// Adds that the holders of a pool or lock wait for more of it.

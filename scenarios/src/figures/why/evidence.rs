@@ -10,6 +10,7 @@ use models::requests::setback::{DegradationCause, Held, Holder, Kind, Part};
 use models::requests::workload::WorkloadId;
 use models::service::ServiceId;
 use models::world::Gauge;
+use sim_core::SimDuration;
 use sim_core::figure::Better;
 use sim_core::why::{Cause, Evidence};
 
@@ -48,10 +49,12 @@ impl Inquiry<'_> {
         let (at, caller) = (versioned(self.layout, setback.at, setback.version), caller(self.layout, setback));
         let is_full =
             matches!(setback.at, Part::Service(of) if is_overload(setback.kind) && self.overloaded(of).is_some());
+        let has_contention = matches!(setback.at, Part::Service(of) if self.service(of).contention > SimDuration::ZERO);
         match setback.kind {
             _ if is_full => format!("{at} is saturated"),
             Kind::Queue | Kind::FullQueue | Kind::Shed => format!("requests queue at {at}"),
-            Kind::Contention => format!("contention slows down requests at {at}"),
+            Kind::Contention if has_contention => format!("contention slows down requests at {at}"),
+            Kind::Contention => format!("requests wait for CPU at {at}"),
             Kind::NoConnection => format!("{at} is at its connection limit"),
             Kind::SlowServer => format!("replicas of {at} are slow"),
             Kind::Paused => format!("replicas of {at} are paused"),
@@ -62,6 +65,9 @@ impl Inquiry<'_> {
             Kind::Error => format!("{at} returns errors"),
             Kind::Wait => format!("requests wait for {at}"),
             Kind::Rejected => format!("{at} rejects requests"),
+            Kind::Network if matches!(setback.at, Part::Component(id) if self.responds(id)) => {
+                format!("{at} is up, but slow to reach")
+            }
             Kind::Network if matches!(setback.at, Part::Component(_)) => format!("{at} is down or hard to reach"),
             Kind::Network => format!("the network between {caller} and {at} delays or drops messages"),
             Kind::Distance => format!("calls from {caller} to {at} cross regions"),
@@ -90,7 +96,7 @@ impl Inquiry<'_> {
                 onset = overloaded.as_ref().map(|steps| steps.start).filter(|step| *step > 0);
                 self.of_overload(id, overloaded)
             }
-            (Kind::NoBackend, Part::Service(id)) => self.of_servers(id, during),
+            (Kind::NoBackend, Part::Service(id)) => self.of_servers(id, during, setback.kind == Kind::NoBackend),
             (Kind::SlowServer | Kind::LongWork | Kind::Expired, Part::Service(id)) => {
                 self.time_each(id, self.overloaded(id).as_ref().unwrap_or(during)).into_iter().collect()
             }
@@ -135,7 +141,7 @@ impl Inquiry<'_> {
         let what = if is_amplified { "first-attempt load" } else { "load" };
         evidence.extend(self.changed(what, "1/s", Better::Lower, steps, |steps| self.first_attempts(id, steps)));
         evidence.extend(self.time_each(id, steps));
-        evidence.extend(self.of_servers(id, steps));
+        evidence.extend(self.of_servers(id, steps, false));
         let rest = steps.end..self.during.end;
         if 3 * rest.len() > self.during.len()
             && self.is_full(id, &rest)
@@ -162,7 +168,10 @@ impl Inquiry<'_> {
         let some = (servers < running)
             .then(|| Evidence::Seen(format!("queues are at {servers} of {running} replicas{place}")));
         let share = self.utilisation(id, &self.during);
-        let busy = share.is_finite().then(|| Evidence::Share { share, of: "of its capacity is in use".to_owned() });
+        // The utilisation is that of the main container, so it says nothing about requests that wait in a proxy.
+        let is_in_proxy = lines.is_empty() && self.service(id).pod.containers.iter().any(|one| one.work.is_some());
+        let busy = (share.is_finite() && !is_in_proxy)
+            .then(|| Evidence::Share { share, of: "of its capacity is in use".to_owned() });
         some.into_iter().chain(busy).collect()
     }
 
@@ -190,15 +199,28 @@ impl Inquiry<'_> {
         (share >= 0.01).then_some(Evidence::Share { share, of }).into_iter().chain(slower).collect()
     }
 
-    /// How many replicas a service has lost, and why no others came.
-    fn of_servers(&self, id: ServiceId, steps: &Range<usize>) -> Vec<Evidence> {
+    /// How many replicas a service has lost, and why no others came. `is_outage` is set if calls found none at all.
+    fn of_servers(&self, id: ServiceId, steps: &Range<usize>, is_outage: bool) -> Vec<Evidence> {
         let running = |steps: &Range<usize>| self.gauge(id, Gauge::Running, steps);
         let fewer = self.changed("mean replica count", "", Better::Higher, steps, running);
         let (desired, ready) = self.desired_and_ready(id, steps);
         let is_short = CHANGED * ready < desired && ready.round() < desired.round();
         let short = is_short.then(|| Evidence::Seen(format!("{ready:.0} of {desired:.0} desired replicas are ready")));
-        let ended = self.of_terminations(id, steps);
-        [fewer.or(short), ended, self.leaderless(ConsensusGroupId::ControlPlane)].into_iter().flatten().collect()
+        // The mean number of ready replicas would contradict an outage that comes and goes.
+        let gaps = (is_outage && ready >= 0.5).then(|| self.time_without_replicas(id, steps)).flatten();
+        let ended = self.of_terminations(id, steps).filter(|_| self.counted != Some(id));
+        let control_plane = self.leaderless(ConsensusGroupId::ControlPlane);
+        [fewer.or(gaps).or(short), ended, control_plane].into_iter().flatten().collect()
+    }
+
+    /// The fraction of `steps` in which a service has no ready replica, if there are such steps.
+    fn time_without_replicas(&self, id: ServiceId, steps: &Range<usize>) -> Option<Evidence> {
+        let is_out = |step: usize| {
+            let (desired, ready) = self.desired_and_ready(id, &(step..step + 1));
+            desired > 0.0 && ready == 0.0
+        };
+        let share = mean(steps.clone().map(|step| f64::from(u8::from(is_out(step)))));
+        (share >= 0.01).then(|| Evidence::Share { share, of: "of the time, none of its replicas is ready".to_owned() })
     }
 
     /// The mean numbers of a service's desired and ready replicas.
@@ -215,7 +237,7 @@ impl Inquiry<'_> {
     }
 
     /// The fraction of the period in which a consensus group has no leader, if that is large.
-    fn leaderless(&self, of: ConsensusGroupId) -> Option<Evidence> {
+    pub(super) fn leaderless(&self, of: ConsensusGroupId) -> Option<Evidence> {
         let log = &self.measure.cluster.leaders.get(&of)?.log.0;
         let (from, to) = (self.time(self.during.start), self.time(self.during.end));
         let at = |index: usize| log.get(index).map_or(to, |(at, _)| at.as_secs_f64().clamp(from, to));

@@ -48,6 +48,13 @@ pub(super) fn site_places(layout: &Layout<'_>) -> Vec<SitePlace> {
     all
 }
 
+/// The store that holds the leader lock of a service's database, if it has `Lease` failover.
+pub(in crate::figures) fn lease_store(layout: &Layout<'_>, id: ServiceId) -> Option<ComponentId> {
+    let (scenario, service) = (layout.scenario, &layout.scenario.services[usize::from(id.0)]);
+    let mut kept = scenario.components.keys().filter(|name| scenario.keeps(service, name));
+    kept.find_map(|name| scenario.division(name)?.elected_by).map(|store| layout.component(store))
+}
+
 impl Inquiry<'_> {
     /// The call sites whose caller and callee satisfy `keep`.
     pub(super) fn sites(&self, keep: &dyn Fn(Caller, ServiceId) -> bool) -> Vec<SiteId> {

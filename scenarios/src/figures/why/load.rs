@@ -181,12 +181,9 @@ impl Inquiry<'_> {
         is_fed.then(|| Metastable { from_s: self.time(steps.start), first_attempts: Some(first(&steps)) })
     }
 
-    /// A crowd or a fault has come and gone, and to the end a service falls further behind, or its load kills its pods.
+    /// Whether a service keeps falling behind, or its load keeps killing its pods, after the trigger has ended.
     fn outlasting(&self, of: ServiceId) -> Option<Metastable> {
-        let usual = self.before(|steps| self.offered(steps));
-        let is_usual =
-            |steps: &Range<usize>| self.offered(steps) <= usual / FULL + 3.0 * (usual / self.seconds(steps)).sqrt();
-        let steps = self.sustained(&is_usual).filter(|_| self.during.end == self.measure.run.steps.len())?;
+        let steps = self.after_trigger()?;
         let running = |steps: &Range<usize>| self.gauge(of, Gauge::Running, steps);
         let is_behind = self.is_full(of, &steps)
             && self.throughput(of, &steps) < FULL * self.demand(of, &steps)
@@ -194,16 +191,24 @@ impl Inquiry<'_> {
         let kills = |(cause, count): &(Cause, f64)| {
             matches!(cause, Cause::OutOfMemory | Cause::LivenessProbe) && *count > 2.0 * self.before(running)
         };
+        let goes_on = is_behind || self.incidents(of, &steps).iter().any(kills);
+        goes_on.then(|| Metastable { from_s: self.time(steps.start), first_attempts: None })
+    }
+
+    /// For an incident that lasts to the end of the run, the steps after the surge or fault that started it has ended.
+    pub(super) fn after_trigger(&self) -> Option<Range<usize>> {
+        let usual = self.before(|steps| self.offered(steps));
+        let is_usual =
+            |steps: &Range<usize>| self.offered(steps) <= usual / FULL + 3.0 * (usual / self.seconds(steps)).sqrt();
+        let steps = self.sustained(&is_usual).filter(|_| self.during.end == self.measure.run.steps.len())?;
         let Measure { chaos, releases, .. } = self.measure;
         let is_earlier = |at: Time| at.as_secs_f64() < self.time(steps.start + 1);
-        // A new version, or whatever people have done, may be what keeps it up.
+        // A new version or an operator action may be what sustains the incident.
         let is_changed =
             releases.log.iter().any(|(at, ..)| is_earlier(*at)) || chaos.deeds.iter().any(|deed| is_earlier(deed.done));
-        let was_set_off = chaos.injections.iter().any(|record| is_earlier(record.begun))
+        let was_triggered = chaos.injections.iter().any(|record| is_earlier(record.begun))
             || (self.during.start.saturating_sub(SMOOTHED)..steps.start).any(|step| !is_usual(&(step..step + 1)));
-        let goes_on = is_behind || self.incidents(of, &steps).iter().any(kills);
-        (goes_on && was_set_off && !is_changed)
-            .then(|| Metastable { from_s: self.time(steps.start), first_attempts: None })
+        (was_triggered && !is_changed).then_some(steps)
     }
 
     /// The longest stretch of the trouble in which no fault is active and this holds, if it is long.

@@ -1,12 +1,14 @@
 //! Explains redelivered and discarded messages of queues and streams.
 
+use std::ops::Range;
+
 use models::component::{Component, ComponentId, Queue, Stream};
 use models::requests::plan::SiteId;
 use models::requests::setback::{Held, Kind, Part};
 use models::service::ServiceId;
 use models::world::Gauge;
 use sim_core::metric;
-use sim_core::why::Evidence;
+use sim_core::why::{Evidence, Metastable};
 
 use super::backlogs::WASTED;
 use super::{Chain, Finding, LOOKBACK, duration};
@@ -174,7 +176,23 @@ impl Inquiry<'_> {
         let slow_poll = self
             .found("poll interval", Part::Component(id), claim)
             .noting(format!("{records} records (max_poll_records) take {}", duration(poll)));
-        symptom.because(slow_poll.or_deeper(trigger))
+        // Any backlog fills the polls, so the traffic that happened to cause the first one is only a trigger.
+        let is_only_busy = trigger.0.chain.split_last().is_some_and(|(root, effects)| {
+            root.kind == "traffic" && effects.iter().all(|effect| effect.at == consumer)
+        });
+        let (mut why, root) = symptom.because(if is_only_busy {
+            slow_poll.with(self.throttling(service).map(|limit| Evidence::Seen(limit.claim))).root()
+        } else {
+            slow_poll.or_deeper(trigger)
+        });
+        let since = self.over(start.during.start.min(self.during.start)..self.measure.run.steps.len());
+        let last_polls = since.step_at(since.time(since.during.end) - 2.0 * poll);
+        let is_endless = |steps: &Range<usize>| {
+            steps.start < last_polls && steps.end > last_polls && expelled[last_polls..].iter().any(|n| *n > 0.0)
+        };
+        let sustained = since.after_trigger().filter(is_endless);
+        why.metastable = sustained.map(|steps| Metastable { from_s: self.time(steps.start), first_attempts: None });
+        (why, root)
     }
 
     pub(super) fn why_discarded(&self, id: ComponentId) -> Chain {
