@@ -78,7 +78,7 @@ fn figures_that_are_not_known() {
     35 |     expect: [(metric: "shop.cots", below: 5)],
        |                       ^^^^^^^^^^^ at expect[0].metric
        |
-       = help: did you mean `shop.cost`? (known: shop.requests, shop.ok, shop.failed, shop.rate, shop.ok_share, shop.latency.mean, shop.latency.p50, shop.latency.p95, shop.latency.p99, shop.latency.p999, shop.attempts, shop.utilisation, shop.cpu, shop.in_service, shop.waiting, shop.wait.mean, shop.wait.p99, shop.replicas.mean, shop.replicas.desired.max, shop.replicas.ready.max, shop.replicas.desired.end, shop.replica_hours, shop.scaled.out, shop.scaled.in, shop.forecast_error, shop.probes.startup.ok, shop.probes.startup.failed, shop.probes.liveness.ok, shop.probes.liveness.failed, shop.probes.readiness.ok, shop.probes.readiness.failed, shop.probes.deep.ok)
+       = help: did you mean `shop.cost`? (known: shop.requests, shop.ok, shop.failed, shop.rate, shop.ok_share, shop.latency.mean, shop.latency.p50, shop.latency.p95, shop.latency.p99, shop.latency.p999, shop.attempts, shop.utilisation, shop.cpu, shop.in_service, shop.waiting, shop.cpu.throttled, shop.cpu.starved, shop.wait.mean, shop.wait.p99, shop.replicas.mean, shop.replicas.desired.max, shop.replicas.ready.max, shop.replicas.desired.end, shop.replica_hours, shop.scaled.out, shop.scaled.in, shop.forecast_error, shop.probes.startup.ok, shop.probes.startup.failed, shop.probes.liveness.ok, shop.probes.liveness.failed, shop.probes.readiness.ok)
 
     error[E007]: shop.replica_hours is only measured over the whole run
       --> shop.ron:35:23
