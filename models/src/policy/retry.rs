@@ -275,6 +275,7 @@ impl Retrying {
     }
 
     /// Retries a retryable outcome if attempts and budget remain, and otherwise delivers it.
+    #[inline(always)]
     fn decide(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome, is_retried: bool) -> Settle {
         call.memo.count += 1;
         let may = is_retried && call.memo.count < self.settings.attempts;

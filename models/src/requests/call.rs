@@ -609,15 +609,20 @@ fn passage<'a>(
     }
 }
 
-/// Sees to what a policy's answer means for others.
-#[inline]
+/// Queues the effects of a policy's decision on other calls, if it has any.
+#[inline(always)]
 fn follow(agenda: &mut VecDeque<Due>, effects: &mut Vec<Effect>, policy: PolicyId) {
     if !effects.is_empty() {
-        agenda.extend(effects.drain(..).map(|effect| match effect {
-            Effect::Frees(call, refused) => Due::Free(call, policy.layer, refused),
-            Effect::Turns(turn) => Due::Turned(policy, turn),
-        }));
+        queue_effects(agenda, effects, policy);
     }
+}
+
+#[inline(never)]
+fn queue_effects(agenda: &mut VecDeque<Due>, effects: &mut Vec<Effect>, policy: PolicyId) {
+    agenda.extend(effects.drain(..).map(|effect| match effect {
+        Effect::Frees(call, refused) => Due::Free(call, policy.layer, refused),
+        Effect::Turns(turn) => Due::Turned(policy, turn),
+    }));
 }
 
 #[inline(always)]
