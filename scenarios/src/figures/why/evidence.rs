@@ -207,7 +207,7 @@ impl Inquiry<'_> {
         let is_short = CHANGED * ready < desired && ready.round() < desired.round();
         let short = is_short.then(|| Evidence::Seen(format!("{ready:.0} of {desired:.0} desired replicas are ready")));
         // The mean number of ready replicas would contradict an outage that comes and goes.
-        let gaps = (is_outage && ready >= 0.5).then(|| self.time_without_replicas(id, steps)).flatten();
+        let gaps = (is_outage && ready > 0.5).then(|| self.time_without_replicas(id, steps)).flatten();
         let ended = self.of_terminations(id, steps).filter(|_| self.counted != Some(id));
         let control_plane = self.leaderless(ConsensusGroupId::ControlPlane);
         [fewer.or(gaps).or(short), ended, control_plane].into_iter().flatten().collect()
