@@ -7,6 +7,8 @@
 //! Limits: a known address does not mean that every request uses it, and other forms of service discovery are not
 //! detected.
 
+use std::collections::BTreeMap;
+
 use crate::kubernetes::is_together;
 use crate::system::{Call, System};
 
@@ -53,6 +55,26 @@ pub(crate) fn calls(addresses: &[Address], known: &[Known], system: &System) -> 
         }
     }
     calls
+}
+
+/// The ports in the addresses, by the names of the caller and the service.
+pub(crate) fn ports(
+    addresses: &[Address],
+    known: &[Known],
+    system: &System,
+) -> BTreeMap<(String, String), Vec<String>> {
+    let mut ports: BTreeMap<(String, String), Vec<String>> = BTreeMap::new();
+    for address in addresses {
+        let namespace = system.workload(&address.from).map_or("", |workload| &workload.namespace);
+        for host in hosts(address) {
+            let Some(service) = find(host, namespace, known) else { continue };
+            let own = ports.entry((address.from.clone(), service.service.clone())).or_default();
+            for rest in address.text.split(&format!("{host}:")).skip(1) {
+                own.push(rest.chars().take_while(char::is_ascii_digit).collect());
+            }
+        }
+    }
+    ports
 }
 
 /// The service that a host's name stands for: `stock`, `stock.shop`, `stock.shop.svc.cluster.local`, or

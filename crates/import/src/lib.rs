@@ -26,6 +26,7 @@
 
 mod addresses;
 mod compose;
+mod connections;
 mod kubernetes;
 mod nginx;
 mod ron;
@@ -164,6 +165,7 @@ pub fn read(files: &[File]) -> Result<System, ImportError> {
     files.iter().filter(has_rules).for_each(|file| rules::follow(file, &mut reading.system));
     let Reading { mut system, addresses, known, .. } = reading;
     system.calls = addresses::calls(&addresses, &known, &system);
+    system.called_ports = addresses::ports(&addresses, &known, &system);
     if system.calls.is_empty() && system.workloads.len() > 1 {
         system.note("", "no calls between services were found in the files");
     }

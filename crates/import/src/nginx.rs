@@ -8,6 +8,7 @@ use std::iter::Peekable;
 use std::str::Chars;
 
 use crate::Reading;
+use crate::connections::{Keepalive, Workers};
 use crate::system::{Limit, Probe, Retries, Route, Server, Service, Share, System, Upstream, Workload};
 use crate::units::seconds;
 use crate::yaml::Wrong;
@@ -32,6 +33,16 @@ pub(crate) fn read(text: &str, reading: &mut Reading) -> Result<(), Wrong> {
     let system = &mut reading.system;
     for upstream in http.named("upstream") {
         system.upstreams.push(read_upstream(upstream, "http")?);
+        system.keepalives.insert(upstream.first(), keepalive(upstream)?);
+    }
+    if let Some(events) = all.find("events") {
+        let processes = match all.find("worker_processes") {
+            Some(directive) if directive.first() == "auto" => None,
+            Some(directive) => Some(directive.count()?.max(1)),
+            None => Some(1),
+        };
+        let connections = events.find("worker_connections").map_or(Ok(512), Directive::count)?.max(1);
+        system.nginx_workers = Some(Workers { processes, connections });
     }
     for server in http.named("server") {
         for location in server.named("location").flat_map(Directive::with_inner_locations) {
@@ -127,6 +138,32 @@ fn read_upstream(directive: &Directive, layer: &'static str) -> Result<Upstream,
     Ok(upstream)
 }
 
+fn keepalive(upstream: &Directive) -> Result<Keepalive, Wrong> {
+    Ok(Keepalive {
+        timeout_seconds: upstream.find("keepalive_timeout").map_or(Ok(60.0), Directive::duration)?,
+        requests: upstream.find("keepalive_requests").map_or(Ok(1_000), Directive::count)?,
+    })
+}
+
+/// Whether a location, with the blocks around it, leaves its upstream connections open. `family` is the prefix of its
+/// directives, such as `proxy`.
+fn can_reuse(blocks: &[&Directive; 3], family: &str) -> bool {
+    let is = |name, value| blocks.iter().find_map(|block| block.find(name)).is_some_and(|one| one.first() == value);
+    // A block inherits headers only if it sets none itself.
+    let headers = blocks.iter().find(|block| block.find("proxy_set_header").is_some());
+    let keeps_open = |header: &Directive| match &header.arguments[..] {
+        [name, value] => name.eq_ignore_ascii_case("connection") && !value.eq_ignore_ascii_case("close"),
+        _ => false,
+    };
+    match family {
+        "proxy" => {
+            is("proxy_http_version", "1.1") && headers.is_some_and(|one| one.named("proxy_set_header").any(keeps_open))
+        }
+        "fastcgi" => is("fastcgi_keep_conn", "on"),
+        other => other == "grpc",
+    }
+}
+
 /// Reads a location that passes requests on; it and the blocks around it, the inner ones first.
 fn pass_on(blocks: &[&Directive; 3], system: &mut System) -> Result<(), Wrong> {
     let [location, server, http] = blocks;
@@ -146,11 +183,7 @@ fn pass_on(blocks: &[&Directive; 3], system: &mut System) -> Result<(), Wrong> {
     let family = pass.name.trim_end_matches("_pass");
     let find = |name: &str| blocks.iter().find_map(|block| block.find(name));
     let setting = |name: &str| find(&format!("{family}_{name}"));
-    let time = |name: &str| -> Result<Option<f64>, Wrong> {
-        let Some(directive) = setting(name) else { return Ok(Some(60.0)) };
-        let wrong = || directive.wrong("expected a duration, such as 5s");
-        Ok(Some(seconds(&directive.first()).ok_or_else(wrong)?))
-    };
+    let time = |name: &str| setting(name).map_or(Ok(60.0), Directive::duration).map(Some);
     let on = setting("next_upstream")
         .map_or_else(|| vec!["error".to_owned(), "timeout".to_owned()], |one| one.arguments.clone());
     let tries = setting("next_upstream_tries").and_then(|one| one.first().parse().ok()).unwrap_or(0);
@@ -165,6 +198,7 @@ fn pass_on(blocks: &[&Directive; 3], system: &mut System) -> Result<(), Wrong> {
         read_timeout_seconds: time("read_timeout")?,
         retries: Some(Retries { attempts: tries, per_try_timeout_seconds: None, on }),
         limit: limit(find("limit_req"), http)?,
+        can_reuse: can_reuse(blocks, family),
         ..Route::default()
     };
     // Pages for errors replace those of the blocks around, all at once.
@@ -209,7 +243,7 @@ fn limit(directive: Option<&Directive>, http: &Directive) -> Result<Option<Limit
     }))
 }
 
-/// Says what nothing comes of, and what is declared for nothing.
+/// Notes the directives that are not imported, and caches that are declared but unused.
 fn left_out(all: &Directive, system: &mut System) {
     let mut names = BTreeSet::new();
     all.visit(&mut |directive| {
@@ -219,8 +253,20 @@ fn left_out(all: &Directive, system: &mut System) {
     if !commercial.is_empty() {
         system.note("nginx", format!("uses directives that require NGINX Plus: {}", commercial.join(", ")));
     }
-    for name in ["include", "limit_conn"].iter().filter(|name| names.contains(**name)) {
+    for name in ["include", "keepalive_time", "limit_conn"].iter().filter(|name| names.contains(**name)) {
         system.note("nginx", format!("the {name} directive is not imported"));
+    }
+    let (mut has_idle_timeout, mut has_stream_timeout) = (false, false);
+    all.visit(&mut |block| has_idle_timeout |= block.name != "upstream" && block.find("keepalive_timeout").is_some());
+    if has_idle_timeout {
+        let advice = "give them a `connection`, and set the proxy's `server.idle_timeout`";
+        system.note("nginx", format!("keepalive_timeout for clients is not imported; {advice}"));
+    }
+    for stream in all.named("stream") {
+        stream.visit(&mut |directive| has_stream_timeout |= directive.name == "proxy_connect_timeout");
+    }
+    if has_stream_timeout {
+        system.note("nginx", "proxy_connect_timeout in a stream block is not imported; set it in `upstreams`");
     }
     let mut delays = BTreeSet::new();
     all.visit(&mut |directive| {
@@ -261,12 +307,6 @@ fn left_out(all: &Directive, system: &mut System) {
                 "the upstream has no servers in the file; they are added at run time through an API",
             );
         }
-        if let Some(idle) = upstream.keepalive {
-            system.note(
-                &upstream.name,
-                format!("keepalive ({idle} idle connections) is not modelled; opening a connection takes no time"),
-            );
-        }
         if upstream.servers.iter().any(|server| server.max_conns > 0) {
             system.note(&upstream.name, "the connection limit per server (max_conns) is not imported");
         }
@@ -284,6 +324,16 @@ impl Directive {
 
     fn first(&self) -> String {
         self.arguments.first().cloned().unwrap_or_default()
+    }
+
+    /// Its first argument as a whole number.
+    fn count(&self) -> Result<u32, Wrong> {
+        self.first().parse().map_err(|_| self.wrong("expected a whole number"))
+    }
+
+    /// Its first argument in seconds.
+    fn duration(&self) -> Result<f64, Wrong> {
+        seconds(&self.first()).ok_or_else(|| self.wrong("expected a duration, such as 5s"))
     }
 
     /// The value of an argument such as `weight=5`.

@@ -7,6 +7,8 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use crate::connections::{Access, Keepalive, MeshPool, Workers};
+
 /// Everything that was found in some files.
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -42,6 +44,15 @@ pub struct System {
     /// The workload that runs nginx.
     #[serde(skip)]
     pub(crate) proxy: Option<String>,
+    /// The ports in the addresses that a workload has of a service, by their names.
+    #[serde(skip)]
+    pub(crate) called_ports: BTreeMap<(String, String), Vec<String>>,
+    /// The limits of the cached connections of each nginx upstream.
+    #[serde(skip)]
+    pub(crate) keepalives: BTreeMap<String, Keepalive>,
+    /// The worker processes of nginx, if the files contain its main configuration.
+    #[serde(skip)]
+    pub(crate) nginx_workers: Option<Workers>,
 }
 
 /// Something that is worth saying, and about what.
@@ -75,6 +86,9 @@ pub struct Workload {
     pub(crate) image: String,
     #[serde(skip)]
     pub(crate) stateful: Option<crate::kubernetes::Stateful>,
+    /// Whether its calls pass through a mesh proxy; `None` if the files do not say.
+    #[serde(skip)]
+    pub(crate) is_meshed: Option<bool>,
     /// How many.
     pub replicas: u32,
     /// How it goes from one version to the next.
@@ -257,6 +271,8 @@ pub struct Service {
     /// What a mesh says of calls to it.
     #[serde(skip)]
     pub(crate) traffic: Traffic,
+    #[serde(skip)]
+    pub(crate) access: Access,
 }
 
 /// A port and where it leads.
@@ -288,6 +304,12 @@ pub(crate) struct Traffic {
     /// Requests under way at once, and in line for that.
     pub(crate) at_once: Option<u32>,
     pub(crate) queue: Option<u32>,
+    /// The limit on connections, which also limits concurrent HTTP/1.1 requests.
+    pub(crate) connections: Option<u32>,
+    pub(crate) pool: MeshPool,
+    pub(crate) warmup_seconds: Option<f64>,
+    /// Whether the service has a DestinationRule.
+    pub(crate) has_rule: bool,
     pub(crate) outliers: Option<Outliers>,
 }
 
@@ -295,6 +317,7 @@ pub(crate) struct Traffic {
 #[derive(Clone, Debug)]
 pub(crate) struct Outliers {
     pub(crate) in_a_row: u32,
+    pub(crate) gateway_errors: Option<u32>,
     pub(crate) interval_seconds: f64,
     pub(crate) ejection_seconds: f64,
     pub(crate) share_max: u32,
@@ -375,6 +398,9 @@ pub struct Route {
     /// How many a second are let through.
     #[serde(skip)]
     pub(crate) limit: Option<Limit>,
+    /// Whether nginx leaves the upstream connection open after a response.
+    #[serde(skip)]
+    pub(crate) can_reuse: bool,
     /// How the proxy asks by itself whether servers are well.
     pub health_check: Option<Probe>,
 }

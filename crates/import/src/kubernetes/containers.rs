@@ -4,6 +4,7 @@
 //! proxy. Otherwise names, images, ports and CPU requests decide. Only well-known proxies are put on the request path.
 
 use super::workload::{container, hook, sleep};
+use crate::connections::is_multiplexed;
 use crate::system::{Container, System, Workload};
 use crate::yaml::{Node, Wrong};
 
@@ -24,6 +25,12 @@ const PROXIES: &[&str] = &[
     "nginx-unprivileged",
     "haproxy",
 ];
+/// Mesh proxies, which also balance the pod's own calls.
+const MESH_PROXIES: &[&str] =
+    &["istio-proxy", "proxyv2", "linkerd-proxy", "consul-dataplane", "kuma-sidecar", "kuma-dp"];
+/// Proxies through which the application reaches a database.
+const EGRESS_PROXIES: &[&str] =
+    &["cloud-sql-proxy", "cloudsql-proxy", "gce-proxy", "alloydb-auth-proxy", "pgbouncer", "proxysql"];
 /// Words in the names of containers and images that assist an application.
 const HELPERS: &[&str] = &[
     "sidecar",
@@ -74,6 +81,8 @@ pub(crate) struct Member {
     pub(crate) pre_stop_seconds: f64,
     /// How long its command sleeps.
     pub(crate) sleep_seconds: Option<f64>,
+    /// The numbers of the ports that are named for gRPC or HTTP/2.
+    pub(crate) multiplexed_ports: Vec<String>,
 }
 
 impl Member {
@@ -83,8 +92,16 @@ impl Member {
         name.and_then(|name| name.split(':').next()).unwrap_or_default()
     }
 
+    fn is_one_of(&self, names: &[&str]) -> bool {
+        names.contains(&self.container.name.as_str()) || names.contains(&self.image_name())
+    }
+
     fn is_known_proxy(&self) -> bool {
-        PROXIES.contains(&self.container.name.as_str()) || PROXIES.contains(&self.image_name())
+        self.is_one_of(PROXIES)
+    }
+
+    pub(super) fn is_mesh_proxy(&self) -> bool {
+        self.is_proxy() && self.is_one_of(MESH_PROXIES)
     }
 
     /// Whether requests pass through it on their way to the main container.
@@ -143,7 +160,14 @@ pub(super) fn members(template: &Node, workload: &str, system: &mut System) -> R
                 format!("the postStart hook of {name}, which delays later containers, is not modelled"),
             );
         }
+        if role == Role::Init && has_loop(node)? {
+            let name = &container.name;
+            let text = format!("the init container {name} waits in a loop; if it waits for a service, add `pod.needs`");
+            system.note(workload, text);
+        }
+        let ports = node.key("ports").items()?.iter().filter(|port| is_multiplexed(&port.key("name").text_or("")));
         members.push(Member {
+            multiplexed_ports: ports.map(|port| port.key("containerPort").text_or("")).collect(),
             container,
             role,
             image: node.key("image").text_or(""),
@@ -175,6 +199,12 @@ pub(super) fn members(template: &Node, workload: &str, system: &mut System) -> R
     Ok(members)
 }
 
+/// Whether the command of a container has a shell loop.
+fn has_loop(container: &Node) -> Result<bool, Wrong> {
+    let arguments = container.key("command").items()?.iter().chain(container.key("args").items()?);
+    Ok(arguments.filter_map(Node::text).flat_map(str::split_whitespace).any(|word| matches!(word, "until" | "while")))
+}
+
 /// Notes what the cluster adds to the pod, or what the model leaves out.
 fn note_omissions(template: &Node, workload: &str, members: &[Member], system: &mut System) {
     let says = |key: &str, value: &str| {
@@ -188,6 +218,18 @@ fn note_omissions(template: &Node, workload: &str, members: &[Member], system: &
             let text = format!("the injected sidecar {mesh} is not in the files; import the output of `{command}`");
             system.note(workload, text);
         }
+    }
+    let is_sidecar = |member: &&Member| matches!(member.role, Role::Sidecar | Role::NativeSidecar);
+    for member in members.iter().filter(is_sidecar).filter(|member| member.is_one_of(EGRESS_PROXIES)) {
+        let mut text = format!(
+            "list the services that are called through the sidecar {} in its `egress`, or those calls do not fail \
+             while it is down",
+            member.container.name
+        );
+        if member.role == Role::Sidecar {
+            text.push_str("; in a rollout, it can exit before the application does, unless it is a native sidecar");
+        }
+        system.note(workload, text);
     }
     if !template.at("spec.resources").is_null() {
         system.note(workload, "pod-level resources are not modelled; only those of containers are imported");

@@ -3,8 +3,9 @@
 use super::workload::time;
 use super::{Object, expose, labels};
 use crate::Reading;
+use crate::connections::MeshPool;
 use crate::system::{Abort, Delay, Outliers, Retries, Route, Share, Subset, Traffic};
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, Value, Wrong};
 
 /// Reads an Ingress: each path is a way in.
 pub(super) fn ingress(object: &Object<'_>, reading: &mut Reading) -> Result<(), Wrong> {
@@ -156,39 +157,91 @@ pub(super) fn destination_rule(object: &Object<'_>, reading: &mut Reading) -> Re
     for subset in subsets.iter().filter(|subset| subset.workloads.is_empty()) {
         system.note(&host, format!("subset {} selects nothing: no pod in these files has its labels", subset.subset));
     }
+    let mut omitted = Vec::new();
+    omissions(spec.key("trafficPolicy"), "", &mut omitted);
+    if spec.key("subsets").items()?.iter().any(|subset| !subset.key("trafficPolicy").is_null()) {
+        omitted.push("the trafficPolicy of subsets".to_owned());
+    }
+    if !omitted.is_empty() {
+        system.note(&host, format!("not imported from the DestinationRule {name}: {}", omitted.join(", ")));
+    }
     let service = &mut system.services[at];
     service.subsets = subsets;
     service.traffic = traffic;
     Ok(())
 }
 
+/// The settings of a `trafficPolicy` that are imported, and `tls`, which does not affect routing.
+const IMPORTED: &[&str] = &[
+    "connectionPool.http.http1MaxPendingRequests",
+    "connectionPool.http.http2MaxRequests",
+    "connectionPool.http.idleTimeout",
+    "connectionPool.http.maxRequestsPerConnection",
+    "connectionPool.tcp.connectTimeout",
+    "connectionPool.tcp.idleTimeout",
+    "connectionPool.tcp.maxConnections",
+    "loadBalancer.consistentHash",
+    "loadBalancer.simple",
+    "loadBalancer.warmup.duration",
+    "loadBalancer.warmupDurationSecs",
+    "outlierDetection.baseEjectionTime",
+    "outlierDetection.consecutive5xxErrors",
+    "outlierDetection.consecutiveErrors",
+    "outlierDetection.consecutiveGatewayErrors",
+    "outlierDetection.interval",
+    "outlierDetection.maxEjectionPercent",
+    "tls",
+];
+
+/// Collects the paths of the settings below `path` that are not imported.
+fn omissions(node: &Node, path: &str, found: &mut Vec<String>) {
+    match &node.value {
+        _ if IMPORTED.contains(&path) => {}
+        Value::Null => {}
+        Value::Map(entries) => {
+            for (key, inner) in entries {
+                omissions(inner, format!("{path}.{key}").trim_start_matches('.'), found);
+            }
+        }
+        Value::Plain(_) | Value::List(_) => found.push(path.to_owned()),
+    }
+}
+
+/// Reads a `trafficPolicy`. Istio treats most settings of zero as unset.
 fn traffic(policy: &Node) -> Result<Traffic, Wrong> {
-    let balancer = policy.key("loadBalancer");
-    let outliers = policy.key("outlierDetection");
+    let count = |node: &Node| node.count().map(|count| count.filter(|count| *count > 0));
+    let seconds = |node: &Node| time(node).map(|seconds| seconds.filter(|seconds| *seconds > 0.0));
+    let (balancing, outliers) = (policy.key("loadBalancer"), policy.key("outlierDetection"));
     let pool = policy.key("connectionPool");
-    let in_a_row = match outliers.key("consecutive5xxErrors").count()? {
-        None => outliers.key("consecutiveErrors").count()?,
-        some => some,
+    let balancer = match balancing.key("simple").text() {
+        Some("ROUND_ROBIN") => Some("RoundRobin()"),
+        Some("RANDOM") => Some("Random()"),
+        Some("LEAST_REQUEST" | "LEAST_CONN") => Some("PowerOfChoices(choices: 2)"),
+        _ if !balancing.key("consistentHash").is_null() => Some("ConsistentHash()"),
+        _ => None,
+    };
+    let warmup = seconds(balancing.at("warmup.duration"))?.or(seconds(balancing.key("warmupDurationSecs"))?);
+    let in_a_row = outliers.key("consecutive5xxErrors").count()?.or(outliers.key("consecutiveErrors").count()?);
+    let detection = Outliers {
+        in_a_row: in_a_row.unwrap_or(5),
+        gateway_errors: count(outliers.key("consecutiveGatewayErrors"))?,
+        interval_seconds: seconds(outliers.key("interval"))?.unwrap_or(10.0),
+        ejection_seconds: seconds(outliers.key("baseEjectionTime"))?.unwrap_or(30.0),
+        share_max: count(outliers.key("maxEjectionPercent"))?.unwrap_or(10),
     };
     Ok(Traffic {
-        balancer: match balancer.key("simple").text() {
-            Some("ROUND_ROBIN") => Some("RoundRobin()"),
-            Some("RANDOM") => Some("Random()"),
-            Some("LEAST_REQUEST" | "LEAST_CONN") => Some("PowerOfChoices(choices: 2)"),
-            _ if !balancer.key("consistentHash").is_null() => Some("ConsistentHash()"),
-            _ => None,
+        balancer,
+        at_once: count(pool.at("http.http2MaxRequests"))?,
+        queue: count(pool.at("http.http1MaxPendingRequests"))?,
+        connections: count(pool.at("tcp.maxConnections"))?,
+        pool: MeshPool {
+            connect_timeout_seconds: seconds(pool.at("tcp.connectTimeout"))?,
+            idle_timeout_seconds: seconds(pool.at("http.idleTimeout"))?.or(seconds(pool.at("tcp.idleTimeout"))?),
+            max_requests: count(pool.at("http.maxRequestsPerConnection"))?,
         },
-        at_once: pool.at("http.http2MaxRequests").count()?.or(pool.at("tcp.maxConnections").count()?),
-        queue: pool.at("http.http1MaxPendingRequests").count()?,
-        outliers: (!outliers.is_null())
-            .then(|| -> Result<Outliers, Wrong> {
-                Ok(Outliers {
-                    in_a_row: in_a_row.unwrap_or(5),
-                    interval_seconds: time(outliers.key("interval"))?.unwrap_or(10.0),
-                    ejection_seconds: time(outliers.key("baseEjectionTime"))?.unwrap_or(30.0),
-                    share_max: outliers.key("maxEjectionPercent").count()?.unwrap_or(10),
-                })
-            })
-            .transpose()?,
+        // Istio applies a warm-up only to round robin and least request.
+        warmup_seconds: warmup.filter(|_| !matches!(balancer, Some("Random()" | "ConsistentHash()"))),
+        has_rule: true,
+        outliers: (!outliers.is_null()).then_some(detection),
     })
 }

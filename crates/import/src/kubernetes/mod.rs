@@ -3,6 +3,7 @@
 //! Objects refer to each other by label and name within a namespace, so all are collected before references are
 //! resolved. Defaults are those of the API server. Secrets are never read, so that they cannot end up in a scenario.
 
+mod access;
 mod containers;
 mod mesh;
 mod rollout;
@@ -89,6 +90,7 @@ pub(crate) fn read(documents: &[(&str, &Node)], reading: &mut Reading) -> Result
             read(object, reading).map_err(|wrong| ImportError::of(object.file, wrong))?;
         }
     }
+    access::inherit_injection(&objects, &mut reading.system.workloads);
     for object in objects.iter().filter(|object| !KINDS.iter().any(|(kinds, _)| kinds.contains(&object.kind()))) {
         *reading.system.ignored_kinds.entry(object.kind().to_owned()).or_default() += 1;
     }
@@ -143,7 +145,9 @@ fn service(object: &Object<'_>, reading: &mut Reading) -> Result<(), Wrong> {
     }
     let host = object.node.at("metadata.name").text_or("");
     reading.known.push(Known { host, namespace, service: name.clone(), workloads: workloads.clone() });
-    system.services.push(Service { name, kind, workloads, ports, ..Service::default() });
+    let mut service = Service { name, kind, workloads, ports, ..Service::default() };
+    service.access = access::access(object, &service, system)?;
+    system.services.push(service);
     Ok(())
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::containers::{Role, members};
+use super::containers::{Member, Role, members};
 use super::{Object, is_together, labels, rollout};
 use crate::Reading;
 use crate::addresses::Address;
@@ -44,6 +44,8 @@ pub(super) fn workload(object: &Object<'_>, reading: &mut Reading) -> Result<(),
         workload.containers.push(member.container.clone());
         workload.pre_stop_seconds = member.pre_stop_seconds.max(workload.pre_stop_seconds);
     }
+    let has_proxy = workload.members.iter().any(Member::is_mesh_proxy);
+    workload.is_meshed = has_proxy.then_some(true).or(super::access::injection(spec.at("template.metadata")));
     workload.image = workload.main_member().map_or_else(String::new, |main| main.image.clone());
     for node in containers.iter().chain(pod.key("initContainers").items()?) {
         addresses(node, &workload, reading)?;
@@ -92,6 +94,7 @@ impl Workload {
             members,
             termination_grace_period_seconds,
             pre_stop_seconds,
+            is_meshed: theirs.is_meshed,
             ..std::mem::take(self)
         };
     }

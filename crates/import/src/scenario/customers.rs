@@ -82,14 +82,16 @@ impl System {
         let policies = self.policies(&crowd.front);
         let is_limited = self.proxy.as_ref() == Some(&crowd.front)
             && self.routes.iter().any(|route| route.limit.as_ref().is_some_and(|limit| limit.per_key));
+        let connection = self.workload_connection(&crowd.front);
         // On a line with hardly anything else the mark cannot be mistaken.
-        let is_short = policies.is_empty() && !targets.has_guess() && !is_limited;
+        let is_short = policies.is_empty() && !targets.has_guess() && !is_limited && connection.is_none();
         let mut inner = vec![targets, field("rate", text(RATE)).guess(!is_short)];
         if is_limited {
             // Each of them has a limit of its own.
             let many = fields("Uniform", vec![field("keys", plain(CUSTOMERS))]);
             inner.push(field("keys", many).guess(true));
         }
+        inner.extend(connection);
         if !policies.is_empty() {
             inner.push(field("policies", list(policies)));
         }

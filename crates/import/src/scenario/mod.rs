@@ -5,6 +5,8 @@
 //! as placeholders marked `// guess`, with values low enough not to overload the system. Notes from the readers become
 //! comments above the affected service.
 
+mod balancing;
+mod connections;
 mod containers;
 mod customers;
 mod release;
@@ -62,8 +64,9 @@ impl System {
     pub fn scenario(&self, name: &str, files: &[&str]) -> String {
         let mut graph = Graph::default();
         let mut services = Vec::new();
+        let zonal = self.zonal();
         for workload in &self.workloads {
-            services.push(self.service_entry(workload, &mut graph));
+            services.push(self.service_entry(workload, zonal.contains(&workload.name), &mut graph));
         }
         if services.is_empty() {
             let steps = map(vec![entry("request", list(vec![work()]))]);
@@ -71,12 +74,9 @@ impl System {
             services.push(entry("app", fields("", vec![field("endpoints", steps)])).comments([comment]));
         }
         let (crowds, customers): (Vec<_>, Vec<_>) = self.customers(&graph).into_iter().unzip();
-        let mut entries = vec![
-            field("name", text(name)),
-            field("duration", text("10min")),
-            field("services", map(services)),
-            field("workloads", map(customers)),
-        ];
+        let mut entries = vec![field("name", text(name)), field("duration", text("10min"))];
+        entries.extend((!zonal.is_empty()).then(balancing::regions));
+        entries.extend([field("services", map(services)), field("workloads", map(customers))]);
         let faults = self.faults();
         if !faults.is_empty() {
             entries.push(field("faults", list(faults)));

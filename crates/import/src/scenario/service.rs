@@ -1,14 +1,20 @@
-//! Writes a workload as a service: its pod template, probes, load balancer and endpoints.
+//! Writes a workload as a service: its pod template, probes and endpoints.
+
+use std::collections::BTreeMap;
 
 use sim_core::{Bytes, Cores};
 
+use super::connections::Client;
 use super::{Graph, amount, number, span, work};
 use crate::ron::{Entry, Ron, element, entry, field, fields, list, map, plain, text};
-use crate::system::{Call, Container, Probe, System, Upstream, Workload};
+use crate::system::{Call, Container, Probe, Route, System, Upstream, Workload};
 
 /// The concurrent requests of a container with a CPU limit: Tomcat's default. Without any bound, an overloaded pod
 /// would spread its CPU over ever more requests, and complete fewer than its limit allows.
 const WORKERS: u32 = 200;
+
+/// The connection settings of a caller, by the called service.
+type Clients = BTreeMap<String, Client>;
 
 impl System {
     /// How many pods there are when the run begins: an autoscaler keeps its minimum.
@@ -17,7 +23,7 @@ impl System {
         workload.replicas.max(least).max(1)
     }
 
-    pub(super) fn service_entry(&self, workload: &Workload, graph: &mut Graph) -> Entry {
+    pub(super) fn service_entry(&self, workload: &Workload, is_zonal: bool, graph: &mut Graph) -> Entry {
         let name = &workload.name;
         let mut comments = self.comments(name);
         if workload.replicas == 0 {
@@ -42,10 +48,18 @@ impl System {
         }
         let limits = workload.main().map(Container::effective_limits).unwrap_or_default();
         let cpu_limit = limits.cpu_millis;
+        let is_nginx = self.proxy.as_ref() == Some(name);
+        if is_nginx {
+            // nginx is event-driven, so only its connections limit the requests in progress.
+            all.push(field("workers", plain("None")));
+            all.extend(self.proxy_server());
+        } else if cpu_limit.is_some() {
+            all.push(field("workers", plain(WORKERS)).guess(true));
+        }
         if let Some(limit) = cpu_limit {
             let cores = (limit / 1e3).ceil().max(1.0);
             let sharing = fields("Sharing", vec![field("cores", plain(cores))]);
-            all.extend([field("workers", plain(WORKERS)).guess(true), field("discipline", sharing)]);
+            all.push(field("discipline", sharing));
         }
         if let Some(limit) = limits.memory_bytes {
             let none = || text("0B");
@@ -59,10 +73,9 @@ impl System {
         all.extend(workload.main().and_then(probes));
         all.extend(super::stateful::stateful(workload));
         all.extend(self.scaling(workload));
-        let is_many = replicas > 1 || self.autoscaler(workload).is_some();
-        all.extend(self.balancing(workload).into_iter().filter(|_| is_many));
+        all.extend(self.balancing(workload, is_zonal, &mut comments));
         all.extend(self.rollout(workload));
-        all.push(field("endpoints", map(self.endpoints(workload, graph, &mut comments))));
+        all.extend(self.endpoints(workload, graph, &mut comments));
         entry(name, fields("", all)).comments(comments)
     }
 
@@ -94,34 +107,14 @@ impl System {
         pod
     }
 
-    /// How calls are spread over its pods, and when one of them is left alone.
-    fn balancing(&self, workload: &Workload) -> Vec<Entry> {
-        let leads_here = |host: &str| self.behind(host, None).iter().any(|(_, name)| *name == workload.name);
-        if let Some(upstream) = self.upstreams.iter().find(|upstream| leads_here(&upstream.name)) {
-            return choice(upstream);
-        }
-        let service = self.services.iter().find(|service| service.workloads.contains(&workload.name));
-        let Some(service) = service.filter(|service| service.kind != "Container") else { return Vec::new() };
-        // Without a mesh kube-proxy draws one for each connection.
-        let mut all = vec![field("balancer", plain(service.traffic.balancer.unwrap_or("Random()")))];
-        if let Some(outliers) = &service.traffic.outliers {
-            let settings = vec![
-                field("in_a_row", plain(outliers.in_a_row)),
-                field("interval", span(outliers.interval_seconds)),
-                field("ejection", span(outliers.ejection_seconds)),
-                field("share_max", text(format!("{}%", outliers.share_max.clamp(1, 100)))),
-            ];
-            all.push(field("outliers", fields("", settings)));
-        }
-        all
-    }
-
-    fn endpoints(&self, workload: &Workload, graph: &mut Graph, comments: &mut Vec<String>) -> Vec<Entry> {
+    /// The fields `upstreams`, if any call has connection settings, and `endpoints`.
+    pub(super) fn endpoints(&self, workload: &Workload, graph: &mut Graph, comments: &mut Vec<String>) -> Vec<Entry> {
         let locations = self.locations(&workload.name);
+        let (mut endpoints, mut clients) = (Vec::new(), Clients::new());
         if locations.is_empty() {
-            return vec![entry("request", list(self.steps(workload, graph, comments)))];
+            endpoints.push(entry("request", list(self.steps(workload, graph, &mut clients, comments))));
         }
-        let mut endpoints = Vec::new();
+        let mut routes: BTreeMap<String, Vec<&Route>> = BTreeMap::new();
         for (name, route) in locations {
             let ways = self.ways_of(route);
             let ways: Vec<_> = ways.into_iter().filter(|(_, to)| graph.add(&workload.name, to)).collect();
@@ -130,12 +123,24 @@ impl System {
             let steps =
                 if ways.is_empty() { vec![work()] } else { vec![element(calls(&ways, &policies, has_default))] };
             endpoints.push(entry(&name, list(steps)));
+            for (_, to) in ways {
+                routes.entry(to).or_default().push(route);
+            }
         }
-        endpoints
+        clients.extend(routes.into_iter().filter_map(|(to, routes)| Some((to, self.proxy_client(&routes)?))));
+        let upstreams: Vec<Entry> = clients.into_iter().map(|(to, client)| client.upstream(&to)).collect();
+        let upstreams = (!upstreams.is_empty()).then(|| field("upstreams", map(upstreams)));
+        upstreams.into_iter().chain([field("endpoints", map(endpoints))]).collect()
     }
 
-    /// Work, and calls of all whose addresses it knows; those that it surely knows first.
-    fn steps(&self, workload: &Workload, graph: &mut Graph, comments: &mut Vec<String>) -> Vec<Entry> {
+    /// Placeholder work, and a call to each service whose address the workload has. Certain calls come first.
+    fn steps(
+        &self,
+        workload: &Workload,
+        graph: &mut Graph,
+        clients: &mut Clients,
+        comments: &mut Vec<String>,
+    ) -> Vec<Entry> {
         let mut steps = vec![work()];
         let own = || self.calls.iter().filter(|call| call.from == workload.name);
         let is_certain = |call: &&Call| call.certainty == "certain";
@@ -151,6 +156,9 @@ impl System {
             } else if ways.iter().all(|(_, name)| graph.add(&workload.name, name)) {
                 let step = element(calls(&ways, &self.policies(to), false)).guess(*certainty == "possible");
                 steps.push(step);
+                if let Some(client) = self.client(workload, to) {
+                    clients.extend(ways.into_iter().map(|(_, name)| (name, client.clone())));
+                }
             } else {
                 comments.push(format!("The call to {to} ({by}) is not imported, because it would create a cycle."));
             }
@@ -203,22 +211,6 @@ fn servers(upstream: &Upstream, comments: &mut Vec<String>) -> Vec<Entry> {
         all.push(field("groups", list(own.iter().map(group).collect())));
     }
     all
-}
-
-/// How nginx chooses among the servers of an upstream, and when it leaves one alone.
-fn choice(upstream: &Upstream) -> Vec<Entry> {
-    let balancer = match upstream.balancer {
-        "least connections" | "least time" => "LeastConnections()",
-        "ip hash" | "hash" | "consistent hash" => "ConsistentHash()",
-        "random" => "Random()",
-        _ => "SmoothWeightedRoundRobin()",
-    };
-    let health = upstream.servers.first().map(|server| {
-        let settings =
-            [field("max_fails", plain(server.max_fails)), field("fail_timeout", span(server.fail_timeout_seconds))];
-        field("health", fields("", settings.into()))
-    });
-    std::iter::once(field("balancer", plain(balancer))).chain(health).collect()
 }
 
 /// The `probes` field of a container, if it has any.

@@ -6,7 +6,7 @@ use crate::system::{Retries, Route, Server, System, Upstream};
 use super::span;
 
 /// An address without its port; brackets hold one of version 6.
-fn host_of(address: &str) -> &str {
+pub(super) fn host_of(address: &str) -> &str {
     match address.rsplit_once(':') {
         Some((host, port)) if port.parse::<u16>().is_ok() => host,
         _ => address,
@@ -23,7 +23,7 @@ impl System {
     }
 
     /// What a mesh does with calls to a host that nothing tells from others.
-    fn mesh_route(&self, host: &str) -> Option<&Route> {
+    pub(super) fn mesh_route(&self, host: &str) -> Option<&Route> {
         let is_it = |route: &&Route| {
             route.by == "VirtualService" && !route.matches && route.hosts.iter().any(|one| one == host)
         };
@@ -84,10 +84,12 @@ impl System {
                 policies.extend(retries.per_try_timeout_seconds.filter(|seconds| *seconds > 0.0).map(timeout));
             }
         }
-        if let Some(traffic) = self.service(host).map(|service| &service.traffic)
-            && let Some(at_once) = traffic.at_once
+        // A limit on connections does not limit requests that share a connection.
+        if let Some(service) = self.service(host)
+            && let Some(at_once) =
+                service.traffic.at_once.or(service.traffic.connections.filter(|_| !service.is_multiplexed()))
         {
-            let queue = traffic.queue.map(|queue| field("queue", plain(queue)));
+            let queue = service.traffic.queue.map(|queue| field("queue", plain(queue)));
             let limits = std::iter::once(field("at_once", plain(at_once))).chain(queue);
             policies.push(element(fields("Bulkhead", limits.collect())));
         }
