@@ -3,8 +3,9 @@
 use models::balance::Locality;
 
 use super::Check;
-use crate::schema::{Service, split_reference, walk};
-use crate::text::Code;
+use super::targets::replicas_max;
+use crate::schema::{Scenario, Service, split_reference, walk};
+use crate::text::{Code, Problem, key};
 
 impl Check<'_> {
     pub(super) fn routing(&mut self, path: &str, service: &Service) {
@@ -72,4 +73,18 @@ impl Check<'_> {
             Ok(_) => {}
         }
     }
+}
+
+/// Returns a warning for each service whose outlier detection can eject no replica. Envoy's and Istio's default limit of
+/// 10% has this effect below ten replicas.
+pub fn blocked_ejections(scenario: &Scenario) -> Vec<Problem> {
+    let warning = |(name, service): (&String, &Service)| {
+        let (most, replicas) = (service.outliers.as_ref()?.share_max, replicas_max(service));
+        (most.fraction() * f64::from(replicas) < 1.0).then(|| {
+            let message = format!("no replica of {name} can be ejected, because {most} of {replicas} is less than one");
+            Problem::new(Code::Unmeasured, format!("services.{}.outliers.share_max", key(name)), message)
+                .help("raise the limit (Istio's `maxEjectionPercent`), for example `share_max: \"50%\"`")
+        })
+    };
+    scenario.services.iter().filter_map(warning).collect()
 }
