@@ -93,6 +93,7 @@ fn warnings_of(Loaded { scenario, inputs, .. }: &Loaded, source: &Source) -> Dia
     found.extend(validate::strict_budgets(scenario));
     found.extend(validate::connection_hazards(scenario));
     found.extend(validate::unused_statuses(scenario));
+    found.extend(validate::blocked_ejections(scenario));
     found.extend(validate::held_releases(scenario));
     found.extend(validate::ignored_min_ready(scenario));
     found.extend(validate::undeclared_egress(scenario));

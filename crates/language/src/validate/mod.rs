@@ -58,6 +58,7 @@ pub use containers::undeclared_egress;
 pub use cycles::deadlocks;
 pub use ineffective::ineffective_faults;
 pub use nesting::{NestedUse, nested_use};
+pub use routing::blocked_ejections;
 pub use stateful::{held_releases, ignored_min_ready};
 pub use statuses::unused_statuses;
 

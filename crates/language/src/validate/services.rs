@@ -2,7 +2,6 @@
 
 use models::scale::Autoscaler;
 
-use super::targets::replicas_max;
 use super::{Check, REPLICAS_MAX};
 use crate::schema::{Group, Service, Step, walk};
 use crate::text::{Code, key};
@@ -29,17 +28,6 @@ impl Check<'_> {
         if let Some(outliers) = &service.outliers {
             let path = format!("{path}.outliers");
             self.model(&path, outliers.validate());
-            let (most, replicas) = (outliers.share_max, replicas_max(service));
-            if most.fraction() * f64::from(replicas) < 1.0 {
-                let message =
-                    format!("{most} of {replicas} replicas is less than one replica, so none could be ejected");
-                self.advise(
-                    Code::InvalidValue,
-                    format!("{path}.share_max"),
-                    message,
-                    "raise the limit, for example `share_max: \"50%\"`",
-                );
-            }
             if service.health.is_some() {
                 self.invalid(&path, "`outliers` and `health` cannot both be set, because both eject backends");
             }
