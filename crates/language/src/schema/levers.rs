@@ -5,6 +5,7 @@
 
 mod connections;
 mod limits;
+mod quorum;
 
 use models::rollout::Rollout;
 use models::traffic::Clients;
@@ -13,7 +14,7 @@ use sim_core::{SimDuration, Time};
 
 use super::stateful::stateful_rollouts;
 use super::steps::{around, more_around};
-use super::{LIMIT_DEFAULT, Monitoring, Scenario, split_reference, walk};
+use super::{LIMIT_DEFAULT, Monitoring, Scenario, Service, split_reference, walk};
 use crate::text::key;
 
 impl Scenario {
@@ -60,6 +61,7 @@ impl Scenario {
         }
         offer("monitoring", "in the trace collector", self.monitoring.iter().flat_map(Monitoring::levers).collect());
         all.extend(self.connection_levers());
+        all.retain(|change| !self.outgrows_budget(change));
         all
     }
 
@@ -76,7 +78,7 @@ impl Scenario {
             let balancers = service.balancer.others().into_iter().map(CandidateChange::of_choice).collect();
             offer(&below("balancer"), &at, self.useful(balancers, name));
             if self.has_cluster() {
-                offer(&below("probes"), &at, service.probes.levers());
+                offer(&below("probes"), &at, probe_changes(service));
                 offer(&below("pod"), &at, service.pod.levers());
             }
             if self.releases.iter().any(|release| release.service == *name) {
@@ -142,6 +144,29 @@ impl Scenario {
         let from = (step * first as u64).saturating_sub(SimDuration::from_secs(60));
         (from > SimDuration::ZERO).then(|| (from, step * (last as u64 + 1)))
     }
+}
+
+/// The candidate changes to the probes of `service`. Those for a slow start come first, so that they win a tie.
+fn probe_changes(service: &Service) -> Vec<CandidateChange> {
+    let (probes, mut changes) = (&service.probes, service.probes.levers());
+    if service.pod.startup.is_none() {
+        return changes;
+    }
+    // A startup probe covers the start, and a liveness probe without an endpoint cannot fail because of load.
+    if probes.liveness.as_ref().is_some_and(|probe| probe.endpoint.is_none()) {
+        changes.retain(|change| change.path != "liveness");
+    }
+    let startup = match &probes.startup {
+        Some(probe) => {
+            let failures = probe.failure_threshold.saturating_mul(10);
+            let about = format!("raise the startup probe's failure threshold to {failures}");
+            Some(CandidateChange::new("startup.failure_threshold", failures, about))
+        }
+        None => probes.liveness.is_some().then(|| {
+            CandidateChange::new("startup", "(period: \"1s\", failure_threshold: 600)", "add a startup probe")
+        }),
+    };
+    startup.into_iter().chain(changes).collect()
 }
 
 /// The candidate changes of `rollout`. A strategy with checks of its own may miss a defect or stall, so it gets the

@@ -105,7 +105,8 @@ impl Criteria {
         };
         let invariants =
             known.iter().filter(|metric| is_invariant(metric)).map(|one| record(plan, one.clone())).collect();
-        for metric in known.iter().filter(|metric| rollouts::is_outcome(metric) || evasion::is_needed(metric)) {
+        let is_needed = |one: &&Metric| rollouts::is_outcome(one) || evasion::is_needed(one) || is_unprocessed(one);
+        for metric in known.iter().filter(is_needed) {
             record(plan, metric.clone());
         }
         let own = scenario.replications as usize;
@@ -234,6 +235,7 @@ impl Criteria {
             let worse = match is_permanent {
                 true => [after.len(), after.len().min(self.own)].into_iter().find(grows),
                 false if self.replaces_bad_requests(bench, point, metric) => None,
+                false if self.uncovers_backlog(bench, point, metric) => None,
                 false => increases(&before, &after).then_some(after.len()),
             };
             reasons.extend(worse.map(|n| Reason::IncreasesHarm(shift(name, metric, &before[..n], &after[..n]))));
@@ -252,6 +254,22 @@ impl Criteria {
         metric == self.metric_of(Harm::DegradedResponses)
             && self.present.contains(&Harm::DegradedResponses)
             && increase(Harm::DegradedResponses) <= -increase(Harm::Requests)
+    }
+
+    /// Whether `metric` is the backlog, and `point` only makes it visible. Constant redeliveries raise a queue's normal
+    /// delay, so the baseline can have more unprocessed messages than `point` and yet no backlog incident.
+    #[inline]
+    fn uncovers_backlog(&self, bench: &Bench<'_>, point: usize, metric: usize) -> bool {
+        let levels = || bench.prepared.plan.metrics.iter().enumerate().filter(|(_, level)| is_unprocessed(level));
+        let increase = |(index, _): (usize, &Metric)| {
+            let (before, after) = bench.paired(point, index);
+            mean(&after) - mean(&before)
+        };
+        let growth = |subject: &str| levels().filter(|(_, level)| level.subject == subject).map(increase).sum::<f64>();
+        metric == self.metric_of(Harm::Backlog)
+            && self.present.contains(&Harm::Redelivery)
+            && !self.present.contains(&Harm::Backlog)
+            && levels().all(|(_, level)| growth(&level.subject) <= 0.0)
     }
 
     /// The result of each check at `point`. The implicit check is listed only if the baseline or `point` fails it.
@@ -274,6 +292,14 @@ impl Criteria {
         };
         explicit.iter().chain(is_violated.then_some(implicit)).map(result).collect()
     }
+}
+
+/// Whether `metric` is the mean number of messages or records at one stage between publication and acknowledgement.
+#[inline]
+fn is_unprocessed(metric: &Metric) -> bool {
+    metric.kind == "component"
+        && metric.unit != "requests"
+        && matches!(metric.name.as_str(), "waiting" | "unacknowledged" | "buffered" | "lag")
 }
 
 /// Whether a quantity that should be low is higher in `after` than in the paired replications `before`.

@@ -4,6 +4,7 @@
 //! therefore large. Some limits bind together, such as partitions and consumers, so a candidate can change several
 //! settings. Whether a limit was reached is not known here: `gameday advise` orders the candidates by the evidence.
 
+use models::amount::Amount;
 use models::component::Component;
 use models::policy::CallPolicy;
 use models::scale::Autoscaler;
@@ -18,6 +19,8 @@ use crate::validate::nested_use;
 const FACTOR: u32 = 4;
 /// A preStop hook that outlasts the deregistration of a pod from a cloud load balancer.
 const PRE_STOP: SimDuration = SimDuration::from_secs(25);
+/// Envoy's default for `consecutive_5xx`.
+const EJECT_AFTER: u32 = 5;
 
 /// Settings that are changed together.
 type Changes = Vec<CandidateChange>;
@@ -29,6 +32,7 @@ impl Scenario {
         let mut all = Vec::new();
         for (name, service) in &self.services {
             all.extend(self.capacity_limits(name, service));
+            all.extend(one_warm_replica(name, service));
             all.extend(self.lifecycle_limits(name, service));
             all.extend(service.container_changes(name));
             for (endpoint, steps) in &service.endpoints {
@@ -52,6 +56,7 @@ impl Scenario {
             all.extend(policy_limits(policies, &format!("bundles.{}", key(name)), &format!("in bundle {name}")));
         }
         all.extend(self.more_nodes().into_iter().map(|change| vec![change]));
+        all.retain(|changes| !changes.iter().any(|change| self.outgrows_budget(change)));
         all
     }
 
@@ -129,8 +134,23 @@ impl Scenario {
         if service.outliers.is_some() {
             all.push(vec![change("outliers", "None", format!("disable outlier detection for {name}"))]);
         }
+        if let Some(outliers) = service.outliers.as_ref().filter(|outliers| outliers.in_a_row == 0) {
+            let about = format!("eject replicas of {name} after {EJECT_AFTER} consecutive 5xx errors");
+            let mut changes = vec![change("outliers.in_a_row", &EJECT_AFTER.to_string(), about)];
+            // Gateway errors are 5xx errors too, so their own threshold is valid only if it is lower.
+            if outliers.gateway_errors >= Some(EJECT_AFTER) {
+                changes.push(change(
+                    "outliers.gateway_errors",
+                    "None",
+                    "remove the gateway error threshold".to_owned(),
+                ));
+            }
+            all.push(changes);
+        }
         if service.budget.is_some() {
-            for (value, amount) in [("1", "1 replica"), ("\"50%\"", "50% of the replicas")] {
+            let budgets =
+                [(Amount::Count(1), "1", "1 replica"), (Amount::Percent(50), "\"50%\"", "50% of the replicas")];
+            for (_, value, amount) in budgets.into_iter().filter(|(most, ..)| !service.could_lose_majority(*most)) {
                 let about = format!("let drains evict {amount} of {name}");
                 all.push(vec![change("budget", &format!("MaxUnavailable({value})"), about)]);
             }
@@ -215,6 +235,17 @@ impl Scenario {
             })
             .collect()
     }
+}
+
+/// Stops a service from scaling to zero, which avoids its cold starts.
+fn one_warm_replica(name: &str, service: &Service) -> Option<Changes> {
+    service.autoscaler.limits().filter(|limits| limits.min == 0)?;
+    let mut changes = vec![CandidateChange::new("min", 1, format!("keep at least 1 replica of {name}"))];
+    // A retention period is valid only with a minimum of 0.
+    if matches!(&service.autoscaler, Autoscaler::Kpa(kpa) if kpa.retention > SimDuration::ZERO) {
+        changes.push(CandidateChange::new("retention", "0s", "remove its retention period"));
+    }
+    Some(changes.into_iter().map(|change| change.below(&format!("services.{}.autoscaler", key(name)))).collect())
 }
 
 /// Multiplies the replica count of a service, or the maximum of its autoscaler, by `factor`.
