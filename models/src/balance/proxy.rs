@@ -72,7 +72,7 @@ impl Proxy {
         refuse!(
             self.maxconn.is_none() && self.hold != Some(true) && self.queue_timeout != Proxy::default().queue_timeout,
             "queue_timeout",
-            "requires `maxconn` or `hold`"
+            "has no effect unless `maxconn` is set or `hold` is true"
         );
         refuse!(self.queue_timeout == SimDuration::ZERO, "queue_timeout", "must be longer than 0s");
         let Some(Checks { inter, fall, rise }) = self.check else { return Ok(()) };

@@ -75,6 +75,10 @@ impl Settings for Lock {
     forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
+        // A second holder would break the mutual exclusion, and the simulation would show no harm.
+        if self.holders == 1 {
+            return Vec::new();
+        }
         let holders = self.holders.saturating_mul(2);
         vec![CandidateChange::new("holders", holders, format!("{holders} concurrent lock holders"))]
     }

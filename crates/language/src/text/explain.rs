@@ -189,6 +189,9 @@ impl Scene<'_> {
             let raw = &self.outline.text[key.clone()];
             let mistake = self.mistake(Code::WrongType, format!("expected {expected}, found the key {raw}"));
             let mistake = Problem { span: Some(key), ..mistake };
+            if let Some(variant) = self.variant_around_field() {
+                return mistake.help(format!("omit the field name: write {variant}({})", self.raw()));
+            }
             return if expected == TEXT { mistake.help(format!("write {}", quoted(raw))) } else { mistake };
         }
         let raw = self.raw();
@@ -205,6 +208,14 @@ impl Scene<'_> {
             _ => None,
         };
         mistake
+    }
+
+    /// The name of the variant whose only field is at the path, such as `Lease` in `Lease(store: "etcd")`.
+    fn variant_around_field(&self) -> Option<&str> {
+        let (parent, _) = self.outline.follow(&self.parent().0);
+        let Kind::Group(group) = &parent.node.kind else { return None };
+        let has_one_field = matches!(&group.body, Body::Struct(fields) if fields.len() == 1);
+        (has_one_field && !group.name.is_empty()).then(|| &self.outline.text[group.name.clone()])
     }
 
     /// Something stands where a field or variant name should.

@@ -274,6 +274,12 @@ impl Settings for Cache {
             levers.push(CandidateChange::new("stale_if_error", "\"10min\"", "stale responses on error"));
         }
         levers.extend(self.eviction.others().into_iter().map(|lever| lever.below("eviction")));
+        let current = self.timeout.unwrap_or(TIMEOUT);
+        let shorter = [100, 20].map(SimDuration::from_millis).into_iter().find(|timeout| *timeout < current);
+        if let Some(timeout) = shorter.filter(|_| self.shared) {
+            let about = format!("set the cache timeout to {timeout}");
+            levers.push(CandidateChange::new("timeout", format!("\"{timeout}\""), about));
+        }
         levers
     }
 

@@ -115,5 +115,5 @@ fn invalid_settings_are_rejected() {
         assert_rejected("from-zero", &[&format!("services.fn.autoscaler=Kpa({settings})")], message);
     }
     let unused = ["services.fn.proxy.maxconn=None", "services.fn.proxy.hold=false"];
-    assert_rejected("from-zero", &unused, "requires `maxconn` or `hold`");
+    assert_rejected("from-zero", &unused, "has no effect unless `maxconn` is set or `hold` is true");
 }
