@@ -224,6 +224,7 @@ impl Settings for Retry {
         let wider = [
             (ErrorDetail::Reset, ErrorClass::NoResponse, "also retry calls that get no response"),
             (ErrorDetail::Status(503), ErrorClass::Status(503), "also retry responses with status 503"),
+            (ErrorDetail::Status(500), ErrorClass::ServerError, "also retry responses with any 5xx status"),
         ];
         for (_, class, about) in wider.into_iter().filter(|(detail, ..)| !self.retry_on.is_empty() && !covers(*detail))
         {

@@ -140,7 +140,10 @@ impl PodContainer {
             let limit = Bytes::new(limit.count().saturating_mul(FACTOR));
             offer("memory_limit", format!("\"{limit}\""), format!("raise the memory limit of {title} to {limit}"));
         }
-        if self.probes.liveness.is_some() {
+        if self.probes.liveness.is_some() && self.startup.is_some() && self.probes.startup.is_none() {
+            let probe = "(period: \"1s\", failure_threshold: 600)".to_owned();
+            offer("probes.startup", probe, format!("add a startup probe to {title}"));
+        } else if self.probes.liveness.is_some() {
             offer("probes.liveness", "None".to_owned(), format!("remove the liveness probe of {title}"));
         }
         if self.work.is_some() || !self.egress.is_empty() {

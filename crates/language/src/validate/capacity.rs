@@ -65,6 +65,7 @@ pub fn overloads(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     saturated
         .chain(poll_loops::warnings(scenario, &polling))
         .chain(super::containers::warnings(scenario, inputs, &peaks))
+        .chain(super::millicores::warnings(scenario))
         .collect()
 }
 

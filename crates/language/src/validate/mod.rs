@@ -19,6 +19,7 @@ mod cycles;
 mod expect;
 mod faults;
 mod ineffective;
+mod millicores;
 mod monitoring;
 mod nesting;
 mod nodes;
