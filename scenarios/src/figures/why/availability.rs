@@ -46,7 +46,9 @@ impl Inquiry<'_> {
             || is_main(self.replicas(id, |states| states.lost)) && self.explain_lost_nodes(chain, id)
             || self.explain_scale_in(chain, id)
             || !is_pending && self.explain_rollout(chain, id);
-        if let Some(blocking) = self.blocking_container(id).filter(|_| is_explained && chain.part() == at) {
+        // The surge pods of a rollout also wait for their containers, but no request depends on them.
+        let lacks_pods = is_explained && chain.part() == at && self.serving(id, &self.during) < 0.5;
+        if let Some(blocking) = self.blocking_container(id).filter(|_| lacks_pods) {
             chain.root().evidence.push(Evidence::Seen(blocking.claim));
         }
         is_pending || is_explained || lacks_only_primary
