@@ -57,6 +57,16 @@ pub(crate) fn calls(addresses: &[Address], known: &[Known], system: &System) -> 
     calls
 }
 
+/// Records the services whose addresses each database proxy has.
+pub(crate) fn egress(known: &[Known], system: &mut System) {
+    for workload in 0..system.workloads.len() {
+        for member in 0..system.workloads[workload].members.len() {
+            let found = calls(&system.workloads[workload].members[member].addresses, known, system);
+            system.workloads[workload].members[member].egress = found.into_iter().map(|call| call.to).collect();
+        }
+    }
+}
+
 /// The ports in the addresses, by the names of the caller and the service.
 pub(crate) fn ports(
     addresses: &[Address],

@@ -165,6 +165,7 @@ pub fn read(files: &[File]) -> Result<System, ImportError> {
     files.iter().filter(has_rules).for_each(|file| rules::follow(file, &mut reading.system));
     let Reading { mut system, addresses, known, .. } = reading;
     system.calls = addresses::calls(&addresses, &known, &system);
+    addresses::egress(&known, &mut system);
     system.called_ports = addresses::ports(&addresses, &known, &system);
     if system.calls.is_empty() && system.workloads.len() > 1 {
         system.note("", "no calls between services were found in the files");

@@ -227,6 +227,14 @@ fn an_egress_sidecar_and_a_waiting_init_container_are_reported() {
     let containers = "initContainers: [{ name: wait, command: [sh, -c, 'until nc -z db 5432; do sleep 1; done'] }],
         containers: [{ name: sql, image: 'gcr.io/cloud-sql-connectors/cloud-sql-proxy:2' }, ";
     let text = manifests(&[&web("").replace("containers: [", containers)]);
-    assert_notes(&text, "through the sidecar sql");
+    assert!(is_guess(&text, "egress: []"), "{text}");
+    assert!(load(&text, &[]).scenario.services["web"].pod.containers[1].egress.is_empty());
     assert_notes(&text, "init container wait waits in a loop");
+}
+
+#[test]
+fn a_database_proxy_carries_the_calls_to_the_service_whose_address_it_has() {
+    let web = web("").replace("containers: [{ name: web,", "containers: [{ name: web }, { name: pgbouncer,");
+    let scenario = load(&manifests(&[&web, &api(HTTP)]), &[]).scenario;
+    assert_eq!(scenario.services["web"].pod.containers[0].egress, ["api"]);
 }

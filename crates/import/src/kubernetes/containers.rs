@@ -4,6 +4,7 @@
 //! proxy. Otherwise names, images, ports and CPU requests decide. Only well-known proxies are put on the request path.
 
 use super::workload::{container, hook, sleep};
+use crate::addresses::Address;
 use crate::connections::is_multiplexed;
 use crate::system::{Container, System, Workload};
 use crate::yaml::{Node, Wrong};
@@ -83,6 +84,10 @@ pub(crate) struct Member {
     pub(crate) sleep_seconds: Option<f64>,
     /// The numbers of the ports that are named for gRPC or HTTP/2.
     pub(crate) multiplexed_ports: Vec<String>,
+    /// The variables and arguments of a database proxy, which can name the services behind it.
+    pub(crate) addresses: Vec<Address>,
+    /// The Services that the application calls through it.
+    pub(crate) egress: Vec<String>,
 }
 
 impl Member {
@@ -98,6 +103,11 @@ impl Member {
 
     fn is_known_proxy(&self) -> bool {
         self.is_one_of(PROXIES)
+    }
+
+    /// Whether it is a sidecar through which the application reaches a database.
+    pub(crate) fn is_egress_proxy(&self) -> bool {
+        matches!(self.role, Role::Sidecar | Role::NativeSidecar) && self.is_one_of(EGRESS_PROXIES)
     }
 
     pub(super) fn is_mesh_proxy(&self) -> bool {
@@ -167,6 +177,8 @@ pub(super) fn members(template: &Node, workload: &str, system: &mut System) -> R
         }
         let ports = node.key("ports").items()?.iter().filter(|port| is_multiplexed(&port.key("name").text_or("")));
         members.push(Member {
+            addresses: Vec::new(),
+            egress: Vec::new(),
             multiplexed_ports: ports.map(|port| port.key("containerPort").text_or("")).collect(),
             container,
             role,
@@ -218,18 +230,6 @@ fn note_omissions(template: &Node, workload: &str, members: &[Member], system: &
             let text = format!("the injected sidecar {mesh} is not in the files; import the output of `{command}`");
             system.note(workload, text);
         }
-    }
-    let is_sidecar = |member: &&Member| matches!(member.role, Role::Sidecar | Role::NativeSidecar);
-    for member in members.iter().filter(is_sidecar).filter(|member| member.is_one_of(EGRESS_PROXIES)) {
-        let mut text = format!(
-            "list the services that are called through the sidecar {} in its `egress`, or those calls do not fail \
-             while it is down",
-            member.container.name
-        );
-        if member.role == Role::Sidecar {
-            text.push_str("; in a rollout, it can exit before the application does, unless it is a native sidecar");
-        }
-        system.note(workload, text);
     }
     if !template.at("spec.resources").is_null() {
         system.note(workload, "pod-level resources are not modelled; only those of containers are imported");

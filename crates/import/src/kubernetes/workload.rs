@@ -48,7 +48,12 @@ pub(super) fn workload(object: &Object<'_>, reading: &mut Reading) -> Result<(),
     workload.is_meshed = has_proxy.then_some(true).or(super::access::injection(spec.at("template.metadata")));
     workload.image = workload.main_member().map_or_else(String::new, |main| main.image.clone());
     for node in containers.iter().chain(pod.key("initContainers").items()?) {
+        let first = reading.addresses.len();
         addresses(node, &workload, reading)?;
+        let is_it = |member: &&mut Member| node.key("name").text() == Some(member.container.name.as_str());
+        if let Some(member) = workload.members.iter_mut().find(is_it).filter(|member| member.is_egress_proxy()) {
+            member.addresses = reading.addresses[first..].to_vec();
+        }
     }
     let system = &mut reading.system;
     if workload.main().is_some_and(|main| !main.has_request("cpu")) {

@@ -13,10 +13,14 @@ const INIT_SECONDS: f64 = 1.0;
 /// Istio's default `terminationDrainDuration`.
 const ISTIO_DRAIN_SECONDS: f64 = 5.0;
 
+/// Returns the services behind a host that the workload calls.
+type Callees<'a> = &'a dyn Fn(&str) -> Vec<String>;
+
 /// The fields `name` and `containers` of a pod. `is_named` says that something refers to its main container.
-pub(super) fn containers(workload: &Workload, is_named: bool) -> Vec<Entry> {
+pub(super) fn containers(workload: &Workload, is_named: bool, callees: Callees<'_>) -> Vec<Entry> {
     let Some(main) = workload.main_member().map(|main| main.container.name.as_str()) else { return Vec::new() };
-    let others: Vec<Entry> = workload.members.iter().filter(|one| one.role != Role::Main).map(container).collect();
+    let others: Vec<Entry> =
+        workload.members.iter().filter(|one| one.role != Role::Main).map(|one| container(one, callees)).collect();
     let is_default =
         main == workload.name && main.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '-');
     let has_name = (is_named || !others.is_empty()) && !is_default && !main.is_empty();
@@ -35,7 +39,7 @@ pub(super) fn name(name: &str) -> Ron {
     text(name.replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_', "-"))
 }
 
-fn container(member: &Member) -> Entry {
+fn container(member: &Member, callees: Callees<'_>) -> Entry {
     let container = &member.container;
     let mut all = vec![field("name", name(&container.name))];
     match member.role {
@@ -55,6 +59,13 @@ fn container(member: &Member) -> Entry {
     }
     all.extend(member.is_proxy().then(|| field("work", text(PROXY_WORK)).guess(true)));
     all.extend(probes(container));
+    let egress: Vec<Entry> = member.egress.iter().flat_map(|host| callees(host)).map(|to| element(text(to))).collect();
+    if member.is_egress_proxy() {
+        let comment = "List the services that are called through this proxy. Otherwise, calls succeed while it is down, \
+                       as when it exits before the application in a rollout.";
+        let is_unknown = egress.is_empty();
+        all.push(field("egress", list(egress)).comments(is_unknown.then(|| comment.to_owned())).guess(is_unknown));
+    }
     if member.is_istio() && member.role == Role::Sidecar {
         let comment = "Istio's proxy serves for its terminationDrainDuration after SIGTERM, and then exits.".to_owned();
         all.push(

@@ -66,7 +66,8 @@ impl System {
             let memory = vec![field("base", none()), field("per_request", none()), field("limit", bytes(limit))];
             all.push(field("memory", fields("", memory)));
         }
-        let pod = self.pod(workload, cpu_limit);
+        let endpoints = self.endpoints(workload, graph, &mut comments);
+        let pod = self.pod(workload, cpu_limit, graph);
         if !pod.is_empty() {
             all.push(field("pod", fields("", pod)));
         }
@@ -75,11 +76,11 @@ impl System {
         all.extend(self.scaling(workload));
         all.extend(self.balancing(workload, is_zonal, &mut comments));
         all.extend(self.rollout(workload));
-        all.extend(self.endpoints(workload, graph, &mut comments));
+        all.extend(endpoints);
         entry(name, fields("", all)).comments(comments)
     }
 
-    fn pod(&self, workload: &Workload, cpu_limit: Option<f64>) -> Vec<Entry> {
+    fn pod(&self, workload: &Workload, cpu_limit: Option<f64>, graph: &Graph) -> Vec<Entry> {
         let requests = workload.main().map(|main| main.requests).unwrap_or_default();
         let mut pod = Vec::new();
         pod.extend(requests.cpu_millis.map(|millis| field("cpu", cores(millis))));
@@ -103,7 +104,11 @@ impl System {
             pod.push(field("termination", fields("", termination)));
         }
         let is_named = self.metrics(workload).iter().any(|(_, container)| container.is_some());
-        pod.extend(super::containers::containers(workload, is_named));
+        let is_called = |name: &String| graph.calls.get(&workload.name).is_some_and(|called| called.contains(name));
+        let callees = |host: &str| -> Vec<String> {
+            self.ways(host).into_iter().map(|(_, name)| name).filter(is_called).collect()
+        };
+        pod.extend(super::containers::containers(workload, is_named, &callees));
         pod
     }
 
