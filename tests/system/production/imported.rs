@@ -61,14 +61,14 @@ fn upstream(text: &str, caller: &str) -> Option<ClientConnections> {
     load(text, &[]).scenario.services[caller].upstreams.get("api").copied()
 }
 
-/// The verdict if each pod of `api` can serve 10 req/s, and 30 req/s arrive.
+/// The verdict if each pod of `api` can serve 20 req/s, and 60 req/s arrive.
 fn verdict(text: &str) -> Verdict {
     let overrides = [
         "duration=1min",
         "services.web.workers=None",
         "services.api.workers=1",
-        r#"services.api.endpoints.request=[Work("100ms")]"#,
-        "workloads.customers.rate=30/s",
+        r#"services.api.endpoints.request=[Work("50ms")]"#,
+        "workloads.customers.rate=60/s",
     ];
     support::simulate(&load(text, &overrides)).checks[0].verdict
 }
