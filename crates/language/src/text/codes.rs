@@ -51,7 +51,8 @@ pub enum Code {
     Guess = 20,
     /// Something is not simulated: a metric that a rule queries, an Alertmanager setting, or the effect of a fault on
     /// its target. Or a default is more optimistic than the named product, as for a proxy that holds requests or a
-    /// stream consumer with several threads. This is a warning; the rest of the scenario still works.
+    /// stream consumer with several threads. Or a setting has no effect or an implausible value. This is a warning; the
+    /// rest of the scenario still works.
     Unmeasured = 21,
 }
 
