@@ -93,8 +93,9 @@ fn evidence(evidence: &Evidence) -> String {
     }
 }
 
+/// A whole percentage, unless that would show a small share as 0%.
 fn percent(share: f64) -> String {
-    format!("{:.0}%", 100.0 * share)
+    if share > 0.0 && share <= 0.005 { words::percent(100.0 * share) } else { format!("{:.0}%", 100.0 * share) }
 }
 
 /// A request rate: "1,600 req/s".

@@ -81,7 +81,8 @@ impl Inquiry<'_> {
             return false;
         }
         let at = Part::Service(other);
-        let claim = format!("{} is a noisy neighbour on those nodes", name(self.layout, at));
+        let claim =
+            format!("{} is a noisy neighbour of {}", name(self.layout, at), name(self.layout, Part::Service(id)));
         let usual = if before.is_finite() { format!(", up from {before:.1}") } else { String::new() };
         let evidence = vec![Evidence::Seen(format!("it uses {during:.1} cores{usual}"))];
         if chain.push(self.finding("noisy neighbour", at, claim, evidence), at) && !self.explain_warm_up(chain, other) {

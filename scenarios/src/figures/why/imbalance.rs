@@ -97,7 +97,7 @@ impl Inquiry<'_> {
         }
         // Workloads have no zone.
         let locality = service.routing.locality.filter(|_| matches!(caller, Caller::Service(_)))?;
-        let claim = format!("same-zone routing keeps calls from {from} on the replicas of {to} in its own zones");
+        let claim = format!("same-zone routing keeps calls from {from} on the replicas of {to} in the caller's zone");
         let evidence = vec![Evidence::Seen(format!("`{locality:?}` ignores their load"))];
         Some(Cause { is_certain, ..self.finding("same-zone routing", at, claim, evidence) })
     }
