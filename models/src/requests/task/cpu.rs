@@ -1,0 +1,89 @@
+//! Runs the CPU work of tasks, on a worker's own core or through the scheduler of their node.
+
+use sim_core::SimDuration;
+use sim_core::sim::Cx;
+
+use crate::cpu::{CgroupId, Job};
+use crate::ids::{ReplicaId, TaskId};
+use crate::kubernetes::cluster::{Container, MAIN, PodEvent};
+use crate::requests::setback::{Kind, WaitOrFailure};
+use crate::world::{Event, World};
+
+impl World {
+    /// Starts a piece of CPU work that takes `usual` on a healthy, idle replica.
+    #[inline]
+    pub(super) fn work(&mut self, cx: &mut Cx<'_, World>, id: TaskId, usual: SimDuration) {
+        let task = &mut self.requests.tasks[id];
+        let (replica, service) = self.servers.with_service(task.replica);
+        let crowded = usual + service.settings.contention * u64::from(replica.busy - 1);
+        let work = if replica.settings.speed == 1.0 { crowded } else { crowded.scale(1.0 / replica.settings.speed) };
+        let work = match replica.settings.defects {
+            None => work,
+            Some(defects) => self.cluster[defects].under_load(work, replica.held()),
+        };
+        let (of, cgroup) = (task.replica, replica.cgroup);
+        task.working = cgroup.is_none();
+        if task.working {
+            replica.working.rise(cx.now);
+            service.levels.working.rise(cx.now);
+        }
+        let is_warming_up = replica.warming_since.is_some();
+        let work = if is_warming_up { self.servers.while_warming_up(cx.now, of, work) } else { work };
+        match cgroup {
+            None => _ = cx.after(work, Event::Step(id)),
+            Some(cgroup) => self.start_thread(cx, id, cgroup, work),
+        }
+        self.note_longer(id, Kind::Contention, usual, crowded);
+        self.note_longer(id, Kind::SlowServer, crowded, work);
+    }
+
+    /// Gives a task's CPU work to the scheduler of its node.
+    #[inline(never)]
+    pub(super) fn start_thread(&mut self, cx: &mut Cx<'_, World>, id: TaskId, cgroup: CgroupId, work: SimDuration) {
+        self.servers.start_job(cx, cgroup, Job::Task(id), work);
+        self.note_delayed_threads();
+    }
+
+    #[inline(always)]
+    fn note_delayed_threads(&mut self) {
+        while let Some((task, on_time)) = self.servers.cpus.pop_delayed() {
+            self.note(task, WaitOrFailure::Wait(Kind::Contention, on_time), None);
+        }
+    }
+
+    /// Handles the CPU timer of a replica's node, and continues the task or start-up whose work has ended.
+    #[inline(never)]
+    pub(crate) fn share(&mut self, cx: &mut Cx<'_, World>, of: ReplicaId) {
+        let job = self.servers.finish_job(cx, of);
+        self.note_delayed_threads();
+        match job {
+            Some(Job::Task(id)) => {
+                self.requests.tasks[id].at += 1;
+                self.requests.note_running(cx.now, id);
+                if !(self.fast_path && self.finish_fast_path(cx, id, false)) {
+                    self.run(cx, id);
+                }
+            }
+            Some(Job::Startup { is_last: true }) => {
+                // A container that is being stopped never listens.
+                if let Some(pod) = self.servers[of].pod
+                    && self.cluster[pod].container() == Container::Running
+                {
+                    self.cluster.schedule_container(cx, pod, MAIN, SimDuration::ZERO, PodEvent::Listen);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Handles the CPU timer of a node when the control group of a sidecar is due.
+    pub(crate) fn share_with_sidecar(&mut self, cx: &mut Cx<'_, World>, token: u64) {
+        let (cgroup, of) = self.servers.cpus.due_sidecar(token);
+        let (_, job) = self.servers.cpus.finish(cx.now, cgroup);
+        self.servers.reschedule_and_wake(cx, cgroup);
+        self.note_delayed_threads();
+        if let Some(Job::Sidecar(container, job)) = job {
+            self.sidecar_job_done(cx, of, container, job);
+        }
+    }
+}
