@@ -19,9 +19,9 @@ mod skip;
 /// A world, two lengths in milliseconds, and the instructions that a request took when this was last changed.
 const RECORDED: [(&str, [u64; 2], u64); 5] = [
     ("fleet", [100, 300], 2_830),
-    ("fleet-guarded", [100, 300], 4_550),
+    ("fleet-guarded", [100, 300], 4_490),
     ("fleet-apart", [100, 300], 3_610),
-    ("fleet-limited", [100, 300], 3_600),
+    ("fleet-limited", [100, 300], 3_640),
     ("worldcup98", [20_000, 60_000], 3_210),
 ];
 

@@ -186,7 +186,7 @@ fn a_run_warns_about_a_fault_that_cannot_affect_its_target() {
     for command in [
         &["advise", "s.ron", "--runs", "4"][..],
         &["search", "s.ron", "--runs", "1"],
-        &["sweep", "s.ron", "--vary", "services.worker.replicas=2,3", "--reps", "2"],
+        &["sweep", "s.ron", "--param", "services.worker.replicas=2,3", "--reps", "2"],
     ] {
         let (_, said) = scratch.say(&[command, &["--set", "duration=1min", "--set", &fault]].concat());
         assert_eq!(said.matches("warning: DiskStress has no effect").count(), 1, "{said}");
