@@ -1,8 +1,8 @@
 //! Connections: HTTP/1.1 keep-alive, HTTP/2 and gRPC channels, the connections of pools, and persistent clients.
 //!
-//! One table holds every connection, whoever owns it. A *channel* is what one client process keeps for one service. Its
-//! connections form *groups*: one for the whole service with L4 balancing, and one per replica with L7 balancing. A call
-//! occupies one *stream* of a connection, and an HTTP/1.1 connection has a single stream.
+//! One table holds the connections of channels, pools and persistent clients. A *channel* is the set of connections
+//! from one client process to one service. They form *groups*: one for the whole service with L4 balancing, and one per
+//! replica with L7 balancing. A call occupies one *stream* of a connection, and HTTP/1.1 has a single stream.
 //!
 //! The rules follow gRFCs A6 (transparent retry), A9 (maximum age, idle time) and A62 (failing fast), grpc-go's backoff
 //! and DNS resolver, Envoy's connection pools, and nginx's upstream keepalive module and `ngx_drain_connections`. This

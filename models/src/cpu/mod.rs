@@ -235,7 +235,7 @@ impl Cpus {
         (CgroupId { slot, ..id }, scheduler.change(now, slot).pop_finished())
     }
 
-    /// Divides the cores of a node anew after a change of one group, reports the usage of each replica that is
+    /// Reallocates a node's cores after one group has changed, reports the usage of each replica that is
     /// affected, and sets the node's timer.
     #[inline(always)]
     pub(crate) fn reschedule(&mut self, cx: &mut Cx<'_, World>, id: CgroupId, mut uses: impl FnMut(ReplicaId, Usage)) {

@@ -57,8 +57,8 @@ impl<J: Copy> Scheduler<J> {
         group
     }
 
-    /// Divides the cores anew after a change of one group. Shows that group, and each other whose rate has changed,
-    /// to `rated`.
+    /// Reallocates the cores after one group has changed. Calls `rated` with that group, and with every other group
+    /// whose rate has changed.
     #[inline(always)]
     pub(super) fn plan(&mut self, now: Time, slot: Slot, mut rated: impl FnMut(Slot, &mut Cgroup<J>)) {
         let group = &mut self.groups[slot as usize];

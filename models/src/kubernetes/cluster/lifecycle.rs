@@ -368,7 +368,7 @@ impl Cluster {
         record.containers[container].schedule(cx, after, step, event);
     }
 
-    /// Schedules the OOM kill of a running sidecar or init container anew, after its memory use has changed.
+    /// Reschedules the OOM kill of a running sidecar or init container after its memory use has changed.
     pub(super) fn watch_memory(&mut self, cx: &mut Cx<'_, World>, servers: &Servers, pod: PodId, container: u8) {
         let record = &mut self.pods[pod];
         let behind = record.replica.map_or(0, |replica| servers[replica].held());

@@ -1,4 +1,4 @@
-//! The life of a connection, whoever owns it: handshake, timers, draining and closing.
+//! The lifecycle of all connections: handshake, timers, draining and closing.
 
 use sim_core::{Draw, SimDuration, Time};
 
