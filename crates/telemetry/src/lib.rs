@@ -1,0 +1,74 @@
+//! Reads traces, access logs and Prometheus metrics as streams, in bounded memory.
+//!
+//! [`Telemetry::read`] detects the format of a file, and adds its records to [`traces::Traces`], [`logs::Logs`] or
+//! [`metrics::Metrics`]. These hide the differences between formats and semantic conventions. The crate knows nothing
+//! about scenarios; `measured` fits one to its results.
+
+pub mod logs;
+pub mod metrics;
+mod requests;
+pub mod route;
+pub mod traces;
+
+use std::io::Read;
+
+pub use requests::{Interval, Latency, RequestStats, ServiceName, Vantage};
+
+/// The telemetry of any number of files.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Telemetry {
+    /// The spans.
+    pub traces: traces::Traces,
+    /// The entries of access logs.
+    pub logs: logs::Logs,
+    /// The Prometheus series.
+    pub metrics: metrics::Metrics,
+}
+
+/// What the user states about files that do not say it themselves.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct ReadOptions {
+    /// The unit of a log's duration in seconds, such as 0.001, if its format or field name does not fix it.
+    pub duration_unit: Option<f64>,
+    /// The nginx `log_format` or Apache `LogFormat` of text logs.
+    pub log_format: Option<String>,
+}
+
+/// What was read from one file.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct FileReport {
+    /// The file name.
+    pub file: String,
+    /// The format, such as "OTLP JSON" or "HAProxy log".
+    pub format: &'static str,
+    /// The number of records.
+    pub count: u64,
+    /// The kind of record: "requests", "spans", "series" or "samples".
+    pub what: &'static str,
+    /// The number of lines or records that could not be parsed.
+    pub broken: u64,
+    /// The line of the first, from 1.
+    pub first_broken: u64,
+}
+
+/// Returns the scenario's service that a name in the telemetry stands for.
+pub type Resolver<'a> = &'a dyn Fn(&str) -> Option<String>;
+
+impl Telemetry {
+    /// Whether a file with this name and these first bytes is telemetry, as opposed to configuration.
+    pub fn is_telemetry(_file: &str, _start: &[u8]) -> bool {
+        false
+    }
+
+    /// Reads a file, which may be compressed with gzip.
+    ///
+    /// # Errors
+    ///
+    /// If the file cannot be read or has no recognised record. The message names the file, and the line if there is one.
+    pub fn read(&mut self, file: &str, _input: &mut dyn Read, _options: &ReadOptions) -> Result<FileReport, String> {
+        Err(file.to_owned())
+    }
+}

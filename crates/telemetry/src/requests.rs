@@ -1,0 +1,75 @@
+//! The statistics of requests, in the one form that logs and metrics both give.
+
+/// The requests of one route at one service within a time window, each counted once.
+#[derive(Clone, Debug, Default, PartialEq)]
+#[non_exhaustive]
+pub struct RequestStats {
+    /// The service that handled them; `None` if the source does not say, as in a plain nginx log.
+    pub service: Option<ServiceName>,
+    /// The HTTP method in upper case; empty if it is unknown.
+    pub method: String,
+    /// The route as [`route::template`](crate::route::template) writes it, or an RPC method; empty for all routes.
+    pub route: String,
+    /// Where they were measured.
+    pub vantage: Vantage,
+    /// The arrivals in order of time. Empty if the source has no rate, such as a single scrape or only quantiles.
+    pub arrivals: Vec<Interval>,
+    /// The number of requests; 0 if it is unknown.
+    pub total: f64,
+    /// The number that failed; `None` if the source does not show failures. Client errors (4xx but 429 and 499) are not
+    /// failures.
+    pub failed: Option<f64>,
+    /// The most frequent HTTP status of those that failed.
+    pub failure_status: Option<u16>,
+    /// The latency of the successful requests, or of all if the source does not tell them apart.
+    pub latency: Option<Latency>,
+    /// The file and the field or metric that were counted, such as "http_requests_total in prometheus.json".
+    pub source: String,
+}
+
+/// The name of a service in the telemetry.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ServiceName {
+    /// The [`Resolver`](crate::Resolver) returned this service.
+    Known(String),
+    /// No candidate was resolved. This is the best one, without ports, namespaces and proxy prefixes.
+    Unknown(String),
+}
+
+/// Where requests were measured.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Vantage {
+    /// In a proxy or a client, so the latency includes the time in the service's queue.
+    #[default]
+    Caller,
+    /// In the service itself, after a worker has taken the request.
+    Server,
+}
+
+/// The requests that arrived in one period.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Interval {
+    /// Its start, in seconds since 1970.
+    pub start: f64,
+    /// Its length in seconds.
+    pub length: f64,
+    /// The number of requests.
+    pub count: f64,
+}
+
+/// A latency distribution.
+#[derive(Clone, Debug, Default, PartialEq)]
+#[non_exhaustive]
+pub struct Latency {
+    /// At most 2,000 equally likely values in seconds, in ascending order.
+    pub samples: Vec<f64>,
+    /// The number of measurements behind them; 0 if it is unknown.
+    pub count: f64,
+    /// The mean in seconds. It can be exact even if the samples are interpolated.
+    pub mean: f64,
+    /// The ranges in which the p50, p95 and p99 lie, in seconds, given the histogram's buckets or the log's resolution.
+    /// `None` if the source does not bound that quantile.
+    pub quantile_bounds: [Option<(f64, f64)>; 3],
+    /// The file, the field or metric, and the unit, such as "$request_time (s) in access.log".
+    pub source: String,
+}
