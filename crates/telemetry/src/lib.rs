@@ -8,6 +8,7 @@ pub mod logs;
 pub mod metrics;
 mod requests;
 pub mod route;
+pub mod time;
 pub mod traces;
 
 use std::io::Read;
