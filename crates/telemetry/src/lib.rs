@@ -4,6 +4,7 @@
 //! [`metrics::Metrics`]. These hide the differences between formats and semantic conventions. The crate knows nothing
 //! about scenarios; `measured` fits one to its results.
 
+mod input;
 pub mod logs;
 pub mod metrics;
 mod requests;
@@ -60,8 +61,8 @@ pub type Resolver<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 impl Telemetry {
     /// Whether a file with this name and these first bytes is telemetry, as opposed to configuration.
-    pub fn is_telemetry(_file: &str, _start: &[u8]) -> bool {
-        false
+    pub fn is_telemetry(file: &str, start: &[u8]) -> bool {
+        input::is_telemetry(file, start)
     }
 
     /// Reads a file, which may be compressed with gzip.
@@ -69,7 +70,7 @@ impl Telemetry {
     /// # Errors
     ///
     /// If the file cannot be read or has no recognised record. The message names the file, and the line if there is one.
-    pub fn read(&mut self, file: &str, _input: &mut dyn Read, _options: &ReadOptions) -> Result<FileReport, String> {
-        Err(file.to_owned())
+    pub fn read(&mut self, file: &str, input: &mut dyn Read, options: &ReadOptions) -> Result<FileReport, String> {
+        input::read(self, file, input, options)
     }
 }

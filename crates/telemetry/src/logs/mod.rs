@@ -24,3 +24,22 @@ impl Logs {
         Vec::new()
     }
 }
+
+impl Logs {
+    pub(crate) fn start_file(&mut self, _file: &str, _options: &crate::ReadOptions) -> Result<(), String> {
+        Ok(())
+    }
+    pub(crate) fn line(&mut self, _text: &str) -> bool {
+        false
+    }
+    pub(crate) fn object(&mut self, _value: &serde_json::Value) -> bool {
+        false
+    }
+    pub(crate) fn finish_file(&mut self) -> &'static str {
+        ""
+    }
+}
+
+pub(crate) fn is_line(_text: &str) -> bool {
+    false
+}

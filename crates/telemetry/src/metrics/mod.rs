@@ -44,3 +44,27 @@ impl Metrics {
         Vec::new()
     }
 }
+
+impl Metrics {
+    pub(crate) fn start_file(&mut self, _file: &str) {}
+    pub(crate) fn line(&mut self, _text: &str) -> bool {
+        false
+    }
+    pub(crate) fn series(&mut self, _element: &serde_json::Value) -> bool {
+        false
+    }
+    pub(crate) fn reply(&mut self, _envelope: &serde_json::Value) -> Result<(), String> {
+        Ok(())
+    }
+    pub(crate) fn finish_file(&mut self) -> &'static str {
+        ""
+    }
+}
+
+pub(crate) fn is_line(_text: &str) -> bool {
+    false
+}
+
+pub(crate) fn is_csv_header(_text: &str) -> bool {
+    false
+}

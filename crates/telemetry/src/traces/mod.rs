@@ -1,16 +1,52 @@
 //! Reads distributed traces.
+//!
+//! The reader of each format ([`otlp`], [`jaeger`], [`zipkin`]) fills a [`convert::RawSpan`], whose attributes are then
+//! interpreted in the same way for all. `docs/import/traces.md` lists the attributes and limits.
 
+mod attributes;
+pub(crate) mod chrome;
+mod convert;
+mod database;
+mod ids;
+pub(crate) mod jaeger;
+mod messaging;
+mod names;
+pub(crate) mod otlp;
+mod peer;
+mod sampling;
 mod span;
+mod status;
+mod store;
+mod tables;
+#[cfg(test)]
+mod tests;
+mod view;
+pub(crate) mod zipkin;
+
+use std::sync::OnceLock;
 
 pub use span::{
     DatabaseAction, Kind, Link, MessageAction, Operation, Process, Protocol, Relation, Span, Status, StoreKind,
 };
+use view::View;
 
 /// The spans of all files. Above a fixed number of spans, whole traces are dropped by a hash of their ID.
 #[derive(Debug, Default)]
 pub struct Traces {
-    processes: Vec<Process>,
-    operations: Vec<Operation>,
+    store: store::Store,
+    processes: tables::Processes,
+    operations: tables::Operations,
+    /// The operations of spans whose instrumentation scope comes later in the file.
+    unscoped: tables::Operations,
+    sampling: sampling::Evidence,
+    /// The spans that lack a start or an end.
+    unfinished: Dropped,
+    /// The number of OTLP requests with metrics or logs.
+    other_signals: u64,
+    /// The number of attempts in gameday's own traces whose end is unknown.
+    retried_attempts: u64,
+    /// Computed on first use, so that reading many files does not sort many times.
+    view: OnceLock<View>,
 }
 
 /// The share of all traces that a sampler kept, with the evidence for it.
@@ -23,34 +59,113 @@ pub struct SamplingRatio {
     pub evidence: &'static str,
 }
 
+/// The number of spans that were dropped for one reason, and the name of the first.
+#[derive(Debug, Default)]
+struct Dropped {
+    count: u64,
+    example: String,
+}
+
+impl Dropped {
+    fn add(&mut self, name: &str) {
+        if self.count == 0 {
+            self.example = names::shorten(name);
+        }
+        self.count += 1;
+    }
+}
+
+/// The number of records in a part of a file.
+#[derive(Debug, Default)]
+pub(crate) struct Tally {
+    pub(crate) spans: u64,
+    pub(crate) broken: u64,
+    pub(crate) first_broken: u64,
+}
+
+impl Tally {
+    fn add_broken(&mut self, count: u64, line: u64) {
+        if self.broken == 0 {
+            self.first_broken = line;
+        }
+        self.broken += count;
+    }
+}
+
 impl Traces {
+    fn view(&self) -> &View {
+        self.view.get_or_init(|| View::new(&self.store, self.operations()))
+    }
+
     /// The spans without duplicates, ordered by trace, start and ID.
     pub fn spans(&self) -> &[Span] {
-        &[]
+        &self.view().spans
     }
 
-    /// The processes, which [`Span::process`] indexes.
+    /// The processes, which [`Span::process`] indexes. Some may have no span.
     pub fn processes(&self) -> &[Process] {
-        &self.processes
+        self.processes.all()
     }
 
-    /// The operations, which [`Span::operation`] indexes.
+    /// The operations, which [`Span::operation`] indexes. Some may have no span.
     pub fn operations(&self) -> &[Operation] {
-        &self.operations
+        self.operations.all()
     }
 
     /// The share of the traces in the files that [`Traces::spans`] has: 1 unless there were too many.
     pub fn kept_share(&self) -> f64 {
-        1.0
+        self.view().kept_share
     }
 
     /// The head sampling ratio, if the spans state it or their trace IDs show it. It excludes [`Traces::kept_share`].
     pub fn sampling(&self) -> Option<SamplingRatio> {
-        None
+        self.sampling.ratio()
     }
 
     /// Sentences on what was assumed or not used, each without its full stop.
     pub fn notes(&self) -> Vec<String> {
-        Vec::new()
+        let mut notes = Vec::new();
+        let mut note = |count: u64, noun: &str, text: &str| {
+            let plural = if count == 1 { "" } else { "s" };
+            notes.extend((count > 0).then(|| text.replacen("{}", &format!("{} {noun}{plural}", grouped(count)), 1)));
+        };
+        let (view, unfinished) = (self.view(), &self.unfinished);
+        note(view.duplicates, "duplicate span", "Removed {}");
+        let text = format!("Skipped {{}} without a valid start and end, such as {:?}", unfinished.example);
+        note(unfinished.count, "span", &text);
+        let text = format!("Skipped {{}} dated far from the others, such as {:?}", view.outliers.example);
+        note(view.outliers.count, "span", &text);
+        let text = format!("Skipped {{}} of more than {} spans", grouped(store::MAX_TRACE_SPANS as u64));
+        note(view.oversized, "trace", &text);
+        note(self.other_signals, "OTLP request", "Skipped {} with metrics or logs, which are not supported");
+        let text = "There are too many distinct span names, routes, statements or hosts, so they were merged for {}";
+        note(self.operations.merged + self.unscoped.merged, "span", text);
+        let text = "There are too many distinct processes, so they were merged for {}";
+        note(self.processes.merged, "resource", text);
+        let text = "The trace does not record when a retried attempt ended, so a duration of 0 was assumed for {}";
+        note(self.retried_attempts, "attempt", text);
+        if view.kept_share < 1.0 {
+            let (limit, percent) = (grouped(self.store.limit as u64), view.kept_share * 100.0);
+            notes.push(format!(
+                "There are more than {limit} spans, so a sample of {percent:.1}% of the traces was used"
+            ));
+        }
+        notes.extend(self.sampling.note());
+        notes
     }
+
+    pub(crate) fn count_other_signal(&mut self) {
+        self.other_signals += 1;
+    }
+
+    /// Stores a span. Its process and its operation may be [`store::PENDING`].
+    fn push(&mut self, span: Span) {
+        self.view.take();
+        self.store.push(span);
+    }
+}
+
+/// A number with commas between its thousands.
+fn grouped(number: u64) -> String {
+    if number < 1_000 { number.to_string() } else { format!("{},{:03}", grouped(number / 1_000), number % 1_000) }
 }

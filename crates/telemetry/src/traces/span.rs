@@ -28,10 +28,12 @@ pub struct Span {
     pub partition: Option<u16>,
     /// The number of messages that it sends or processes; 1 unless it is a batch.
     pub messages: u16,
+    /// Whether it is a server span, which with B3 propagation can have the ID of its client span.
+    pub(super) is_server: bool,
 }
 
 /// A reference to a span, which can be in another trace.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Link {
     /// The hash of its trace ID, as in [`Span::trace`].
     pub trace: u64,
@@ -45,7 +47,7 @@ pub struct Link {
 pub enum Status {
     /// It succeeded, or got a client error such as HTTP 404 or gRPC `NOT_FOUND`.
     Ok,
-    /// It failed with this HTTP status (429 or 5xx), or with a gRPC status that corresponds to it.
+    /// It failed with this HTTP status (429, 499 or 5xx), or with a gRPC status that corresponds to it.
     Response(u16),
     /// Its attributes, status message or exception show that it timed out.
     Timeout,
@@ -64,7 +66,7 @@ pub enum Relation {
 }
 
 /// The process that reported a span. Unknown fields are empty.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub struct Process {
     /// `service.name`, unchanged.
@@ -80,7 +82,7 @@ pub struct Process {
 }
 
 /// What spans of one kind have in common. Unknown fields are empty.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub struct Operation {
     /// The span kind.
@@ -102,7 +104,7 @@ pub struct Operation {
 }
 
 /// The span kind of OpenTelemetry.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Kind {
     /// Work within a process, or a span of unspecified kind.
     #[default]
@@ -118,7 +120,7 @@ pub enum Kind {
 }
 
 /// The protocol of an operation.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Protocol {
     /// No attribute shows it.
@@ -161,7 +163,7 @@ pub enum Protocol {
 }
 
 /// The kind of a data store.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum StoreKind {
     /// Any store that is not a cache.
     Database,
@@ -170,7 +172,7 @@ pub enum StoreKind {
 }
 
 /// What a database span does.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum DatabaseAction {
     /// A query or command that changes nothing, or an unknown one.
@@ -188,7 +190,7 @@ pub enum DatabaseAction {
 }
 
 /// What a messaging span does.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum MessageAction {
     /// Creates or sends messages.

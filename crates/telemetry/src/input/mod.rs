@@ -1,0 +1,216 @@
+//! Splits a file into lines and JSON values, and passes each to the reader of its format.
+//!
+//! A line or record that cannot be parsed is counted and skipped. A syntax error is the file's error only if nothing
+//! else in the file is complete, as in a file that is a single document.
+
+mod document;
+mod json;
+mod records;
+mod stream;
+#[cfg(test)]
+mod tests;
+
+use std::io::Read;
+
+use flate2::read::MultiGzDecoder;
+
+pub(crate) use json::Node;
+use json::{MAX_DEPTH, Problem};
+use records::Records;
+pub(crate) use stream::{Fault, Stream};
+use stream::{MAX_RECORD, MAX_SKIPPED};
+
+use crate::{FileReport, ReadOptions, Telemetry, logs, metrics};
+
+const GZIP: &[u8] = &[0x1f, 0x8b];
+const BOM: &[u8] = "\u{feff}".as_bytes();
+
+pub(crate) fn is_telemetry(file: &str, start: &[u8]) -> bool {
+    if start.starts_with(GZIP) {
+        return true;
+    }
+    let text = String::from_utf8_lossy(start.strip_prefix(BOM).unwrap_or(start));
+    let text = text.trim_start();
+    if starts_json(text.as_bytes()) {
+        return !is_configuration(text);
+    }
+    let is_line = |line: &str| logs::is_line(line.trim()) || metrics::is_line(line.trim());
+    [".log", ".jsonl", ".ndjson"].iter().any(|ending| file.ends_with(ending))
+        || text.lines().next().is_some_and(|line| metrics::is_csv_header(line.trim()))
+        || text.lines().filter(|line| !line.starts_with('#')).take(20).any(is_line)
+        || text.lines().skip(1).take(1).any(|line| document::has_trace_key(line.as_bytes()))
+}
+
+/// Whether JSON is a Kubernetes object, a list of them or a Compose file. Only the outermost keys count, because
+/// telemetry can have the same words in its labels.
+fn is_configuration(text: &str) -> bool {
+    let mut bytes = text.trim_start_matches(['[', ' ', '\t', '\r', '\n']).as_bytes();
+    let mut is_found = false;
+    // The text is only the start of the file, so a fault is normal.
+    let _ = Stream::new(&mut bytes).object(&mut |stream, key| {
+        is_found |= match key {
+            "apiVersion" => text.contains("\"kind\"") || text.contains("\"items\""),
+            "items" => text.contains("\"apiVersion\""),
+            "services" => stream.peek() == Some(b'{'),
+            _ => false,
+        };
+        stream.skip()
+    });
+    is_found
+}
+
+/// Whether text starts like an object or an array of records, as opposed to a log line such as `[2025-10-10] GET`.
+fn starts_json(bytes: &[u8]) -> bool {
+    let second = bytes.iter().skip(1).find(|byte| !byte.is_ascii_whitespace());
+    matches!((bytes.first(), second), (Some(b'{'), _) | (Some(b'['), Some(b'{' | b'[' | b']') | None))
+}
+
+pub(crate) fn read(
+    telemetry: &mut Telemetry,
+    file: &str,
+    input: &mut dyn Read,
+    options: &ReadOptions,
+) -> Result<FileReport, String> {
+    let mut start = Vec::new();
+    (&mut *input).take(2).read_to_end(&mut start).map_err(|error| format!("{file}: cannot be read: {error}"))?;
+    let mut input = start.as_slice().chain(input);
+    let input: &mut dyn Read = if start == GZIP { &mut MultiGzDecoder::new(input) } else { &mut input };
+    let records = Records::new(telemetry, file, options);
+    File { name: file, stream: Stream::new(input), records, complete: 0, fault: None }.read()
+}
+
+struct File<'a> {
+    name: &'a str,
+    stream: Stream<'a>,
+    records: Records<'a>,
+    /// The number of lines and outermost values that were complete and recognised.
+    complete: u64,
+    /// The first fault in JSON, with its message.
+    fault: Option<(Problem, String)>,
+}
+
+impl File<'_> {
+    fn read(mut self) -> Result<FileReport, String> {
+        let mut first = None;
+        while self.records.error.is_none() && self.stream.peek().is_some() {
+            if self.stream.ahead(BOM.len()) == BOM {
+                self.stream.advance(BOM.len());
+                continue;
+            }
+            let line = self.stream.position().0;
+            let start = self.stream.ahead(256);
+            if first.is_none() && !start.starts_with(b"#") {
+                first = Some((line, describe(start)));
+            }
+            if starts_json(start) { self.json(line) } else { self.text(line) }
+        }
+        let (name, is_truncated) = (self.name, self.stream.is_truncated());
+        if is_truncated && self.records.report.broken == 0 {
+            self.records.broken(self.stream.position().0);
+        }
+        self.records.finish();
+        let Records { report, error, unsupported, has_reply, .. } = self.records;
+        let is_empty = report.count == 0 && !has_reply;
+        if let Some(error) = self.stream.error.filter(|_| is_empty || !is_truncated) {
+            return Err(format!("{name}: cannot be read: {error}"));
+        }
+        let is_fatal = |problem| self.complete == 0 && (is_empty || problem != Problem::CutOff);
+        let fault = self.fault.filter(|(problem, _)| is_fatal(*problem)).map(|(_, message)| message);
+        if let Some(message) = error.or(fault) {
+            return Err(message);
+        }
+        if !is_empty {
+            return Ok(report);
+        }
+        let (line, found) = first.unwrap_or_else(|| (1, "an empty file".to_owned()));
+        Err(match unsupported {
+            Some(message) => format!("{name}: {message}"),
+            None => {
+                format!("{name}:{line}: expected an access log entry, a trace or Prometheus metrics, found {found}")
+            }
+        })
+    }
+
+    fn text(&mut self, line: u64) {
+        if !self.try_text() {
+            self.records.broken(line);
+            self.skip_line(line);
+        }
+    }
+
+    /// Consumes the line if a reader recognises it.
+    fn try_text(&mut self) -> bool {
+        let Some(length) = self.stream.peek_line().map(<[u8]>::len) else { return false };
+        // The last line of a truncated file can end within a number.
+        if self.stream.is_truncated() && self.stream.ahead(length + 1).len() == length {
+            return false;
+        }
+        let bytes = self.stream.ahead(length);
+        let text = str::from_utf8(bytes).map_or_else(|_| String::from_utf8_lossy(bytes), Into::into);
+        let is_known = self.records.line(text.trim());
+        if is_known {
+            self.complete += u64::from(!text.starts_with('#'));
+            self.stream.advance(length);
+        }
+        is_known
+    }
+
+    fn skip_line(&mut self, line: u64) {
+        if !self.stream.skip_line() {
+            let too_long = || format!("{}:{line}: the line is longer than {} MiB", self.name, MAX_SKIPPED >> 20);
+            let fault = self.fault.take().filter(|_| self.complete == 0);
+            self.records.error = Some(fault.map_or_else(too_long, |(_, message)| message));
+        }
+    }
+
+    fn json(&mut self, line: u64) {
+        let result = match self.records.small_record(&mut self.stream) {
+            Ok(Some(is_known)) => Ok(is_known),
+            Err(_) if self.try_text() => return,
+            // In a file of one record per line, an unfinished record must not take the next line with it.
+            Err(_) if self.complete > 0 && self.stream.peek_line().is_some_and(|text| text.len() > 2) => Ok(false),
+            Ok(None) | Err(_) => self.records.streamed(&mut self.stream),
+        };
+        match result {
+            Ok(true) => self.complete += 1,
+            Ok(false) => {
+                self.records.broken(line);
+                self.skip_line(line);
+            }
+            Err(fault) => self.recover(fault, line),
+        }
+    }
+
+    /// Records a fault in the value that starts on `first_line`, and skips to where the next value may start.
+    fn recover(&mut self, fault: Fault, first_line: u64) {
+        self.stream.advance(fault.ahead);
+        let (line, column) = self.stream.position();
+        let message = match fault.problem {
+            Problem::CutOff => "invalid JSON: the file ends within a value".to_owned(),
+            Problem::Expected(what) => format!("invalid JSON: expected {what}"),
+            Problem::TooDeep => format!("JSON must be nested at most {MAX_DEPTH} levels deep"),
+            Problem::TooLarge => format!("a record must have at most {} MiB and a million values", MAX_RECORD >> 20),
+        };
+        self.fault.get_or_insert((fault.problem, format!("{}:{line}:{column}: {message}", self.name)));
+        self.records.broken(if column == 1 { line - u64::from(line > first_line) } else { line });
+        if line == first_line || column > 1 {
+            self.skip_line(line);
+        }
+        while line > first_line
+            && self.records.error.is_none()
+            && matches!(self.stream.ahead(1), [b' ' | b'\t' | b'\r' | b'\n' | b'"' | b'}' | b']'])
+        {
+            self.skip_line(line);
+        }
+    }
+}
+
+/// The start of a line, for an error message.
+fn describe(start: &[u8]) -> String {
+    let text = String::from_utf8_lossy(start);
+    if text.contains(|letter: char| letter.is_control() && !letter.is_whitespace() && letter != '\u{1b}') {
+        return "binary data".to_owned();
+    }
+    let text = if starts_json(start) { &text } else { text.lines().next().unwrap_or_default() };
+    format!("{:?}", text.split_whitespace().collect::<Vec<_>>().join(" ").chars().take(80).collect::<String>())
+}

@@ -1,0 +1,137 @@
+//! Passes the records of one file to the readers, and counts them.
+
+use serde_json::Value;
+
+use crate::logs::{self, Logs};
+use crate::metrics::{self, Metrics};
+use crate::{FileReport, ReadOptions, Telemetry};
+
+pub(super) struct Records<'a> {
+    pub(super) telemetry: &'a mut Telemetry,
+    options: &'a ReadOptions,
+    pub(super) report: FileReport,
+    /// An error that ends the reading, with the file name.
+    pub(super) error: Option<String>,
+    /// What the file has instead of records. It is the file's error if there are none.
+    pub(super) unsupported: Option<String>,
+    /// Whether the file has a valid reply of Prometheus, which may be empty.
+    pub(super) has_reply: bool,
+    has_started_logs: bool,
+    has_started_metrics: bool,
+    /// Whether the file is a CSV export; `None` before its first line.
+    is_csv: Option<bool>,
+}
+
+impl<'a> Records<'a> {
+    pub(super) fn new(telemetry: &'a mut Telemetry, file: &str, options: &'a ReadOptions) -> Self {
+        Records {
+            telemetry,
+            options,
+            report: FileReport { file: file.to_owned(), ..FileReport::default() },
+            error: None,
+            unsupported: None,
+            has_reply: false,
+            has_started_logs: false,
+            has_started_metrics: false,
+            is_csv: None,
+        }
+    }
+
+    fn logs(&mut self) -> &mut Logs {
+        if !std::mem::replace(&mut self.has_started_logs, true) {
+            self.error = self.telemetry.logs.start_file(&self.report.file, self.options).err();
+        }
+        &mut self.telemetry.logs
+    }
+
+    fn metrics(&mut self) -> &mut Metrics {
+        if !std::mem::replace(&mut self.has_started_metrics, true) {
+            self.telemetry.metrics.start_file(&self.report.file);
+        }
+        &mut self.telemetry.metrics
+    }
+
+    /// Counts a record if `is_known`, and returns `is_known`.
+    fn count(&mut self, is_known: bool, what: &'static str) -> bool {
+        if is_known {
+            self.report.count += 1;
+            self.report.what = what;
+        }
+        is_known
+    }
+
+    pub(super) fn broken(&mut self, line: u64) {
+        self.report.broken += 1;
+        if self.report.broken == 1 {
+            self.report.first_broken = line;
+        }
+    }
+
+    /// Reads a line of text, and returns whether it was recognised.
+    pub(super) fn line(&mut self, text: &str) -> bool {
+        let is_first = self.is_csv.is_none();
+        let is_csv = *self.is_csv.get_or_insert_with(|| metrics::is_csv_header(text));
+        if text.starts_with('#') || (is_csv && is_first) {
+            self.metrics().line(text);
+            return true;
+        }
+        // The reader of the previous line goes first, so that a line is usually parsed once.
+        match self.report.what {
+            _ if is_csv => self.sample(text),
+            "requests" => self.entry(text) || (metrics::is_line(text) && self.sample(text)),
+            "samples" => self.sample(text) || (logs::is_line(text) && self.entry(text)),
+            _ if self.options.log_format.is_some() => self.entry(text) || (metrics::is_line(text) && self.sample(text)),
+            _ => (metrics::is_line(text) && self.sample(text)) || self.entry(text),
+        }
+    }
+
+    fn entry(&mut self, text: &str) -> bool {
+        let is_known = self.logs().line(text);
+        self.count(is_known, "requests")
+    }
+
+    fn sample(&mut self, text: &str) -> bool {
+        let is_known = self.metrics().line(text);
+        self.count(is_known, "samples")
+    }
+
+    pub(super) fn log_object(&mut self, value: &Value) -> bool {
+        let is_known = self.logs().object(value);
+        self.count(is_known, "requests")
+    }
+
+    pub(super) fn series(&mut self, element: &Value) -> bool {
+        let is_known = self.metrics().series(element);
+        self.count(is_known, "series")
+    }
+
+    pub(super) fn reply(&mut self, envelope: &Value) {
+        match self.metrics().reply(envelope) {
+            Ok(()) => (self.has_reply, self.report.what) = (true, "series"),
+            Err(message) if message.starts_with(&format!("{}:", self.report.file)) => self.error = Some(message),
+            Err(message) => self.error = Some(format!("{}: {message}", self.report.file)),
+        }
+    }
+
+    /// Counts the spans of a document.
+    pub(super) fn spans(&mut self, count: u64, format: &'static str) {
+        if count == 0 {
+            self.unsupported.get_or_insert_with(|| format!("the file is {format}, but has no spans"));
+        } else {
+            self.report.count += count;
+            (self.report.what, self.report.format) = ("spans", format);
+        }
+    }
+
+    /// Ends the file in the readers, and names its format.
+    pub(super) fn finish(&mut self) {
+        let log = self.has_started_logs.then(|| self.telemetry.logs.finish_file());
+        let metrics = self.has_started_metrics.then(|| self.telemetry.metrics.finish_file());
+        let format = match self.report.what {
+            "spans" => None,
+            "requests" => log,
+            _ => metrics,
+        };
+        self.report.format = format.unwrap_or(self.report.format);
+    }
+}

@@ -1,0 +1,196 @@
+//! Converts the span of any format to a [`Span`] and its [`Operation`].
+//!
+//! Sources: OpenTelemetry's semantic conventions, before and after HTTP and databases became stable, and the
+//! OpenTracing tags.
+
+use std::borrow::Cow;
+
+use sim_core::rng::{hash_name, hash_words};
+
+use super::attributes::Attributes;
+use super::names::{self, shorten};
+use super::store::PENDING;
+use super::view::YEAR;
+use super::{Kind, Link, Operation, Protocol, Relation, Span, Traces, database, ids, messaging, peer, status};
+use crate::input::Node;
+use crate::route;
+
+/// How far a span's end may be before its start because the clock was set, in nanoseconds.
+const MAX_CLOCK_STEP: u64 = 1_000_000_000;
+
+/// The fields that the formats have in common.
+#[derive(Debug, Default)]
+pub(super) struct RawSpan<'a> {
+    pub(super) trace: u128,
+    pub(super) id: u64,
+    pub(super) parent: u64,
+    pub(super) is_follower: bool,
+    pub(super) link: Option<Link>,
+    pub(super) name: Cow<'a, str>,
+    pub(super) kind: Kind,
+    /// In nanoseconds since 1970.
+    pub(super) start: Option<u64>,
+    pub(super) end: Option<u64>,
+    pub(super) attributes: Attributes<'a>,
+    /// Whether OTLP's status is an error.
+    pub(super) is_error: bool,
+    pub(super) status_message: Node<'a>,
+    /// OTLP's events or Jaeger's logs.
+    pub(super) events: Node<'a>,
+    pub(super) trace_state: Node<'a>,
+}
+
+/// Reads a span kind as OTLP's number or name, or as the value of a tag.
+pub(super) fn kind(value: Node<'_>) -> Kind {
+    let text = value.scalar();
+    let text = text.strip_prefix(b"SPAN_KIND_").unwrap_or(text);
+    let kinds = [
+        ("2", "server", Kind::Server),
+        ("3", "client", Kind::Client),
+        ("4", "producer", Kind::Producer),
+        ("5", "consumer", Kind::Consumer),
+    ];
+    let found =
+        kinds.iter().find(|(number, name, _)| text == number.as_bytes() || text.eq_ignore_ascii_case(name.as_bytes()));
+    found.map_or(Kind::Internal, |(.., kind)| *kind)
+}
+
+impl Traces {
+    /// Adds a span. `scope` is `None` if it is not known yet: [`Traces::resolve_scope`] must then follow.
+    pub(super) fn add(&mut self, raw: &RawSpan<'_>, process: u32, scope: Option<&str>) {
+        let is_valid = |&(start, end): &(u64, u64)| {
+            (end > 0 || start == 0) && start.saturating_sub(end) < MAX_CLOCK_STEP && end.saturating_sub(start) < YEAR
+        };
+        let Some((start, end)) = raw.start.zip(raw.end).filter(is_valid) else {
+            return self.unfinished.add(&raw.name);
+        };
+        let trace = ids::trace_hash(raw.trace);
+        if !self.store.accepts(trace) {
+            return;
+        }
+        let operation = operation(raw);
+        if !operation.is_monitoring {
+            self.sampling.observe(raw, trace);
+        }
+        let is_message = matches!(operation.protocol, Protocol::Messaging { .. });
+        let (partition, messages) =
+            if is_message { messaging::partition_and_count(&raw.attributes) } else { (None, 1) };
+        let operation = match scope {
+            Some(scope) => self.operations.index(with_scope(operation, scope)),
+            None => self.unscoped.index(operation) | PENDING,
+        };
+        let id = if raw.id == 0 { hash_words(&[start, end, hash_name(&raw.name)]).max(1) } else { raw.id };
+        self.push(Span {
+            trace,
+            id,
+            parent: if raw.parent == id { 0 } else { raw.parent },
+            start,
+            end: end.max(start),
+            process,
+            operation,
+            link: raw.link,
+            status: status::of(raw),
+            relation: if raw.is_follower { Relation::FollowsFrom } else { Relation::ChildOf },
+            partition,
+            messages,
+            is_server: raw.kind == Kind::Server,
+        });
+    }
+
+    /// Sets the scope of the spans that were added without one.
+    pub(super) fn resolve_scope(&mut self, scope: &str) {
+        let operations = self.unscoped.take().into_iter();
+        let indices: Vec<u32> =
+            operations.map(|operation| self.operations.index(with_scope(operation, scope))).collect();
+        self.store.resolve_operations(&indices);
+    }
+
+    /// The index of the process that the attributes of a resource describe.
+    pub(super) fn add_process(&mut self, attributes: &Attributes<'_>) -> u32 {
+        self.sampling.observe_resource(attributes);
+        self.processes.index(attributes.process())
+    }
+}
+
+fn with_scope(mut operation: Operation, scope: &str) -> Operation {
+    if !scope.is_empty() {
+        operation.scope = shorten(scope);
+    }
+    messaging::correct_by_scope(&mut operation);
+    operation
+}
+
+fn operation(raw: &RawSpan<'_>) -> Operation {
+    let attributes = &raw.attributes;
+    let scope = shorten(&attributes.text(&["otel.scope.name", "otel.library.name", "component"]));
+    let mut operation = Operation { kind: raw.kind, name: names::template(&raw.name), scope, ..Operation::default() };
+    if database::is_result_iteration(&raw.name) {
+        return Operation { kind: Kind::Internal, ..operation };
+    }
+    let protocol = match raw.kind {
+        Kind::Server => rpc(raw).or_else(|| http(raw)).or_else(|| messaging::protocol(raw)),
+        Kind::Producer | Kind::Consumer => messaging::protocol(raw),
+        Kind::Client | Kind::Internal => {
+            database::protocol(raw).or_else(|| messaging::protocol(raw)).or_else(|| rpc(raw)).or_else(|| http(raw))
+        }
+    };
+    operation.protocol = protocol.unwrap_or_default();
+    // The addresses on a server span are its own and its caller's.
+    if raw.kind != Kind::Server {
+        operation.peer_service = shorten(&attributes.text(&["service.peer.name", "peer.service"]));
+        (operation.peer_host, operation.peer_port) = peer::address(attributes);
+    }
+    let agent = attributes.text(&["user_agent.original", "http.user_agent", "user_agent"]);
+    operation.is_monitoring = match &operation.protocol {
+        _ if raw.name.contains("grpc.health.v1.Health") => true,
+        Protocol::Http { route, .. } => route::is_monitoring(route, &agent),
+        Protocol::Rpc { method } => method.starts_with("grpc.health.v1.Health"),
+        Protocol::Unknown => path_in(&operation.name).is_some_and(|path| route::is_monitoring(path, &agent)),
+        Protocol::Database { .. } | Protocol::Messaging { .. } => false,
+    };
+    operation
+}
+
+fn path_in(name: &str) -> Option<&str> {
+    name.split(' ').find(|word| names::is_path(word))
+}
+
+fn http(raw: &RawSpan<'_>) -> Option<Protocol> {
+    let attributes = &raw.attributes;
+    let method = attributes.text(&["http.request.method", "http.method"]);
+    let pattern = attributes.text(&["http.route", "url.template", "http.template"]);
+    let target = attributes.text(&["url.path", "http.target", "http.path"]);
+    let url = attributes.text(&["url.full", "http.url", "http.uri"]);
+    if method.is_empty() && pattern.is_empty() && target.is_empty() && url.is_empty() {
+        return None;
+    }
+    // A handler that is mounted on every path has a pattern that says nothing.
+    let is_catch_all = matches!(&*pattern, "*" | "/*" | "/**") && !(target.is_empty() && url.is_empty());
+    let path =
+        [if is_catch_all { "" } else { &pattern }, &target, peer::path(&url)].into_iter().find(|path| !path.is_empty());
+    let route = match path.or_else(|| path_in(&raw.name)) {
+        Some(path) if path.starts_with(['/', '^']) || path.contains("://") => route::template(path),
+        Some(path) => route::template(&format!("/{path}")),
+        None => String::new(),
+    };
+    let is_method = |word: &&str| ["GET", "POST", "PUT", "PATCH", "DELETE", "HEAD", "OPTIONS"].contains(word);
+    let method = if method.is_empty() { raw.name.split(' ').find(is_method).unwrap_or_default() } else { &method };
+    Some(Protocol::Http { method: shorten(method).to_ascii_uppercase(), route: shorten(&route) })
+}
+
+fn rpc(raw: &RawSpan<'_>) -> Option<Protocol> {
+    let attributes = &raw.attributes;
+    let service = attributes.text(&["rpc.service"]);
+    let method = attributes.text(&["rpc.method", "grpc.path", "grpc.method"]);
+    let is_rpc = !method.is_empty()
+        || attributes.has(&["rpc.system.name", "rpc.system"])
+        || attributes.has(&status::GRPC_KEYS)
+        || attributes.text(&["component"]).to_ascii_lowercase().contains("grpc");
+    let method = match (&*service, &*method) {
+        _ if !is_rpc => return None,
+        (_, "") => names::template(&raw.name),
+        (service, method) if service.is_empty() || method.contains('/') => method.to_owned(),
+        (service, method) => format!("{service}/{method}"),
+    };
+    Some(Protocol::Rpc { method: shorten(method.trim_start_matches('/')) })
+}

@@ -1,0 +1,55 @@
+//! Decodes trace and span IDs, which are hexadecimal, or base64 in the JSON that protobuf libraries write.
+
+use sim_core::rng::{hash_name, hash_words};
+
+use super::Link;
+use crate::input::Node;
+
+/// The value of an ID; 0 if there is none. Any other text is hashed to 64 bits.
+pub(super) fn decode(id: Node<'_>) -> u128 {
+    hexadecimal(id.scalar()).unwrap_or_else(|| {
+        let text = id.text();
+        base64(&text).unwrap_or_else(|| hash_name(&text).into())
+    })
+}
+
+pub(super) fn span_id(id: Node<'_>) -> u64 {
+    let id = decode(id);
+    id as u64 ^ (id >> 64) as u64
+}
+
+pub(super) fn trace_hash(id: u128) -> u64 {
+    hash_words(&[1, (id >> 64) as u64, id as u64])
+}
+
+/// A reference to a span; `None` if its ID is 0.
+pub(super) fn link(trace: u128, id: Node<'_>) -> Option<Link> {
+    Some(Link { trace: trace_hash(trace), id: span_id(id) }).filter(|link| link.id != 0)
+}
+
+fn hexadecimal(digits: &[u8]) -> Option<u128> {
+    let digits = (digits.len() <= 32).then_some(digits)?;
+    digits.iter().try_fold(0, |value, digit| Some(value << 4 | u128::from(char::from(*digit).to_digit(16)?)))
+}
+
+/// Decodes 8 or 16 bytes, in either alphabet.
+fn base64(text: &str) -> Option<u128> {
+    let digits = text.trim_end_matches('=').as_bytes();
+    let spare_bits = match digits.len() {
+        11 => 2,
+        22 => 4,
+        _ => return None,
+    };
+    digits.iter().enumerate().try_fold(0, |value, (index, digit)| {
+        let bits = match digit {
+            b'A'..=b'Z' => digit - b'A',
+            b'a'..=b'z' => digit - b'a' + 26,
+            b'0'..=b'9' => digit - b'0' + 52,
+            b'+' | b'-' => 62,
+            b'/' | b'_' => 63,
+            _ => return None,
+        };
+        let unused = if index + 1 == digits.len() { spare_bits } else { 0 };
+        Some(value << (6 - unused) | u128::from(bits >> unused))
+    })
+}

@@ -1,0 +1,110 @@
+//! Finds the host and port of a span's callee.
+
+use std::net::IpAddr;
+
+use super::attributes::Attributes;
+use super::names::shorten;
+
+/// The attributes that hold a host, an address with a port, a URL or a connection string, best first.
+const ADDRESS_KEYS: [&str; 21] = [
+    "server.address",
+    "net.peer.name",
+    "peer.hostname",
+    "url.full",
+    "http.url",
+    "http.uri",
+    "http.host",
+    "grpc.authority",
+    "db.connection_string",
+    "db.url",
+    "messaging.url",
+    "messaging.kafka.bootstrap.servers",
+    "upstream_cluster",
+    "net.sock.peer.name",
+    "network.peer.address",
+    "net.sock.peer.addr",
+    "server.socket.address",
+    "net.peer.ip",
+    "peer.address",
+    "peer.ipv4",
+    "peer.ipv6",
+];
+
+const PORT_KEYS: [&str; 5] = ["server.port", "net.peer.port", "peer.port", "network.peer.port", "net.sock.peer.port"];
+
+/// The host in lower case, and the port. The host is an IP address only if no attribute has a name.
+pub(super) fn address(attributes: &Attributes<'_>) -> (String, Option<u16>) {
+    let mut best: Option<(String, Option<u16>)> = None;
+    for key in ADDRESS_KEYS {
+        let Some(text) = attributes.find(key).map(|value| value.text()) else { continue };
+        let (host, port) = match key {
+            "upstream_cluster" => istio_cluster(&text),
+            // Envoy writes the address of its own caller here.
+            "peer.address" if attributes.has(&["upstream_cluster"]) => continue,
+            _ => host_and_port(&text),
+        };
+        let is_name = host.parse::<IpAddr>().is_err();
+        if !host.is_empty() && (is_name || best.is_none()) {
+            best = Some((shorten(host).to_ascii_lowercase(), port));
+            if is_name {
+                break;
+            }
+        }
+    }
+    let (host, port) = best.unwrap_or_default();
+    let stated = attributes.get(&PORT_KEYS).integer().and_then(|port| u16::try_from(port).ok());
+    (host, port.or(stated).filter(|port| *port != 0))
+}
+
+/// The path of a URL, which may lack its scheme or host; empty if it is only an address.
+pub(super) fn path(url: &str) -> &str {
+    if url.starts_with('/') {
+        return url;
+    }
+    let (rest, default) = url.split_once("://").map_or((url, ""), |(_, rest)| (rest, "/"));
+    rest.find(['/', '?', '#']).map(|start| &rest[start..]).filter(|path| path.starts_with('/')).unwrap_or(default)
+}
+
+/// Reads a cluster name such as `outbound|9080|v1|reviews.default.svc.cluster.local`.
+fn istio_cluster(name: &str) -> (&str, Option<u16>) {
+    match name.split('|').collect::<Vec<_>>()[..] {
+        ["outbound", port, _, host] => (host.trim_end_matches(';'), port.parse().ok()),
+        _ => ("", None),
+    }
+}
+
+/// Reads a host with an optional port, a URL, or a connection string. Of several hosts, it takes the first.
+fn host_and_port(text: &str) -> (&str, Option<u16>) {
+    if text.starts_with('/') || text.starts_with("unix:") {
+        return ("", None);
+    }
+    let rest = match text.split_once("://") {
+        // A gRPC target, such as `dns:///stock:50051`, has its host in the path.
+        Some(("dns" | "passthrough" | "xds", rest)) => rest.trim_start_matches('/'),
+        Some((_, rest)) => rest,
+        None if text.contains('=') && !text.contains('?') => return keyword_string(text),
+        None => text,
+    };
+    let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
+    let address = authority.rsplit('@').next().unwrap_or_default().split([',', ';']).next().unwrap_or_default();
+    if let Some((host, rest)) = address.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
+        return (host, rest.trim_start_matches(':').parse().ok());
+    }
+    match address.split_once(':') {
+        Some((host, port)) if !port.contains(':') => (host, port.parse().ok()),
+        _ => (address, None),
+    }
+}
+
+/// Reads a connection string such as `Host=db;Port=5432`, `Server=tcp:db,1433` or `host=db port=5432`.
+fn keyword_string(text: &str) -> (&str, Option<u16>) {
+    let separator = if text.contains(';') { ';' } else { ' ' };
+    let value = |keys: &[&str]| {
+        let mut pairs = text.split(separator).filter_map(|pair| pair.split_once('='));
+        let found = pairs.find(|(key, _)| keys.iter().any(|wanted| key.trim().eq_ignore_ascii_case(wanted)));
+        found.map_or("", |(_, value)| value.trim())
+    };
+    let server = value(&["host", "server", "data source"]).trim_start_matches("tcp:");
+    let (host, port) = server.split_once([',', ':']).unwrap_or((server, value(&["port"])));
+    (if host.starts_with('/') { "" } else { host }, port.parse().ok())
+}

@@ -1,0 +1,174 @@
+//! Finds the ratio of a head sampler, from what spans state or from the range of their trace IDs.
+//!
+//! Not detected: tail sampling, samplers that hash the trace ID or draw a random number, and the limit of a search.
+
+use std::collections::BTreeMap;
+
+use sim_core::order::Order;
+
+use super::SamplingRatio;
+use super::attributes::Attributes;
+use super::convert::RawSpan;
+
+/// The most trace IDs that are kept.
+const MAX_IDS: usize = 4_096;
+/// The fewest trace IDs that give a ratio.
+const MIN_IDS: usize = 30;
+/// The lowest ratio that is inferred. IDs in a narrower range come from a counter.
+const MIN_RATIO: f64 = 1e-5;
+
+const RATE_KEYS: [&str; 6] =
+    ["SampleRate", "sampleRate", "sample_rate", "_sample_rate", "sampling.probability", "sampling.ratio"];
+
+/// The ratios that a set of spans states.
+#[derive(Debug, Default)]
+struct Statements {
+    spans: u64,
+    stated: u64,
+    /// The number of spans before sampling that the stated ratios imply.
+    population: f64,
+    first: Option<SamplingRatio>,
+    do_differ: bool,
+}
+
+impl Statements {
+    fn add(&mut self, statement: Option<SamplingRatio>) {
+        self.spans += 1;
+        if let Some(statement) = statement.filter(|statement| statement.ratio > 1e-12 && statement.ratio <= 1.0) {
+            self.stated += 1;
+            self.population += 1.0 / statement.ratio;
+            self.do_differ |= self.first.as_ref().is_some_and(|first| first.ratio != statement.ratio);
+            self.first.get_or_insert(statement);
+        }
+    }
+
+    /// The overall ratio, if most of the spans state one.
+    fn ratio(&self) -> Option<SamplingRatio> {
+        let first = self.first.clone().filter(|_| 2 * self.stated > self.spans)?;
+        Some(if self.do_differ {
+            SamplingRatio { ratio: self.stated as f64 / self.population, ..first }
+        } else {
+            first
+        })
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Evidence {
+    roots: Statements,
+    children: Statements,
+    resources: Statements,
+    is_rate_limited: bool,
+    /// The 128-bit trace IDs with the lowest hashes.
+    ids: BTreeMap<u64, u128>,
+}
+
+impl Evidence {
+    pub(super) fn observe(&mut self, raw: &RawSpan<'_>, hash: u64) {
+        let attributes = &raw.attributes;
+        let parameter = attributes.get(&["sampler.param"]);
+        let ratio = match attributes.get(&["sampler.type"]).scalar() {
+            b"const" => matches!(parameter.scalar(), b"true" | b"True" | b"1" | b"1.0").then_some(1.0),
+            b"probabilistic" | b"traceidratio" => parameter.float(),
+            b"ratelimiting" | b"lowerbound" => {
+                self.is_rate_limited = true;
+                None
+            }
+            _ => None,
+        };
+        // A Collector that samples again updates the threshold, but not the tags.
+        let statement = threshold(&raw.trace_state.text())
+            .map(|ratio| SamplingRatio { ratio, evidence: "the threshold in the trace state" })
+            .or(ratio.map(|ratio| SamplingRatio { ratio, evidence: "the tag sampler.param" }))
+            .or_else(|| rate_attribute(attributes));
+        if raw.parent == 0 { &mut self.roots } else { &mut self.children }.add(statement);
+        let has_room = self.ids.len() < MAX_IDS || self.ids.last_key_value().is_some_and(|(last, _)| hash < *last);
+        // The upper half is 0 in a 64-bit ID. Its lower 32 bits are 0 in Datadog's IDs, which can have 63 random bits.
+        if has_room && (raw.trace >> 64) as u32 != 0 {
+            self.ids.insert(hash, raw.trace);
+            if self.ids.len() > MAX_IDS {
+                self.ids.pop_last();
+            }
+        }
+    }
+
+    pub(super) fn observe_resource(&mut self, attributes: &Attributes<'_>) {
+        self.resources.add(rate_attribute(attributes));
+    }
+
+    fn stated(&self) -> Option<&Statements> {
+        [&self.roots, &self.children, &self.resources].into_iter().find(|statements| statements.ratio().is_some())
+    }
+
+    pub(super) fn ratio(&self) -> Option<SamplingRatio> {
+        let inferred = || Some(SamplingRatio { ratio: self.ratio_of_ids()?, evidence: "the range of the trace IDs" });
+        self.stated().map_or_else(inferred, Statements::ratio)
+    }
+
+    pub(super) fn note(&self) -> Option<String> {
+        let reason = if self.is_rate_limited {
+            "A rate-limiting sampler chose some of the traces"
+        } else if self.stated().map_or(self.roots.stated > 0, |statements| statements.do_differ) {
+            "The traces were not all sampled at the same ratio"
+        } else {
+            return None;
+        };
+        Some(format!("{reason}, so their mix of requests can differ from the real one"))
+    }
+
+    /// A `TraceIdRatioBased` sampler maps the ID to a fraction, and keeps the trace if that is below its ratio.
+    fn ratio_of_ids(&self) -> Option<f64> {
+        const HALF: f64 = (1_u64 << 63) as f64;
+        let bound = |fraction: fn(u64, u64) -> f64| {
+            upper_bound(self.ids.values().map(|id| fraction((id >> 64) as u64, *id as u64)).collect())
+        };
+        // Python, Go and Ruby; early versions of Go.
+        let (low, high) = (bound(|_, low| low as f64 / HALF / 2.0), bound(|high, _| high as f64 / HALF / 2.0));
+        match (low, high) {
+            // The generator draws fewer than 64 bits for each half.
+            (Some(_), Some(_)) => None,
+            (Some(ratio), None) | (None, Some(ratio)) => Some(ratio),
+            // Java; .NET; JavaScript; consistent probability sampling, which keeps the highest of 56 bits.
+            (None, None) => bound(|_, low| (low as i64).unsigned_abs() as f64 / HALF)
+                .or_else(|| bound(|high, _| (high as i64).unsigned_abs() as f64 / HALF))
+                .or_else(|| {
+                    bound(|high, low| f64::from(((high ^ low) >> 32) as u32 ^ (high ^ low) as u32) / 4_294_967_296.0)
+                })
+                .or_else(|| bound(|_, low| (!low << 8) as f64 / HALF / 2.0)),
+        }
+    }
+}
+
+/// The bound below which fractions are uniform, if it is clearly less than 1.
+fn upper_bound(mut fractions: Vec<f64>) -> Option<f64> {
+    fractions.order_by(f64::total_cmp);
+    let (count, largest) = (fractions.len() as f64, *fractions.last()?);
+    if fractions.len() < MIN_IDS || largest < MIN_RATIO || libm::pow(largest, count) > 1e-9 {
+        return None;
+    }
+    // The Kolmogorov-Smirnov test, at a level of about 0.01%.
+    let distances =
+        fractions.iter().enumerate().map(|(rank, value)| (value / largest - (rank as f64 + 0.5) / count).abs());
+    if distances.fold(0.0, f64::max) > 2.2 / count.sqrt() {
+        return None;
+    }
+    // People configure round ratios. The bound is within this limit with a probability of 99.9%.
+    let limit = largest * (1.0 + 7.0 / count);
+    let mut rounded =
+        (1..10).map(|digits| libm::pow(10.0, digits.into())).map(|scale| (largest * scale).ceil() / scale);
+    rounded.find(|ratio| *ratio <= limit).filter(|ratio| *ratio < 1.0)
+}
+
+/// The ratio of a trace state such as `ot=th:e666`, whose digits are the share of traces that is rejected.
+fn threshold(state: &str) -> Option<f64> {
+    let entry = state.split(',').find_map(|entry| entry.trim().strip_prefix("ot="))?;
+    let digits = entry.split(';').find_map(|field| field.strip_prefix("th:")).filter(|digits| digits.len() <= 14)?;
+    let scale = 1_u64 << (4 * digits.len());
+    Some((scale - u64::from_str_radix(digits, 16).ok()?) as f64 / scale as f64)
+}
+
+/// A rate above 1 means one trace in so many, as in Honeycomb.
+fn rate_attribute(attributes: &Attributes<'_>) -> Option<SamplingRatio> {
+    let rate = attributes.get(&RATE_KEYS).float()?;
+    Some(SamplingRatio { ratio: if rate > 1.0 { 1.0 / rate } else { rate }, evidence: "the sample rate attribute" })
+}

@@ -1,0 +1,87 @@
+//! Prepares the stored spans for use: removes outlying dates, makes IDs unique, and sorts.
+
+use sim_core::rng::hash_words;
+
+use super::store::Store;
+use super::{Dropped, Operation, Span};
+
+const HOUR: u64 = 3_600_000_000_000;
+/// In nanoseconds.
+pub(super) const YEAR: u64 = 365 * 24 * HOUR;
+
+#[derive(Debug)]
+pub(super) struct View {
+    pub(super) spans: Vec<Span>,
+    pub(super) kept_share: f64,
+    pub(super) duplicates: u64,
+    pub(super) oversized: u64,
+    pub(super) outliers: Dropped,
+}
+
+impl View {
+    pub(super) fn new(store: &Store, operations: &[Operation]) -> View {
+        let mut store = store.clone();
+        store.compact();
+        let mut spans = store.spans;
+        let (earliest, latest) = plausible_period(&spans);
+        let mut outliers = Dropped::default();
+        spans.retain(|span| {
+            let is_plausible = span.end >= earliest && span.start <= latest;
+            if !is_plausible {
+                outliers.add(&operations[span.operation as usize].name);
+            }
+            is_plausible
+        });
+        for trace in spans.chunk_by_mut(|a, b| a.trace == b.trace) {
+            separate_shared_ids(trace);
+            trace.sort_unstable_by_key(|span| (span.start, span.id));
+        }
+        let kept_share = store.threshold.map_or(1.0, |threshold| threshold as f64 / u64::MAX as f64);
+        View { spans, kept_share, duplicates: store.duplicates, oversized: store.oversized.len() as u64, outliers }
+    }
+}
+
+/// The period of the middle 98% of the spans within a year of the median, extended on each side by ten times its
+/// length, and by at least an hour.
+fn plausible_period(spans: &[Span]) -> (u64, u64) {
+    let mut starts: Vec<u64> = spans.iter().map(|span| span.start).collect();
+    starts.sort_unstable();
+    let Some(&median) = starts.get(starts.len() / 2) else { return (0, u64::MAX) };
+    starts.retain(|start| start.abs_diff(median) <= YEAR);
+    let tail = starts.len() / 100;
+    let (first, last) = (starts[tail], starts[starts.len() - 1 - tail]);
+    let margin = (10 * (last - first)).clamp(HOUR, YEAR);
+    (first.saturating_sub(margin), last.saturating_add(margin))
+}
+
+/// Gives each span of a trace its own ID. The trace is sorted by ID, then with server spans last, then by start.
+///
+/// With B3 propagation, a server span has the ID of its client span. It becomes the child of that span, and the parent
+/// of its children.
+fn separate_shared_ids(trace: &mut [Span]) {
+    // The original ID, the start, the new ID and the process of each such server span.
+    let mut servers: Vec<(u64, u64, u64, u32)> = Vec::new();
+    let mut clients: Vec<(u64, u32)> = Vec::new();
+    for group in trace.chunk_by_mut(|a, b| a.id == b.id).filter(|group| group.len() > 1) {
+        let first = group[0];
+        clients.push((first.id, first.process));
+        for span in &mut group[1..] {
+            span.id = hash_words(&[first.id, span.start, u64::from(span.is_server)]).max(1);
+            if span.is_server && !first.is_server {
+                span.parent = first.id;
+                servers.push((first.id, span.start, span.id, span.process));
+            }
+        }
+    }
+    for span in trace.iter_mut().filter(|_| !servers.is_empty()) {
+        let from = servers.partition_point(|server| server.0 < span.parent);
+        let shared = &servers[from..servers.partition_point(|server| server.0 <= span.parent)];
+        let started = shared.partition_point(|server| server.1 <= span.start);
+        let Some(&(id, _, server, process)) = shared.get(started.saturating_sub(1)) else { continue };
+        let is_shared = span.id == hash_words(&[id, span.start, 1]).max(1);
+        let is_in_client = span.process != process && clients.binary_search(&(id, span.process)).is_ok();
+        if !is_shared && !is_in_client {
+            span.parent = server;
+        }
+    }
+}
