@@ -1,45 +1,103 @@
-//! Reads access logs.
+//! Reads access logs. `docs/import/logs.md` lists the formats, and the field and unit that each value comes from.
 
+mod backend;
+mod duplicates;
+mod durations;
+mod fields;
+mod layout;
+mod notes;
+mod period;
+mod reader;
+mod record;
+mod routes;
+mod store;
+mod summary;
+#[cfg(test)]
+mod tests;
+mod text;
+mod tokens;
+
+use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::{Arc, OnceLock};
+
+use durations::Decision;
+pub(crate) use reader::is_line;
+use record::{Format, Origin};
+use store::{Entry, Store};
 
 use crate::{RequestStats, Resolver};
 
 /// The entries of all access logs.
 #[derive(Debug, Default)]
-pub struct Logs {}
+pub struct Logs {
+    store: Store,
+    streams: Vec<Stream>,
+    file: reader::File,
+    /// The number of health checks and scrapes.
+    monitoring: u64,
+    /// The number of upgraded connections.
+    upgrades: u64,
+    /// The number of TCP connections of each format, and the first file that has one.
+    connections: BTreeMap<Format, (u64, Arc<str>)>,
+    /// The number of requests whose backend was beyond the limit.
+    unnamed: u64,
+    /// The number of entries that are kept in any sample.
+    pinned: usize,
+    analysis: OnceLock<summary::Analysis>,
+}
+
+/// The lines that one container wrote to one file in one format.
+#[derive(Debug, Default)]
+struct Stream {
+    file: Arc<str>,
+    format: Format,
+    /// `None` until enough lines have been seen.
+    decision: Option<Decision>,
+    /// The fields that latencies came from.
+    origins: Vec<Origin>,
+    /// Whether any time has a fraction of a second.
+    has_fractions: bool,
+    /// The number of latencies, and of those that are 0.
+    latencies: (u64, u64),
+}
+
+impl Stream {
+    /// Whether the log is the service's own, as opposed to a proxy's.
+    fn is_server(&self) -> bool {
+        self.format == Format::Json || self.origins.iter().any(|origin| matches!(origin.field, "%D" | "%T" | "%{ms}T"))
+    }
+
+    fn has_whole_seconds(&self) -> bool {
+        matches!(self.origins[..], [Origin { field: "%T" | "the unnamed number", unit: Some(1.0) }])
+    }
+
+    /// Whether most durations were rounded down to 0 seconds.
+    fn is_too_coarse(&self) -> bool {
+        self.has_whole_seconds() && self.latencies.1 * 2 > self.latencies.0
+    }
+}
 
 impl Logs {
     /// The period that the logs cover, in seconds since 1970, without entries that have outlying dates.
     pub fn period(&self) -> Option<Range<f64>> {
-        None
+        self.analysis().period.as_ref().map(period::Period::range)
     }
 
     /// The requests that arrived in `window`, without health checks, scrapes, upgraded connections and duplicates.
-    pub fn requests(&self, _window: &Range<f64>, _resolve: Resolver<'_>) -> Vec<RequestStats> {
-        Vec::new()
+    ///
+    /// All routes have the same intervals, which are about a second long unless the window is longer than an hour.
+    pub fn requests(&self, window: &Range<f64>, resolve: Resolver<'_>) -> Vec<RequestStats> {
+        self.summarise(window, resolve)
     }
 
     /// Sentences on what was assumed or not used, each without its full stop.
-    pub fn notes(&self, _resolve: Resolver<'_>) -> Vec<String> {
-        Vec::new()
+    pub fn notes(&self, resolve: Resolver<'_>) -> Vec<String> {
+        let mut notes = Vec::new();
+        self.field_notes(&mut notes);
+        self.omission_notes(&mut notes);
+        self.duplicate_notes(&self.resolve(resolve).1, &mut notes);
+        self.limit_notes(&mut notes);
+        notes
     }
-}
-
-impl Logs {
-    pub(crate) fn start_file(&mut self, _file: &str, _options: &crate::ReadOptions) -> Result<(), String> {
-        Ok(())
-    }
-    pub(crate) fn line(&mut self, _text: &str) -> bool {
-        false
-    }
-    pub(crate) fn object(&mut self, _value: &serde_json::Value) -> bool {
-        false
-    }
-    pub(crate) fn finish_file(&mut self) -> &'static str {
-        ""
-    }
-}
-
-pub(crate) fn is_line(_text: &str) -> bool {
-    false
 }

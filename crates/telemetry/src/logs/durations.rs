@@ -1,0 +1,211 @@
+//! Decides which field of a log is the duration, and in which unit, from many lines at once.
+
+use sim_core::order::Order;
+
+use super::record::{COLUMNS, Column, Duration, Timing};
+
+/// An unnamed field that holds a duration.
+#[derive(Clone, Copy, Debug)]
+struct Chosen {
+    index: usize,
+    field: &'static str,
+    unit: f64,
+}
+
+/// How the lines of one log give their durations.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Decision {
+    total: Option<Chosen>,
+    upstream: Option<Chosen>,
+    /// The units of the named total and upstream fields, if they have none of their own.
+    units: [Option<f64>; 2],
+    /// Whether the total is Apache's, whose time is that of the request's start.
+    is_apache: bool,
+    /// What was assumed, or why there is no latency. The file's name goes before it.
+    pub(super) note: Option<String>,
+}
+
+impl Decision {
+    /// `stated` is the unit that the user gave.
+    pub(super) fn new(lines: &[&Timing], stated: Option<f64>) -> Self {
+        let mut decision = Self::default();
+        if lines.iter().any(|line| line.total.is_some() || line.upstream.is_some()) {
+            decision.choose_units(lines, stated);
+        } else if !decision.choose_decimals(lines, stated) {
+            decision.choose_integer(lines, stated);
+        }
+        decision
+    }
+
+    /// The total and the upstream duration of a line, each with a unit, and whether its time is the request's start.
+    pub(super) fn apply(&self, line: &Timing) -> ([Option<Duration>; 2], bool) {
+        let pick = |named: Option<Duration>, unit: Option<f64>, chosen: Option<Chosen>| match named {
+            Some(named) => Duration::new(named.value, named.origin.field, Some(named.origin.unit.or(unit)?)),
+            None => {
+                let chosen = chosen?;
+                let (Column::Integer(value) | Column::Precise(value) | Column::Rough(value)) =
+                    line.columns[chosen.index]
+                else {
+                    return None;
+                };
+                Duration::new(f64::from(value), chosen.field, Some(chosen.unit))
+            }
+        };
+        let durations =
+            [pick(line.total, self.units[0], self.total), pick(line.upstream, self.units[1], self.upstream)];
+        (durations, line.is_start || self.is_apache)
+    }
+
+    fn choose_units(&mut self, lines: &[&Timing], stated: Option<f64>) {
+        for which in 0..2 {
+            let named = lines.iter().filter_map(|line| [line.total, line.upstream][which]);
+            let open: Vec<Duration> = named.filter(|duration| duration.origin.unit.is_none()).collect();
+            self.units[which] = stated;
+            let (Some(first), None) = (open.first(), stated) else { continue };
+            let median = quantile(&sorted(open.iter().map(|duration| duration.value).collect()), 0.5);
+            let is_whole = open.iter().all(|duration| duration.value.fract() == 0.0);
+            let unit = match median {
+                ..2.0 if !is_whole => 1.0,
+                ..5e3 => 1e-3,
+                ..1e6 => 1e-6,
+                _ => 1e-9,
+            };
+            self.units[which] = Some(unit);
+            self.note = Some(format!(
+                "does not give the unit of `{}`, which was read as {} because its median is {median}; set another \
+                 with --duration-unit",
+                first.origin.field,
+                unit_name(unit)
+            ));
+        }
+    }
+
+    /// Looks for nginx's times. The total is the first or clearly the largest, and the upstream's is the next largest.
+    fn choose_decimals(&mut self, lines: &[&Timing], stated: Option<f64>) -> bool {
+        let mut columns = decimal_columns(lines, |column| if let Column::Precise(v) = column { Some(v) } else { None });
+        if columns.is_empty() {
+            columns = decimal_columns(lines, |column| if let Column::Rough(v) = column { Some(v) } else { None });
+            // `$gzip_ratio` and protocol versions are at least 1.
+            columns.retain(|(_, mean)| *mean < 1.0 || stated.is_some());
+        }
+        let Some(&first) = columns.first() else { return false };
+        let total = columns.iter().fold(first, |best, next| if next.1 > best.1 * 1.5 + 0.004 { *next } else { best });
+        let others = columns.iter().filter(|column| column.0 != total.0);
+        let upstream = others.max_by(|a, b| a.1.total_cmp(&b.1));
+        let unit = stated.filter(|_| columns.len() == 1 && total.1 >= 1.0).unwrap_or(1.0);
+        self.total = Some(Chosen { index: total.0, field: "$request_time", unit });
+        match upstream {
+            Some((_, mean)) if *mean <= 0.002 && total.1 > 0.002 + 4.0 * mean => {
+                self.note = Some(
+                    "has a second time that is nearly 0 and can be $upstream_connect_time, so $request_time was used; \
+                     name the fields with --log-format"
+                        .to_owned(),
+                );
+            }
+            Some((index, _)) => self.upstream = Some(Chosen { index: *index, field: "$upstream_response_time", unit }),
+            None if total.1 >= 5.0 && stated.is_none() => {
+                self.note = Some(format!(
+                    "has an unnamed time with a mean of {:.1}, which was read as seconds; set another unit with \
+                     --duration-unit",
+                    total.1
+                ));
+            }
+            None => {}
+        }
+        true
+    }
+
+    /// Looks for Apache's `%D`, or for the one number that can have the stated unit.
+    fn choose_integer(&mut self, lines: &[&Timing], stated: Option<f64>) {
+        let integer = |column| if let Column::Integer(value) = column { Some(value) } else { None };
+        let mut columns: Vec<(usize, Vec<f64>)> = (1..COLUMNS).map(|at| (at, values(lines, at, integer))).collect();
+        columns.retain(|(_, values)| values.len() * 2 > lines.len());
+        let sizes = sorted(values(lines, 0, integer));
+        let is_size_evidence =
+            stated.is_none() || columns.len() > 1 || quantile(&sizes, 0.9) > quantile(&sizes, 0.1) + 2e3;
+        let sent = columns.iter().map(|(at, _)| *at).rfind(|at| is_size_evidence && tracks_size(lines, *at));
+        // `%I` comes before `%O`.
+        columns.retain(|(at, values)| {
+            !sent.is_some_and(|sent| *at == sent || *at + 1 == sent) && !is_serial_number(values)
+        });
+        let likely: Vec<usize> =
+            columns.iter().filter(|(_, values)| is_like_micros(values)).map(|(at, _)| *at).collect();
+        let (index, field, unit) = match (stated, &columns[..], &likely[..]) {
+            (Some(unit), [(index, _)], _) => (*index, "the unnamed number", unit),
+            (None | Some(..=2e-6), _, [index]) => (*index, "%D", 1e-6),
+            (_, [], _) => return,
+            _ => {
+                self.note = Some(
+                    "has numbers that can be sizes or durations, so it gives no latency; name the fields with \
+                     --log-format, or the unit of a single number with --duration-unit"
+                        .to_owned(),
+                );
+                return;
+            }
+        };
+        if stated.is_none() {
+            self.note = Some(
+                "has an unnamed number that was read as Apache's %D, in microseconds; if it is not, use --log-format \
+                 or --duration-unit"
+                    .to_owned(),
+            );
+        }
+        (self.total, self.is_apache) = (Some(Chosen { index, field, unit }), true);
+    }
+}
+
+/// The symbol of a unit given in seconds.
+pub(super) fn unit_name(unit: f64) -> String {
+    let known = [(1.0, "s"), (1e-3, "ms"), (1e-6, "µs"), (1e-9, "ns")];
+    let found = known.iter().find(|(size, _)| (unit / size - 1.0).abs() < 1e-6);
+    found.map_or_else(|| format!("{unit} s"), |(_, name)| (*name).to_owned())
+}
+
+fn values(lines: &[&Timing], at: usize, pick: fn(Column) -> Option<f32>) -> Vec<f64> {
+    lines.iter().filter_map(|line| pick(line.columns[at])).map(f64::from).collect()
+}
+
+/// The index and the mean over all lines of each column that `pick` accepts in more than a few lines.
+fn decimal_columns(lines: &[&Timing], pick: fn(Column) -> Option<f32>) -> Vec<(usize, f64)> {
+    let columns = (0..COLUMNS).map(|at| (at, values(lines, at, pick)));
+    let columns = columns.filter(|(_, values)| values.len() * 50 > lines.len());
+    columns.map(|(at, values)| (at, values.iter().sum::<f64>() / lines.len() as f64)).collect()
+}
+
+/// Whether a column is the size of the response plus headers and TLS records.
+fn tracks_size(lines: &[&Timing], at: usize) -> bool {
+    let tracking = lines.iter().filter(|line| {
+        let size = if let Column::Integer(size) = line.columns[0] { size } else { 0.0 };
+        matches!(line.columns[at], Column::Integer(value) if value >= size && value <= size * 1.03 + 1_500.0)
+    });
+    // The first response on a TLS connection includes the handshake.
+    tracking.count() * 2 > lines.len()
+}
+
+/// Whether the values grow through the file, as the number of a connection or request does.
+fn is_serial_number(values: &[f64]) -> bool {
+    let lag = values.len() / 4;
+    lag >= 5 && values.iter().zip(&values[lag..]).filter(|(early, late)| late > early).count() * 100 > lag * 3 * 97
+}
+
+/// Whether the values are too large and varied for request sizes, ports and process IDs.
+fn is_like_micros(values: &[f64]) -> bool {
+    let mut values = sorted(values.to_vec());
+    let count = values.len();
+    let [least, low, median, high, most] = [0.0, 0.1, 0.5, 0.9, 1.0].map(|share| quantile(&values, share));
+    let is_round = median >= 1e4 && values.iter().all(|value| value % 1e3 == 0.0);
+    let is_client_port = least >= 32_768.0 && most <= 65_535.0;
+    values.dedup();
+    let is_varied = values.len() >= (count / 2).min(200) && (median >= 1e4 || high >= 1.5 * low);
+    is_round || (median >= 2e3 && is_varied && !is_client_port)
+}
+
+fn sorted(mut values: Vec<f64>) -> Vec<f64> {
+    values.order_by(f64::total_cmp);
+    values
+}
+
+/// A quantile of ascending values; 0 if there are none.
+pub(super) fn quantile(values: &[f64], share: f64) -> f64 {
+    values.get(((values.len() as f64 * share) as usize).min(values.len().saturating_sub(1))).copied().unwrap_or(0.0)
+}

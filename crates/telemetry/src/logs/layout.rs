@@ -1,0 +1,147 @@
+//! Reads text lines by an nginx `log_format` or an Apache `LogFormat`.
+
+use super::fields::{Fields, Name, Role};
+use super::record::Parsed;
+use super::tokens;
+
+/// A variable and the literal text after it.
+#[derive(Debug)]
+struct Piece {
+    name: Option<Name>,
+    /// Whether it is one of nginx's `$upstream_` variables, which list a value for each try.
+    is_list: bool,
+    literal: String,
+}
+
+/// A compiled log format. Its first piece has no variable.
+#[derive(Debug)]
+pub(super) struct Layout(Vec<Piece>);
+
+impl Layout {
+    /// Compiles a format string, or the whole directive that contains it.
+    pub(super) fn new(format: &str) -> Result<Self, String> {
+        let format = format_string(format);
+        let is_nginx = format.contains('$');
+        let mut pieces = Vec::new();
+        let mut piece = Piece { name: None, is_list: false, literal: String::new() };
+        let mut rest = format.as_str();
+        while let Some((literal, after)) = rest.split_once(if is_nginx { '$' } else { '%' }) {
+            piece.literal.push_str(literal);
+            if let Some(after) = after.strip_prefix('%') {
+                piece.literal.push('%');
+                rest = after;
+                continue;
+            }
+            let (variable, after) = if is_nginx { nginx_variable(after) } else { apache_directive(after)? };
+            let next = Piece {
+                name: Name::find(variable.trim_matches(['[', ']'])),
+                is_list: variable.starts_with("upstream_"),
+                literal: if variable.ends_with(']') { "]".to_owned() } else { String::new() },
+            };
+            if variable.starts_with('[') {
+                piece.literal.push('[');
+            }
+            // `$uri$is_args$args` is read as one value.
+            if pieces.is_empty() || !piece.literal.is_empty() || next.has(Role::Address) {
+                pieces.push(std::mem::replace(&mut piece, next));
+            }
+            rest = after;
+        }
+        piece.literal.push_str(rest);
+        pieces.push(piece);
+        for (roles, what) in [
+            ([Role::Start, Role::End], "the time, such as $time_local or %t"),
+            ([Role::Request, Role::Address], "the request, such as $request or %r"),
+            ([Role::Status; 2], "the status, such as $status or %>s"),
+        ] {
+            if !pieces.iter().any(|piece| roles.iter().any(|role| piece.has(*role))) {
+                return Err(format!("--log-format must contain {what}"));
+            }
+        }
+        Ok(Self(pieces))
+    }
+
+    pub(super) fn parse<'a>(&self, line: &'a str) -> Option<Parsed<'a>> {
+        let mut fields = Fields::default();
+        let mut rest = line.strip_prefix(self.0[0].literal.as_str())?;
+        for (at, piece) in self.0.iter().enumerate().skip(1) {
+            let length = piece.length(rest, at + 1 == self.0.len())?;
+            if let Some(name) = piece.name {
+                fields.set(name, &rest[..length]);
+            }
+            rest = rest[length..].strip_prefix(piece.literal.as_str())?;
+        }
+        fields.record().filter(|_| rest.is_empty()).map(Parsed::Request)
+    }
+}
+
+impl Piece {
+    fn has(&self, role: Role) -> bool {
+        self.name.is_some_and(|name| name.role == role)
+    }
+
+    /// The length of the variable's value at the start of `rest`.
+    fn length(&self, rest: &str, is_last: bool) -> Option<usize> {
+        let literal = self.literal.as_str();
+        let find_after = |skip: usize| Some(skip + rest.get(skip..)?.find(literal)?);
+        let is_local_time = (self.has(Role::End) || self.has(Role::Start)) && rest.as_bytes().get(2) == Some(&b'/');
+        match literal.as_bytes().first() {
+            None if is_last => Some(rest.len()),
+            None => rest.find('/'),
+            Some(b'"') => Some(tokens::quoted_length(rest)),
+            Some(b' ') if self.is_list => find_after(tokens::plain_length(rest)),
+            Some(b' ') if self.has(Role::Request) => find_after(rest.find(" HTTP/").map_or(0, |at| at + 1)),
+            Some(_) if is_local_time => find_after(21),
+            Some(_) => find_after(0),
+        }
+    }
+}
+
+/// The format in a `log_format` or `LogFormat` directive, or `text` itself, without escapes.
+fn format_string(text: &str) -> String {
+    let mut rest = text.trim();
+    let mut format = String::new();
+    if rest.starts_with("log_format") || rest.starts_with("LogFormat") || rest.starts_with('\'') {
+        while let Some(at) = rest.find(['\'', '"']) {
+            let inner = &rest[at + 1..];
+            let is_double = rest[at..].starts_with('"');
+            let length = if is_double { tokens::quoted_length(inner) } else { inner.find('\'').unwrap_or(inner.len()) };
+            format.push_str(&inner[..length]);
+            rest = inner.get(length + 1..).unwrap_or_default();
+        }
+    } else {
+        format.push_str(rest);
+    }
+    format.trim().replace("\\\"", "\"").replace("\\t", "\t")
+}
+
+/// Splits the text after `$` into a variable and the rest.
+fn nginx_variable(text: &str) -> (&str, &str) {
+    let braced = text.strip_prefix('{').and_then(|text| text.split_once('}'));
+    braced.unwrap_or(text.split_at(text.bytes().take_while(|b| b.is_ascii_alphanumeric() || *b == b'_').count()))
+}
+
+/// Splits the text after `%` into the name of the field that the directive stands for, and the rest.
+fn apache_directive(text: &str) -> Result<(&str, &str), String> {
+    let text = text.trim_start_matches(|c: char| c.is_ascii_digit() || "<>!,".contains(c));
+    let (argument, text) = text.strip_prefix('{').and_then(|text| text.split_once('}')).unwrap_or(("", text));
+    let length = if text.starts_with('^') { 3 } else { 1 };
+    let (letter, rest) = text.split_at_checked(length).ok_or("--log-format must have a letter after each %")?;
+    let name = match (letter, argument) {
+        ("t", "") => "[%t]",
+        ("t", "msec_frac" | "usec_frac") => "",
+        ("t", _) if argument.starts_with("end:") => "time",
+        ("t", _) => "%t",
+        ("r", _) => "request",
+        ("s", _) => "status",
+        ("m", _) => "method",
+        ("U", _) => "uri",
+        ("v" | "V", _) => "server_name",
+        ("D", _) | ("T", "us") => "%D",
+        ("T", "ms") => "%{ms}T",
+        ("T", _) => "%T",
+        ("i", _) if ["user-agent", "x-request-id", "host"].contains(&&*argument.to_ascii_lowercase()) => argument,
+        _ => "",
+    };
+    Ok((name, rest))
+}

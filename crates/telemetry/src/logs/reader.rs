@@ -1,0 +1,241 @@
+//! Takes the lines of a file, and stores their requests.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde_json::Value;
+
+use super::backend::{self, Candidate};
+use super::durations::Decision;
+use super::layout::Layout;
+use super::record::{Format, Parsed, Record, Timing};
+use super::store::{self, Entry, METHODS, Recent};
+use super::{Logs, Stream, fields, text, tokens};
+use crate::{ReadOptions, route};
+
+/// The number of requests from which the duration's field and unit are decided.
+const EVIDENCE: usize = 10_000;
+const MAX_BACKENDS: u16 = 5_000;
+/// The most containers of a file whose formats are decided separately.
+const MAX_CONTAINERS: usize = 1_000;
+/// The length in bytes after which a route is cut.
+const MAX_ROUTE_LENGTH: usize = 160;
+/// A request ID that is repeated this often is a constant.
+const MAX_REPEATS: u64 = 500;
+const MAX_PINNED: usize = 200;
+
+/// The state of the file that is being read.
+#[derive(Debug, Default)]
+pub(super) struct File {
+    name: Arc<str>,
+    layout: Option<Arc<Layout>>,
+    unit: Option<f64>,
+    line: u64,
+    /// The stream of each format and hash of a container's name.
+    streams: BTreeMap<(Format, u64), u32>,
+    /// The requests of streams that have no [`Decision`] yet.
+    pending: Vec<(Entry, Timing)>,
+    recent: Recent,
+    /// The hash of the first request's line.
+    first: Option<u64>,
+    /// The time of the previous request.
+    previous: f64,
+    /// The format of the first line, and whether it was JSON.
+    format: Option<(Format, bool)>,
+    /// A buffer for routes and backends.
+    scratch: String,
+}
+
+/// Whether a line of text is one of an access log in a format that is detected.
+pub(crate) fn is_line(text: &str) -> bool {
+    Logs::default().line(text)
+}
+
+impl Logs {
+    /// Starts a file. The error is about `options`.
+    pub(crate) fn start_file(&mut self, file: &str, options: &ReadOptions) -> Result<(), String> {
+        self.decide();
+        if options.duration_unit.is_some_and(|unit| !(unit > 0.0 && unit.is_finite())) {
+            return Err("--duration-unit must be positive".to_owned());
+        }
+        let layout = options.log_format.as_deref().map(Layout::new).transpose()?.map(Arc::new);
+        self.file = File { name: file.into(), layout, unit: options.duration_unit, ..File::default() };
+        Ok(())
+    }
+
+    /// Reads a line of text, and returns whether it is an entry of an access log.
+    pub(crate) fn line(&mut self, text: &str) -> bool {
+        self.file.line += 1;
+        let (container, text) = tokens::container(text);
+        // A Classic Load Balancer's line starts with a timestamp of its own.
+        tokens::after_timestamp(text).is_some_and(|rest| self.payload(container, rest)) || self.payload(container, text)
+    }
+
+    /// Reads a JSON line, and returns whether it is an entry of an access log.
+    pub(crate) fn object(&mut self, value: &Value) -> bool {
+        self.file.line += 1;
+        // Docker's json-file driver and log shippers wrap the line.
+        let mut wrapped = ["log", "message", "textPayload"].into_iter().filter_map(|key| value.get(key)?.as_str());
+        self.json("", value) || wrapped.any(|text| self.payload("", text.trim_ascii()))
+    }
+
+    /// Ends a file, and returns the name of its format.
+    pub(crate) fn finish_file(&mut self) -> &'static str {
+        self.decide();
+        self.analysis.take();
+        match std::mem::take(&mut self.file).format {
+            Some((Format::Combined, true)) => "nginx JSON log",
+            Some((format, _)) => format.name(),
+            None => "access log",
+        }
+    }
+
+    fn payload(&mut self, container: &str, text: &str) -> bool {
+        let parsed = match &self.file.layout {
+            Some(layout) => layout.parse(text),
+            None if text.starts_with('{') => None,
+            None => text::parse(text),
+        };
+        match parsed {
+            Some(parsed) => self.add(parsed, container, store::hash_text(text), false),
+            None => text.starts_with('{') && serde_json::from_str(text).is_ok_and(|value| self.json(container, &value)),
+        }
+    }
+
+    fn json(&mut self, container: &str, value: &Value) -> bool {
+        fields::parse(value).is_some_and(|parsed| self.add(parsed, container, store::hash_value(value), true))
+    }
+
+    /// Counts or stores a line with this hash. Returns `true`.
+    fn add(&mut self, parsed: Parsed<'_>, container: &str, hash: u64, is_json: bool) -> bool {
+        let (Parsed::Connection(format) | Parsed::Request(Record { format, .. })) = parsed;
+        self.file.format.get_or_insert((format, is_json));
+        let Parsed::Request(record) = parsed else {
+            self.connections.entry(format).or_insert_with(|| (0, self.file.name.clone())).0 += 1;
+            return true;
+        };
+        self.file.scratch.clear();
+        route::write_template(record.address, &mut self.file.scratch);
+        if record.status == 101 {
+            self.upgrades += 1;
+        } else if route::is_monitoring(&self.file.scratch, record.agent) {
+            self.monitoring += 1;
+        } else {
+            let mut entry = self.entry(&record, store::hash_text(container), hash);
+            if self.store.keeps(&entry) {
+                self.name(&mut entry, &record, container);
+            }
+            self.submit(entry, &record.timing);
+        }
+        true
+    }
+
+    /// The entry of a request, without its names and durations.
+    fn entry(&mut self, record: &Record<'_>, container: u64, hash: u64) -> Entry {
+        let hash = store::mix(hash, container);
+        // A file that goes back to its first line was appended to itself.
+        if *self.file.first.get_or_insert(hash) == hash && record.time + 2.0 < self.file.previous {
+            self.decide();
+            self.file.streams.clear();
+            self.file.recent = Recent::default();
+        }
+        let is_pinned = (record.time - self.file.previous).abs() > 3_600.0 && self.pinned < MAX_PINNED;
+        self.pinned += usize::from(is_pinned);
+        self.file.previous = record.time;
+        let content = store::mix(hash, self.file.recent.add(hash));
+        // A load balancer puts its own field before the root of an `X-Amzn-Trace-Id`.
+        let id = record.id.split(';').find(|part| part.starts_with("Root=")).unwrap_or(record.id);
+        let id = (id.len() >= 8).then(|| store::hash_text(id)).filter(|id| self.file.recent.add(*id) < MAX_REPEATS);
+        let key = (record.format, if self.file.streams.len() < MAX_CONTAINERS { container } else { 0 });
+        let stream = *self.file.streams.entry(key).or_insert_with(|| {
+            self.streams.push(Stream { file: self.file.name.clone(), format: record.format, ..Stream::default() });
+            self.streams.len() as u32 - 1
+        });
+        Entry {
+            time: record.time,
+            key: id.unwrap_or(content),
+            content,
+            line: u32::try_from(self.file.line).unwrap_or(u32::MAX),
+            stream,
+            status: record.status,
+            method: METHODS.iter().position(|method| method.eq_ignore_ascii_case(record.method)).unwrap_or(0) as u8,
+            has_id: id.is_some(),
+            is_pinned,
+            ..Entry::default()
+        }
+    }
+
+    /// Sets the route, which is in the scratch buffer, and the backend.
+    fn name(&mut self, entry: &mut Entry, record: &Record<'_>, container: &str) {
+        let scratch = &mut self.file.scratch;
+        if scratch.len() > MAX_ROUTE_LENGTH {
+            scratch
+                .truncate(scratch.as_bytes()[..MAX_ROUTE_LENGTH].iter().rposition(|byte| *byte == b'/').unwrap_or(0));
+            scratch.push_str("/*");
+        }
+        if self.file.pending.is_empty() {
+            self.store.limit_routes();
+        }
+        entry.route = self.store.routes.number(scratch, u16::MAX).unwrap_or(0);
+        scratch.clear();
+        for (kind, name) in record.backends {
+            backend::append(scratch, kind, name);
+        }
+        backend::append(scratch, Candidate::Container, container);
+        let backends = &mut self.store.backends;
+        entry.backend = backends.number(scratch, MAX_BACKENDS).unwrap_or_else(|| {
+            self.unnamed += 1 << self.store.level.min(32);
+            backends.number("", u16::MAX).unwrap_or(0)
+        });
+    }
+
+    /// Stores an entry, or holds it back until its stream has a decision.
+    fn submit(&mut self, entry: Entry, timing: &Timing) {
+        if self.file.pending.is_empty() && self.streams[entry.stream as usize].decision.is_some() {
+            self.store_entry(entry, timing);
+        } else {
+            self.file.pending.push((entry, *timing));
+            if self.file.pending.len() >= EVIDENCE {
+                self.decide();
+            }
+        }
+    }
+
+    /// Decides how the pending requests give their durations, and stores them.
+    fn decide(&mut self) {
+        let pending = std::mem::take(&mut self.file.pending);
+        let mut by_stream: BTreeMap<u32, Vec<&Timing>> = BTreeMap::new();
+        for (entry, timing) in &pending {
+            by_stream.entry(entry.stream).or_default().push(timing);
+        }
+        for (stream, lines) in by_stream {
+            self.streams[stream as usize].decision.get_or_insert_with(|| Decision::new(&lines, self.file.unit));
+        }
+        for (entry, timing) in &pending {
+            self.store_entry(*entry, timing);
+        }
+    }
+
+    fn store_entry(&mut self, mut entry: Entry, timing: &Timing) {
+        let stream = &mut self.streams[entry.stream as usize];
+        let Some(decision) = &stream.decision else { return };
+        let ([total, upstream], is_start) = decision.apply(timing);
+        let micros = |duration: super::record::Duration| {
+            (duration.value * duration.origin.unit.unwrap_or(1.0) * 1e6 + 0.5) as u32
+        };
+        if !is_start {
+            entry.lead = total.or(upstream).map_or(0, micros);
+        }
+        if let Some(duration) = upstream.or(total) {
+            let known = stream.origins.iter().position(|origin| *origin == duration.origin);
+            if known.is_none() {
+                stream.origins.push(duration.origin);
+            }
+            entry.origin = u8::try_from(known.map_or(stream.origins.len(), |at| at + 1)).unwrap_or(u8::MAX);
+            entry.latency = micros(duration);
+            stream.latencies = (stream.latencies.0 + 1, stream.latencies.1 + u64::from(entry.latency == 0));
+        }
+        stream.has_fractions |= entry.time.fract() != 0.0;
+        self.store.add(entry);
+    }
+}

@@ -1,0 +1,106 @@
+//! Collapses path segments that have many values, such as slugs, user names and a crawler's guesses.
+
+use std::collections::BTreeMap;
+
+use sim_core::order::Order;
+
+use super::store::{Entry, Table};
+
+/// A segment with more values than this is a parameter.
+const MAX_VALUES: usize = 25;
+/// The segments of a route after which it is cut.
+const MAX_DEPTH: usize = 8;
+
+/// The result of [`collapse`].
+#[derive(Debug, Default)]
+pub(super) struct Collapsed {
+    pub(super) table: Table,
+    /// The number in `table` of each original route.
+    pub(super) numbers: Vec<u16>,
+    /// The first route that ends in a segment with many values.
+    pub(super) example: Option<String>,
+    /// The number of routes beyond the limit, which became `/*`.
+    pub(super) over_limit: usize,
+}
+
+/// A route that is being rewritten.
+struct Path<'a> {
+    number: usize,
+    count: u64,
+    /// The segments that are still to be looked at.
+    rest: &'a str,
+}
+
+/// Collapses the routes of `entries`, and keeps the `limit` most frequent.
+pub(super) fn collapse(routes: &[&str], entries: &[Entry], limit: usize) -> Collapsed {
+    let mut counts = vec![0_u64; routes.len()];
+    for entry in entries {
+        counts[usize::from(entry.route)] += 1;
+    }
+    let paths = routes.iter().enumerate().map(|(number, rest)| Path { number, count: counts[number], rest });
+    let mut collapsed = Collapsed { numbers: vec![0; routes.len()], ..Collapsed::default() };
+    let mut groups = Vec::new();
+    descend("", paths.filter(|path| path.count > 0).collect(), &mut groups, &mut collapsed.example);
+    groups.order_by_key(|(_, paths)| std::cmp::Reverse(requests(paths)));
+    collapsed.over_limit = groups.len().saturating_sub(limit);
+    for (rank, (route, paths)) in groups.iter().enumerate() {
+        let number = collapsed.table.number(if rank < limit { route } else { "/*" }, u16::MAX).unwrap_or(0);
+        for path in paths {
+            collapsed.numbers[path.number] = number;
+        }
+    }
+    collapsed
+}
+
+fn requests(paths: &[Path<'_>]) -> u64 {
+    paths.iter().map(|path| path.count).sum()
+}
+
+/// Adds the routes below `prefix` to `groups`, each with the paths that it stands for.
+fn descend<'a>(
+    prefix: &str,
+    paths: Vec<Path<'a>>,
+    groups: &mut Vec<(String, Vec<Path<'a>>)>,
+    example: &mut Option<String>,
+) {
+    let total = requests(&paths);
+    let is_deepest = prefix.matches('/').count() >= MAX_DEPTH;
+    let mut children: BTreeMap<&str, Vec<Path<'a>>> = BTreeMap::new();
+    for mut path in paths {
+        let rest = path.rest.strip_prefix('/').unwrap_or(path.rest);
+        let (segment, rest) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+        let is_cut = is_deepest && !segment.is_empty();
+        path.rest = if is_cut { "" } else { rest };
+        children.entry(if is_cut { "*" } else { segment }).or_default().push(path);
+    }
+    if let Some(ended) = children.remove("") {
+        groups.push((if prefix.is_empty() { "/" } else { prefix }.to_owned(), ended));
+    }
+    if children.len() > MAX_VALUES {
+        // A value stays if it has this share of the requests, as `/users/me` has among user names.
+        let one_in = if is_namespace(prefix) { 1_000 } else { 5 };
+        let mut rare = Vec::new();
+        children.retain(|_, paths| {
+            let count = requests(paths);
+            let stays = count >= 3 && count * one_in >= total;
+            if !stays {
+                rare.append(paths);
+            }
+            stays
+        });
+        if !rare.is_empty() {
+            example.get_or_insert_with(|| format!("{prefix}/*"));
+            children.entry("*").or_default().append(&mut rare);
+        }
+    }
+    for (segment, paths) in children {
+        descend(&format!("{prefix}/{segment}"), paths, groups, example);
+    }
+}
+
+/// Whether the segments after `prefix` are usually the names of many endpoints: at the top, in an API or a gRPC service.
+fn is_namespace(prefix: &str) -> bool {
+    let last = prefix.rsplit('/').next().unwrap_or(prefix);
+    let is_version = last.strip_prefix('v').is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()));
+    matches!(last, "" | "api" | "rest" | "rpc") || is_version || last.contains('.')
+}
