@@ -1,12 +1,72 @@
-//! Reads Prometheus series.
+//! Reads Prometheus series from API replies, the exposition formats and Grafana's CSV exports.
+//!
+//! Each series is classified as it is read, and only those about requests or CPU time are kept. A query then splits the
+//! families by service, removes duplicates, and chooses one family for the rate and one for the latency.
+//! `docs/import/metrics.md` lists the families and labels.
+//!
+//! Not read: gauges, exemplars, the protobuf exposition format and OTLP metrics.
 
+mod classify;
+mod cpu;
+mod csv;
+mod distribution;
+mod exposition;
+mod group;
+mod known;
+mod labels;
+mod latency;
+mod naming;
+mod notes;
+mod reply;
+mod select;
+mod series;
+mod stats;
+mod store;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+
+use classify::Unused;
+pub(crate) use csv::is_csv_header;
+pub(crate) use exposition::is_line;
+use known::{Origin, Role};
+use select::Choice;
+use series::Series;
+use store::{Name, Store};
 
 use crate::{RequestStats, Resolver, ServiceName};
 
 /// The series of all files.
 #[derive(Debug, Default)]
-pub struct Metrics {}
+pub struct Metrics {
+    store: Store,
+    file: File,
+    /// The number of files that were finished.
+    file_count: usize,
+    /// The files with an empty result of a query for errors, each with the words of its name that may name a service.
+    without_errors: BTreeMap<String, String>,
+    warnings: BTreeSet<String>,
+}
+
+/// The file that is being read.
+#[derive(Debug, Default)]
+struct File {
+    name: String,
+    /// Its name without directories and extensions.
+    stem: String,
+    /// Its series, with their timestamps as written.
+    store: Store,
+    /// The families that a `# TYPE` line declares as gauges.
+    gauges: BTreeSet<String>,
+    table: Option<csv::Table>,
+    has_separator_line: bool,
+    is_reply: bool,
+    /// Whether the current reply has a series.
+    has_series: bool,
+    is_open_metrics: bool,
+}
 
 /// The CPU usage of a service.
 #[derive(Clone, Debug, PartialEq)]
@@ -25,46 +85,117 @@ pub struct CpuUsage {
 impl Metrics {
     /// The period that the series cover, in seconds since 1970; `None` if there is only one sample of each.
     pub fn period(&self) -> Option<Range<f64>> {
-        None
+        let members = self.store.families.values().flat_map(|family| family.members.values());
+        let ranges = members.filter_map(|parts| parts.main()?.range()).filter(|range| range.end > range.start);
+        ranges.reduce(|a, b| a.start.min(b.start)..a.end.max(b.end))
     }
 
     /// The requests in `window`, or in all samples without one. Each service has one metric family for its rate and one
-    /// for its latency. Health checks and scrapes are left out.
-    pub fn requests(&self, _window: Option<&Range<f64>>, _resolve: Resolver<'_>) -> Vec<RequestStats> {
-        Vec::new()
+    /// for its latency. Health checks and scrapes are left out, as are routes without requests.
+    ///
+    /// A family with a single sample of each series gives the same result in every window.
+    pub fn requests(&self, window: Option<&Range<f64>>, resolve: Resolver<'_>) -> Vec<RequestStats> {
+        let choices = select::choices(&self.store, resolve, &mut BTreeSet::new());
+        let of_service = |choice| stats::of_service(choice, window, self.has_no_errors(choice, &choices, resolve));
+        choices.iter().flat_map(of_service).collect()
     }
 
     /// The CPU usage of each service in `window`, or in all samples without one.
-    pub fn cpu(&self, _window: Option<&Range<f64>>, _resolve: Resolver<'_>) -> Vec<CpuUsage> {
-        Vec::new()
+    ///
+    /// Series without a service label belong to the only service with requests. Otherwise their name is empty.
+    pub fn cpu(&self, window: Option<&Range<f64>>, resolve: Resolver<'_>) -> Vec<CpuUsage> {
+        let mut chosen = cpu::choices(&self.store, Role::Cpu, resolve, &mut BTreeSet::new());
+        let unnamed = ServiceName::Unknown(String::new());
+        if chosen.len() == 1
+            && chosen.contains_key(&unnamed)
+            && let [Choice { service: Some(only), .. }] =
+                &select::choices(&self.store, resolve, &mut BTreeSet::new())[..]
+        {
+            chosen = chosen.into_values().map(|group| (only.clone(), group)).collect();
+        }
+        chosen.into_iter().filter_map(|(service, group)| cpu::usage(service, &group, window)).collect()
     }
 
     /// Sentences on what was assumed or not used, each without its full stop.
-    pub fn notes(&self, _resolve: Resolver<'_>) -> Vec<String> {
-        Vec::new()
+    pub fn notes(&self, resolve: Resolver<'_>) -> Vec<String> {
+        notes::all(self, resolve)
     }
-}
 
-impl Metrics {
-    pub(crate) fn start_file(&mut self, _file: &str) {}
-    pub(crate) fn line(&mut self, _text: &str) -> bool {
-        false
+    /// Whether a query for errors covers a service and has no series for it.
+    fn has_no_errors(&self, choice: &Choice<'_>, all: &[Choice<'_>], resolve: Resolver<'_>) -> bool {
+        let covers = |subject: &str| {
+            let named = Some(subject).filter(|subject| !subject.is_empty()).and_then(resolve);
+            named.is_none_or(|name| choice.service == Some(ServiceName::Known(name)))
+        };
+        let is_query = |group: &&group::Group<'_>| group.family.kind.origin == Origin::Expression;
+        let mut others = all.iter().filter_map(Choice::errors).filter(is_query).flat_map(|group| &group.members);
+        self.without_errors.values().any(|subject| covers(subject))
+            || choice.rate().as_ref().is_some_and(is_query)
+                && choice.groups.iter().all(|group| group.family.kind.role != Role::Errors)
+                && others.any(|member| covers(member.labels.get(labels::HINT).unwrap_or_default()))
     }
-    pub(crate) fn series(&mut self, _element: &serde_json::Value) -> bool {
-        false
+
+    /// Starts a file. Its name says what the result of an expression measures.
+    pub(crate) fn start_file(&mut self, file: &str) {
+        let base = file.rsplit(['/', '\\']).next().unwrap_or(file).replace("99.9", "999");
+        let stem = base.split('.').next().unwrap_or_default().to_owned();
+        self.file = File { name: file.to_owned(), stem, ..File::default() };
     }
-    pub(crate) fn reply(&mut self, _envelope: &serde_json::Value) -> Result<(), String> {
-        Ok(())
+
+    /// Reads a line of an exposition format or a CSV export, and returns whether it has a sample.
+    pub(crate) fn line(&mut self, text: &str) -> bool {
+        let (file, text) = (&mut self.file, text.trim_start_matches('\u{feff}'));
+        if let Some(table) = &mut file.table {
+            return table.row(text);
+        }
+        if text.trim_start().starts_with('#') {
+            file.is_open_metrics |= text.trim() == "# EOF" || text.starts_with("# UNIT ");
+            if let Some((name, "gauge" | "gaugehistogram")) = exposition::type_of(text) {
+                file.gauges.insert(name.to_owned());
+            }
+            return false;
+        }
+        let Some(exposition::Sample { name, mut labels, value, timestamp }) = exposition::sample(text) else {
+            // A header after `sep=,` is not a broken line.
+            let follows_separator = std::mem::replace(&mut file.has_separator_line, text.starts_with("sep="));
+            file.table = csv::Table::new(text);
+            return follows_separator && file.table.is_some();
+        };
+        let Some(class) = file.store.classify(Name::Metric(&name), &mut labels, false) else { return true };
+        let is_gauge = file.gauges.contains(&name) || file.gauges.contains(classify::family_of(&name));
+        if is_gauge && class.kind.origin == Origin::Guessed && !name.contains(':') {
+            file.store.reject(&name, Unused::Unrelated);
+            return true;
+        }
+        if timestamp.is_none() {
+            // Scrapes of different replicas have the same labels.
+            labels.set("__file__", &file.name);
+            labels.set(labels::HINT, &classify::subject(&file.stem));
+        }
+        file.is_open_metrics |= timestamp.is_some_and(|timestamp| timestamp.fract() != 0.0);
+        let series = Series { points: vec![(timestamp.unwrap_or(0.0), value)], is_instant: timestamp.is_none() };
+        file.store.add(&class, labels, series, &file.name);
+        true
     }
+
+    /// Adds the series of the file to the others, and returns the name of its format.
     pub(crate) fn finish_file(&mut self) -> &'static str {
-        ""
+        let mut file = std::mem::take(&mut self.file);
+        let is_text = !file.is_reply && file.table.is_none();
+        let format = match file.table.take() {
+            Some(table) => {
+                table.finish(&mut file, &mut self.warnings);
+                "Grafana CSV"
+            }
+            None if file.is_reply => "Prometheus JSON",
+            None if file.is_open_metrics => "OpenMetrics",
+            None => "Prometheus text",
+        };
+        // A timestamp that is a date between 1973 and 5138 in only one unit has that unit, whatever the format.
+        let in_milliseconds = is_text && !file.is_open_metrics;
+        let seconds = |time: f64| if time >= 1e11 || in_milliseconds && time < 1e8 { time / 1e3 } else { time };
+        self.store.merge(file.store, self.file_count, &seconds);
+        self.file_count += 1;
+        format
     }
-}
-
-pub(crate) fn is_line(_text: &str) -> bool {
-    false
-}
-
-pub(crate) fn is_csv_header(_text: &str) -> bool {
-    false
 }

@@ -1,0 +1,204 @@
+//! Reads the CSV that Grafana exports from a panel: a `Time` column, and one column for each series.
+//!
+//! A column is a request rate unless its heading or the name of the file says otherwise.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::classify::{self, Class, Unused};
+use super::known::Role;
+use super::labels::{HINT, Labels, is_in};
+use super::series::Series;
+use super::store::Name;
+use super::{File, exposition};
+
+const SEPARATORS: [char; 3] = [',', ';', '\t'];
+/// Headings of an access log.
+const LOG_COLUMNS: &str = "method path url uri status line message msg level request";
+
+/// Whether a line is the header of an export, or the `sep=,` that precedes it in an export for Excel.
+pub(crate) fn is_csv_header(text: &str) -> bool {
+    let text = text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
+    Table::new(text).is_some() || text.strip_prefix("sep=").is_some_and(|rest| matches!(rest, "," | ";" | "\t" | ""))
+}
+
+/// The columns of an export.
+#[derive(Debug)]
+pub(super) struct Table {
+    separator: char,
+    /// The headings after `Time`; `None` for the older layout `Series;Time;Value`.
+    headings: Option<Vec<String>>,
+    columns: BTreeMap<(String, usize), Column>,
+    has_local_times: bool,
+}
+
+#[derive(Debug, Default)]
+struct Column {
+    series: Series,
+    unit: Unit,
+}
+
+/// The unit of a formatted value.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+enum Unit {
+    #[default]
+    Plain,
+    Seconds,
+    /// A percentage, a size or another unit that is not a rate.
+    Other,
+}
+
+impl Table {
+    /// `None` if the line is not a header.
+    pub(super) fn new(header: &str) -> Option<Self> {
+        SEPARATORS.into_iter().find_map(|separator| {
+            let mut fields = fields(header, separator);
+            let lower: Vec<String> = fields.iter().map(|field| field.to_lowercase()).collect();
+            let is_wide = lower.len() > 1 && lower[0] == "time" && !lower.iter().any(|it| is_in(LOG_COLUMNS, it));
+            let headings = is_wide.then(|| fields.split_off(1));
+            let table = Self { separator, headings, columns: BTreeMap::new(), has_local_times: false };
+            (is_wide || lower == ["series", "time", "value"]).then_some(table)
+        })
+    }
+
+    /// Reads a row, and returns whether it is valid. Cells may be empty.
+    pub(super) fn row(&mut self, text: &str) -> bool {
+        let fields = fields(text, self.separator);
+        let (headings, time, cells) = match (&self.headings, &fields[..]) {
+            (Some(headings), [time, cells @ ..]) if cells.len() <= headings.len() => (&headings[..], time, cells),
+            (None, [heading, time, cell]) => (std::slice::from_ref(heading), time, std::slice::from_ref(cell)),
+            _ => return false,
+        };
+        let Some(seconds) = crate::time::parse(time) else { return false };
+        self.has_local_times |= time.contains(':') && !time.get(11..).unwrap_or_default().contains(['Z', '+', '-']);
+        let mut is_valid = true;
+        for (index, (heading, cell)) in headings.iter().zip(cells).enumerate() {
+            let column = self.columns.entry((heading.clone(), index)).or_default();
+            match value(cell, self.separator) {
+                Some((value, unit)) => {
+                    column.series.points.push((seconds, value));
+                    column.unit = if unit == Unit::Plain { column.unit } else { unit };
+                }
+                None => is_valid &= cell.is_empty() || is_in("null undefined NaN -", cell),
+            }
+        }
+        is_valid
+    }
+
+    /// Moves the columns into the file's store.
+    pub(super) fn finish(self, file: &mut File, warnings: &mut BTreeSet<String>) {
+        if self.has_local_times {
+            warnings.insert(format!("The times in {} have no time zone, so they are read as UTC", file.name));
+        }
+        let is_served = |heading: &str| parse_heading(heading).1.outcome().is_some_and(|outcome| !outcome.is_failure);
+        let has_successes = self.columns.keys().any(|(heading, _)| is_served(heading));
+        let mut seen = BTreeSet::new();
+        for ((heading, index), column) in self.columns {
+            let shown = format!("{heading} in {}", file.name);
+            let (name, mut labels) = parse_heading(&heading);
+            if !seen.insert(heading) {
+                labels.set("__column__", &index.to_string());
+            }
+            match column_class(file, &name, &mut labels, has_successes, &shown)
+                .map(|class| with_unit(class, column.unit))
+            {
+                Some(Some(class)) => file.store.add(&class, labels, column.series, &file.name),
+                Some(None) => file.store.reject(&shown, Unused::Unrelated),
+                None => {}
+            }
+        }
+    }
+}
+
+/// Splits a heading into a name and labels. A status or a path becomes a label.
+fn parse_heading(heading: &str) -> (String, Labels) {
+    let (mut name, mut labels) = match exposition::selector(heading) {
+        Some((name, labels, "")) => (name, labels),
+        _ => (heading.to_owned(), Labels::default()),
+    };
+    let is_status = name.len() == 3
+        && name.starts_with(['1', '2', '3', '4', '5'])
+        && name.chars().all(|c| c.is_ascii_digit() || c.eq_ignore_ascii_case(&'x'));
+    if is_status {
+        labels.set("code", &std::mem::take(&mut name));
+    } else if name.starts_with('/') || name.contains(" /") && !name.ends_with("/s") {
+        labels.set("route", &std::mem::take(&mut name));
+    }
+    (name, labels)
+}
+
+fn column_class(file: &mut File, name: &str, labels: &mut Labels, has_successes: bool, shown: &str) -> Option<Class> {
+    if !name.is_empty() && !name.contains(' ') && name.contains('_') && *labels != Labels::default() {
+        return file.store.classify(Name::Metric(name), labels, false);
+    }
+    // Grafana names a file `PANEL-data-DATE`.
+    let panel = file.stem.split("-data-").next().unwrap_or_default();
+    let is_error = !has_successes && labels.outcome().is_some_and(|outcome| outcome.is_failure);
+    let subject = classify::subject(name);
+    let title = match () {
+        () if is_error => format!("{panel} errors"),
+        () if classify::says_what(name) => format!("{} {name}", classify::subject(panel)),
+        // A panel may show a total beside its parts.
+        () if is_in("total all sum", &name.to_lowercase()) && classify::says_what(panel) => format!("{panel} total"),
+        () if classify::says_what(panel) => panel.to_owned(),
+        () if subject.is_empty() && !name.is_empty() => format!("{panel} {name} requests"),
+        () => format!("{panel} requests"),
+    };
+    let class = file.store.classify(Name::Title { title: &title, shown }, labels, false)?;
+    if classify::says_what(name) {
+        labels.set(HINT, &subject);
+    } else if !subject.is_empty() {
+        labels.set("service", name);
+    }
+    Some(class)
+}
+
+/// `None` if the unit of the values does not suit the class.
+fn with_unit(mut class: Class, unit: Unit) -> Option<Class> {
+    match (unit, class.kind.role) {
+        (Unit::Plain, _) => {}
+        (Unit::Seconds, Role::Latency) => (class.kind.unit, class.family) = (Some(1.0), "formatted quantiles".into()),
+        _ => return None,
+    }
+    Some(class)
+}
+
+/// Splits a row. A quote inside a quoted field is doubled.
+fn fields(row: &str, separator: char) -> Vec<String> {
+    let (mut fields, mut field, mut is_quoted) = (Vec::new(), String::new(), false);
+    let mut characters = row.chars().peekable();
+    while let Some(c) = characters.next() {
+        match c {
+            '"' if is_quoted && characters.next_if_eq(&'"').is_some() => field.push('"'),
+            '"' if is_quoted || field.trim().is_empty() => is_quoted = !is_quoted,
+            _ if c == separator && !is_quoted => fields.push(std::mem::take(&mut field).trim().to_owned()),
+            _ => field.push(c),
+        }
+    }
+    fields.push(field.trim().to_owned());
+    fields
+}
+
+/// Reads a value that may be formatted, such as `1.2K req/s` or `35 ms`, in requests per second or in seconds.
+fn value(cell: &str, separator: char) -> Option<(f64, Unit)> {
+    if let Ok(value) = cell.parse() {
+        return Some((value, Unit::Plain));
+    }
+    let (digits, unit) =
+        cell.split_at(cell.find(|c: char| !c.is_ascii_digit() && c != '.' && c != ',').unwrap_or(cell.len()));
+    // A comma is a decimal mark if it comes after any point and cannot separate thousands.
+    let is_decimal =
+        digits.rsplit_once(',').is_some_and(|(_, end)| !end.contains('.') && (separator == ';' || end.len() != 3));
+    let digits = if is_decimal { digits.replace('.', "").replace(',', ".") } else { digits.replace(',', "") };
+    let value: f64 = digits.parse().ok()?;
+    let unit = unit.trim().replace(['µ', 'μ'], "u");
+    if let Some(seconds) = classify::unit_of(&unit).or(is_in("min mins", &unit).then_some(60.0)) {
+        return Some((value * seconds, Unit::Seconds));
+    }
+    let prefixes = [("K", 1e3), ("k", 1e3), ("Mil", 1e6), ("M", 1e6)];
+    let scaled = prefixes.iter().find_map(|(prefix, factor)| Some((unit.strip_prefix(prefix)?.trim(), value * factor)));
+    Some(match scaled.unwrap_or((&unit, value)) {
+        ("" | "req/s" | "reqps" | "rps" | "ops/s" | "ops" | "c/s" | "/s", value) => (value, Unit::Plain),
+        ("req/m" | "req/min" | "rpm" | "ops/m" | "c/m", value) => (value / 60.0, Unit::Plain),
+        (_, value) => (value, Unit::Other),
+    })
+}

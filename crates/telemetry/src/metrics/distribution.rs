@@ -1,0 +1,180 @@
+//! Estimates a latency distribution from buckets, quantiles or a mean.
+//!
+//! Between two known points the distribution is log-normal. `histogram_quantile` assumes a uniform distribution, which
+//! overstates the tail of a wide bucket.
+
+use sim_core::order::Order;
+use sim_core::stats::normal_quantile;
+
+use crate::Latency;
+
+/// The quantiles of [`Latency::quantile_bounds`].
+pub(super) const QUANTILES: [f64; 3] = [0.5, 0.95, 0.99];
+const SAMPLES: usize = 2_000;
+/// The standard deviation of the logarithm where the data do not show it. The p99 is then five times the median.
+const USUAL_SIGMA: f64 = 0.7;
+
+/// The measurements above `lower` and up to `upper` seconds, which may be infinite.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Bucket {
+    pub(super) lower: f64,
+    pub(super) upper: f64,
+    pub(super) count: f64,
+}
+
+/// A value with its probability, and the range in which it can be moved.
+struct Point {
+    value: f64,
+    weight: f64,
+    lower: f64,
+    upper: f64,
+}
+
+impl Point {
+    /// The value moved towards the upper bound if `factor` is above 1, and towards the lower one if it is below.
+    fn tilted(&self, factor: f64) -> f64 {
+        let (offset, width) = (self.value - self.lower, self.upper - self.lower);
+        match () {
+            // Nothing is known about an open bucket, so it takes most of the correction.
+            () if width.is_infinite() => self.lower + offset * factor * factor,
+            () if width > 0.0 => self.lower + offset * factor / (1.0 + (factor - 1.0) * offset / width),
+            () => self.value,
+        }
+    }
+}
+
+fn probit(probability: f64) -> f64 {
+    normal_quantile(probability.clamp(1e-12, 1.0 - 1e-12))
+}
+
+fn normal_cdf(z: f64) -> f64 {
+    0.5 * libm::erfc(-z / std::f64::consts::SQRT_2)
+}
+
+/// `buckets` are not empty and in the order of their upper bounds. The result has `mean` if the buckets allow it.
+pub(super) fn from_buckets(buckets: &[Bucket], mean: Option<f64>) -> Option<Latency> {
+    let count: f64 = buckets.iter().map(|bucket| bucket.count).sum();
+    let last = buckets.len().checked_sub(1)?;
+    let mut edges = vec![0.0];
+    buckets.iter().for_each(|bucket| edges.push(edges[edges.len() - 1] + bucket.count / count));
+    // The first and the last bucket continue the curve of their neighbour.
+    let sigma = |index: usize| {
+        let index = (last >= 2).then(|| index.clamp(1, last - 1))?;
+        let sigma =
+            libm::log(buckets[index].upper / buckets[index].lower) / (probit(edges[index + 1]) - probit(edges[index]));
+        (sigma.is_finite() && sigma > 0.0).then_some(sigma)
+    };
+    let mut points = Vec::new();
+    for (index, bucket) in buckets.iter().enumerate() {
+        let sigma = sigma(index).unwrap_or(USUAL_SIGMA);
+        let sigma = if index == 0 || index == last { sigma.clamp(0.05, 1.5) } else { sigma };
+        let mu = match index {
+            _ if last == 0 => {
+                let middle = if bucket.upper.is_finite() { bucket.lower.midpoint(bucket.upper) } else { bucket.lower };
+                libm::log(mean.unwrap_or(middle)) - sigma * sigma / 2.0
+            }
+            _ if index == last || bucket.upper.is_infinite() => libm::log(bucket.lower) - sigma * probit(edges[index]),
+            _ => libm::log(bucket.upper) - sigma * probit(edges[index + 1]),
+        };
+        fill(&mut points, bucket, bucket.count / count, mu, sigma);
+    }
+    let mut latency = finish(points, mean);
+    latency.count = count;
+    latency.quantile_bounds = QUANTILES.map(|quantile| {
+        let upper = quantile_of(buckets, quantile * count, |bucket| bucket.upper);
+        upper.is_finite().then(|| (quantile_of(buckets, quantile * count, |bucket| bucket.lower), upper))
+    });
+    Some(latency)
+}
+
+/// The value at `rank` if every measurement were at one `edge` of its bucket.
+fn quantile_of(buckets: &[Bucket], rank: f64, edge: fn(&Bucket) -> f64) -> f64 {
+    let mut sorted = buckets.to_vec();
+    sorted.order_by(|a, b| edge(a).total_cmp(&edge(b)));
+    let mut below = 0.0;
+    let reaches = |bucket: &&Bucket| {
+        below += bucket.count;
+        below >= rank * (1.0 - 1e-12)
+    };
+    sorted.iter().find(reaches).map_or(f64::INFINITY, edge)
+}
+
+/// Adds points of a log-normal distribution that is truncated to a bucket with the probability `share`.
+fn fill(points: &mut Vec<Point>, bucket: &Bucket, share: f64, mu: f64, sigma: f64) {
+    let Bucket { lower, upper, .. } = *bucket;
+    let [from, to] = [lower, upper].map(|bound| normal_cdf((libm::log(bound) - mu) / sigma));
+    let count = (share * SAMPLES as f64).ceil().max(8.0);
+    for index in 0..count as usize {
+        let position = (index as f64 + 0.5) / count;
+        let value = match to - from > 1e-11 {
+            true => libm::exp(mu + sigma * probit(from + position * (to - from))),
+            false => lower + position * (if upper.is_finite() { upper - lower } else { lower }),
+        };
+        points.push(Point { value: value.max(lower).min(upper), weight: share / count, lower, upper });
+    }
+}
+
+/// Mixes summaries, each with its `(quantile, seconds)` in ascending order and its weight.
+pub(super) fn from_quantiles(summaries: &[(Vec<(f64, f64)>, f64)], mean: Option<f64>) -> Option<Latency> {
+    let total: f64 = summaries.iter().map(|(_, weight)| weight).sum();
+    let mut points = Vec::new();
+    for (known, weight) in summaries {
+        let mut highest: f64 = 0.0;
+        let rising = |&(quantile, value): &(f64, f64)| {
+            highest = highest.max(value);
+            (quantile, highest)
+        };
+        let known: Vec<(f64, f64)> = known.iter().map(rising).collect();
+        for index in 0..=known.len() {
+            let (from, lower) = index.checked_sub(1).map_or((0.0, 0.0), |before| known[before]);
+            let (to, upper) = known.get(index).copied().unwrap_or((1.0, f64::INFINITY));
+            let start = index.saturating_sub(1).min(known.len().saturating_sub(2));
+            let (quantile, value) = *known.get(start)?;
+            let slope = |next: &(f64, f64)| libm::log(next.1 / value) / (probit(next.0) - probit(quantile));
+            let sigma = known.get(start + 1).map_or(USUAL_SIGMA, slope).max(1e-6);
+            let (quantile, value) = known[index.saturating_sub(1)];
+            let sigma = if index == 0 || index == known.len() { sigma.min(2.0) } else { sigma };
+            let mu = libm::log(value) - sigma * probit(quantile);
+            fill(&mut points, &Bucket { lower, upper, count: 0.0 }, (to - from) * weight / total, mu, sigma);
+        }
+    }
+    (!points.is_empty()).then(|| finish(points, mean))
+}
+
+/// A log-normal distribution with the usual spread.
+pub(super) fn from_mean(mean: f64) -> Latency {
+    let mut points = Vec::new();
+    let everything = Bucket { lower: 0.0, upper: f64::INFINITY, count: 0.0 };
+    fill(&mut points, &everything, 1.0, libm::log(mean) - USUAL_SIGMA * USUAL_SIGMA / 2.0, USUAL_SIGMA);
+    finish(points, Some(mean))
+}
+
+/// Moves the points within their ranges until they have `mean`, and reduces them to equally likely samples. A mean
+/// that the ranges rule out is ignored.
+fn finish(mut points: Vec<Point>, mean: Option<f64>) -> Latency {
+    let mean_at = |factor: f64| points.iter().map(|point| point.weight * point.tilted(factor)).sum::<f64>();
+    let (mut low, mut high) = (1e-4, 1e4);
+    let mean = mean.filter(|mean| (0.95 * mean_at(low)..=1.05 * mean_at(high)).contains(mean));
+    if let Some(mean) = mean {
+        for _ in 0..32 {
+            let middle = f64::sqrt(low * high);
+            *(if mean_at(middle) < mean { &mut low } else { &mut high }) = middle;
+        }
+        points.iter_mut().for_each(|point| point.value = point.tilted(low));
+    }
+    points.order_by(|a, b| a.value.total_cmp(&b.value));
+    // Each sample is the mean of its slice of probability, so that rare slow requests keep their weight.
+    let mut samples = vec![0.0; SAMPLES];
+    let scale = SAMPLES as f64 / points.iter().map(|point| point.weight).sum::<f64>();
+    let mut from = 0.0;
+    for point in &points {
+        let to = from + point.weight * scale;
+        for (index, sample) in samples.iter_mut().enumerate().take(to.ceil() as usize).skip(from as usize) {
+            *sample += point.value * (to.min(index as f64 + 1.0) - from.max(index as f64));
+        }
+        from = to;
+    }
+    samples.order_by(f64::total_cmp);
+    let mean = mean.unwrap_or_else(|| samples.iter().sum::<f64>() / SAMPLES as f64);
+    Latency { samples, mean, ..Latency::default() }
+}

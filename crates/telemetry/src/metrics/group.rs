@@ -1,0 +1,198 @@
+//! Splits a family by service, and removes the series that count the same requests again.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::classify::Part;
+use super::known::{Origin, Role};
+use super::labels::{Labels, Outcome};
+use super::naming;
+use super::series::{Form, Series, Timeline};
+use super::store::{Family, Parts};
+use crate::{Resolver, ServiceName};
+
+/// The series of a family that have the same labels, with the meaning of those labels.
+pub(super) struct Member<'a> {
+    pub(super) labels: &'a Labels,
+    pub(super) parts: &'a Parts,
+    pub(super) method: String,
+    pub(super) route: String,
+    pub(super) outcome: Option<Outcome>,
+    /// Whether its counters were created during the period, so that their first values count.
+    pub(super) is_new: bool,
+}
+
+impl<'a> Member<'a> {
+    pub(super) fn new(labels: &'a Labels, parts: &'a Parts) -> Self {
+        Self { labels, parts, method: String::new(), route: String::new(), outcome: None, is_new: false }
+    }
+
+    pub(super) fn is_failure(&self) -> bool {
+        self.outcome.is_some_and(|outcome| outcome.is_failure)
+    }
+
+    /// Whether it includes requests with this method and route.
+    pub(super) fn overlaps(&self, method: &str, route: &str) -> bool {
+        let agree = |a: &str, b: &str| a == b || a.is_empty() || b.is_empty();
+        agree(&self.method, method) && agree(&self.route, route)
+    }
+}
+
+/// The members of a family that belong to one service.
+pub(super) struct Group<'a> {
+    pub(super) family: &'a Family,
+    pub(super) members: Vec<Member<'a>>,
+    pub(super) timeline: Timeline,
+    /// The sum of its counts over the whole period.
+    pub(super) total: f64,
+}
+
+impl<'a> Group<'a> {
+    pub(super) fn new(family: &'a Family, mut members: Vec<Member<'a>>, notes: &mut BTreeSet<String>) -> Self {
+        if keep_one_scraper(&mut members) {
+            notes.insert("Targets that were scraped by several jobs or Prometheus replicas are counted once".into());
+        }
+        let series: Vec<&Series> = members.iter().filter_map(|member| member.parts.main()).collect();
+        let timeline = Timeline::new(&series, family.kind.form);
+        let mut group = Self { family, members, timeline, total: 0.0 };
+        if family.kind.form == Form::Counter && family.kind.role != Role::Cpu {
+            group.mark_new_members();
+        }
+        group.total = group.members.iter().map(|member| group.count(member, &group.timeline)).sum();
+        group
+    }
+
+    /// The number of events that a member counted in `timeline`.
+    pub(super) fn count(&self, member: &Member<'_>, timeline: &Timeline) -> f64 {
+        member.parts.count().map_or(0.0, |series| timeline.total(series, self.family.kind.form, member.is_new))
+    }
+
+    /// The events per second over the whole period; `None` for a single scrape.
+    pub(super) fn rate(&self) -> Option<f64> {
+        let length = self.timeline.length();
+        (length > 0.0).then(|| self.total / length)
+    }
+
+    pub(super) fn shows_failures(&self) -> bool {
+        self.members.iter().any(|member| member.outcome.is_some())
+    }
+
+    pub(super) fn has_routes(&self) -> bool {
+        self.members.iter().any(|member| !member.route.is_empty())
+    }
+
+    pub(super) fn has_part(&self, wanted: &dyn Fn(Part) -> bool) -> bool {
+        self.members.iter().any(|member| member.parts.series.keys().any(|part| wanted(*part)))
+    }
+
+    /// Client libraries create a series on its first event, such as the first 503. It is new if its target was
+    /// scraped before, unless its first value is too large to have accumulated in one step.
+    fn mark_new_members(&mut self) {
+        let target = |member: &Member<'a>| (member.parts.file, member.labels.all("job instance pod"));
+        let first = |member: &Member<'_>| member.parts.count()?.points.first().copied();
+        let mut starts = BTreeMap::new();
+        let mut usual: f64 = 1.0;
+        for member in &self.members {
+            let Some((time, _)) = first(member) else { continue };
+            let start = starts.entry(target(member)).or_insert(time);
+            *start = time.min(*start);
+            usual = usual.max(member.parts.count().map_or(0.0, Series::largest_increase));
+        }
+        for member in &mut self.members {
+            let Some(((time, value), start)) = first(member).zip(starts.get(&target(member))) else { continue };
+            member.is_new = self.timeline.is_later(time, *start) && value <= 10.0 * usual;
+        }
+    }
+}
+
+/// The groups of a family of requests, without health checks and scrapes.
+pub(super) fn by_service<'a>(
+    family: &'a Family,
+    resolve: Resolver<'_>,
+    notes: &mut BTreeSet<String>,
+) -> Vec<(Option<ServiceName>, Group<'a>)> {
+    let origin = family.kind.origin;
+    let mut services: BTreeMap<Option<ServiceName>, Vec<Member<'a>>> = BTreeMap::new();
+    for (labels, parts) in &family.members {
+        let (method, mut route) = labels.operation();
+        // Caddy's `handler` is a module, and the `path` of an Ingress is the prefix of a rule.
+        if matches!(origin, Origin::Caddy | Origin::Upstream) {
+            route.clear();
+        }
+        if labels.is_monitoring(&route) {
+            notes.insert("The series of health checks and scrapes are left out".into());
+            continue;
+        }
+        let member = Member { method, route, outcome: labels.outcome(), ..Member::new(labels, parts) };
+        services.entry(naming::service(labels, origin, resolve)).or_default().push(member);
+    }
+    let group = |(service, mut members): (_, Vec<Member<'a>>)| {
+        if keep_one_reporter(&mut members) {
+            notes.insert("Istio reports a request at its source and its destination; it is counted once".into());
+        }
+        if origin == Origin::Caddy {
+            keep_outermost_handler(&mut members);
+        }
+        if members.iter().any(|member| !member.route.is_empty()) {
+            // An empty route would stand for all routes.
+            members.iter_mut().filter(|member| member.route.is_empty()).for_each(|member| member.route = "/*".into());
+        }
+        (service, Group::new(family, members, notes))
+    };
+    services.into_iter().map(group).collect()
+}
+
+/// Keeps, of the members with the same key, those whose variant has the greatest weight. Returns whether any is removed.
+fn keep_heaviest<'a>(
+    members: &mut Vec<Member<'a>>,
+    identify: &dyn Fn(&'a Labels) -> (Vec<&'a str>, Vec<&'a str>),
+    weigh: &dyn Fn(&Series) -> f64,
+) -> bool {
+    let mut weights: BTreeMap<Vec<&str>, BTreeMap<Vec<&str>, f64>> = BTreeMap::new();
+    for member in members.iter() {
+        let (key, variant) = identify(member.labels);
+        *weights.entry(key).or_default().entry(variant).or_default() += member.parts.main().map_or(0.0, weigh);
+    }
+    let before = members.len();
+    members.retain(|member| {
+        let (key, variant) = identify(member.labels);
+        weights[&key].iter().rev().max_by(|a, b| a.1.total_cmp(b.1)).is_some_and(|(best, _)| *best == variant)
+    });
+    members.len() < before
+}
+
+/// Keeps the most complete copy of each target that several jobs or Prometheus replicas scraped.
+fn keep_one_scraper<'a>(members: &mut Vec<Member<'a>>) -> bool {
+    let identify = |labels: &'a Labels| match labels.get("instance") {
+        Some(_) => {
+            let mut scraper = labels.all("job prometheus prometheus_replica __replica__ replica");
+            // The Prometheus Operator scrapes a kubelet once for each Service that selects it.
+            scraper.extend(labels.raw("service").filter(|_| labels.raw("metrics_path").is_some()));
+            (labels.all("cluster instance pod"), scraper)
+        }
+        None => (labels.all("cluster prometheus"), labels.all("prometheus_replica __replica__")),
+    };
+    keep_heaviest(members, &identify, &|series| series.points.len() as f64)
+}
+
+/// Caddy counts a request in each handler that it passes through.
+fn keep_outermost_handler<'a>(members: &mut Vec<Member<'a>>) {
+    let identify = |labels: &'a Labels| (labels.all("instance server host"), labels.all("handler"));
+    keep_heaviest(members, &identify, &|series| series.points.last().map_or(0.0, |point| point.1));
+}
+
+/// Prefers the reports of Istio's destination proxies, which see every caller. Only the source reports a request that
+/// found no healthy host (UH), could not connect (UF) or tripped a circuit breaker (UO).
+fn keep_one_reporter(members: &mut Vec<Member<'_>>) -> bool {
+    let is_reported = |name: &&str| members.iter().any(|member| member.labels.get("reporter") == Some(name));
+    let Some(best) = ["destination", "waypoint"].into_iter().find(is_reported) else { return false };
+    let before = members.len();
+    members.retain(|member| {
+        let mut flags = member.labels.get("response_flags").unwrap_or_default().split(',');
+        match member.labels.get("reporter") {
+            Some("source") => flags.any(|flag| matches!(flag, "UH" | "UF" | "UO")),
+            Some(reporter @ ("destination" | "waypoint")) => reporter == best,
+            _ => true,
+        }
+    });
+    members.len() < before
+}

@@ -1,0 +1,134 @@
+//! Chooses for each service one family for its rate, one for its errors and one for its latency.
+//!
+//! The choice is made over the whole period, so that it is the same in every window.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::classify::Part;
+use super::group::{self, Group};
+use super::known::{Origin, Role};
+use super::series::{Form, Series};
+use super::store::Store;
+use crate::{Resolver, ServiceName};
+
+/// The families of one service.
+pub(super) struct Choice<'a> {
+    pub(super) service: Option<ServiceName>,
+    pub(super) groups: Vec<Group<'a>>,
+    rate: Option<usize>,
+    errors: Option<usize>,
+    latency: Option<usize>,
+}
+
+/// How much a family says about a distribution, the most first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Detail {
+    Buckets,
+    Quantiles,
+    Mean,
+}
+
+impl<'a> Choice<'a> {
+    pub(super) fn rate(&self) -> Option<&Group<'a>> {
+        self.groups.get(self.rate?)
+    }
+
+    /// The family that counts failures, if that of the rate does not.
+    pub(super) fn errors(&self) -> Option<&Group<'a>> {
+        self.groups.get(self.errors?)
+    }
+
+    pub(super) fn latency(&self) -> Option<&Group<'a>> {
+        self.groups.get(self.latency?)
+    }
+
+    fn new(service: Option<ServiceName>, groups: Vec<Group<'a>>) -> Self {
+        // A gRPC service may also serve a few HTTP requests. Families without routes may include health checks.
+        let is_reference = |group: &&Group<'_>| group.family.kind.origin == Origin::Library && group.has_routes();
+        let busiest = groups.iter().filter(is_reference).filter_map(Group::rate).fold(0.0, f64::max);
+        let is_minor = |group: &Group<'_>| group.total > 0.0 && group.rate().is_some_and(|rate| rate < busiest / 2.0);
+        let coverage = |group: &Group<'_>| match group.family.kind.origin {
+            Origin::Gameday => 0,
+            Origin::Upstream | Origin::Spans => 2,
+            _ => 1,
+        };
+        let order = |group: &Group<'_>| [group.family.kind.origin as usize, usize::from(!group.has_routes())];
+        let rate = best(&groups, &|group| {
+            let kind = group.family.kind;
+            let key = [group.rate().is_none().into(), is_minor(group).into(), coverage(group)];
+            // The count of a histogram without a status often omits failures.
+            let is_histogram = kind.role == Role::Latency;
+            let status = if group.shows_failures() { 0 } else { 1 + usize::from(is_histogram) };
+            counts_requests(group)
+                .then(|| [&key[..], &[status], &order(group), &[is_histogram.into(), kind.rank]].concat())
+        });
+        let counted = rate.map(|index| &groups[index]);
+        let is_foreign =
+            |group: &Group<'_>| counted.is_some_and(|it| it.family.kind.origin != group.family.kind.origin);
+        let errors = best(&groups, &|group| {
+            let is_needed = counted.is_some_and(|counted| adds_failures(group, counted));
+            is_needed.then(|| vec![is_foreign(group).into(), usize::from(group.total == 0.0), group.family.kind.rank])
+        });
+        let latency = best(&groups, &|group| {
+            let key = [is_minor(group).into(), coverage(group), detail(group)? as usize, is_foreign(group).into()];
+            Some([&key[..], &[group.timeline.is_snapshot.into()], &order(group), &[group.family.kind.rank]].concat())
+        });
+        Self { service, groups, rate, errors, latency }
+    }
+}
+
+/// The index of the group with the least key.
+fn best(groups: &[Group<'_>], key: &dyn Fn(&Group<'_>) -> Option<Vec<usize>>) -> Option<usize> {
+    groups.iter().enumerate().filter_map(|(index, group)| Some((key(group)?, index))).min().map(|(_, index)| index)
+}
+
+/// Whether a group has counted any request. A family with an unknown name must also behave as a counter.
+pub(super) fn counts_requests(group: &Group<'_>) -> bool {
+    let kind = group.family.kind;
+    let is_doubtful = kind.origin == Origin::Guessed && kind.form == Form::Counter && kind.role == Role::Requests;
+    let is_gauge = || group.members.iter().filter_map(|member| member.parts.count()).any(Series::falls_often);
+    kind.role != Role::Errors && group.total > 0.0 && !(is_doubtful && is_gauge())
+}
+
+/// Whether a group counts failures that the group of the rate does not show.
+fn adds_failures(group: &Group<'_>, counted: &Group<'_>) -> bool {
+    let is_hidden = match group.family.kind.form {
+        Form::Rate => !counted.members.iter().any(group::Member::is_failure),
+        Form::Counter => !counted.shows_failures(),
+    };
+    group.family.kind.role == Role::Errors && is_hidden && counted.timeline.is_comparable(&group.timeline)
+}
+
+/// `None` if the group has no latency.
+pub(super) fn detail(group: &Group<'_>) -> Option<Detail> {
+    let is_bucket = |part| match part {
+        Part::Bucket(bound) => f64::from_bits(bound).is_finite(),
+        _ => matches!(part, Part::Native(..)),
+    };
+    let is_idle = group.total == 0.0 && group.members.iter().any(|member| member.parts.count().is_some());
+    match () {
+        () if group.family.kind.role != Role::Latency || is_idle => None,
+        () if group.has_part(&is_bucket) => Some(Detail::Buckets),
+        () if group.has_part(&|part| matches!(part, Part::Quantile(_))) => Some(Detail::Quantiles),
+        () => (group.total > 0.0 && group.has_part(&|part| part == Part::Sum)).then_some(Detail::Mean),
+    }
+}
+
+/// The choice for each service.
+pub(super) fn choices<'a>(store: &'a Store, resolve: Resolver<'_>, notes: &mut BTreeSet<String>) -> Vec<Choice<'a>> {
+    let mut services: BTreeMap<Option<ServiceName>, Vec<Group<'a>>> = BTreeMap::new();
+    for family in store.with_roles(&[Role::Requests, Role::Errors, Role::Latency]) {
+        for (service, group) in group::by_service(family, resolve, notes) {
+            services.entry(service).or_default().push(group);
+        }
+    }
+    // Errors and quantiles that were summed over all labels belong to the only service.
+    let is_supplement = |group: &Group<'_>| group.family.kind.origin == Origin::Expression && !counts_requests(group);
+    if services.len() == 2 && services.get(&None).is_some_and(|groups| groups.iter().all(is_supplement)) {
+        let unlabelled = services.remove(&None).unwrap_or_default();
+        if let Some(groups) = services.values_mut().next() {
+            groups.extend(unlabelled);
+        }
+    }
+    services.into_iter().map(|(service, groups)| Choice::new(service, groups)).collect()
+}

@@ -1,0 +1,145 @@
+//! Keeps the samples of the series that can be used, and only the names of the others.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::classify::{self, Class, Kind, Part, Unused};
+use super::known::{Origin, Role};
+use super::labels::{HINT, Labels};
+use super::series::Series;
+
+/// Larger values and times are corrupt, and their sums could overflow.
+const LARGEST: f64 = 1e30;
+
+/// The series of a family that have the same labels.
+#[derive(Debug, Default)]
+pub(super) struct Parts {
+    pub(super) series: BTreeMap<Part, Series>,
+    /// The number of the first file that had them.
+    pub(super) file: usize,
+}
+
+impl Parts {
+    /// The series that counts all events.
+    pub(super) fn count(&self) -> Option<&Series> {
+        self.series.get(&Part::Count).or_else(|| self.series.get(&Part::Bucket(f64::INFINITY.to_bits())))
+    }
+
+    /// The series that shows when they were sampled.
+    pub(super) fn main(&self) -> Option<&Series> {
+        self.count().or_else(|| self.series.values().next())
+    }
+}
+
+/// A metric with all its series.
+#[derive(Debug)]
+pub(super) struct Family {
+    pub(super) kind: Kind,
+    /// The name for messages; empty for the result of an expression.
+    pub(super) name: String,
+    pub(super) files: BTreeSet<String>,
+    pub(super) members: BTreeMap<Labels, Parts>,
+}
+
+impl Family {
+    /// Its name, or its files if it has none.
+    pub(super) fn title(&self) -> String {
+        if self.name.is_empty() { self.source("") } else { self.name.clone() }
+    }
+
+    /// Its name, a unit unless that is empty, and its files.
+    pub(super) fn source(&self, unit: &str) -> String {
+        let files = super::notes::list(&self.files, 3);
+        let unit = if unit.is_empty() { String::new() } else { format!(" ({unit})") };
+        if self.name.is_empty() { format!("{files}{unit}") } else { format!("{}{unit} in {files}", self.name) }
+    }
+}
+
+/// The series of one file or of all.
+#[derive(Debug, Default)]
+pub(super) struct Store {
+    /// The families by their name, and whether they are the result of an expression.
+    pub(super) families: BTreeMap<(String, bool), Family>,
+    pub(super) unused: BTreeMap<Unused, BTreeSet<String>>,
+}
+
+impl Store {
+    pub(super) fn reject(&mut self, name: &str, reason: Unused) {
+        let names = self.unused.entry(reason).or_default();
+        if !names.contains(name) {
+            names.insert(name.to_owned());
+        }
+    }
+
+    /// Adds samples to a series. Those that are NaN, infinite or negative mean that there is no data.
+    pub(super) fn add(&mut self, class: &Class, labels: Labels, mut series: Series, file: &str) {
+        let is_expression = class.kind.origin == Origin::Expression;
+        series.points.retain(|(time, value)| time.abs() < LARGEST && (0.0..LARGEST).contains(value));
+        if series.points.is_empty() {
+            return self.reject(if is_expression { file } else { &class.family }, Unused::NoData);
+        }
+        let family = self.families.entry((class.family.clone(), is_expression)).or_insert_with(|| Family {
+            kind: class.kind,
+            name: if is_expression { String::new() } else { class.family.clone() },
+            files: BTreeSet::from([file.to_owned()]),
+            members: BTreeMap::new(),
+        });
+        if family.kind.role != class.kind.role {
+            return self.reject(&class.family, Unused::Unrelated);
+        }
+        let known = family.members.entry(labels).or_default().series.entry(class.part).or_default();
+        known.points.extend(series.points);
+        known.is_instant |= series.is_instant;
+    }
+
+    /// Moves the series of file number `file` into this store. `seconds` converts their timestamps.
+    pub(super) fn merge(&mut self, other: Store, file: usize, seconds: &dyn Fn(f64) -> f64) {
+        for (reason, names) in other.unused {
+            self.unused.entry(reason).or_default().extend(names);
+        }
+        for (key, Family { kind, name, files, members }) in other.families {
+            let empty = Family { kind, name, files: BTreeSet::new(), members: BTreeMap::new() };
+            let family = self.families.entry(key).or_insert(empty);
+            family.files.extend(files);
+            for (labels, parts) in members {
+                let known = family.members.entry(labels).or_insert_with(|| Parts { series: BTreeMap::new(), file });
+                for (part, mut series) in parts.series {
+                    series.points.iter_mut().for_each(|point| point.0 = seconds(point.0));
+                    known.series.entry(part).or_default().merge(series);
+                }
+            }
+        }
+    }
+
+    /// The families that have one of these roles.
+    pub(super) fn with_roles(&self, roles: &[Role]) -> Vec<&Family> {
+        self.families.values().filter(|family| roles.contains(&family.kind.role)).collect()
+    }
+
+    /// Classifies a series by its name or, without one, by `title`. If it cannot be used, that is recorded.
+    pub(super) fn classify(&mut self, name: Name<'_>, labels: &mut Labels, is_native: bool) -> Option<Class> {
+        let (result, shown) = match name {
+            Name::Metric(name) => (classify::named(name, labels, is_native), classify::family_of(name)),
+            Name::Title { title, shown } => {
+                labels.set(HINT, &classify::subject(title));
+                (classify::nameless(title, labels, is_native), shown)
+            }
+        };
+        let is_request = |kind: &str| ["server", "consumer"].iter().any(|end| kind.to_lowercase().ends_with(end));
+        let result = result.and_then(|class| match labels.get("span_kind") {
+            Some(kind) if !is_request(kind) => Err(Unused::ClientSide),
+            _ => Ok(class),
+        });
+        result.map_err(|reason| self.reject(shown, reason)).ok()
+    }
+}
+
+/// What a series is called.
+#[derive(Clone, Copy)]
+pub(super) enum Name<'a> {
+    Metric(&'a str),
+    /// The stem of a file name or the heading of a column, and how notes refer to it.
+    Title {
+        title: &'a str,
+        shown: &'a str,
+    },
+}

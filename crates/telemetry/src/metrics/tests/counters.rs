@@ -1,0 +1,97 @@
+use super::*;
+
+const OK: &str = "http_requests_total{job='shop',instance='a',code='200'}";
+const FAILED: &str = "http_requests_total{job='shop',instance='a',code='503'}";
+
+#[test]
+fn a_reset_counts_from_zero() {
+    let row = only(&read(&[
+        points(OK, [(0, 100.0), (60, 640.0), (120, 1_180.0)]),
+        points(FAILED, [(0, 500.0), (60, 60.0), (120, 120.0)]),
+    ]));
+    assert_eq!((row.total, row.failed, row.failure_status), (1_200.0, Some(120.0), Some(503)));
+}
+
+#[test]
+fn a_series_that_appears_counts_its_first_value() {
+    let row = only(&read(&[counter(OK, 100.0), points(FAILED, [(90, 700.0), (105, 700.0), (120, 700.0)])]));
+    assert_eq!(row.failed, Some(700.0));
+    // A target that is discovered late has counted requests before the period.
+    let late = points("http_requests_total{job='shop',instance='b',code='200'}", [(105, 700.0), (120, 710.0)]);
+    close(only(&read(&[counter(OK, 100.0), late])).total, 12_010.0);
+}
+
+#[test]
+fn windows_are_interpolated_and_add_up() {
+    let metrics = read(&plain());
+    assert_eq!(metrics.period(), Some(START..START + 120.0));
+    for (window, total) in [(START - 50.0..START + 100.0, 10_000.0), (START + 100.0..START + 120.0, 2_000.0)] {
+        let row = &metrics.requests(Some(&window), &resolve)[0];
+        close(row.total, total);
+        close(rate(row), 100.0);
+        close(mean(row), 0.02);
+        close(row.latency.as_ref().expect("a histogram").count, total);
+    }
+    assert_eq!(metrics.requests(Some(&(0.0..1.0)), &resolve), []);
+}
+
+#[test]
+fn a_very_low_rate_is_kept() {
+    close(rate(&only(&read(&[counter(OK, 0.0005)]))), 0.0005);
+}
+
+#[test]
+fn overlapping_files_count_once() {
+    let (early, late) = ([counter_in(OK, 100.0, 0, 300)], [counter_in(OK, 100.0, 150, 450)]);
+    close(only(&files(&[("b.json", &late), ("a.json", &early)])).total, 45_000.0);
+    // Another Prometheus replica is five seconds behind.
+    let behind = [points(OK, (151..=451).step_by(15).map(|time| (time, 100.0 * f64::from(595 + time))))];
+    close(only(&files(&[("a.json", &early), ("b.json", &behind)])).total, 44_600.0);
+}
+
+#[test]
+fn a_gap_is_not_a_quiet_period() {
+    let after = [points(OK, (0..=120).step_by(15).map(|time| (86_400 + time, 100.0 * f64::from(time))))];
+    let row = only(&files(&[("a.json", &[counter(OK, 100.0)]), ("b.json", &after)]));
+    close(rate(&row), 100.0);
+    close(row.total, 24_000.0);
+}
+
+#[test]
+fn targets_are_scraped_at_different_offsets() {
+    let other = counter_in("http_requests_total{job='shop',instance='b',code='200'}", 100.0, 7, 127);
+    only(&read(&[counter(OK, 100.0), other])).arrivals.iter().for_each(|it| close(it.count / it.length, 200.0));
+}
+
+#[test]
+fn values_that_are_not_finite_are_missing() {
+    let values = [(0, 0.0), (15, f64::NAN), (30, 3_000.0), (45, f64::INFINITY), (60, 6_000.0), (75, -1.0)];
+    close(rate(&only(&read(&[points(OK, values)]))), 100.0);
+}
+
+#[test]
+fn expressions_are_named_by_their_file() {
+    let requests = [level("{service='shop'}", 12.5)];
+    close(only(&files(&[("dir/rates.json", &requests)])).total, 1_500.0);
+    assert_eq!(only(&files(&[("requests.json", &requests)])).failed, None);
+    assert_eq!(only(&files(&[("requests.json", &requests), ("errors.json", &[])])).failed, Some(0.0));
+    // The errors of `rate(...) > 0` are sparse.
+    let errors = [points("{}", [(30, 1.0), (105, 2.0)])];
+    assert_eq!(only(&files(&[("requests.json", &requests), ("errors.json", &errors)])).failed, Some(45.0));
+    let another_day = [points("{}", [(9_000, 1.0), (9_015, 2.0)])];
+    assert_eq!(only(&files(&[("requests.json", &requests), ("errors.json", &another_day)])).failed, None);
+    assert_eq!(only(&files(&[("cart-requests.json", &[level("{}", 1.0)])])).service, Some(known("cart")));
+    for name in ["latency.json", "http-request-duration-avg.json", "error-ratio.json", "shop.json"] {
+        let metrics = files(&[(name, &requests)]);
+        assert_eq!(metrics.requests(None, &resolve), []);
+        has_note(&metrics, &["must be named", name]);
+    }
+    has_note(&files(&[("requests.json", &[counter("{}", 1.0)])]), &["only rises"]);
+}
+
+#[test]
+fn a_service_that_the_errors_omit_has_none() {
+    let requests = [level("{service='cart'}", 10.0), level("{service='shop'}", 10.0)];
+    let metrics = files(&[("requests.json", &requests), ("errors.json", &[level("{service='shop'}", 1.0)])]);
+    assert_eq!(metrics.requests(None, &resolve).iter().map(failed_share).collect::<Vec<_>>(), [0.0, 0.1]);
+}

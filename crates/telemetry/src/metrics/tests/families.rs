@@ -1,0 +1,175 @@
+use super::*;
+use crate::Vantage;
+
+#[test]
+fn known_families_give_rate_failures_and_latency() {
+    use Vantage::{Caller, Server};
+    // The counter, the histogram, its unit, the labels, the status label with a success and a failure, the vantage.
+    #[rustfmt::skip]
+    let cases = [
+        ("http_requests_total", "http_request_duration_seconds", 1.0, "job='shop'", "status 2xx 5xx", Server),
+        ("", "http_server_request_duration_seconds", 1.0, "job='collector',exported_job='prod/shop'", "http_response_status_code 404 500", Server),
+        ("", "http_server_duration", 1e3, "service_name='shop'", "http_status_code 200 503", Server),
+        ("", "rpc_server_duration_milliseconds", 1e3, "job='shop'", "rpc_grpc_status_code 5 14", Server),
+        ("", "rpc_server_call_duration_seconds", 1.0, "job='shop'", "rpc_response_status_code OK DEADLINE_EXCEEDED", Server),
+        ("", "http_server_requests_seconds", 1.0, "application='shop'", "outcome CLIENT_ERROR SERVER_ERROR", Server),
+        ("grpc_server_handled_total", "grpc_server_handling_seconds", 1.0, "job='shop'", "grpc_code NotFound Unavailable", Server),
+        ("django_http_responses_total_by_status_total", "django_http_requests_latency_seconds_by_view_method", 1.0, "job='shop'", "status 200 500", Server),
+        ("flask_http_request_total", "flask_http_request_duration_seconds", 1.0, "job='kubernetes-pods',pod='shop-6d5f7-x2k9q'", "status 200 429", Server),
+        ("rails_requests_total", "rails_request_duration_seconds", 1.0, "job='shop'", "status 302 500", Server),
+        ("istio_requests_total", "istio_request_duration_milliseconds", 1e3, "app='cart',destination_workload='shop-v1',destination_app='shop',response_code='200'", "grpc_response_status 0 14", Caller),
+        ("response_total", "response_latency_ms", 1e3, "direction='inbound',deployment='shop',status_code='200'", "classification success failure", Caller),
+        ("envoy_cluster_upstream_rq_xx", "envoy_cluster_upstream_rq_time", 1e3, "job='nginx',envoy_cluster_name='shop_cluster'", "envoy_response_code_class 2 5", Caller),
+        ("nginx_ingress_controller_requests", "nginx_ingress_controller_request_duration_seconds", 1.0, "service='nginx',exported_service='shop',path='/'", "status 200 502", Caller),
+        ("traefik_service_requests_total", "traefik_service_request_duration_seconds", 1.0, "service='my-ns-shop-80@kubernetes'", "code 200 504", Caller),
+        ("", "caddy_http_request_duration_seconds", 1.0, "job='shop',handler='subroute'", "code 200 502", Caller),
+        ("traces_span_metrics_calls_total", "traces_span_metrics_duration_milliseconds", 1e3, "service_name='shop',span_kind='SPAN_KIND_SERVER'", "status_code STATUS_CODE_UNSET STATUS_CODE_ERROR", Server),
+        ("calls_total", "latency", 1e3, "service_name='shop',span_kind='SPAN_KIND_CONSUMER'", "status_code STATUS_CODE_OK STATUS_CODE_ERROR", Server),
+        ("traces_spanmetrics_calls_total", "traces_spanmetrics_latency", 1.0, "service='shop',span_kind='SPAN_KIND_SERVER'", "status_code STATUS_CODE_UNSET STATUS_CODE_ERROR", Server),
+        ("gameday_calls_total", "gameday_call_duration_seconds", 1.0, "service='shop'", "outcome degraded timeout", Caller),
+        ("acme_api_requests_total", "acme_api_request_latency_ms", 1e3, "app='shop'", "result success error", Server),
+    ];
+    for (count, duration, unit, labels, status, vantage) in cases {
+        let status: Vec<&str> = status.split(' ').collect();
+        let mut all = Vec::new();
+        for (value, rate, mean) in [(status[1], 80.0, 0.02), (status[2], 20.0, 3.0)] {
+            let labels = format!("{labels},{}='{value}'", status[0]);
+            all.extend(histogram(duration, &labels, rate, mean * unit));
+            all.extend((!count.is_empty()).then(|| counter(&format!("{count}{{{labels}}}"), rate)));
+        }
+        let row = only(&read(&all));
+        assert_eq!((&row.service, row.vantage, &*row.route), (&Some(known("shop")), vantage, ""), "{duration}");
+        assert_eq!(row.source, format!("{} in all.json", if count.is_empty() { duration } else { count }));
+        let found = [rate(&row), failed_share(&row) * 100.0, mean(&row) * 1e3].map(f64::round);
+        assert_eq!(found, [100.0, 20.0, 20.0], "{duration}");
+    }
+}
+
+#[test]
+fn other_families_change_nothing_and_are_listed() {
+    let gc = |quantile| level(&format!("go_gc_duration_seconds{{job='shop',quantile='{quantile}'}}"), 5e-5);
+    let others = [
+        ("http_response_size_bytes", histogram("http_response_size_bytes", "job='shop'", 100.0, 2e3)),
+        ("http_client_request_duration", histogram("http_client_request_duration_seconds", "job='shop'", 5.0, 0.3)),
+        ("db_request_duration", histogram("db_request_duration_seconds", "job='shop'", 500.0, 0.001)),
+        ("go_gc_duration_seconds", ["0", "0.5", "1"].map(gc).to_vec()),
+        ("http_in_flight_requests", vec![level("http_in_flight_requests{job='shop'}", 2.0)]),
+        ("promhttp_metric", vec![counter("promhttp_metric_handler_requests_total{job='shop',code='200'}", 0.1)]),
+        ("calls_total", vec![counter("calls_total{service_name='shop',span_kind='SPAN_KIND_CLIENT'}", 300.0)]),
+        ("response_total", vec![counter("response_total{deployment='shop',direction='outbound'}", 300.0)]),
+    ];
+    for (name, series) in others {
+        let metrics = read(&series);
+        assert!(metrics.store.families.is_empty(), "{name} is kept");
+        let metrics = read(&[series, plain()].concat());
+        assert_eq!(only(&metrics), only(&read(&plain())));
+        has_note(&metrics, &["not used", name]);
+    }
+}
+
+#[test]
+fn a_request_that_is_reported_twice_counts_once() {
+    let twice = |name: &str, first: &str, second: &str| {
+        [first, second].map(|labels| counter(&format!("{name}{{{labels},code='200'}}"), 100.0)).to_vec()
+    };
+    let target = "job='shop',instance='a:80'";
+    let cases = [
+        twice(
+            "istio_requests_total",
+            "destination_app='shop',reporter='source'",
+            "destination_app='shop',reporter='destination'",
+        ),
+        twice("caddy_http_requests_total", "job='shop',handler='subroute'", "job='shop',handler='reverse_proxy'"),
+        twice("http_requests_total", &format!("{target},replica='0'"), &format!("{target},replica='1'")),
+        twice("http_requests_total", target, "job='kubernetes-pods',app='shop',instance='a:80'"),
+        [plain(), vec![counter("istio_requests_total{destination_app='shop',response_code='200'}", 100.0)]].concat(),
+    ];
+    cases.iter().for_each(|series| close(rate(&only(&read(series))), 100.0));
+    close(rate(&only(&read(&twice("http_requests_total", target, "job='shop',instance='b:80'")))), 200.0);
+}
+
+#[test]
+fn istio_failures_that_never_reach_the_destination_count() {
+    let istio = |labels: &str, rate| {
+        counter(&format!("istio_requests_total{{destination_service_name='shop',{labels}}}"), rate)
+    };
+    let row = only(&read(&[
+        istio("reporter='destination',response_code='200'", 90.0),
+        istio("reporter='source',response_code='200'", 90.0),
+        istio("reporter='source',destination_workload='unknown',response_code='503',response_flags='UH'", 10.0),
+    ]));
+    close(failed_share(&row), 0.1);
+    assert_eq!(row.failure_status, Some(503));
+}
+
+#[test]
+fn routes_are_separate_and_probes_are_left_out() {
+    let of = |labels: &str, rate, mean| {
+        histogram("http_server_requests_seconds", &format!("job='shop',{labels}"), rate, mean)
+    };
+    let all = [
+        of("method='get',uri='/products/{id}'", 70.0, 0.01),
+        of("method='POST',uri='/orders'", 30.0, 0.2),
+        of("method='GET',uri='/healthz'", 1.0, 0.001),
+        of("method='GET',uri='/metrics'", 1.0, 0.001),
+    ];
+    let rows = read(&all.concat()).requests(None, &resolve);
+    let found: Vec<_> =
+        rows.iter().map(|row| (&*row.method, &*row.route, rate(row), (mean(row) * 1e3).round())).collect();
+    assert_eq!(found, [("POST", "/orders", 30.0, 200.0), ("GET", "/products/*", 70.0, 10.0)]);
+}
+
+#[test]
+fn the_operators_endpoint_label_is_not_a_route() {
+    let row = only(&read(&[counter("http_requests_total{job='shop',namespace='a',endpoint='metrics'}", 100.0)]));
+    assert_eq!((&*row.route, row.failed), ("", None));
+}
+
+#[test]
+fn a_grpc_service_is_not_measured_by_its_few_http_requests() {
+    let row = only(&read(&[
+        counter("http_requests_total{job='shop',code='200',handler='/admin'}", 0.1),
+        counter("grpc_server_handled_total{job='shop',grpc_code='OK',grpc_service='a.Shop',grpc_method='Buy'}", 100.0),
+    ]));
+    assert_eq!((&*row.route, rate(&row)), ("a.Shop/Buy", 100.0));
+}
+
+#[test]
+fn an_unknown_upstream_is_not_taken_for_its_proxy() {
+    let metrics = read(&[
+        counter("haproxy_backend_http_responses_total{job='nginx',service='nginx',proxy='pay',code='2xx'}", 1.0),
+        counter(
+            "envoy_cluster_upstream_rq_total{job='nginx',cluster_name='outbound|80||mail.a.svc.cluster.local'}",
+            1.0,
+        ),
+    ]);
+    let services: Vec<_> = metrics.requests(None, &resolve).into_iter().filter_map(|row| row.service).collect();
+    assert_eq!(services, ["mail", "pay"].map(|name| ServiceName::Unknown(name.into())));
+    has_note(&metrics, &["match no service: mail, pay"]);
+}
+
+#[test]
+fn recording_rules_are_rates() {
+    let metrics = read(&[
+        level("job:http_requests:rate5m{job='shop'}", 100.0),
+        level("job:http_errors:rate5m{job='shop'}", 5.0),
+        level("job:http_errors:ratio_rate5m{job='shop'}", 0.05),
+        level("job:http_request_duration_seconds:p50{job='shop'}", 0.25),
+        level("job:http_request_duration_seconds:p99{job='shop'}", 0.5),
+        level("namespace_cpu:kube_pod_container_resource_requests:sum{job='shop'}", 4.0),
+    ]);
+    let row = only(&metrics);
+    close(rate(&row), 100.0);
+    close(failed_share(&row), 0.05);
+    assert_eq!(
+        row.latency.expect("quantiles").quantile_bounds,
+        [Some((0.25, 0.25)), Some((0.25, 0.5)), Some((0.5, 0.5))]
+    );
+}
+
+#[test]
+fn a_gauge_with_an_unknown_name_is_not_a_rate() {
+    let values = [2.0, 5.0, 1.0, 4.0, 0.0, 3.0].into_iter().zip((0..).step_by(15)).map(|(value, time)| (time, value));
+    assert_eq!(read(&[points("acme_requests{job='shop'}", values)]).requests(None, &resolve), []);
+    assert_eq!(text(&[("a.prom", "# TYPE acme_requests gauge\nacme_requests 4")]).requests(None, &resolve), []);
+}
