@@ -35,6 +35,8 @@ pub(crate) fn is_telemetry(file: &str, start: &[u8]) -> bool {
         return !is_configuration(text);
     }
     let is_line = |line: &str| logs::is_line(line.trim()) || metrics::is_line(line.trim());
+    // A rotated log has a number or a date after its extension.
+    let file = file.trim_end_matches(|letter: char| letter.is_ascii_digit() || letter == '.' || letter == '-');
     [".log", ".jsonl", ".ndjson"].iter().any(|ending| file.ends_with(ending))
         || text.lines().next().is_some_and(|line| metrics::is_csv_header(line.trim()))
         || text.lines().filter(|line| !line.starts_with('#')).take(20).any(is_line)
@@ -76,7 +78,7 @@ pub(crate) fn read(
     let mut input = start.as_slice().chain(input);
     let input: &mut dyn Read = if start == GZIP { &mut MultiGzDecoder::new(input) } else { &mut input };
     let records = Records::new(telemetry, file, options);
-    File { name: file, stream: Stream::new(input), records, complete: 0, fault: None }.read()
+    File { name: file, stream: Stream::new(input), records, complete: 0, has_json_lines: false, fault: None }.read()
 }
 
 struct File<'a> {
@@ -85,6 +87,8 @@ struct File<'a> {
     records: Records<'a>,
     /// The number of lines and outermost values that were complete and recognised.
     complete: u64,
+    /// Whether the last complete JSON value was on one line.
+    has_json_lines: bool,
     /// The first fault in JSON, with its message.
     fault: Option<(Problem, String)>,
 }
@@ -164,15 +168,19 @@ impl File<'_> {
     }
 
     fn json(&mut self, line: u64) {
+        // In a file of one value per line, an unfinished value must not take the next line with it.
+        let is_cut = self.has_json_lines
+            && self.stream.position().1 == 1
+            && self.stream.peek_line().is_some_and(|text| matches!(text.trim_ascii(), [_, .., b':' | b',' | b'[']));
         let result = match self.records.small_record(&mut self.stream) {
             Ok(Some(is_known)) => Ok(is_known),
             Err(_) if self.try_text() => return,
-            // In a file of one record per line, an unfinished record must not take the next line with it.
+            _ if is_cut => Ok(false),
             Err(_) if self.complete > 0 && self.stream.peek_line().is_some_and(|text| text.len() > 2) => Ok(false),
             Ok(None) | Err(_) => self.records.streamed(&mut self.stream),
         };
         match result {
-            Ok(true) => self.complete += 1,
+            Ok(true) => (self.complete, self.has_json_lines) = (self.complete + 1, self.stream.position().0 == line),
             Ok(false) => {
                 self.records.broken(line);
                 self.skip_line(line);

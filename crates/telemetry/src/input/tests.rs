@@ -1,1 +1,121 @@
-//! Tests.
+//! Tests of file forms, faults and limits.
+
+use std::io::{Read, Write, repeat};
+
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use serde_json::{Value, json};
+
+use super::json;
+use crate::{FileReport, ReadOptions, Telemetry};
+
+fn read(input: &mut dyn Read) -> Result<FileReport, String> {
+    Telemetry::default().read("f", input, &ReadOptions::default())
+}
+
+/// The number of records, the number of broken ones, and the line of the first.
+fn counts(bytes: impl AsRef<[u8]>) -> Result<(u64, u64, u64), String> {
+    read(&mut bytes.as_ref()).map(|report| (report.count, report.broken, report.first_broken))
+}
+
+fn error(text: &str) -> String {
+    counts(text).expect_err(text)
+}
+
+fn gzip(text: &str) -> Vec<u8> {
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::none());
+    encoder.write_all(text.as_bytes()).and_then(|()| encoder.finish()).expect("memory is writable")
+}
+
+fn request(spans: u64) -> Value {
+    let span = |id: u64| json!({ "traceId": "7", "spanId": id.to_string(), "name": "a \"b\" \\ é", "startTimeUnixNano": "5", "endTimeUnixNano": 9 });
+    json!({ "resourceSpans": [{ "resource": {}, "scopeSpans": [{ "spans": (1..=spans).map(span).collect::<Vec<_>>() }] }] })
+}
+
+#[test]
+fn the_form_of_a_file_does_not_matter() {
+    let (line, pretty) = (request(2).to_string(), format!("{:#}", request(2)));
+    for text in [
+        format!("{line}\n{line}\n"),
+        format!("\u{feff}{line}\r\n\r\n\u{feff}{line}"),
+        format!("{line}{line}"),
+        format!("{pretty}\n{pretty}").replace('\n', "\r\n"),
+        format!("[{line}, {pretty}]"),
+        format!("{{\"result\":{line}}}\n{{\"result\":{line}}}"),
+    ] {
+        assert_eq!(counts(&text), Ok((4, 0, 0)), "{text}");
+        assert!(Telemetry::is_telemetry("f", text.as_bytes()));
+    }
+    assert_eq!(counts([gzip(&line), gzip(&line)].concat()), Ok((4, 0, 0)));
+    assert_eq!(counts(json!({ "result": request(15_000) }).to_string()), Ok((15_000, 0, 0)), "more than a buffer");
+}
+
+#[test]
+fn a_cut_line_is_broken_and_the_rest_is_read() {
+    let line = request(2).to_string();
+    for at in (1..line.len()).filter(|at| line.is_char_boundary(*at)) {
+        let (head, tail) = line.split_at(at);
+        let (count, broken, first) = counts(format!("{line}\n{head}")).expect(head);
+        assert!(count >= 2 && (broken, first) == (1, 2), "{head}");
+        let (count, broken, first) = counts(format!("{tail}\n{line}\n")).expect(tail);
+        assert!(count >= 2 && broken >= 1 && first == 1, "{tail}");
+        let (count, broken, _) = counts(format!("{line}\n{head}\n{line}\n{line}\n")).expect(head);
+        assert!(count >= 6 && broken >= 1, "{head}");
+    }
+}
+
+#[test]
+fn a_cut_document_keeps_its_spans() {
+    let text = request(3).to_string();
+    assert_eq!(counts(&text[..text.len() - 20]), Ok((2, 1, 1)));
+    let compressed = gzip(&text);
+    assert_eq!(counts(&compressed[..compressed.len() - 28]), Ok((2, 1, 1)));
+    assert_eq!(error(&text[..30]), "f:1:31: invalid JSON: the file ends within a value");
+}
+
+#[test]
+fn a_syntax_error_has_its_position() {
+    let pretty = format!("{:#}", request(2)).replace("\"2\",", "\"2\",,");
+    assert_eq!(error(&pretty), "f:17:29: invalid JSON: expected a key in quotes");
+    assert_eq!(error("{\"resourceSpans\": [{},]}"), "f:1:23: invalid JSON: expected a value");
+    assert_eq!(error("\n{\"a\": 1 \"b\": 2}"), "f:2:9: invalid JSON: expected `,` or `}`");
+}
+
+#[test]
+fn limits_have_clear_errors() {
+    assert_eq!(read(&mut repeat(0).take(4 << 30)), Err("f:1: the line is longer than 64 MiB".to_owned()));
+    for opening in ["[", "{\"result\":", "{\"a\":["] {
+        assert!(error(&opening.repeat(5_000)).ends_with("JSON must be nested at most 100 levels deep"), "{opening}");
+    }
+    let endless = read(&mut b"{\"a\":\"".chain(repeat(b'a')));
+    assert_eq!(endless, Err("f:1:6: a record must have at most 8 MiB and a million values".to_owned()));
+}
+
+#[test]
+fn other_content_is_named() {
+    let expected = "f:1: expected an access log entry, a trace or Prometheus metrics, found";
+    assert_eq!(error(""), format!("{expected} an empty file"));
+    assert_eq!(error("\n\u{1}\u{2}"), format!("{expected} binary data").replace("f:1", "f:2"));
+    assert_eq!(error("{\n  \"a\": 1\n}"), format!("{expected} \"{{ \\\"a\\\": 1 }}\""));
+    assert_eq!(error(r#"{"resourceLogs":[]}"#), "f: OTLP logs are not supported: import the access log itself");
+    assert_eq!(error(r#"{"data":[],"total":0,"limit":0}"#), "f: the file is Jaeger JSON, but has no spans");
+    let reply = r#"{"data":null,"total":0,"limit":0,"errors":[{"code":404,"msg":"trace not found"}]}"#;
+    assert_eq!(error(reply), "f: Jaeger replied with an error: trace not found");
+}
+
+#[test]
+fn configuration_in_json_is_not_telemetry() {
+    for text in [r#"{"apiVersion":"v1","items":[{"#, r#"[{"kind":"Pod","apiVersion":"v1"}]"#, r#"{"services":{"a":{"#] {
+        assert!(!Telemetry::is_telemetry("f.json", text.as_bytes()), "{text}");
+    }
+    assert!(Telemetry::is_telemetry("f.json", br#"{"data":[{"spans":[{"operationName":"services"},{"#));
+    assert!(!Telemetry::is_telemetry("compose.yaml", b"services:\n  web:\n    image: nginx\n"));
+}
+
+#[test]
+fn values_are_those_of_serde_json() {
+    let text = r#"{"a":[1,-2.5e3,true,null,{},[]],"\u00e9\n":"\ud83d\ude00 \"\\","b":18446744073709551615}"#;
+    let mut tokens = Vec::new();
+    assert_eq!(json::parse(text.as_bytes(), &mut tokens), Ok(text.len()));
+    assert_eq!(Some(json::Node::root(text.as_bytes(), &tokens).to_value()), serde_json::from_str(text).ok());
+}

@@ -18,6 +18,8 @@ use crate::route;
 /// How far a span's end may be before its start because the clock was set, in nanoseconds.
 const MAX_CLOCK_STEP: u64 = 1_000_000_000;
 
+const METHODS: [&str; 7] = ["GET", "POST", "PUT", "PATCH", "DELETE", "HEAD", "OPTIONS"];
+
 /// The fields that the formats have in common.
 #[derive(Debug, Default)]
 pub(super) struct RawSpan<'a> {
@@ -173,7 +175,7 @@ fn http(raw: &RawSpan<'_>) -> Option<Protocol> {
         Some(path) => route::template(&format!("/{path}")),
         None => String::new(),
     };
-    let is_method = |word: &&str| ["GET", "POST", "PUT", "PATCH", "DELETE", "HEAD", "OPTIONS"].contains(word);
+    let is_method = |word: &&str| METHODS.iter().any(|method| method.eq_ignore_ascii_case(word));
     let method = if method.is_empty() { raw.name.split(' ').find(is_method).unwrap_or_default() } else { &method };
     Some(Protocol::Http { method: shorten(method).to_ascii_uppercase(), route: shorten(&route) })
 }

@@ -4,9 +4,10 @@ use sim_core::rng::{hash_name, hash_words};
 
 use super::convert::RawSpan;
 use super::names::shorten;
-use super::{DatabaseAction, Protocol, StoreKind};
+use super::{DatabaseAction, Kind, Protocol, StoreKind};
 
 const CACHES: [&str; 8] = ["redis", "valkey", "memcached", "memcache", "keydb", "dragonfly", "hazelcast", "ehcache"];
+const DATABASES: [&str; 6] = ["mysql", "mariadb", "postgres", "postgresql", "mongodb", "cassandra"];
 
 /// The commands of SQL, MongoDB, DynamoDB, Elasticsearch, Redis and Memcached that change data.
 const WRITES: &str = "INSERT UPDATE DELETE MERGE UPSERT REPLACE CREATE ALTER DROP TRUNCATE COPY INSERTONE INSERTMANY \
@@ -25,7 +26,14 @@ pub(super) fn is_result_iteration(name: &str) -> bool {
 
 pub(super) fn protocol(raw: &RawSpan<'_>) -> Option<Protocol> {
     let attributes = &raw.attributes;
-    let system = attributes.text(&["db.system.name", "db.system", "db.type"]);
+    let mut system = attributes.text(&["db.system.name", "db.system", "db.type"]);
+    if system.is_empty() && raw.kind == Kind::Client && !attributes.has(&["http.method", "http.request.method"]) {
+        // Zipkin's instrumentations name the system only as the remote service.
+        let peer = attributes.text(&["peer.service"]);
+        if CACHES.contains(&&*peer) || DATABASES.contains(&&*peer) {
+            system = peer;
+        }
+    }
     let text = attributes.text(&["db.query.text", "db.statement", "sql.query"]);
     let operation = attributes.text(&["db.operation.name", "db.operation"]);
     let is_pool = matches!(&*raw.name, "pool.acquire" | "pg-pool.connect") || raw.name.ends_with(".getConnection");

@@ -39,6 +39,8 @@ pub(super) fn protocol(raw: &RawSpan<'_>) -> Option<Protocol> {
     }
     if !is_stated && let Some((_, name)) = SYSTEM_KEYS.iter().find(|(key, _)| attributes.has(&[key])) {
         system.push_str(name);
+    } else if !is_stated && let peer @ ("kafka" | "rabbitmq" | "jms") = &*attributes.text(&["peer.service"]) {
+        system.push_str(peer);
     }
     let stated = ["messaging.operation.type", "messaging.operation", "messaging.operation.name"];
     let in_name = || [raw.name.rsplit(' ').next(), raw.name.split(' ').next()].into_iter().flatten().find_map(action);

@@ -51,7 +51,8 @@ pub(super) fn of(raw: &RawSpan<'_>) -> Status {
     if attributes.text(&["response_flags"]).split(',').any(|flag| matches!(flag, "UT" | "SI")) {
         return Status::Timeout;
     }
-    let named = attributes.get(&["rpc.response.status_code", "response_code"]);
+    let named =
+        attributes.get(&["rpc.status_code", "rpc.response.status_code", "rpc.connect_rpc.error_code", "response_code"]);
     let grpc = grpc_status(attributes.get(&GRPC_KEYS)).or_else(|| grpc_status(named));
     let http = attributes.get(&["http.response.status_code", "http.status_code"]).integer();
     let in_error_type = || attributes.get(&["error.type"]).integer().filter(|code| (400..600).contains(code));

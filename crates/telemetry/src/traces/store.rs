@@ -84,7 +84,7 @@ impl Store {
     /// Replaces each pending process by the index that `resolve` gives for it. Spans without one are removed.
     pub(super) fn resolve_processes(&mut self, resolve: &dyn Fn(usize) -> Option<u32>) {
         let mut kept = self.first_without_process;
-        for index in kept..self.spans.len() {
+        for index in self.first_without_process..self.spans.len() {
             let span = self.spans[index];
             let is_pending = span.process & PENDING != 0;
             let process = if is_pending { resolve((span.process ^ PENDING) as usize) } else { Some(span.process) };

@@ -91,6 +91,8 @@ fn database_spans_have_an_action() {
     ] {
         assert_eq!(database(system, name, text).0, action, "{name} {text}");
     }
+    let zipkin = convert(3, "get_multi", &json!({ "peer.service": "memcache" })).1.protocol;
+    assert!(matches!(zipkin, Protocol::Database { store: StoreKind::Cache, action: Read, .. }), "{zipkin:?}");
 }
 
 #[test]
