@@ -1,6 +1,6 @@
 //! A window over a file, from which lines and JSON values are pulled. Only the current record is in memory.
 
-use std::io::{ErrorKind, Read};
+use std::io::{BufRead, ErrorKind, Read};
 
 use super::json::{self, MAX_DEPTH, Node, Problem, Token};
 
@@ -219,8 +219,7 @@ impl<'a> Stream<'a> {
 
 /// The number of bytes before the first newline, or of all bytes.
 fn line_length(bytes: &[u8]) -> usize {
-    // Unlike `position`, the test of a whole chunk is vectorised.
-    let is_plain = |chunk: &&[u8; 32]| chunk.iter().fold(true, |is_plain, byte| is_plain & (*byte != b'\n'));
-    let start = 32 * bytes.as_chunks().0.iter().take_while(is_plain).count();
-    start + bytes[start..].iter().take_while(|byte| **byte != b'\n').count()
+    // `skip_until` searches a word at a time, and cannot fail on a slice.
+    let length = { bytes }.skip_until(b'\n').unwrap_or(bytes.len());
+    length - usize::from(bytes[..length].ends_with(b"\n"))
 }

@@ -144,7 +144,7 @@ fn operation(raw: &RawSpan<'_>) -> Operation {
     }
     let agent = attributes.text(&["user_agent.original", "http.user_agent", "user_agent"]);
     operation.is_monitoring = match &operation.protocol {
-        _ if raw.name.contains("grpc.health.v1.Health") => true,
+        _ if raw.name.split_once('.').is_some_and(|(_, rest)| rest.starts_with("health.v1.Health")) => true,
         Protocol::Http { route, .. } => route::is_monitoring(route, &agent),
         Protocol::Rpc { method } => method.starts_with("grpc.health.v1.Health"),
         Protocol::Unknown => path_in(&operation.name).is_some_and(|path| route::is_monitoring(path, &agent)),
@@ -187,7 +187,7 @@ fn rpc(raw: &RawSpan<'_>) -> Option<Protocol> {
     let is_rpc = !method.is_empty()
         || attributes.has(&["rpc.system.name", "rpc.system"])
         || attributes.has(&status::GRPC_KEYS)
-        || attributes.text(&["component"]).to_ascii_lowercase().contains("grpc");
+        || attributes.get(&["component"]).scalar().windows(4).any(|word| word.eq_ignore_ascii_case(b"grpc"));
     let method = match (&*service, &*method) {
         _ if !is_rpc => return None,
         (_, "") => names::template(&raw.name),

@@ -29,7 +29,11 @@ pub(super) fn link(trace: u128, id: Node<'_>) -> Option<Link> {
 
 fn hexadecimal(digits: &[u8]) -> Option<u128> {
     let digits = (digits.len() <= 32).then_some(digits)?;
-    digits.iter().try_fold(0, |value, digit| Some(value << 4 | u128::from(char::from(*digit).to_digit(16)?)))
+    let half = |digits: &[u8]| {
+        digits.iter().try_fold(0, |value, digit| Some(value << 4 | u64::from(char::from(*digit).to_digit(16)?)))
+    };
+    let (high, low) = digits.split_at(digits.len().saturating_sub(16));
+    Some(u128::from(half(high)?) << 64 | u128::from(half(low)?))
 }
 
 /// Decodes 8 or 16 bytes, in either alphabet.

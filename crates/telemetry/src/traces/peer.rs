@@ -61,8 +61,14 @@ pub(super) fn path(url: &str) -> &str {
     if url.starts_with('/') {
         return url;
     }
-    let (rest, default) = url.split_once("://").map_or((url, ""), |(_, rest)| (rest, "/"));
+    let (rest, default) = split_scheme(url).map_or((url, ""), |(_, rest)| (rest, "/"));
     rest.find(['/', '?', '#']).map(|start| &rest[start..]).filter(|path| path.starts_with('/')).unwrap_or(default)
+}
+
+/// The parts before and after `://`. A search for a string is several times slower on such short texts.
+fn split_scheme(url: &str) -> Option<(&str, &str)> {
+    let (scheme, rest) = url.split_once('/')?;
+    Some((scheme.strip_suffix(':')?, rest.strip_prefix('/')?))
 }
 
 /// Reads a cluster name such as `outbound|9080|v1|reviews.default.svc.cluster.local`.
@@ -78,7 +84,7 @@ fn host_and_port(text: &str) -> (&str, Option<u16>) {
     if text.starts_with('/') || text.starts_with("unix:") {
         return ("", None);
     }
-    let rest = match text.split_once("://") {
+    let rest = match split_scheme(text) {
         // A gRPC target, such as `dns:///stock:50051`, has its host in the path.
         Some(("dns" | "passthrough" | "xds", rest)) => rest.trim_start_matches('/'),
         Some((_, rest)) => rest,
