@@ -202,7 +202,7 @@ pub(crate) struct RunArgs {
     /// Exit with code 0 even if checks fail
     #[arg(help_heading = CHECKS, long)]
     pub(crate) no_fail: bool,
-    /// Exit with code 99 also if a check is inconclusive
+    /// Exit with code 99 also if a check is inconclusive, or calibration found a mismatch
     #[arg(help_heading = CHECKS, long, conflicts_with_all = ["no_fail", "task"])]
     pub(crate) fail_on_inconclusive: bool,
 }

@@ -11,6 +11,7 @@ use ::console::Term;
 use anyhow::Context;
 use scenarios::Loaded;
 use scenarios::text::Diagnostics;
+use scenarios::validate::{calibration_caveats, caveats, load_factor};
 
 use crate::args::{Global, When};
 use crate::importable;
@@ -103,9 +104,19 @@ impl Console {
     /// Warns where the simulation of these scenarios may be more optimistic than the real system, once per setting.
     pub(crate) fn caveats<'a>(&self, scenarios: impl IntoIterator<Item = &'a Loaded>) {
         let mut paths = BTreeSet::new();
-        let found = scenarios.into_iter().flat_map(|one| scenarios::validate::caveats(&one.scenario, &one.inputs));
-        for caveat in found.filter(|caveat| paths.insert(caveat.path.clone())) {
-            self.warning(&format!("{} (at {})", caveat.message, caveat.path));
+        let scenarios: Vec<&Loaded> = scenarios.into_iter().collect();
+        // The scenario with the highest load comes first, so that the furthest extrapolation is the one reported.
+        let factor = |one: &&Loaded| load_factor(&one.scenario).unwrap_or(0.0);
+        let busiest = scenarios.iter().max_by(|one, other| factor(one).total_cmp(&factor(other)));
+        let of_busiest = busiest.into_iter().flat_map(|one| calibration_caveats(&one.scenario));
+        let found = of_busiest.chain(scenarios.iter().flat_map(|one| caveats(&one.scenario, &one.inputs)));
+        let found: Vec<_> = found.filter(|caveat| paths.insert(caveat.path.clone())).collect();
+        for caveat in found {
+            match caveat.path.as_str() {
+                "calibration" if paths.contains("calibration.rates") => {}
+                "calibration" => self.note(&format!("{}. Higher loads and faults are not validated", caveat.message)),
+                path => self.warning(&format!("{} (at {path})", caveat.message)),
+            }
         }
     }
 

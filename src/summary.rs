@@ -57,6 +57,11 @@ pub(crate) fn object(run: &Run) -> Value {
         let caveat = |row: &Vec<String>| json!({ "path": row[0], "message": row[1], "help": row[2] });
         object["caveats"] = caveats.rows.iter().map(caveat).collect();
     }
+    if let Some(row) =
+        results.tables.iter().find(|table| table.name == "calibration").and_then(|table| table.rows.first())
+    {
+        object["calibration"] = json!({ "verdict": row[0], "summary": row[1] });
+    }
     if !results.scorecard.is_empty() {
         object["scorecard"] = json!(results.scorecard);
     }

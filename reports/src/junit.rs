@@ -10,7 +10,7 @@ use std::fmt::Write as _;
 use sim_core::results::{Check, Results, Verdict};
 
 use crate::checks;
-use crate::story::story;
+use crate::story::{UNRELIABLE, contradicts_recording, story};
 use crate::words;
 
 /// The checks of `results` as an XML document. The first test case reports an error unless `whole` is set, which means
@@ -26,11 +26,12 @@ pub fn strict_text(results: &Results, whole: bool) -> String {
 
 fn document(results: &Results, whole: bool, is_strict: bool) -> String {
     let (suite, missed) = (attribute(&results.scenario), results.missed());
-    let (failed, inconclusive) = (results.checked(Verdict::Fail), results.checked(Verdict::Inconclusive));
+    let mismatches = usize::from(contradicts_recording(results));
+    let (failed, inconclusive) = (results.checked(Verdict::Fail), results.checked(Verdict::Inconclusive) + mismatches);
     let (failed, skipped) = if is_strict { (failed + inconclusive, 0) } else { (failed, inconclusive) };
     let counts = format!(
         "tests=\"{}\" failures=\"{failed}\" errors=\"{}\" skipped=\"{}\"",
-        results.checks.len() + missed.len() + 1,
+        results.checks.len() + missed.len() + mismatches + 1,
         u32::from(!whole),
         skipped + missed.len()
     );
@@ -50,6 +51,11 @@ fn document(results: &Results, whole: bool, is_strict: bool) -> String {
     let error =
         (!whole).then(|| "      <error type=\"interrupted\" message=\"the run was interrupted\"/>\n".to_owned());
     case(&mut xml, &suite, "the run comes to its end", error);
+    if mismatches > 0 {
+        let element = if is_strict { "failure type=\"inconclusive\"" } else { "skipped" };
+        let outcome = format!("      <{element} message=\"{UNRELIABLE}\"/>\n");
+        case(&mut xml, &suite, "the scenario matches its recording", Some(outcome));
+    }
     for check in &results.checks {
         let name = attribute(&format!("{} {}, {}", check.figure, check.demand, check.during));
         case(&mut xml, &suite, &name, outcome(results, check, is_strict));

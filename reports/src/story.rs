@@ -31,6 +31,9 @@ pub(crate) struct Story {
 /// The most items of one kind that are described individually.
 const LISTED_MAX: usize = 3;
 
+/// What the verdict adds if the scenario [contradicts its recording](contradicts_recording).
+pub(crate) const UNRELIABLE: &str = "unreliable: the scenario does not match its recording";
+
 /// Describes `results` in sentences, the most serious finding first.
 pub(crate) fn story(results: &Results) -> Story {
     let mut sentences: Vec<String> = violations(results).chain(failed_checks(results)).collect();
@@ -51,10 +54,14 @@ pub(crate) fn story(results: &Results) -> Story {
     sentences.extend(delivery::sentences(results));
     sentences.extend(cluster::sentences(results));
     sentences.extend(warm_up(results));
-    let headline = sentences.remove(0);
+    let headline = match contradicts_recording(results) {
+        true => format!("{}. {}", words::capitalised(UNRELIABLE), sentences.remove(0)),
+        false => sentences.remove(0),
+    };
     let misses = checks::misses(results);
     let verdict = match verdict(results) {
         Verdict::Pass if !misses.is_empty() || results.checked(Verdict::Inconclusive) > 0 => Verdict::Inconclusive,
+        Verdict::Pass if contradicts_recording(results) => Verdict::Inconclusive,
         verdict => verdict,
     };
     let warnings = misses.into_iter().chain(caveats(results)).chain(guesses(results));
@@ -87,10 +94,20 @@ pub(crate) fn first_causes(results: &Results) -> Option<String> {
     why::first_causes(results).filter(|_| is_notable && !is_explained)
 }
 
+/// Whether calibration found that the scenario disagrees with its recording.
+pub(crate) fn contradicts_recording(results: &Results) -> bool {
+    let verdict = crate::cluster::log(results, "calibration").and_then(|table| table.rows.first()?.first());
+    verdict.is_some_and(|verdict| verdict == "mismatch")
+}
+
 /// One warning for each way in which the simulation may be more optimistic than the real system.
 pub(crate) fn caveats(results: &Results) -> impl Iterator<Item = String> {
     let rows = crate::cluster::log(results, "caveats").into_iter().flat_map(|table| &table.rows);
-    rows.filter_map(|row| Some(format!("Warning: {}. {}.", row.get(1)?, words::capitalised(row.get(2)?))))
+    rows.filter_map(|row| {
+        // This path marks a run that stays within what calibration has validated.
+        let label = if row.first()? == "calibration" { "Note" } else { "Warning" };
+        Some(format!("{label}: {}. {}.", row.get(1)?, words::capitalised(row.get(2)?)))
+    })
 }
 
 /// A warning if the scenario still has values marked `// guess`.

@@ -101,6 +101,7 @@ fn warnings_of(Loaded { scenario, inputs, .. }: &Loaded, source: &Source) -> Dia
     found.extend(validate::ineffective_faults(scenario));
     found.extend(validate::assumed_holds(scenario));
     found.extend(validate::not_modelled(scenario));
+    found.extend(validate::failed_calibration(scenario));
     found.extend(source.guessed());
     Diagnostics::locate(&found, source)
 }

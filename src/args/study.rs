@@ -113,7 +113,8 @@ pub(crate) struct CompareArgs {
     /// than in the baseline by at least this percentage
     #[arg(help_heading = CHECKS, long, value_name = "PERCENT")]
     pub(crate) fail_on_regression: Option<Ratio>,
-    /// Exit with code 4 if a check or harm regresses, and also if a check that passed is inconclusive
+    /// Exit with code 4 if a check or harm regresses, and also if a check that passed is inconclusive or
+    /// calibration found a mismatch
     #[arg(help_heading = CHECKS, long)]
     pub(crate) fail_on_inconclusive: bool,
     #[command(flatten)]

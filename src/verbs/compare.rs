@@ -187,7 +187,12 @@ fn compare_runs(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
         place.addition = Some(Addition { json: gate.json(), headline, sentences: gate.sentences() });
     }
     hand_over(&results, plan, place, console, || show(&results, &plan.limits, &gate, args.study.format, console))?;
-    Ok(verdict(args, &results, &gate, console))
+    let exit = verdict(args, &results, &gate, console);
+    if args.fail_on_inconclusive && prepared.scenarios.iter().any(|loaded| loaded.scenario.contradicts_recording()) {
+        console.note("inconclusive: a scenario does not match its recording");
+        return Ok(Exit::Regression);
+    }
+    Ok(exit)
 }
 
 /// What is compared: the files, and variants of the first.

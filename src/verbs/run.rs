@@ -68,7 +68,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
         let rows = loaded.guesses.iter().map(|guess| vec![guess.line.to_string(), guess.text.clone()]);
         run.results.tables.push(Table::new("guesses", "line,text", rows.collect()));
     }
-    run.results.tables.extend(caveats(&loaded));
+    run.results.tables.extend(caveats(&loaded).into_iter().chain(calibration(&loaded)));
     let written = write_results(folder, args, &loaded, &data, &run, seconds, stop);
     let written_for_ci = write_for_ci(args, &run);
     match args.format {
@@ -113,7 +113,11 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
             console.error(&anyhow::anyhow!("{why} (--fail-on-inconclusive)"));
         }
     }
-    let failed = run.results.checked(Verdict::Fail) + inconclusive;
+    let is_mismatch = args.fail_on_inconclusive && loaded.scenario.contradicts_recording();
+    if is_mismatch {
+        console.error(&anyhow::anyhow!("the scenario does not match its recording (--fail-on-inconclusive)"));
+    }
+    let failed = run.results.checked(Verdict::Fail) + inconclusive + usize::from(is_mismatch);
     Ok(if failed > 0 && !args.no_fail { Exit::CheckFailed } else { Exit::Pass })
 }
 
@@ -122,6 +126,13 @@ fn caveats(loaded: &Loaded) -> Option<Table> {
     let found = scenarios::validate::caveats(&loaded.scenario, &loaded.inputs).into_iter();
     let rows: Vec<_> = found.map(|one| vec![one.path, one.message, one.help.unwrap_or_default()]).collect();
     (!rows.is_empty()).then(|| Table::new("caveats", "path,message,help", rows))
+}
+
+/// The table with the verdict of calibration, if the scenario was calibrated.
+fn calibration(loaded: &Loaded) -> Option<Table> {
+    let calibration = loaded.scenario.calibration.as_ref()?;
+    let row = vec![calibration.verdict.label().to_owned(), calibration.summary.clone()];
+    Some(Table::new("calibration", "verdict,summary", vec![row]))
 }
 
 /// Suggests how to fix the incidents of a run, if it had any, and how to confirm their triggers.

@@ -1,7 +1,8 @@
 //! Network latency injection, like `tc netem delay`, Toxiproxy's latency toxic or Netflix's Latency Monkey.
 //!
 //! Each affected message draws its own extra delay, so the distribution expresses both delay and jitter. By default
-//! only one direction is affected, so a call is delayed once. Messages between Raft members get the mean delay.
+//! only one direction is affected, so a call is delayed once. That includes the target's own calls, whose responses are
+//! messages to the target, unless `from` names the sender. Messages between Raft members get the mean delay.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -16,7 +17,9 @@ use crate::world::World;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Latency {
-    /// Distribution of the delay added to each affected message. Upstream: Chaos Mesh `delay.latency`.
+    /// Distribution of the delay added to each affected message. Without `from` in the fault, the responses to the
+    /// target's own calls are delayed too, so one request can be delayed several times. To delay only the calls from
+    /// web to stock, write `target: (service: "stock"), from: (service: "web")`. Upstream: Chaos Mesh `delay.latency`.
     pub delay: Distribution,
     /// Percentage of messages that are delayed. Default: 100%.
     #[serde(default = "all")]

@@ -390,7 +390,7 @@ strategies! {
         Drain(Drain),
         /// Spot interruption: the provider permanently reclaims nodes after a notice period.
         Reclaim(Reclaim),
-        /// Network latency injection (Latency Monkey): delays messages.
+        /// Network latency injection (Latency Monkey): delays the requests and responses that the target receives.
         Latency(Latency),
         /// Packet loss: lost messages are retransmitted with exponential backoff.
         Loss(Loss),

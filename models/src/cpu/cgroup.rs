@@ -3,9 +3,11 @@
 //! The threads share the group's CPU equally. To avoid updating each of them when that share changes, a virtual clock
 //! counts the work that a permanently runnable thread would have received. A job ends when the clock has advanced by
 //! the job's work (Kleinrock, Queueing Systems II, section 4.4).
+//!
+//! A group of event loops has one thread for each loop. Further jobs wait for a thread in FIFO order.
 
 use std::cmp::Ordering;
-use std::collections::BinaryHeap;
+use std::collections::{BinaryHeap, VecDeque};
 
 use sim_core::{SimDuration, Time};
 
@@ -79,6 +81,8 @@ pub(super) struct Cgroup<J> {
     pub(super) weight: u64,
     /// The highest rate that its threads can use together.
     pub(super) max_rate: u64,
+    /// The most jobs that run at once: the number of event loops, or else unlimited.
+    pub(super) threads_max: usize,
     /// The rate that the group asks of its node.
     pub(super) demand: u64,
     /// The rate that the node gives the group.
@@ -97,6 +101,8 @@ pub(super) struct Cgroup<J> {
     is_throttled: bool,
     clock: u128,
     threads: BinaryHeap<Thread<J>>,
+    /// The jobs that wait for an event loop, with their work.
+    waiting: VecDeque<(J, SimDuration)>,
     sequence: u64,
 }
 
@@ -118,6 +124,7 @@ impl<J: Copy> Cgroup<J> {
         Cgroup {
             weight,
             max_rate,
+            threads_max: usize::MAX,
             demand: 0,
             rate: 0,
             due: Time::MAX,
@@ -130,6 +137,7 @@ impl<J: Copy> Cgroup<J> {
             is_throttled: false,
             clock: 0,
             threads: BinaryHeap::new(),
+            waiting: VecDeque::new(),
             sequence: 0,
         }
     }
@@ -151,7 +159,25 @@ impl<J: Copy> Cgroup<J> {
         self.used_max = used_before + quota.allowance();
     }
 
+    /// Whether all event loops are busy, so that a new job must [wait](Cgroup::enqueue).
     #[inline]
+    pub(super) fn is_full(&self) -> bool {
+        self.threads.len() >= self.threads_max
+    }
+
+    #[inline(never)]
+    pub(super) fn enqueue(&mut self, job: J, work: SimDuration) {
+        self.waiting.push_back((job, work));
+    }
+
+    #[inline(never)]
+    fn start_next(&mut self) {
+        if let Some((job, work)) = self.waiting.pop_front() {
+            self.push(job, work);
+        }
+    }
+
+    #[inline(always)]
     pub(super) fn push(&mut self, job: J, work: SimDuration) {
         self.sequence += 1;
         let end = self.clock + (u128::from(work.as_nanos()) << FRACTION_BITS);
@@ -160,12 +186,20 @@ impl<J: Copy> Cgroup<J> {
 
     pub(super) fn clear(&mut self) {
         self.threads.clear();
+        self.waiting.clear();
     }
 
-    /// Removes a job whose work is done, if there is one.
+    /// Removes a job whose work is done, if there is one. The job that has waited longest takes its place.
     #[inline]
     pub(super) fn pop_finished(&mut self) -> Option<J> {
-        if self.threads.peek()?.end <= self.clock { self.threads.pop().map(|thread| thread.job) } else { None }
+        if self.threads.peek()?.end > self.clock {
+            return None;
+        }
+        let finished = self.threads.pop().map(|thread| thread.job);
+        if !self.waiting.is_empty() {
+            self.start_next();
+        }
+        finished
     }
 
     /// The rate at which every thread would have a core of its own.

@@ -2,7 +2,7 @@
 //!
 //! A thread runs at full speed unless its pod has more runnable threads than cores, the pod has spent its quota for the
 //! current period, or the node is saturated. A replica that none of these can affect has no control group, and each of
-//! its workers has a core of its own.
+//! its workers has a core of its own. The cores of an event loop are not shared: each runs one job to completion.
 //!
 //! Sources: "CFS Bandwidth Control" in the Linux documentation, and the kubelet's `MilliCPUToShares` and
 //! `MilliCPUToQuota`.
@@ -71,6 +71,8 @@ pub(crate) struct CgroupSpec {
     pub(crate) limit: Option<Cores>,
     /// The number of threads that can run at once.
     pub(crate) cores: Option<u32>,
+    /// Whether jobs beyond `cores` wait their turn, instead of sharing the cores.
+    pub(crate) is_event_loop: bool,
     /// A random number. The kernel starts the periods of each group at a random offset.
     pub(crate) phase: u64,
     /// Whether it is another container of the replica's pod. Its usage is then not the replica's.
@@ -159,7 +161,11 @@ impl Cpus {
         let period_end = now + SimDuration::from_nanos(offset);
         let quota = runtime.map(|runtime| Quota { runtime, period: PERIOD, period_end });
         let Host { scheduler, members, .. } = &mut self.hosts[host as usize];
-        let slot = scheduler.add(Cgroup::new(weight, max_rate, quota));
+        let mut group = Cgroup::new(weight, max_rate, quota);
+        if let Some(loops) = spec.cores.filter(|_| spec.is_event_loop) {
+            group.threads_max = loops as usize;
+        }
+        let slot = scheduler.add(group);
         members.resize(members.len().max(slot as usize + 1), None);
         let timer = if spec.is_sidecar { Subsystem::SidecarCpu.timer(host.into()) } else { Event::Share(owner.0) };
         members[slot as usize] =
@@ -191,12 +197,18 @@ impl Cpus {
         }
     }
 
-    /// Makes a thread runnable. Call [`Cpus::reschedule`] afterwards.
+    /// Makes a thread runnable, or queues its job for an event loop. Call [`Cpus::reschedule`] afterwards.
     #[inline(always)]
     pub(crate) fn start(&mut self, now: Time, id: CgroupId, job: Job, work: SimDuration) {
         let group = self.hosts[id.host as usize].scheduler.change(now, id.slot);
-        group.push(job, work);
-        if let (true, Job::Task(task)) = (group.is_slow, job) {
+        let is_delayed = if group.is_full() {
+            group.enqueue(job, work);
+            true
+        } else {
+            group.push(job, work);
+            group.is_slow
+        };
+        if let (true, Job::Task(task)) = (is_delayed, job) {
             self.delayed.push((task, now + work));
         }
     }

@@ -47,6 +47,8 @@ pub struct CpuSettings {
     pub limit: Option<Cores>,
     /// The cores that the requests of a pod share. `None` leaves that to the service's discipline.
     pub cores: Option<u32>,
+    /// Whether each core is an event loop, which runs one piece of work to completion. There is one by default.
+    pub event_loop: bool,
     /// The slowdown after each start.
     pub warm_up: Option<ProcessWarmUp>,
 }

@@ -30,7 +30,7 @@ impl Service {
     pub(crate) fn shared_cores(&self) -> Option<u32> {
         match self.settings.discipline {
             Discipline::Sharing { cores } => Some(cores),
-            _ => self.cpu.cores,
+            _ => self.cpu.cores.or(self.cpu.event_loop.then_some(1)),
         }
     }
 }
@@ -86,7 +86,8 @@ impl Servers {
         let of_share = pod.share.zip(replica.cores()).map(|(share, cores)| (share * f64::from(cores) * 1e3) as u64);
         let limit = service.cpu.limit.or(of_share.map(Cores::milli));
         let PodCpu { node, request, phase, .. } = pod;
-        let spec = CgroupSpec { node, request, limit, cores: replica.shared_cores, phase, is_sidecar: false };
+        let (cores, is_event_loop) = (replica.shared_cores, service.cpu.event_loop);
+        let spec = CgroupSpec { node, request, limit, cores, is_event_loop, phase, is_sidecar: false };
         replica.cgroup = self.cpus.create(now, (id, replica.service), spec);
     }
 

@@ -12,11 +12,12 @@ const INDENT: usize = 10;
 
 /// The scenario's name and verdict, with the duration, seed and replications beside or below them.
 pub(super) fn title(results: &Results, width: usize, pen: Pen) -> Vec<String> {
-    let (verdict, text) = match (verdict(results), checks::miss_count(results)) {
-        (verdict, None) => verdict,
-        ((Verdict::Fail, text), Some(misses)) => (Verdict::Fail, format!("{text}; {misses}")),
-        ((_, text), Some(misses)) => (Verdict::Inconclusive, format!("{text}; {misses}")),
-    };
+    let (mut verdict, mut text) = verdict(results);
+    let mismatch = story::contradicts_recording(results).then(|| story::UNRELIABLE.to_owned());
+    for doubt in checks::miss_count(results).into_iter().chain(mismatch) {
+        text = format!("{text}; {doubt}");
+        verdict = if verdict == Verdict::Fail { verdict } else { Verdict::Inconclusive };
+    }
     let title = format!("{}: {text}", cut(&results.scenario, width - 1));
     let paint = |line: &str| pen.paint(BOLD, &pen.paint(color_of(verdict), line));
     let settings = format!(

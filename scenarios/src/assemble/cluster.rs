@@ -78,6 +78,7 @@ impl Assembly<'_> {
         let pod = service.filled_pod();
         let mut cpu = CpuSettings::default();
         (cpu.limit, cpu.cores, cpu.warm_up) = (pod.cpu_limit, service.cores, pod.warm_up);
+        cpu.event_loop = service.event_loop;
         world.set_cpu(id, cpu);
         if pod.stays_down {
             world.disable_restarts(id);

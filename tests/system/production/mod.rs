@@ -2,14 +2,17 @@
 
 mod advice;
 mod brokers;
+mod calibrated;
 mod causes;
 mod conformance;
 mod connections;
 mod containers;
 mod cpu;
 mod datastores;
+mod event_loops;
 mod faults;
 mod imported;
 mod placement;
+mod preloaded;
 mod stateful;
 mod wire;

@@ -10,6 +10,7 @@ use sim_core::{Draw, RequestRng};
 
 const OF_SERVICES: &[&str] = &[
     "cores=1",
+    "event_loop=true",
     r#"pod.cpu_limit="1""#,
     r#"pod=(cpu_limit: "200m", startup: "3s", startup_busy: true)"#,
     "pod.startup_busy=true",
@@ -23,7 +24,7 @@ const OF_SERVICES: &[&str] = &[
 ];
 const OF_QUEUES: &[&str] = &["fifo=true", "prefetch=0", "queue_type=Quorum", "visibility_timeout=3s"];
 const OF_BROKERS: &[&str] = &[r#"publisher=(timeout: "1s")"#, r#"publisher=(timeout: "1s", buffer: 20)"#];
-const OF_CACHES: &[&str] = &["shared=true", "timeout=50ms", "required=true"];
+const OF_CACHES: &[&str] = &["shared=true", "timeout=50ms", "required=true", "preloaded=5"];
 const OF_LOCKS: &[&str] = &["session_timeout=3s"];
 const OF_REMOTE: &[&str] = &["location=(zone: 0)"];
 const FAULTS: &[&str] = &[

@@ -319,7 +319,7 @@ impl Service {
     pub fn shared_cores(&self) -> Option<u32> {
         match self.discipline {
             Discipline::Sharing { cores } => Some(cores),
-            _ => self.cores,
+            _ => self.cores.or(self.event_loop.then_some(1)),
         }
     }
 

@@ -4,8 +4,8 @@ use indexmap::IndexMap;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The names under which a service runs in your cluster. They appear only in the labels of Prometheus series, so that
-/// alert rules select the service as they do in production.
+/// The names under which a service runs in your cluster. They appear in the labels of Prometheus series, so that
+/// alert rules select the service as they do in production, and they identify the service in telemetry.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
@@ -26,6 +26,10 @@ pub struct ServiceMetadata {
     pub budget: Option<String>,
     /// Pod labels that Prometheus copies to the series of the service's pods. Default: `app`, with the service's name.
     pub labels: IndexMap<String, String>,
+    /// Other names of the service in traces, logs and metrics, such as its `service.name` or host name. Only
+    /// calibration reads them. Default: none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub aliases: Vec<String>,
 }
 
 /// The kind of a Kubernetes workload, which decides the kube-state-metrics series that describe it.

@@ -4,6 +4,7 @@
 //! `gameday explain` prints a scenario with all defaults resolved. Maps keep the order of the file.
 
 mod actions;
+mod calibration;
 mod chaos;
 mod cluster;
 mod connections;
@@ -42,6 +43,7 @@ use sim_core::strategy::CandidateChange;
 use sim_core::{Keys, Ratio, SimDuration};
 
 pub use actions::Action;
+pub use calibration::{Calibration, CalibrationUnknown, CalibrationVerdict};
 pub use chaos::{Fault, InjectionSpec, SteadyState, Target};
 pub use cluster::{Cluster, ControlPlane, Neighbour, NodePool, Pod, PoolScale, Probes, Reserved, Scope, Spot, Spread};
 pub use connections::ConnectionUse;
@@ -144,6 +146,10 @@ pub struct Scenario {
     /// them, and each run warns about them. Delete an entry once you have modelled or ruled it out. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_modelled: Vec<String>,
+    /// How well the scenario reproduces the recording that it was fitted to. `gameday import` writes it, and each run
+    /// repeats it beside its verdict. If omitted, the scenario is not calibrated.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub calibration: Option<Calibration>,
 }
 
 // A derived `clone` is `#[inline]`, so every calling crate would compile and optimise it for the whole schema.
@@ -171,6 +177,7 @@ impl Clone for Scenario {
             search: self.search.clone(),
             task: self.task.clone(),
             not_modelled: self.not_modelled.clone(),
+            calibration: self.calibration.clone(),
             ..*self
         }
     }
@@ -195,10 +202,15 @@ pub struct Service {
     /// Concurrency limit: the number of requests that each replica processes at once, or `None` for no limit. Default:
     /// 4.
     pub workers: Option<u32>,
-    /// CPU cores that the requests of each replica share, such as 1 for Node.js. If omitted, each worker runs on its
-    /// own core, within `pod.cpu_limit` and the CPU of its node. Upstream: Go `GOMAXPROCS`.
+    /// CPU cores that the requests of each replica share. If omitted, each worker runs on its own core, within
+    /// `pod.cpu_limit` and the CPU of its node. Upstream: Go `GOMAXPROCS`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cores: Option<u32>,
+    /// Whether each of the replica's `cores` is an event loop, as in Node.js, asyncio or Redis. It runs one `Work` step
+    /// to completion, while the others wait in FIFO order. Without `cores`, there is one loop. `workers` still limits
+    /// the requests in progress. Default: false.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub event_loop: bool,
     /// Maximum number of requests that wait for a worker, per replica. Further requests are rejected. Default: 1000.
     pub queue: u32,
     /// Queueing discipline: the order in which a replica processes requests. Default: Fifo.
@@ -297,6 +309,7 @@ impl Default for Service {
             groups: Vec::new(),
             workers: Some(4),
             cores: None,
+            event_loop: false,
             queue: 1_000,
             discipline: Discipline::Fifo,
             shedding: None,

@@ -91,7 +91,8 @@ impl Scenario {
 }
 
 impl Workload {
-    fn rate_max(&self) -> Option<f64> {
+    /// The highest request rate. `None` if only a run can show it.
+    pub(super) fn rate_max(&self) -> Option<f64> {
         let each = self.visit.as_ref().map_or(1.0, |visit| visit.requests);
         match self.arrivals {
             Arrivals::Poisson(_) | Arrivals::Deterministic(_) => Some(each * self.rate.as_ref()?.rate_max()),

@@ -3,17 +3,18 @@
 use models::chaos::Disruption;
 use models::component::Component;
 
-use super::{connection_hazards, held_releases, ineffective_faults, overloads, undeclared_egress};
+use super::{calibration_caveats, connection_hazards, held_releases, ineffective_faults, overloads, undeclared_egress};
 use crate::inputs::Inputs;
 use crate::schema::{Fault, Group, Scenario, Service};
 use crate::text::{Code, Problem, key};
 
-/// Returns the warnings that a run shows beside its verdict: faults whose effect is not simulated, stream consumers
-/// that rely on parallel partitions, the [`connection_hazards`] that a run cannot show, [`assumed_holds`],
-/// [`held_releases`], [`undeclared_egress`], services that a zone loss spares by chance, and [`not_modelled`]. The
-/// scenario must be valid.
+/// Returns the warnings that a run shows beside its verdict: [`calibration_caveats`], faults whose effect is not
+/// simulated, stream consumers that rely on parallel partitions, the [`connection_hazards`] that a run cannot show,
+/// [`assumed_holds`], [`held_releases`], [`undeclared_egress`], services that a zone loss spares by chance, and
+/// [`not_modelled`]. The scenario must be valid.
 pub fn caveats(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
-    let mut found = ineffective_faults(scenario);
+    let mut found = calibration_caveats(scenario);
+    found.extend(ineffective_faults(scenario));
     if scenario.components.values().any(|component| matches!(component, Component::Stream(_))) {
         found.extend(overloads(scenario, inputs).into_iter().filter(|problem| problem.code == Code::Unmeasured));
     }

@@ -88,6 +88,10 @@ pub struct Cache {
     /// Cache warming: the number of most popular keys that are preloaded into a new or flushed cache. Default: 0.
     #[serde(default)]
     pub warm: u64,
+    /// The number of most popular keys that are in the cache when the run starts. Unlike `warm`, they do not return after
+    /// a flush or a restart. With `ttl`, they expire evenly over the first `ttl`. Default: 0.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub preloaded: u64,
     /// Request coalescing: how a miss waits for a fetch of the same key that is already in flight. Default: every miss
     /// fetches.
     #[serde(default)]
@@ -158,6 +162,10 @@ fn lru() -> Eviction {
     Eviction::Lru(Lru::default())
 }
 
+fn is_zero(count: &u64) -> bool {
+    *count == 0
+}
+
 fn yes() -> bool {
     true
 }
@@ -214,7 +222,9 @@ impl Settings for Cache {
         self.entry.distribution().validate().map_err(|error| error.under("entry"))?;
         self.eviction.validate().map_err(|error| error.within("eviction"))?;
         refuse!(self.ttl == Some(SimDuration::ZERO), "ttl", "must be greater than 0s");
-        refuse!(self.warm > self.capacity().1, "warm", "must not exceed the capacity of {} entries", self.capacity().1);
+        let (_, entries) = self.capacity();
+        refuse!(self.warm > entries, "warm", "must not exceed the capacity of {entries} entries");
+        refuse!(self.preloaded > entries, "preloaded", "must not exceed the capacity of {entries} entries");
         refuse!(self.timeout == Some(SimDuration::ZERO), "timeout", "must be greater than 0s");
         if !self.shared {
             let wrong = "requires `shared: true`; otherwise the cache is in each replica's process";
@@ -332,6 +342,7 @@ impl Settings for Cache {
             sizes: RequestRng::new(surroundings.seed.stream("sizes").next_u64()),
             settings: self.clone(),
             stores: BTreeMap::new(),
+            to_preload: BTreeMap::from([(None, true)]),
             waiting: BTreeMap::new(),
             unwritten: BTreeMap::new(),
             being_written: BTreeMap::new(),
@@ -351,6 +362,8 @@ struct Caches {
     sizes: RequestRng,
     /// By replica; the one that all share is nobody's.
     stores: BTreeMap<Option<ReplicaId>, Store>,
+    /// The keys of `stores` that have existed since the start, and whether each has been neither used nor emptied yet.
+    to_preload: BTreeMap<Option<ReplicaId>, bool>,
     /// Who looks again later, by the number of its task.
     waiting: BTreeMap<u64, Waiting>,
     /// Writes that are to be passed on, by the program that has them and by key.
@@ -395,10 +408,22 @@ impl Caches {
         let (owner, now) = (self.owner(env, replica), env.now);
         if !self.stores.contains_key(&owner) {
             let mut store = Store::new(&self.settings);
+            if self.to_preload.get_mut(&owner).is_some_and(std::mem::take) {
+                self.preload(&mut store);
+            }
             self.warm(now, &mut store);
             self.stores.insert(owner, store);
         }
         self.stores.get_mut(&owner).expect("just made")
+    }
+
+    /// Adds the initial entries that `warm` does not. Their ages differ, so that they do not all expire at once.
+    fn preload(&self, store: &mut Store) {
+        let Cache { warm, preloaded, ttl, .. } = self.settings;
+        for key in (warm + 1..=preloaded).rev() {
+            let left = (preloaded - key + 1) as f64 / preloaded as f64;
+            store.keep(Time::ZERO, key, self.size(key), ttl.map_or(Time::MAX, |ttl| Time::ZERO + ttl.scale(left)));
+        }
     }
 
     /// The most popular keys are the lowest, and used last.
@@ -626,6 +651,9 @@ impl ComponentModel for Caches {
 
     fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: ProcessEvent) {
         let is_server = self.server == Some(env.upstream(replica).0);
+        if self.settings.preloaded > 0 && matches!(program, ProcessEvent::Listens) && env.now == Time::ZERO {
+            self.to_preload.entry(Some(env.first_copy(replica))).or_insert(true);
+        }
         match program {
             ProcessEvent::Listens if is_server && env.now == Time::ZERO => self.has_standby |= env.has_twin(replica),
             ProcessEvent::Listens | ProcessEvent::Leads | ProcessEvent::Follows => {}
@@ -633,7 +661,9 @@ impl ComponentModel for Caches {
             ProcessEvent::Leaves => self.pass_on(env, |of| of == replica),
             ProcessEvent::Ended => {
                 if !env.has_twin(replica) {
-                    self.stores.remove(&Some(env.first_copy(replica)));
+                    let owner = Some(env.first_copy(replica));
+                    self.stores.remove(&owner);
+                    self.to_preload.entry(owner).and_modify(|is_due| *is_due = false);
                 }
                 if is_server && !(self.has_standby && env.has_twin(replica)) {
                     self.flush(env);
@@ -650,6 +680,7 @@ impl ComponentModel for Caches {
     }
 
     fn flush(&mut self, env: &mut Env<'_, '_>) {
+        self.to_preload.values_mut().for_each(|is_due| *is_due = false);
         let mut stores = std::mem::take(&mut self.stores);
         for store in stores.values_mut() {
             store.flush();

@@ -11,6 +11,7 @@ use sim_core::why::{Cause, Evidence};
 
 use super::baseline::CHANGED;
 use super::chain::Chain;
+use super::load::FULL;
 use super::{Inquiry, name};
 use crate::figures::cpu::{starved_share, throttled_share};
 
@@ -27,6 +28,14 @@ impl Inquiry<'_> {
     pub(super) fn waits_for_cpu(&self, id: ServiceId, steps: &Range<usize>) -> bool {
         let usage = self.cpu_usage(id, steps);
         usage.throttled + usage.starved > SIGNIFICANT * usage.used
+    }
+
+    /// Whether a service runs event loops, and they are busy nearly all the time while it is saturated.
+    pub(super) fn are_event_loops_full(&self, id: ServiceId) -> bool {
+        let cores = self.service(id).usable_cores().filter(|_| self.service(id).event_loop);
+        cores.zip(self.overloaded(id)).is_some_and(|(cores, steps)| {
+            self.gauge(id, Gauge::Working, &steps) >= FULL * cores * self.gauge(id, Gauge::Running, &steps)
+        })
     }
 
     /// That a service is throttled by its CPU limit, if it is.

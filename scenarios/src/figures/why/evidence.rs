@@ -51,6 +51,9 @@ impl Inquiry<'_> {
             matches!(setback.at, Part::Service(of) if is_overload(setback.kind) && self.overloaded(of).is_some());
         let has_contention = matches!(setback.at, Part::Service(of) if self.service(of).contention > SimDuration::ZERO);
         match setback.kind {
+            _ if is_full && matches!(setback.at, Part::Service(of) if self.are_event_loops_full(of)) => {
+                format!("the CPU of {at} is saturated")
+            }
             _ if is_full => format!("{at} is saturated"),
             Kind::Queue | Kind::FullQueue | Kind::Shed => format!("requests queue at {at}"),
             Kind::Contention if has_contention => format!("contention slows down requests at {at}"),

@@ -1,0 +1,84 @@
+//! Schema of `calibration`: how well a scenario reproduces the recording that it was fitted to.
+
+use indexmap::IndexMap;
+use schema_derive::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sim_core::Rate;
+
+/// The result of calibration against a recording of the real system, as `gameday import` writes it.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Calibration {
+    /// Whether the scenario reproduces the recording. Default: Unvalidated.
+    pub verdict: CalibrationVerdict,
+    /// One or two sentences that compare the scenario with the recording. Default: empty.
+    pub summary: String,
+    /// The mean recorded request rate, by workload. A run at a higher rate warns that it extrapolates. Default: none.
+    pub rates: IndexMap<String, Rate>,
+    /// Limits that the recording never approached, and that are therefore assumed. Default: none.
+    pub unknowns: Vec<CalibrationUnknown>,
+}
+
+/// Whether a scenario reproduces its recording.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub enum CalibrationVerdict {
+    /// The simulation agrees with the recording.
+    Matches,
+    /// The simulation disagrees with the recording. `--fail-on-inconclusive` then fails.
+    Mismatch,
+    /// The simulation was not compared with the recording.
+    #[default]
+    Unvalidated,
+}
+
+/// A limit of the real system that a recording does not show.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct CalibrationUnknown {
+    /// The service or component that has the limit.
+    pub about: String,
+    /// What is unknown and what is assumed, such as "its CPU limit is unknown, and 4 cores are assumed".
+    pub limit: String,
+    /// How to find the limit, such as "set `cores`, or record a load test".
+    pub measure: String,
+}
+
+impl Calibration {
+    /// A calibration with all its fields.
+    pub fn new(
+        verdict: CalibrationVerdict,
+        summary: String,
+        rates: IndexMap<String, Rate>,
+        unknowns: Vec<CalibrationUnknown>,
+    ) -> Calibration {
+        Calibration { verdict, summary, rates, unknowns }
+    }
+}
+
+impl CalibrationVerdict {
+    /// The verdict in machine-readable output.
+    pub fn label(self) -> &'static str {
+        match self {
+            CalibrationVerdict::Matches => "matches",
+            CalibrationVerdict::Mismatch => "mismatch",
+            CalibrationVerdict::Unvalidated => "unvalidated",
+        }
+    }
+}
+
+impl CalibrationUnknown {
+    /// An unknown limit with all its fields.
+    pub fn new(about: impl Into<String>, limit: impl Into<String>, measure: impl Into<String>) -> CalibrationUnknown {
+        CalibrationUnknown { about: about.into(), limit: limit.into(), measure: measure.into() }
+    }
+}
+
+impl super::Scenario {
+    /// Whether calibration found that the scenario disagrees with its recording.
+    pub fn contradicts_recording(&self) -> bool {
+        self.calibration.as_ref().is_some_and(|calibration| calibration.verdict == CalibrationVerdict::Mismatch)
+    }
+}

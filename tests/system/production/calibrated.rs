@@ -1,0 +1,102 @@
+//! The verdict of calibration, which every command repeats.
+
+use serde_json::Value;
+
+use crate::support::scratch::Scratch;
+
+fn calibrated(name: &str, verdict: &str) -> Scratch {
+    let unknown = |about| format!(r#"(about: "{about}", limit: "its CPU limit is unknown", measure: "set `cores`")"#);
+    let unknowns = ["a", "b", "c", "d", "e"].map(unknown).join(", ");
+    let text = format!(
+        r#"Scenario(
+            name: "Shop",
+            duration: "20s",
+            services: {{"web": (metadata: (aliases: ["shop-web"]), endpoints: {{"get": [Work("5ms")]}})}},
+            workloads: {{"users": (to: "web/get", rate: "12/s")}},
+            expect: [(metric: "users.latency.p50", below: "1s")],
+            calibration: (
+                verdict: {verdict},
+                summary: "The p50 is 5 ms (measured 6 ms).",
+                rates: {{"users": "12/s", "renamed": "0/s"}},
+                unknowns: [{unknowns}],
+            ),
+        )"#
+    );
+    Scratch::new(name, "s.ron", &text)
+}
+
+/// The exit code and the output, without line breaks.
+fn output(scratch: &Scratch, arguments: &[&str]) -> (i32, String) {
+    let (code, text) = scratch.say(arguments);
+    (code, text.split_whitespace().collect::<Vec<_>>().join(" "))
+}
+
+#[test]
+fn a_match_states_its_load_and_the_unknown_limits() {
+    let scratch = calibrated("calibrated-match", "Matches");
+    let (code, text) = output(&scratch, &["run", "s.ron", "--fail-on-inconclusive"]);
+    assert_eq!(code, 0, "{text}");
+    assert!(text.contains("Note: the scenario matches its recording at 12 req/s. The p50 is 5 ms"), "{text}");
+    assert!(
+        text.contains("For c, its CPU limit is unknown: set `cores`. 2 more are in `calibration.unknowns`"),
+        "{text}"
+    );
+    assert!(!output(&scratch, &["check", "s.ron"]).1.contains("recording"));
+}
+
+#[test]
+fn more_load_or_a_fault_is_an_extrapolation() {
+    let scratch = calibrated("calibrated-beyond", "Matches");
+    let with = |setting| output(&scratch, &["run", "s.ron", "--set", setting]).1;
+    assert!(!with("workloads.users.rate=14/s").contains("extrapolates"));
+    assert!(with("workloads.users.rate=36/s").contains("extrapolates to 3 times the recorded load; agreement at low"));
+    assert!(
+        with(r#"workloads={"others": (to: "web/get", rate: "24/s"), "users": (to: "web/get", rate: "12/s")}"#)
+            .contains("to 3 times the recorded load")
+    );
+    assert!(
+        with(r#"faults=[(what: Crash, target: (service: "web"), when: At("19s"))]"#).contains("extrapolates to faults")
+    );
+    let (_, text) =
+        output(&scratch, &["sweep", "s.ron", "--param", "workloads.users.rate=12/s,24/s,48/s", "--reps", "2"]);
+    assert!(
+        text.contains("to 4 times the recorded load") && text.matches("matches its recording").count() == 1,
+        "{text}"
+    );
+}
+
+#[test]
+fn a_mismatch_is_never_a_clean_pass() {
+    let scratch = calibrated("calibrated-mismatch", "Mismatch");
+    let (code, text) = output(&scratch, &["run", "s.ron"]);
+    assert_eq!(code, 0, "{text}");
+    assert!(text.contains("PASSED (1 of 1 checks); unreliable: the scenario does not match its recording"), "{text}");
+    assert!(scratch.read("results/s/report.html").contains("Unreliable: the scenario does not match its recording"));
+    let summary: Value = serde_json::from_str(&scratch.read("results/s/summary.json")).unwrap();
+    assert_eq!(summary["calibration"]["verdict"], "mismatch");
+    assert_eq!(summary["caveats"][0]["path"], "calibration.verdict");
+    assert_eq!(output(&scratch, &["run", "s.ron", "--fail-on-inconclusive", "--junit", "j.xml"]).0, 99);
+    assert!(scratch.read("j.xml").contains(r#"tests="3" failures="1""#));
+    let compare = ["compare", "s.ron", "--set", "services.web.replicas=2", "--reps", "2"];
+    assert_eq!(output(&scratch, &compare).0, 0);
+    assert_ne!(output(&scratch, &[&compare[..], &["--fail-on-inconclusive"]].concat()).0, 0);
+}
+
+#[test]
+fn every_command_warns_about_a_failed_calibration() {
+    for (verdict, warning) in [("Mismatch", "does not match its"), ("Unvalidated", "was not validated against a")] {
+        let scratch = calibrated(&format!("calibrated-warning-{verdict}"), verdict);
+        for command in [
+            &["check", "s.ron"][..],
+            &["run", "s.ron"],
+            &["advise", "s.ron", "--runs", "4"],
+            &["search", "s.ron", "--runs", "1"],
+            &["sweep", "s.ron", "--param", "services.web.replicas=2,3", "--reps", "2"],
+            &["compare", "s.ron", "--set", "services.web.replicas=2", "--reps", "2"],
+        ] {
+            let (_, text) = output(&scratch, command);
+            let expected = format!("the scenario {warning} recording, so do not trust its results");
+            assert_eq!(text.matches(&expected).count(), 1, "{command:?}: {text}");
+        }
+    }
+}
