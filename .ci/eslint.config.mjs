@@ -2,4 +2,8 @@ import js from "@eslint/js";
 import globals from "globals";
 
 /** @type {import("eslint").Linter.Config[]} */
-export default [js.configs.recommended, { languageOptions: { globals: globals.browser } }];
+export default [
+  js.configs.recommended,
+  { languageOptions: { globals: globals.browser } },
+  { files: ["**/*.cjs"], languageOptions: { globals: globals.node } },
+];
