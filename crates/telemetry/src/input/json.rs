@@ -1,6 +1,7 @@
 //! Indexes one JSON value in a byte slice without copying it. Strings and numbers are decoded when they are used.
 //!
-//! Invalid UTF-8, unknown escapes and control characters in strings are accepted, because web servers log them.
+//! Invalid UTF-8, unknown escapes and control characters in strings are accepted, because web servers log them. So are
+//! `NaN` and `Infinity`, which Python writes.
 
 use std::borrow::Cow;
 
@@ -143,7 +144,7 @@ impl Parser<'_> {
         let is_valid = match word {
             [b'0'..=b'9', rest @ ..] if rest.iter().all(u8::is_ascii_digit) => true,
             [b'0'..=b'9' | b'-', ..] => str::from_utf8(word).is_ok_and(|text| text.parse::<f64>().is_ok()),
-            _ => matches!(word, b"true" | b"false" | b"null"),
+            _ => matches!(word, b"true" | b"false" | b"null" | b"NaN" | b"Infinity"),
         };
         if is_valid { Ok(start + word.len()) } else { Err((Problem::Expected("a value"), start)) }
     }

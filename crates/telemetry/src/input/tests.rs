@@ -28,8 +28,12 @@ fn gzip(text: &str) -> Vec<u8> {
 }
 
 fn request(spans: u64) -> Value {
-    let span = |id: u64| json!({ "traceId": "7", "spanId": id.to_string(), "name": "a \"b\" \\ é", "startTimeUnixNano": "5", "endTimeUnixNano": 9 });
-    json!({ "resourceSpans": [{ "resource": {}, "scopeSpans": [{ "spans": (1..=spans).map(span).collect::<Vec<_>>() }] }] })
+    let span = |id: u64| {
+        json!({ "traceId": "7", "spanId": id.to_string(), "name": "a \"b\" \\ é",
+        "startTimeUnixNano": "5", "endTimeUnixNano": 9 })
+    };
+    json!({ "resourceSpans": [{ "resource": {},
+        "scopeSpans": [{ "spans": (1..=spans).map(span).collect::<Vec<_>>() }] }] })
 }
 
 #[test]
@@ -118,4 +122,56 @@ fn values_are_those_of_serde_json() {
     let mut tokens = Vec::new();
     assert_eq!(json::parse(text.as_bytes(), &mut tokens), Ok(text.len()));
     assert_eq!(Some(json::Node::root(text.as_bytes(), &tokens).to_value()), serde_json::from_str(text).ok());
+}
+
+#[test]
+fn logs_and_metrics_reach_their_readers() {
+    let combined = r#"10.0.0.7 - - [10/Oct/2025:13:55:36 +0000] "GET /cart HTTP/1.1" 200 512 0.025"#;
+    let envoy = r#"[2025-10-10T13:55:36.310Z] "GET /cart HTTP/1.1" 200 - 0 512 25 24 "-" "curl" "7" "a" "b:80""#;
+    // Rust's `tracing` writes `spans`.
+    let entry = r#"{"time":"2025-10-10T13:55:36Z","path":"/cart","status":200,"spans":[{}],"data":[],"x":NaN}"#;
+    let series = r#"{"metric":{"__name__":"http_requests_total"},"values":[[1700000000,"1"],[1700000060,"7"]]}"#;
+    let reply =
+        |result: &str| format!(r#"{{"data":{{"result":[{result}],"resultType":"matrix"}},"status":"success"}}"#);
+    for (text, what, count, broken) in [
+        (format!("{combined}\nnoise\n{combined}"), "requests", 2, 1),
+        (format!("{envoy}\r\n{envoy}\r\n"), "requests", 2, 0),
+        (format!("{entry}\n{{\"time\":\n{entry}\n{entry}"), "requests", 3, 1),
+        (format!("[{entry},\n7,{entry}]"), "requests", 2, 1),
+        ("# TYPE http_requests_total counter\nhttp_requests_total{job=\"a\"} 7\n".to_owned(), "samples", 1, 0),
+        (reply(series), "series", 1, 0),
+        (reply(""), "series", 0, 0),
+    ] {
+        assert!(Telemetry::is_telemetry("f", text.as_bytes()), "{text}");
+        let report = read(&mut text.as_bytes()).expect(&text);
+        assert_eq!((report.what, report.count, report.broken), (what, count, broken), "{text}");
+        assert!(!report.format.is_empty());
+    }
+    let failure = error(r#"{"status":"error","errorType":"bad_data","error":"too many points"}"#);
+    assert!(failure.starts_with("f: ") && failure.contains("too many points"), "{failure}");
+}
+
+#[test]
+fn damaged_files_do_not_panic() {
+    let jaeger = json!({ "data": [{ "processes": { "p": { "serviceName": "é" } }, "spans": [{ "spanID": "1",
+        "processID": "p",
+        "operationName": "GET /é/17 'é'", "startTime": 1, "duration": 18_446_744_073_709_u64, "tags": [
+        { "key": "db.statement", "value": "SELECT \"é\" /* é */ %(é)s, 'é' -- é" }, { "key": "http.url",
+            "value": "a://é:1/é" },
+        { "key": "w3c.tracestate", "value": "ot=th:8" }] }] }] });
+    let original = format!("{jaeger}\n{}", request(1)).into_bytes();
+    for seed in 0..2_000 {
+        let mut bytes = original.clone();
+        for edit in 0..=seed % 3 {
+            let random = |salt: u64| sim_core::rng::hash_words(&[seed, edit, salt]) as usize;
+            bytes[random(1) % original.len()] = b"{}[]\",:\\\n'%9 \xff"[random(2) % 14];
+        }
+        let mut telemetry = Telemetry::default();
+        let _ = telemetry.read("f", &mut bytes.as_slice(), &ReadOptions::default());
+        let traces = &telemetry.traces;
+        for span in traces.spans() {
+            assert!((span.process as usize) < traces.processes().len() && span.start <= span.end, "seed {seed}");
+            assert!((span.operation as usize) < traces.operations().len(), "seed {seed}");
+        }
+    }
 }

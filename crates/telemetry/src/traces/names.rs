@@ -11,7 +11,7 @@ pub(super) fn shorten(text: &str) -> String {
 
 /// A name with `*` for each number, UUID, hash and quoted literal, and with the template of each path.
 pub(super) fn template(name: &str) -> String {
-    let name = &name[..name.floor_char_boundary(4 * MAX_TEXT)];
+    let name = name[..name.floor_char_boundary(4 * MAX_TEXT)].trim();
     let mut result = String::with_capacity(name.len());
     let has_literals = name.matches('\'').count() > 1;
     for (index, part) in name.split(|letter| has_literals && letter == '\'').enumerate() {

@@ -44,7 +44,8 @@ fn attributes(object: &Value) -> Value {
 
 fn span(trace: u128, id: u64, parent: u64, kind: u8, start: u64, end: u64) -> Value {
     let nanos = |micros: u64| ((T0 + micros) * 1_000).to_string();
-    json!({ "traceId": format!("{trace:032x}"), "spanId": format!("{id:016x}"), "parentSpanId": format!("{parent:016x}"),
+    json!({ "traceId": format!("{trace:032x}"), "spanId": format!("{id:016x}"),
+        "parentSpanId": format!("{parent:016x}"),
         "name": "op", "kind": kind, "startTimeUnixNano": nanos(start), "endTimeUnixNano": nanos(end) })
 }
 
@@ -67,7 +68,8 @@ fn reversed(value: &Value) -> Value {
 
 fn jaeger_span(id: u64, parent: u64, process: &str, kind: &str, start: u64, end: u64) -> Value {
     json!({ "traceID": "7", "spanID": id.to_string(), "operationName": "op", "processID": process,
-        "startTime": T0 + start, "duration": end - start, "tags": [{ "key": "span.kind", "type": "string", "value": kind }],
+        "startTime": T0 + start, "duration": end - start, "tags": [{ "key": "span.kind", "type": "string",
+            "value": kind }],
         "references": [{ "refType": "CHILD_OF", "traceID": "7", "spanID": parent.to_string() }] })
 }
 
@@ -152,7 +154,8 @@ fn references_give_the_relation_and_the_link() {
 fn each_attempt_of_an_exported_call_has_its_spans() {
     let call = |name: &str, id: &str, parent: Value, start: u64, length: u64, attempts: Value| {
         json!({ "ph": "X", "name": name, "ts": start, "dur": length,
-            "args": { "outcome": "ok", "trace_id": "7", "span_id": id, "parent_span_id": parent, "attempts": attempts } })
+            "args": { "outcome": "ok", "trace_id": "7", "span_id": id, "parent_span_id": parent,
+                "attempts": attempts } })
     };
     let traces = read(&json!({ "displayTimeUnit": "ms", "traceEvents": [
         { "ph": "M", "name": "process_name" },

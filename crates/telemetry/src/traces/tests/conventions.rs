@@ -114,7 +114,8 @@ fn messages_have_a_system_a_destination_and_an_action() {
         (5, json!({ "messaging.system": "sidekiq", "messaging.destination": "mail" }), "sidekiq", Process),
         (
             3,
-            json!({ "messaging.system": "kafka", "messaging.destination.name": "mail", "messaging.operation.type": "receive" }),
+            json!({ "messaging.system": "kafka", "messaging.destination.name": "mail",
+                "messaging.operation.type": "receive" }),
             "kafka",
             Receive,
         ),
