@@ -43,7 +43,7 @@ fn nanos(micros: Node<'_>) -> Option<u64> {
 fn status(outcome: &str) -> Status {
     match &*outcome.to_ascii_lowercase() {
         "ok" | "success" | "degraded" | "invalid" | "wrong" => Status::Ok,
-        other if other.starts_with("time") => Status::Timeout,
+        "timeout" | "deadline_exceeded" => Status::Timeout,
         _ => Status::Error,
     }
 }
