@@ -188,7 +188,7 @@ fn guess(name: &str, words: &[String], labels: &Labels, is_distribution: bool) -
     if !has(words, REQUEST_WORDS) || has(words, OTHER_WORDS) || has(words, "cpu") {
         return Err(Unused::Unrelated);
     }
-    if has(words, "client") || !is_covered && has(words, CLIENT_WORDS) {
+    if has(words, CLIENT_WORDS) && (!is_covered || name.starts_with("grpc_client")) {
         return Err(Unused::ClientSide);
     }
     let is_time = has(words, TIME_WORDS) || words.iter().any(|word| unit_of(word).is_some());

@@ -18,7 +18,7 @@ const CONTAINER: &str = "container k8s_container_name container_label_io_kuberne
 const COMPOSE: &str = "container_label_com_docker_compose_service container_label_com_docker_swarm_service_name";
 const SIDECARS: &str = "istio-proxy istio-init istio-validation linkerd-proxy linkerd-init envoy-sidecar kuma-sidecar \
     consul-dataplane daprd cloud-sql-proxy cloudsql-proxy vault-agent otc-container kube-rbac-proxy";
-/// The default ports of the exporters for hosts, HAProxy, MySQL, nginx, Redis, Memcached, PostgreSQL, MongoDB and Kafka.
+/// The ports of the exporters for hosts, HAProxy, MySQL, nginx, Redis, Memcached, PostgreSQL, MongoDB and Kafka.
 const EXPORTER_PORTS: &str = "9100 9101 9104 9113 9121 9150 9187 9216 9308";
 
 type Services<'a> = BTreeMap<ServiceName, Vec<Member<'a>>>;

@@ -25,7 +25,9 @@ pub(crate) fn is_csv_header(text: &str) -> bool {
 #[derive(Debug)]
 pub(super) struct Table {
     separator: char,
-    /// The headings after `Time`; `None` for the older layout `Series;Time;Value`.
+    /// The index of the `Time` column.
+    time: usize,
+    /// The other headings; `None` for the older layout `Series;Time;Value`.
     headings: Option<Vec<String>>,
     columns: BTreeMap<(String, usize), Column>,
     has_local_times: bool,
@@ -53,35 +55,42 @@ impl Table {
         SEPARATORS.into_iter().find_map(|separator| {
             let mut fields = fields(header, separator);
             let lower: Vec<String> = fields.iter().map(|field| field.to_lowercase()).collect();
-            let is_wide = lower.len() > 1 && lower[0] == "time" && !lower.iter().any(|it| is_in(LOG_COLUMNS, it));
-            let headings = is_wide.then(|| fields.split_off(1));
-            let table = Self { separator, headings, columns: BTreeMap::new(), has_local_times: false };
-            (is_wide || lower == ["series", "time", "value"]).then_some(table)
+            let time = lower.iter().position(|heading| heading == "time")?;
+            fields.remove(time);
+            let is_valid = !fields.is_empty() && !lower.iter().any(|heading| is_in(LOG_COLUMNS, heading));
+            let headings = (lower != ["series", "time", "value"]).then_some(fields);
+            is_valid.then(|| Self { separator, time, headings, columns: BTreeMap::new(), has_local_times: false })
         })
     }
 
-    /// Reads a row, and returns whether it is valid. Cells may be empty.
+    /// Reads a row, and returns whether it has a time, and a number unless all its cells are empty.
     pub(super) fn row(&mut self, text: &str) -> bool {
-        let fields = fields(text, self.separator);
-        let (headings, time, cells) = match (&self.headings, &fields[..]) {
-            (Some(headings), [time, cells @ ..]) if cells.len() <= headings.len() => (&headings[..], time, cells),
-            (None, [heading, time, cell]) => (std::slice::from_ref(heading), time, std::slice::from_ref(cell)),
+        let mut fields = fields(text, self.separator);
+        if self.time >= fields.len() {
+            return false;
+        }
+        let time = fields.remove(self.time);
+        let (headings, cells) = match (&self.headings, &fields[..]) {
+            (Some(headings), cells) if cells.len() <= headings.len() => (&headings[..], cells),
+            (None, [heading, cell]) => (std::slice::from_ref(heading), std::slice::from_ref(cell)),
             _ => return false,
         };
-        let Some(seconds) = crate::time::parse(time) else { return false };
+        // A smaller number may be a spreadsheet's count of days.
+        let Some(seconds) = crate::time::parse(&time).filter(|seconds| *seconds >= 1e8) else { return false };
         self.has_local_times |= time.contains(':') && !time.get(11..).unwrap_or_default().contains(['Z', '+', '-']);
-        let mut is_valid = true;
+        let (mut has_number, mut is_empty) = (false, true);
         for (index, (heading, cell)) in headings.iter().zip(cells).enumerate() {
             let column = self.columns.entry((heading.clone(), index)).or_default();
             match value(cell, self.separator) {
                 Some((value, unit)) => {
+                    has_number = true;
                     column.series.points.push((seconds, value));
                     column.unit = if unit == Unit::Plain { column.unit } else { unit };
                 }
-                None => is_valid &= cell.is_empty() || is_in("null undefined NaN -", cell),
+                None => is_empty &= cell.is_empty() || is_in("null undefined NaN -", cell),
             }
         }
-        is_valid
+        has_number || is_empty
     }
 
     /// Moves the columns into the file's store.

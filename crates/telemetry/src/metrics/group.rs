@@ -141,7 +141,8 @@ pub(super) fn by_service<'a>(
     services.into_iter().map(group).collect()
 }
 
-/// Keeps, of the members with the same key, those whose variant has the greatest weight. Returns whether any is removed.
+/// Keeps, of the members with the same key, those whose variant has the greatest weight.
+/// Returns whether any is removed.
 fn keep_heaviest<'a>(
     members: &mut Vec<Member<'a>>,
     identify: &dyn Fn(&'a Labels) -> (Vec<&'a str>, Vec<&'a str>),

@@ -53,7 +53,8 @@ pub(super) fn all(metrics: &Metrics, resolve: Resolver<'_>) -> Vec<String> {
         used.extend([choice.rate(), choice.errors(), choice.latency()].into_iter().flatten());
         assumptions(choice, &mut notes);
     }
-    for service in choices.iter().filter_map(|choice| choice.service.as_ref()).chain(usage.keys()) {
+    let active = choices.iter().filter(|choice| choice.rate().or(choice.latency()).is_some());
+    for service in active.filter_map(|choice| choice.service.as_ref()).chain(usage.keys()) {
         if matches!(service, ServiceName::Unknown(name) if !name.is_empty()) {
             unknown.insert(name_of(Some(service)).to_owned());
         }

@@ -43,38 +43,65 @@ impl<'a> Choice<'a> {
     }
 
     fn new(service: Option<ServiceName>, groups: Vec<Group<'a>>) -> Self {
-        // A gRPC service may also serve a few HTTP requests. Families without routes may include health checks.
-        let is_reference = |group: &&Group<'_>| group.family.kind.origin == Origin::Library && group.has_routes();
-        let busiest = groups.iter().filter(is_reference).filter_map(Group::rate).fold(0.0, f64::max);
-        let is_minor = |group: &Group<'_>| group.total > 0.0 && group.rate().is_some_and(|rate| rate < busiest / 2.0);
-        let coverage = |group: &Group<'_>| match group.family.kind.origin {
-            Origin::Gameday => 0,
-            Origin::Upstream | Origin::Spans => 2,
-            _ => 1,
-        };
         let order = |group: &Group<'_>| [group.family.kind.origin as usize, usize::from(!group.has_routes())];
         let rate = best(&groups, &|group| {
             let kind = group.family.kind;
-            let key = [group.rate().is_none().into(), is_minor(group).into(), coverage(group)];
+            let key = [group.rate().is_none().into(), is_minor(group, &groups).into(), trust(group)];
             // The count of a histogram without a status often omits failures.
             let is_histogram = kind.role == Role::Latency;
             let status = if group.shows_failures() { 0 } else { 1 + usize::from(is_histogram) };
-            counts_requests(group)
-                .then(|| [&key[..], &[status], &order(group), &[is_histogram.into(), kind.rank]].concat())
+            let key = [&key[..], &[status], &order(group), &[is_histogram.into(), kind.rank]].concat();
+            counts_requests(group).then_some(key)
         });
         let counted = rate.map(|index| &groups[index]);
-        let is_foreign =
-            |group: &Group<'_>| counted.is_some_and(|it| it.family.kind.origin != group.family.kind.origin);
+        let origin = counted.map(|counted| counted.family.kind.origin);
+        let is_foreign = |group: &Group<'_>| origin.is_some_and(|origin| origin != group.family.kind.origin);
         let errors = best(&groups, &|group| {
             let is_needed = counted.is_some_and(|counted| adds_failures(group, counted));
             is_needed.then(|| vec![is_foreign(group).into(), usize::from(group.total == 0.0), group.family.kind.rank])
         });
         let latency = best(&groups, &|group| {
-            let key = [is_minor(group).into(), coverage(group), detail(group)? as usize, is_foreign(group).into()];
+            let detail = detail(group).filter(|_| counted.is_none_or(|counted| is_plausible(group, counted)))?;
+            let key = [is_minor(group, &groups).into(), trust(group), detail as usize, is_foreign(group).into()];
             Some([&key[..], &[group.timeline.is_snapshot.into()], &order(group), &[group.family.kind.rank]].concat())
         });
         Self { service, groups, rate, errors, latency }
     }
+}
+
+/// How likely a group is to count all requests of its service and no others; less is better.
+fn trust(group: &Group<'_>) -> usize {
+    let name = &group.family.name;
+    match group.family.kind.origin {
+        Origin::Gameday => 0,
+        Origin::Guessed if name.contains("http") || name.contains("server") => 2,
+        Origin::Guessed => 3,
+        Origin::Upstream | Origin::Spans => 4,
+        _ => 1,
+    }
+}
+
+/// Whether a group has less than half the requests of a known family, such as the admin requests of a gRPC service.
+fn is_minor(group: &Group<'_>, all: &[Group<'_>]) -> bool {
+    let is_reference = |other: &&Group<'_>| match other.family.kind.origin {
+        Origin::Guessed | Origin::Expression => false,
+        _ if group.family.kind.origin == Origin::Guessed => true,
+        // A family without routes may include health checks.
+        origin => origin == Origin::Library && other.has_routes(),
+    };
+    let busiest = all.iter().filter(is_reference).filter_map(Group::rate).fold(0.0, f64::max);
+    group.total > 0.0 && group.rate().is_some_and(|rate| rate < busiest / 2.0)
+}
+
+/// A duration with an unknown name is that of the counted requests only if it measures about as many.
+fn is_plausible(latency: &Group<'_>, counted: &Group<'_>) -> bool {
+    let ratio = match (latency.rate(), counted.rate()) {
+        _ if latency.family.kind.origin != Origin::Guessed || latency.total == 0.0 => return true,
+        (Some(measured), Some(all)) => measured / all,
+        (None, None) => latency.total / counted.total,
+        _ => return true,
+    };
+    (0.4..=1.5).contains(&ratio)
 }
 
 /// The index of the group with the least key.

@@ -91,7 +91,8 @@ impl Store {
         known.is_instant |= series.is_instant;
     }
 
-    /// Moves the series of file number `file` into this store. `seconds` converts their timestamps.
+    /// Moves the series of file number `file` into this store. `seconds` converts their timestamps, which are
+    /// rounded to milliseconds as in Prometheus.
     pub(super) fn merge(&mut self, other: Store, file: usize, seconds: &dyn Fn(f64) -> f64) {
         for (reason, names) in other.unused {
             self.unused.entry(reason).or_default().extend(names);
@@ -103,7 +104,7 @@ impl Store {
             for (labels, parts) in members {
                 let known = family.members.entry(labels).or_insert_with(|| Parts { series: BTreeMap::new(), file });
                 for (part, mut series) in parts.series {
-                    series.points.iter_mut().for_each(|point| point.0 = seconds(point.0));
+                    series.points.iter_mut().for_each(|point| point.0 = (seconds(point.0) * 1e3).round() / 1e3);
                     known.series.entry(part).or_default().merge(series);
                 }
             }

@@ -95,3 +95,32 @@ fn a_service_that_the_errors_omit_has_none() {
     let metrics = files(&[("requests.json", &requests), ("errors.json", &[level("{service='shop'}", 1.0)])]);
     assert_eq!(metrics.requests(None, &resolve).iter().map(failed_share).collect::<Vec<_>>(), [0.0, 0.1]);
 }
+
+#[test]
+fn extreme_numbers_give_finite_results() {
+    let numbers = ["0", "1e-300", "1e-9", "0.5", "0.99", "1", "7", "1e11", "1e29", "1e308", "-1", "NaN", "+Inf"];
+    let mut state = 1_u64;
+    let mut pick = |count: usize| {
+        state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        (state >> 33) as usize % count
+    };
+    for case in 0..120 {
+        let mut lines = String::new();
+        for _ in 0..24 {
+            let [bound, value, time] = [(); 3].map(|()| numbers[pick(numbers.len())]);
+            let part =
+                if case % 2 == 0 { format!("_bucket{{le=\"{bound}\"}}") } else { format!("{{quantile=\"{bound}\"}}") };
+            let part = [&*part, &*part, "_sum", "_count"][pick(4)];
+            let time = if case % 3 == 0 { "" } else { time };
+            lines += &format!("http_request_duration_seconds{part} {value} {time}\n");
+            lines += &format!("process_cpu_seconds_total {value} {time}\n");
+        }
+        let metrics = text(&[("a.prom", &lines)]);
+        let mut results: Vec<f64> = metrics.cpu(None, &resolve).iter().map(|usage| usage.cores).collect();
+        for row in metrics.requests(None, &resolve) {
+            results.extend(row.arrivals.iter().map(|it| it.count / it.length).chain([row.total]));
+            results.extend(row.latency.into_iter().flat_map(|it| it.samples.into_iter().chain([it.mean, it.count])));
+        }
+        assert!(results.iter().all(|number| number.is_finite() && *number >= 0.0), "{lines}");
+    }
+}

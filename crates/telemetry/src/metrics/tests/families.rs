@@ -1,39 +1,103 @@
 use super::*;
 use crate::Vantage;
 
+/// Each case has a counter and a histogram; their labels; and the status label with a success and a failure, the unit
+/// and the vantage.
+const KNOWN: &str = "
+    http_requests_total http_request_duration_seconds
+    job='shop'
+    status 2xx 5xx s Server
+
+    - http_server_request_duration_seconds
+    job='collector',exported_job='prod/shop'
+    http_response_status_code 404 500 s Server
+
+    - http_server_duration
+    service_name='shop'
+    http_status_code 200 503 ms Server
+
+    - rpc_server_duration_milliseconds
+    job='shop'
+    rpc_grpc_status_code 5 14 ms Server
+
+    - rpc_server_call_duration_seconds
+    job='shop'
+    rpc_response_status_code OK DEADLINE_EXCEEDED s Server
+
+    - http_server_requests_seconds
+    application='shop'
+    outcome CLIENT_ERROR SERVER_ERROR s Server
+
+    grpc_server_handled_total grpc_server_handling_seconds
+    job='shop'
+    grpc_code NotFound Unavailable s Server
+
+    django_http_responses_total_by_status_total django_http_requests_latency_seconds_by_view_method
+    job='shop'
+    status 200 500 s Server
+
+    flask_http_request_total flask_http_request_duration_seconds
+    job='kubernetes-pods',pod='shop-6d5f7-x2k9q'
+    status 200 429 s Server
+
+    rails_requests_total rails_request_duration_seconds
+    job='shop'
+    status 302 500 s Server
+
+    istio_requests_total istio_request_duration_milliseconds
+    app='cart',destination_workload='shop-v1',destination_app='shop',response_code='200'
+    grpc_response_status 0 14 ms Caller
+
+    response_total response_latency_ms
+    direction='inbound',deployment='shop',status_code='200'
+    classification success failure ms Caller
+
+    envoy_cluster_upstream_rq_xx envoy_cluster_upstream_rq_time
+    job='nginx',envoy_cluster_name='shop_cluster'
+    envoy_response_code_class 2 5 ms Caller
+
+    nginx_ingress_controller_requests nginx_ingress_controller_request_duration_seconds
+    service='nginx',exported_service='shop',path='/'
+    status 200 502 s Caller
+
+    traefik_service_requests_total traefik_service_request_duration_seconds
+    service='my-ns-shop-80@kubernetes'
+    code 200 504 s Caller
+
+    - caddy_http_request_duration_seconds
+    job='shop',handler='subroute'
+    code 200 502 s Caller
+
+    traces_span_metrics_calls_total traces_span_metrics_duration_milliseconds
+    service_name='shop',span_kind='SPAN_KIND_SERVER'
+    status_code STATUS_CODE_UNSET STATUS_CODE_ERROR ms Server
+
+    calls_total latency
+    service_name='shop',span_kind='SPAN_KIND_CONSUMER'
+    status_code STATUS_CODE_OK STATUS_CODE_ERROR ms Server
+
+    traces_spanmetrics_calls_total traces_spanmetrics_latency
+    service='shop',span_kind='SPAN_KIND_SERVER'
+    status_code STATUS_CODE_UNSET STATUS_CODE_ERROR s Server
+
+    gameday_calls_total gameday_call_duration_seconds
+    service='shop'
+    outcome degraded timeout s Caller
+
+    acme_api_requests_total acme_api_request_latency_ms
+    app='shop'
+    result success error ms Server";
+
 #[test]
 fn known_families_give_rate_failures_and_latency() {
-    use Vantage::{Caller, Server};
-    // The counter, the histogram, its unit, the labels, the status label with a success and a failure, the vantage.
-    #[rustfmt::skip]
-    let cases = [
-        ("http_requests_total", "http_request_duration_seconds", 1.0, "job='shop'", "status 2xx 5xx", Server),
-        ("", "http_server_request_duration_seconds", 1.0, "job='collector',exported_job='prod/shop'", "http_response_status_code 404 500", Server),
-        ("", "http_server_duration", 1e3, "service_name='shop'", "http_status_code 200 503", Server),
-        ("", "rpc_server_duration_milliseconds", 1e3, "job='shop'", "rpc_grpc_status_code 5 14", Server),
-        ("", "rpc_server_call_duration_seconds", 1.0, "job='shop'", "rpc_response_status_code OK DEADLINE_EXCEEDED", Server),
-        ("", "http_server_requests_seconds", 1.0, "application='shop'", "outcome CLIENT_ERROR SERVER_ERROR", Server),
-        ("grpc_server_handled_total", "grpc_server_handling_seconds", 1.0, "job='shop'", "grpc_code NotFound Unavailable", Server),
-        ("django_http_responses_total_by_status_total", "django_http_requests_latency_seconds_by_view_method", 1.0, "job='shop'", "status 200 500", Server),
-        ("flask_http_request_total", "flask_http_request_duration_seconds", 1.0, "job='kubernetes-pods',pod='shop-6d5f7-x2k9q'", "status 200 429", Server),
-        ("rails_requests_total", "rails_request_duration_seconds", 1.0, "job='shop'", "status 302 500", Server),
-        ("istio_requests_total", "istio_request_duration_milliseconds", 1e3, "app='cart',destination_workload='shop-v1',destination_app='shop',response_code='200'", "grpc_response_status 0 14", Caller),
-        ("response_total", "response_latency_ms", 1e3, "direction='inbound',deployment='shop',status_code='200'", "classification success failure", Caller),
-        ("envoy_cluster_upstream_rq_xx", "envoy_cluster_upstream_rq_time", 1e3, "job='nginx',envoy_cluster_name='shop_cluster'", "envoy_response_code_class 2 5", Caller),
-        ("nginx_ingress_controller_requests", "nginx_ingress_controller_request_duration_seconds", 1.0, "service='nginx',exported_service='shop',path='/'", "status 200 502", Caller),
-        ("traefik_service_requests_total", "traefik_service_request_duration_seconds", 1.0, "service='my-ns-shop-80@kubernetes'", "code 200 504", Caller),
-        ("", "caddy_http_request_duration_seconds", 1.0, "job='shop',handler='subroute'", "code 200 502", Caller),
-        ("traces_span_metrics_calls_total", "traces_span_metrics_duration_milliseconds", 1e3, "service_name='shop',span_kind='SPAN_KIND_SERVER'", "status_code STATUS_CODE_UNSET STATUS_CODE_ERROR", Server),
-        ("calls_total", "latency", 1e3, "service_name='shop',span_kind='SPAN_KIND_CONSUMER'", "status_code STATUS_CODE_OK STATUS_CODE_ERROR", Server),
-        ("traces_spanmetrics_calls_total", "traces_spanmetrics_latency", 1.0, "service='shop',span_kind='SPAN_KIND_SERVER'", "status_code STATUS_CODE_UNSET STATUS_CODE_ERROR", Server),
-        ("gameday_calls_total", "gameday_call_duration_seconds", 1.0, "service='shop'", "outcome degraded timeout", Caller),
-        ("acme_api_requests_total", "acme_api_request_latency_ms", 1e3, "app='shop'", "result success error", Server),
-    ];
-    for (count, duration, unit, labels, status, vantage) in cases {
-        let status: Vec<&str> = status.split(' ').collect();
+    for case in KNOWN.split("\n\n") {
+        let words: Vec<&str> = case.split_whitespace().collect();
+        let [count, duration, labels, status, success, failure, unit, vantage] = words[..] else { panic!("{case}") };
+        let (count, unit) = (count.trim_matches('-'), if unit == "ms" { 1e3 } else { 1.0 });
+        let vantage = if vantage == "Server" { Vantage::Server } else { Vantage::Caller };
         let mut all = Vec::new();
-        for (value, rate, mean) in [(status[1], 80.0, 0.02), (status[2], 20.0, 3.0)] {
-            let labels = format!("{labels},{}='{value}'", status[0]);
+        for (value, rate, mean) in [(success, 80.0, 0.02), (failure, 20.0, 3.0)] {
+            let labels = format!("{labels},{status}='{value}'");
             all.extend(histogram(duration, &labels, rate, mean * unit));
             all.extend((!count.is_empty()).then(|| counter(&format!("{count}{{{labels}}}"), rate)));
         }
@@ -172,4 +236,14 @@ fn a_gauge_with_an_unknown_name_is_not_a_rate() {
     let values = [2.0, 5.0, 1.0, 4.0, 0.0, 3.0].into_iter().zip((0..).step_by(15)).map(|(value, time)| (time, value));
     assert_eq!(read(&[points("acme_requests{job='shop'}", values)]).requests(None, &resolve), []);
     assert_eq!(text(&[("a.prom", "# TYPE acme_requests gauge\nacme_requests 4")]).requests(None, &resolve), []);
+}
+
+#[test]
+fn an_unknown_name_does_not_displace_a_known_one() {
+    let mut all = histogram("zookeeper_request_latency_seconds", "job='shop'", 3.0, 0.001);
+    all.push(counter("stripe_requests_total{job='shop',status='200'}", 2.0));
+    for known in ["http_requests_total{job='shop'}", "traefik_service_requests_total{service='shop@file'}"] {
+        let row = only(&read(&[all.clone(), vec![counter(known, 100.0)]].concat()));
+        assert_eq!((rate(&row), row.latency), (100.0, None));
+    }
 }

@@ -77,7 +77,9 @@ fn grafana_exports_give_a_rate_over_time() {
         "\u{feff}Time;Value\r\n2026-01-05 10:00:00;20\r\n2026-01-05 10:00:15;21,5\r\n2026-01-05 10:00:30;1.200,0\r\n",
         "Time\tshop\n1767607230000\t1.20K req/s\n1767607215000\t21.5 req/s\n1767607200000\t20 req/s",
         "sep=,\nTime,\"{job=\"\"shop\"\", a=\"\"b\"\"}\"\n1767607200,20\n1767607215,21.5\n1767607230,\"1,200\"",
-        "Series;Time;Value\nshop;2026-01-05T10:00:00Z;20\nshop;2026-01-05T10:00:15Z;21.5\nshop;2026-01-05T10:00:30Z;1200",
+        "requests,Time,Remarks\n20,1767607200,calm\n21.5,1767607215,\n1200,1767607230,sale",
+        "Series;Time;Value\nshop;2026-01-05T10:00:00Z;20\nshop;2026-01-05T10:00:15Z;21.5\n\
+         shop;2026-01-05T10:00:30Z;1200",
     ];
     for export in exports {
         assert!(export.lines().next().is_some_and(is_csv_header), "{export}");

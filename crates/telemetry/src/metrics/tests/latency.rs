@@ -64,7 +64,8 @@ fn a_native_histogram_may_change_its_resolution() {
             ]),
             _ => json!([[0, "0.015625", "0.03125", count.to_string()]]),
         };
-        json!([START + f64::from(time), { "count": count.to_string(), "sum": (count * 0.02).to_string(), "buckets": buckets }])
+        let (count, sum) = (count.to_string(), (count * 0.02).to_string());
+        json!([START + f64::from(time), { "count": count, "sum": sum, "buckets": buckets }])
     };
     let metric = json!({ "__name__": "http_request_duration_seconds", "job": "shop" });
     let histograms: Vec<Value> = (0..=120).step_by(15).map(sample).collect();
