@@ -107,10 +107,18 @@ pub(super) struct Hops<'a> {
 impl Hops<'_> {
     /// Marks the requests that a better log has too.
     pub(super) fn mark(&self, marks: &mut Marks) {
-        let linked = self.mark_ids(marks);
+        let mut settled = self.mark_ids(marks);
+        // A proxy's line can lack the field that shows its format, so formats that share a log are one proxy.
+        let mut logs: BTreeMap<(&str, u64), BTreeSet<Format>> = BTreeMap::new();
+        for stream in self.streams {
+            let formats = logs.entry((&stream.file, stream.container)).or_default();
+            let pairs = formats.iter().map(|other| [stream.format.min(*other), stream.format.max(*other)]);
+            settled.extend(pairs.filter(|pair| *pair != [Format::IstioOutbound, Format::IstioInbound]));
+            formats.insert(stream.format);
+        }
         let formats: BTreeSet<Format> = self.streams.iter().map(|stream| stream.format).collect();
         for outer in &formats {
-            for inner in formats.iter().filter(|inner| outer < *inner && !linked.contains(&[*outer, **inner])) {
+            for inner in formats.iter().filter(|inner| outer < *inner && !settled.contains(&[*outer, **inner])) {
                 self.mark_traffic([*outer, *inner], marks);
             }
         }

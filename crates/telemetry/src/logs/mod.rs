@@ -51,6 +51,8 @@ pub struct Logs {
 #[derive(Debug, Default)]
 struct Stream {
     file: Arc<str>,
+    /// A hash of the container's name.
+    container: u64,
     format: Format,
     /// `None` until enough lines have been seen.
     decision: Option<Decision>,
@@ -96,7 +98,9 @@ impl Logs {
         let mut notes = Vec::new();
         self.field_notes(&mut notes);
         self.omission_notes(&mut notes);
-        self.duplicate_notes(&self.resolve(resolve).1, &mut notes);
+        let (services, marks) = self.resolve(resolve);
+        self.duplicate_notes(&marks, &mut notes);
+        notes.extend(self.coverage_note(&services, &marks));
         self.limit_notes(&mut notes);
         notes
     }

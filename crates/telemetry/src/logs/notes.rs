@@ -4,9 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Logs;
 use super::duplicates::{Marks, Reason};
+use super::durations::quantile;
+use super::period::ascending;
 use super::record::Format;
 use super::store::METHODS;
 use super::summary::MAX_ROUTES;
+use crate::ServiceName;
 
 /// The number of lines with outlying dates that are named.
 const NAMED_LINES: usize = 5;
@@ -41,23 +44,23 @@ impl Logs {
         for (text, streams) in by_text {
             let files = self.files(&streams);
             let first = streams.first().map(|stream| &*self.streams[*stream as usize].file);
-            notes.push(format!("{}{files} {text}", if first == Some(&files) { "" } else { "each of " }));
+            notes.push(format!("{}{files} {text}", if first == Some(&files) { "" } else { "Each of " }));
         }
     }
 
     /// Notes on lines that are not counted as requests.
     pub(super) fn omission_notes(&self, notes: &mut Vec<String>) {
         if self.monitoring > 0 {
-            notes.push(format!("left out {} of health checks and scrapes", counted(self.monitoring, "log line")));
+            notes.push(format!("Left out {} of health checks and scrapes", counted(self.monitoring, "log line")));
         }
         if self.upgrades > 0 {
             let lines = counted(self.upgrades, "log line");
-            notes.push(format!("left out {lines} of upgraded connections (status 101), such as WebSockets"));
+            notes.push(format!("Left out {lines} of upgraded connections (status 101), such as WebSockets"));
         }
         for (format, (count, file)) in &self.connections {
             let advice = if *format == Format::HaProxy { "; use `mode http` and `option httplog`" } else { "" };
             notes.push(format!(
-                "left out {}, first in {file}, because a TCP log does not show requests{advice}",
+                "Left out {}, first in {file}, because a TCP log does not show requests{advice}",
                 counted(*count, "TCP connection")
             ));
         }
@@ -69,7 +72,7 @@ impl Logs {
         if !places.is_empty() {
             let count: f64 = outliers().map(|(at, _)| f64::from(self.analysis().weights[at])).sum();
             notes.push(format!(
-                "left out {} dated far from the rest: {}{}",
+                "Left out {} dated far from the rest: {}{}",
                 counted(count.round() as u64, "log line"),
                 places.join(", "),
                 if outliers().count() > NAMED_LINES { " and others" } else { "" }
@@ -77,7 +80,7 @@ impl Logs {
         }
         if let Some(gap) = period.gap {
             notes.push(format!(
-                "the logs have no request for {}, which lowers the mean rate",
+                "The logs have no request for {}, which lowers the mean rate",
                 counted(gap as u64, "second")
             ));
         }
@@ -104,7 +107,7 @@ impl Logs {
                 Reason::SameTraffic => "the same routes at the same times from another proxy",
             };
             notes.push(format!(
-                "counted {} in {} once, because of {evidence} in {}",
+                "Counted {} in {} once, because of {evidence} in {}",
                 counted(count.round() as u64, "request"),
                 self.files(&dropped),
                 self.files(&kept)
@@ -113,8 +116,42 @@ impl Logs {
         let files: BTreeSet<_> = counted_streams.iter().map(|stream| &self.streams[*stream as usize].file).collect();
         if files.len() > 1 {
             let files = self.files(&counted_streams);
-            notes.push(format!("added up the distinct requests in {files}, as logs of different replicas or periods"));
+            notes.push(format!("Added up the distinct requests in {files}, as logs of different replicas or periods"));
         }
+    }
+
+    /// A note if a service has fewer logs in one part of the period than in another, which lowers its mean rate.
+    pub(super) fn coverage_note(&self, services: &[Option<ServiceName>], marks: &Marks) -> Option<String> {
+        let period = self.analysis().period.as_ref()?;
+        let mut spans: BTreeMap<&str, (f64, f64)> = BTreeMap::new();
+        let mut streams: BTreeMap<&Option<ServiceName>, BTreeSet<u32>> = BTreeMap::new();
+        for (entry, _) in self.store.entries.iter().zip(marks).filter(|(_, mark)| mark.is_none()) {
+            if period.contains(entry) {
+                let span = spans.entry(self.file_of(entry.stream)).or_insert((entry.time, entry.time));
+                *span = (span.0.min(entry.time), span.1.max(entry.time));
+                streams.entry(&services[usize::from(entry.backend)]).or_default().insert(entry.stream);
+            }
+        }
+        let range = period.range();
+        let is_uneven = |streams: &&BTreeSet<u32>| {
+            let files: BTreeSet<&str> = streams.iter().map(|stream| self.file_of(*stream)).collect();
+            // One time can fall between two rotated files, so it takes two of the nine.
+            let open = Vec::from_iter((1..10).map(|tenth| {
+                let time = range.start + (range.end - range.start) * f64::from(tenth) / 10.0;
+                files.iter().filter(|file| (spans[**file].0..spans[**file].1 + 1.0).contains(&time)).count()
+            }));
+            let usual = quantile(&ascending(open.iter().map(|count| *count as f64).collect()), 0.8);
+            usual == 0.0 || open.iter().filter(|count| (**count as f64) < 0.8 * usual).count() >= 2
+        };
+        let uneven = streams.values().find(is_uneven).filter(|_| spans.len() > 1)?;
+        Some(format!(
+            "The period is only partly covered by {}, which lowers the mean rate; use logs of the same period",
+            self.files(uneven)
+        ))
+    }
+
+    fn file_of(&self, stream: u32) -> &str {
+        &self.streams[stream as usize].file
     }
 
     /// Notes on the limits that were reached.
@@ -122,19 +159,19 @@ impl Logs {
         let routes = &self.analysis().routes;
         if routes.example.is_some() || self.store.has_collapsed {
             let example = routes.example.as_ref().map(|route| format!(", as in {route}")).unwrap_or_default();
-            notes.push(format!("replaced path segments that have many different values with *{example}"));
+            notes.push(format!("Replaced path segments that have many different values with *{example}"));
         }
         if routes.over_limit > 0 {
             let rare = counted(routes.over_limit as u64, "rarer route");
-            notes.push(format!("kept the {MAX_ROUTES} most frequent routes of the logs, and merged {rare} into /*"));
+            notes.push(format!("Kept the {MAX_ROUTES} most frequent routes of the logs, and merged {rare} into /*"));
         }
         if self.unnamed > 0 {
             let requests = counted(self.unnamed, "request");
-            notes.push(format!("the logs name too many different backends, so {requests} have no service"));
+            notes.push(format!("The logs name too many different backends, so {requests} have no service"));
         }
         if self.store.level > 0 {
             notes.push(format!(
-                "the request rate comes from all log lines, and the routes, failures and latency from a sample of {}",
+                "The request rate comes from all log lines, and the routes, failures and latency from a sample of {}",
                 counted(self.store.entries.len() as u64, "line")
             ));
         }
@@ -149,7 +186,7 @@ impl Logs {
         };
         if calls().next().is_some() && !calls().any(super::Entry::is_failure) {
             notes.push(
-                "a failed gRPC call has HTTP status 200, so only a JSON log with grpc_status shows it".to_owned(),
+                "A failed gRPC call has HTTP status 200, so only a JSON log with grpc_status shows it".to_owned(),
             );
         }
     }

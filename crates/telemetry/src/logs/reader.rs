@@ -148,7 +148,12 @@ impl Logs {
         let id = (id.len() >= 8).then(|| store::hash_text(id)).filter(|id| self.file.recent.add(*id) < MAX_REPEATS);
         let key = (record.format, if self.file.streams.len() < MAX_CONTAINERS { container } else { 0 });
         let stream = *self.file.streams.entry(key).or_insert_with(|| {
-            self.streams.push(Stream { file: self.file.name.clone(), format: record.format, ..Stream::default() });
+            self.streams.push(Stream {
+                file: self.file.name.clone(),
+                container,
+                format: record.format,
+                ..Stream::default()
+            });
             self.streams.len() as u32 - 1
         });
         Entry {

@@ -77,7 +77,7 @@ fn overlapping_files_count_once_and_replicas_add_up() {
     assert_eq!(total(&read(&[&first[305..], &first[..305]])), 600.0, "rotated");
     let replicas = read(&[&first, &second]);
     assert_eq!(total(&replicas), 1_200.0);
-    assert_note(&replicas, "added up");
+    assert_note(&replicas, "Added up");
     assert_eq!(total(&read(&[&lines("a-1 | COMBINED"), &lines("a-2 | COMBINED")])), 80.0);
 }
 
@@ -131,5 +131,23 @@ fn a_large_log_is_sampled_and_keeps_its_rate() {
         assert!((stats.latency.as_ref().expect("a latency").mean - 0.022).abs() < 1e-4);
         assert_note(&logs, "0.log:30001");
         assert_note(&logs, "from a sample of");
+    }
+}
+
+#[test]
+fn a_proxy_is_not_behind_itself() {
+    let pattern = |n| if n % 4 == 0 { "COMBINED 90 0.001 [] [] - - - -" } else { INGRESS }.to_owned();
+    assert_eq!(total(&read(&[&series(200, 10.0, 0.0, &pattern)])), 200.0);
+}
+
+#[test]
+fn logs_of_different_periods_get_a_note() {
+    let (first, second) = (series(600, 10.0, 0.0, &|n| varied(n, 1)), series(600, 10.0, 0.0, &|n| varied(n, 2)));
+    assert_note(&read(&[&first, &second[..300]]), "only partly covered by 0.log and 1.log");
+    let later = series(40, 2.0, 20.0, &|_| ISTIO.replace("shop", "stock"));
+    assert_note(&read(&[&lines(ISTIO), &later]), "only partly covered");
+    for logs in [read(&[&first, &second]), read(&[&first[..300], &first[300..]]), read(&[&first[..400], &first[200..]])]
+    {
+        assert!(!logs.notes(&resolve).concat().contains("partly"));
     }
 }
