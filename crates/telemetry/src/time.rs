@@ -97,8 +97,7 @@ mod tests {
         ] {
             assert_eq!(parse(text), Some(expected), "{text}");
         }
-        for text in ["", "yesterday", "10/Okt/2000:13:55:36", "2000-10-10", "2000-13-10T00:00:00Z", "é/é", "NaN", "-1"]
-        {
+        for text in ["", "today", "10/Okt/2000:13:55:36", "2000-10-10", "2000-13-10T00:00:00Z", "é/é", "NaN", "-1"] {
             assert_eq!(parse(text), None, "{text}");
         }
     }

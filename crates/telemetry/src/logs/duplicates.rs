@@ -43,8 +43,8 @@ struct Overlap {
     times: (f64, f64),
 }
 
-/// Marks the lines that an earlier stream has too. Replicas can write equal lines by chance, so the shared lines must be
-/// an unbroken run that reaches the start of one stream and the end of one.
+/// Marks the lines that an earlier stream has too. Replicas can write equal lines by chance, so the shared lines must
+/// be an unbroken run that reaches the start of one stream and the end of one.
 pub(super) fn copies(entries: &[Entry], streams: usize) -> Marks {
     let mut marks = vec![None; entries.len()];
     let mut lengths = vec![0_u32; streams];

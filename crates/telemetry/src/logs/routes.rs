@@ -98,7 +98,7 @@ fn descend<'a>(
     }
 }
 
-/// Whether the segments after `prefix` are usually the names of many endpoints: at the top, in an API or a gRPC service.
+/// Whether the segments after `prefix` usually name many endpoints: at the top, in an API or in a gRPC service.
 fn is_namespace(prefix: &str) -> bool {
     let last = prefix.rsplit('/').next().unwrap_or(prefix);
     let is_version = last.strip_prefix('v').is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()));

@@ -92,6 +92,16 @@ fn combined<'a>(before: &[Token<'a>], rest: &[Token<'a>], record: &mut Record<'a
             addition(token, record);
         }
     }
+    // Traefik ends with a counter, the router, the server's URL and the duration.
+    if let [_, _, _, counter, router, server, duration] = rest
+        && counter.is_integer()
+        && router.is_quoted()
+        && server.is_quoted()
+        && duration.text.ends_with("ms")
+    {
+        (record.format, record.timing.is_start) = (Format::Traefik, true);
+        record.backends[0] = (Candidate::Compound, router.text);
+    }
     named.add_to(record);
 }
 

@@ -43,6 +43,7 @@ fn text_formats_name_their_backend() {
         (INGRESS, "$upstream_response_time (s)"),
         ("shop.example.com:443 COMBINED 40000", "%D (µs)"),
         (r#"COMBINED 42 "shop@docker" "http://10.0.0.5:80" 40ms"#, "the duration (ms)"),
+        (r#"COMBINED 42 "backend-shop" "http://10.0.0.5:80" 40ms"#, "the duration (ms)"),
         (ISTIO, "%DURATION% (ms)"),
         (r#"[ISO] "GET /cart HTTP/2" STATUS UF 0 512 40 - "-" "curl" "a-b" "shop" "10.0.0.5:80""#, "%DURATION% (ms)"),
         (haproxy, "Tw + Tc + Tr (ms)"),
