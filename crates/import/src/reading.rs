@@ -104,6 +104,7 @@ fn infer(reading: Reading<'_>) -> System {
     let Reading { mut system, known, kubernetes, .. } = reading;
     crate::applications::recognise(&mut system);
     calls::infer(&mut system, &known);
+    crate::scenario::limit_consumers(&mut system);
     kubernetes::check_traffic(&mut system, kubernetes);
     crate::listeners::check(&mut system);
     crate::scenario::check_startups(&mut system);

@@ -30,6 +30,7 @@ pub(super) fn capacity(settings: &mut Settings) -> Capacity {
         threads,
         class: class.map(|class| class.origin),
         cores: settings.count("cores"),
+        event_loop: settings.word("event_loop").map(|stated| stated.origin),
         limit: settings.count("limit"),
         accepted: settings.count("accepted"),
         backlog: settings.count("backlog"),

@@ -1,10 +1,11 @@
 //! Recognises what each workload runs, from the table in `products.txt`.
 //!
-//! `evidence` finds the product, `settings` looks up its settings among the `inputs` of the process, and `capacity` and
-//! `stores` interpret them. `report` accounts for the inputs that no product reads. Images are never opened, so a
-//! setting in application code or in a file of the image is unknown, and becomes a guess.
+//! `evidence` finds the product, `settings` looks up its settings among the `inputs` of the process, and `capacity`,
+//! `clients` and `stores` interpret them. `report` accounts for the inputs that no product reads. Images are never
+//! opened, so a setting in application code or in a file of the image is unknown, and becomes a guess.
 
 mod capacity;
+mod clients;
 mod command;
 mod dockerfile;
 mod evidence;
@@ -89,10 +90,17 @@ fn is_on_request_path(role: Role) -> bool {
 fn describe(role: Sourced<Role>, settings: &mut Settings, has_sentinel: bool) -> Application {
     let product = settings.product;
     let mut capacity = capacity::capacity(settings);
+    let process_prefetch = settings.count("process_prefetch");
     let is_stated = capacity.threads.as_ref().is_some_and(|threads| threads.origin.location().is_some());
-    if role.value == Role::Worker && product.role() != Some(Role::Worker) && !is_stated {
+    let is_plain_worker = role.value == Role::Worker && product.role() != Some(Role::Worker);
+    let may_consume = (is_plain_worker || (role.value == Role::Server && product.role().is_none())) && !is_stated;
+    let prefetched = process_prefetch.as_ref().filter(|_| capacity.event_loop.is_some());
+    let prefetched =
+        prefetched.map(|count| Sourced::guess(count.value, "an event loop handles all its messages at once"));
+    let consumers = may_consume.then(|| settings.count("consumers").or(prefetched)).flatten();
+    if is_plain_worker && !is_stated {
         let plain = || Sourced::guess(1, "a plain consumer handles one message at a time");
-        capacity.threads = Some(settings.count("consumers").unwrap_or_else(plain).map(Some));
+        capacity.threads = Some(consumers.clone().unwrap_or_else(plain).map(Some));
     }
     let engine = product.engine().filter(|_| role.value.is_store());
     Application {
@@ -102,6 +110,9 @@ fn describe(role: Sourced<Role>, settings: &mut Settings, has_sentinel: bool) ->
         pool: if engine.is_some() { Default::default() } else { capacity::pool(settings) },
         is_task_queue: false,
         prefetch: settings.count("prefetch"),
+        process_prefetch,
+        consumers,
+        clients: if engine.is_some() { Default::default() } else { clients::clients(settings) },
         startup_seconds: product.list("startup").first().and_then(|seconds| seconds.parse().ok()),
         store: engine.map(|engine| stores::store(engine, settings, has_sentinel)),
     }

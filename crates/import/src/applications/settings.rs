@@ -116,7 +116,7 @@ impl Settings {
     }
 
     /// The value of an input, with the index of the variable that it refers to, as in `${WORKERS:-4}`, or else its own.
-    fn resolve(&self, at: usize) -> Option<(usize, String)> {
+    pub(super) fn resolve(&self, at: usize) -> Option<(usize, String)> {
         let value = self.inputs[at].value.as_deref()?.trim();
         let Some(reference) = value.strip_prefix('$') else { return Some((at, value.to_owned())) };
         let reference = reference.trim_matches(['{', '}', '(', ')']);

@@ -199,7 +199,13 @@ fn record(system: &mut System, index: usize, node: Node, period: u32, clues: &[C
                     keep_ports(system, &host);
                 }
                 let callees = ways.into_iter().map(|(share, to)| (share, system.workloads[to].name.clone())).collect();
-                outgoing.edges.push(Edge { host, callees, origins, is_external: false });
+                outgoing.edges.push(Edge {
+                    host,
+                    variable: link.mention.by.clone(),
+                    callees,
+                    origins,
+                    is_external: false,
+                });
             }
             (None, Callee::Outside) => {
                 let entry = match &link.mention.target {
@@ -215,7 +221,8 @@ fn record(system: &mut System, index: usize, node: Node, period: u32, clues: &[C
                 keep_ports(system, &host);
                 origins.push(Origin::guess("the host is not in the files, and requests may not need it"));
                 if outgoing.edges.iter().all(|edge| edge.host != host) {
-                    outgoing.edges.push(Edge { host, callees: Vec::new(), origins, is_external });
+                    let variable = link.mention.by.clone();
+                    outgoing.edges.push(Edge { host, variable, callees: Vec::new(), origins, is_external });
                 }
             }
             _ => {}
@@ -261,6 +268,9 @@ fn external_name(system: &mut System, mention: &Mention) -> String {
     };
     while is_taken(&name) || !name.starts_with(|letter: char| letter.is_ascii_alphabetic()) {
         name.insert_str(0, "external-");
+    }
+    if matches!(mention.target, Target::Service(_) | Target::Outside { .. }) {
+        system.graph.external_hosts.insert(name.clone(), host.clone());
     }
     let externals: &mut BTreeMap<String, String> = &mut system.graph.externals;
     externals.entry(name.clone()).or_insert_with(|| host.clone());

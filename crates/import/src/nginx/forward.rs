@@ -100,10 +100,14 @@ impl<'a, 'p> Context<'a, 'p> {
     fn settings(&self, scope: &Scope<'a>, family: &str) -> Forward {
         let name = |setting: &str| format!("{family}_{setting}");
         let time = |setting, usual| scope.value(&name(setting), &TIME).unwrap_or(default(usual));
+        let conditions = scope.find(&name("next_upstream"));
+        let mut words = conditions.iter().flat_map(|directive| &directive.arguments);
+        let retries_all = self.is_stream() || words.any(|word| word.text.eq_ignore_ascii_case("non_idempotent"));
         let mut forward = Forward {
             connect_timeout_seconds: time("connect_timeout", 60.0),
             timeout_seconds: if self.is_stream() { time("timeout", 600.0) } else { time("read_timeout", 60.0) },
-            retry_on: self.retry_on(scope.find(&name("next_upstream"))),
+            retry_on: self.retry_on(conditions),
+            is_idempotent_only: !retries_all,
             tries: scope.value(&name("next_upstream_tries"), &COUNT).unwrap_or(default(0)),
             retry_seconds: scope.value(&name("next_upstream_timeout"), &TIME),
             ..Forward::default()
@@ -129,7 +133,7 @@ impl<'a, 'p> Context<'a, 'p> {
                 ("error", _) => failures.push(Failure::ConnectionError),
                 ("timeout", _) => failures.push(Failure::Timeout),
                 (_, Some(status @ (429 | 500 | 502..=504))) => failures.push(Failure::Status(status)),
-                // No simulated response is malformed or has these statuses, and every request can be retried.
+                // No simulated response is malformed or has these statuses, and requests have no method.
                 ("invalid_header" | "http_403" | "http_404" | "non_idempotent", _) => {}
                 (text, _) if text.contains('$') => directive.omit("it has a variable that the files do not set"),
                 _ => directive.head.mark(Usage::Invalid("expected conditions such as error, timeout or http_503")),

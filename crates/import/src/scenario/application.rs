@@ -2,9 +2,10 @@
 //! the defaults of a recognised server decide it.
 
 use super::span;
+use super::stores::Stores;
 use crate::origin::{Origin, Sourced};
 use crate::ron::{Entry, cite, element, field, fields, plain, setting};
-use crate::system::{Application, Capacity, Container, Role, Workload};
+use crate::system::{Application, Capacity, ClientOption, Container, Role, System, Workload};
 
 /// The concurrent requests of an unknown application. Without any bound, an overloaded pod would spread its CPU over
 /// ever more requests, and complete fewer than its limit allows.
@@ -16,7 +17,7 @@ const QUEUE: u32 = 1_000;
 /// The largest number of workers, cores or connections that is written.
 pub(super) const COUNT_MAX: u32 = 100_000;
 
-/// The fields `workers`, `cores`, `queue` and `connections` of a service.
+/// The fields `workers`, `cores`, `event_loop`, `queue` and `connections` of a service.
 pub(super) fn capacity(workload: &Workload) -> Vec<Entry> {
     let millis = |resources: crate::system::Resources| resources.cpu_millis;
     let limit = workload.main().map(Container::effective_limits).and_then(millis);
@@ -37,6 +38,7 @@ pub(super) fn capacity_of(application: &Application, limit: Option<f64>, request
             .origins(&capacity.class),
         setting("cores", &cores(capacity, limit, request), plain),
     ];
+    all.extend(capacity.event_loop.as_ref().map(|origin| field("event_loop", plain(true)).origin(origin)));
     if let Some(workers) = workers.filter(|_| application.role.value != Role::Worker) {
         all.push(queue(capacity, workers));
     }
@@ -44,6 +46,20 @@ pub(super) fn capacity_of(application: &Application, limit: Option<f64>, request
     // A timeout of 0 is none.
     all.extend(capacity.timeout_seconds.iter().filter(|timeout| timeout.value == 0.0).map(|off| cite(&off.origin)));
     all
+}
+
+/// Applies the consumer concurrency of each server that turns out to take its work from a queue.
+pub(crate) fn limit_consumers(system: &mut System) {
+    let has_setting = |workload: &Workload| workload.role() == Role::Server && workload.application.consumers.is_some();
+    if !system.workloads.iter().any(has_setting) {
+        return;
+    }
+    let stores = Stores::new(system);
+    let applies = |workload: &Workload| has_setting(workload) && stores.backlog(&workload.name).is_some();
+    let applies: Vec<bool> = system.workloads.iter().map(applies).collect();
+    for (Workload { application, .. }, _) in system.workloads.iter_mut().zip(applies).filter(|(_, applies)| *applies) {
+        application.capacity.threads = application.consumers.clone().map(|count| count.map(Some));
+    }
 }
 
 /// The concurrent requests of a replica; `None` if they are unlimited.
@@ -80,9 +96,10 @@ fn queue(capacity: &Capacity, workers: u32) -> Entry {
 
 /// The requests that a replica can have in progress, given its workers and its connection pool.
 pub(super) fn concurrency(workload: &Workload) -> Option<u32> {
-    let Application { capacity, pool, .. } = &workload.application;
-    let pools = pool.max.iter().chain(pool.max_by_variable.values());
-    pools.map(|max| max.value.saturating_mul(capacity.process_count())).chain(workers(capacity)).min()
+    let Application { capacity, pool, clients, .. } = &workload.application;
+    let named = clients.0.iter().filter(|one| one.option == ClientOption::PoolSize).map(|one| one.value as u32);
+    let pools = pool.max.iter().chain(pool.max_by_variable.values()).map(|max| max.value).chain(named);
+    pools.map(|max| max.saturating_mul(capacity.process_count())).chain(workers(capacity)).min()
 }
 
 /// A `Timeout` policy for the calls of a server that aborts slow requests. The server limits the whole request, so a

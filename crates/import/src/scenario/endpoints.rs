@@ -96,12 +96,12 @@ impl System {
     }
 
     fn edge_steps(&self, caller: &Workload, edge: &Edge, upstreams: &mut BTreeMap<String, Entry>) -> Vec<Entry> {
+        let policies = super::clients::service_policies(caller, edge);
         if edge.is_external {
-            let policies = super::application::deadline(caller).map(|timeout| field("policies", list(vec![timeout])));
-            let settings = std::iter::once(field("to", text(&edge.host))).chain(policies).collect();
+            let settings = vec![field("to", text(&edge.host)), field("policies", list(policies)).optional()];
             return vec![element(fields("Call", settings)).origins(&edge.origins)];
         }
-        let mut routed = self.route_call(caller, &edge.host);
+        let mut routed = self.route_call(caller, &edge.host, policies);
         upstreams.extend(routed.upstreams);
         let last = routed.steps.pop().map(|step| step.origins(&edge.origins));
         routed.steps.into_iter().chain(last).collect()
@@ -113,6 +113,7 @@ impl System {
             let time = element(fields("Sleep", vec![element(span(plan.baseline.external_seconds))]));
             let endpoints = vec![entry("request", list(vec![time.guessed("its response time is not in the files")]))];
             let all = vec![
+                super::aliases::of_host(name, self.graph.external_hosts.get(name).map(String::as_str)),
                 field("workers", plain("None")).guessed("its capacity is not in the files"),
                 field("endpoints", map(endpoints)),
             ];

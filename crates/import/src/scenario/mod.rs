@@ -5,9 +5,11 @@
 //! as placeholders marked `// guess`, with values low enough not to overload the system. Notes from the readers become
 //! comments above the affected service.
 
+mod aliases;
 mod application;
 mod balancing;
 mod baseline;
+mod clients;
 mod cluster;
 mod containers;
 mod customers;
@@ -31,6 +33,7 @@ use std::collections::BTreeMap;
 
 use sim_core::SimDuration;
 
+pub(crate) use self::application::limit_consumers;
 use self::endpoints::Plan;
 pub(crate) use self::startup::check_startups;
 use crate::draft::Draft;

@@ -12,6 +12,8 @@ const KINDS: [&str; 4] = ["Deployment", "StatefulSet", "DaemonSet", "Rollout"];
 pub(super) struct Metadata<'a> {
     system: &'a System,
     services: BTreeMap<&'a str, &'a str>,
+    /// The Services that select no other workload.
+    exclusive: BTreeMap<&'a str, Vec<&'a str>>,
     autoscalers: BTreeMap<&'a str, &'a str>,
     budgets: BTreeMap<&'a str, &'a str>,
 }
@@ -19,7 +21,11 @@ pub(super) struct Metadata<'a> {
 impl<'a> Metadata<'a> {
     pub(super) fn new(system: &'a System) -> Metadata<'a> {
         let mut services = BTreeMap::new();
+        let mut exclusive: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         for service in &system.services {
+            if let [only] = &service.workloads[..] {
+                exclusive.entry(only).or_default().push(&service.name);
+            }
             for workload in &service.workloads {
                 // Of several Services, the one with the workload's name is the likeliest to be scraped.
                 let name = services.entry(workload.as_str()).or_insert(service.name.as_str());
@@ -30,7 +36,7 @@ impl<'a> Metadata<'a> {
         }
         let budgets = system.budgets.iter().flat_map(|one| one.workloads.iter().map(|name| (&**name, &*one.name)));
         let autoscalers = system.autoscalers.iter().map(|one| (&*one.target, &*one.name));
-        Metadata { system, services, autoscalers: autoscalers.collect(), budgets: budgets.collect() }
+        Metadata { system, services, exclusive, autoscalers: autoscalers.collect(), budgets: budgets.collect() }
     }
 
     /// The name that an object has in its file.
@@ -67,6 +73,8 @@ impl<'a> Metadata<'a> {
         if !labels.is_empty() && is_real {
             entries.push(field("labels", map(labels)));
         }
+        let services = self.exclusive.get(&*workload.name).into_iter().flatten().map(|name| self.own_name(name));
+        entries.push(super::aliases::of_workload(workload, &services.collect::<Vec<_>>()));
         entries.retain(Entry::is_written);
         field("metadata", fields("", entries)).optional()
     }

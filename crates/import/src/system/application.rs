@@ -61,6 +61,11 @@ pub(crate) struct Application {
     pub(crate) is_task_queue: bool,
     /// The number of messages that each thread reserves.
     pub(crate) prefetch: Option<Sourced<u32>>,
+    /// The number of messages that each process reserves.
+    pub(crate) process_prefetch: Option<Sourced<u32>>,
+    /// The number of messages that each process handles at once, if it turns out to consume any.
+    pub(crate) consumers: Option<Sourced<u32>>,
+    pub(crate) clients: super::Clients,
     /// The typical time until the runtime accepts connections.
     pub(crate) startup_seconds: Option<f64>,
     pub(crate) store: Option<Store>,
@@ -77,6 +82,8 @@ pub(crate) struct Capacity {
     pub(crate) class: Option<Origin>,
     /// The cores that a multi-threaded process is configured to use.
     pub(crate) cores: Option<Sourced<u32>>,
+    /// Set if each process is an event loop.
+    pub(crate) event_loop: Option<Origin>,
     /// The concurrent requests of each process above which it rejects them.
     pub(crate) limit: Option<Sourced<u32>>,
     /// The connections that the server accepts, including those that wait for a thread.

@@ -30,6 +30,8 @@ pub(crate) struct CallGraph {
     pub(crate) traffic: Vec<EntryPoint>,
     /// The dependencies outside the files, by their names in the scenario, each with its host or variable.
     pub(crate) externals: BTreeMap<String, String>,
+    /// The hosts of those dependencies whose address is not in a Secret, by their names in the scenario.
+    pub(crate) external_hosts: BTreeMap<String, String>,
     /// The known ports of the hosts outside the files, by the names of the caller and the callee.
     pub(crate) outside_ports: BTreeMap<(String, String), BTreeSet<u16>>,
 }
@@ -52,6 +54,8 @@ pub(crate) struct Outgoing {
 pub(crate) struct Edge {
     /// A Service, or a key of [`CallGraph::externals`].
     pub(crate) host: String,
+    /// The variable that has the address, or the kind of place that has it.
+    pub(crate) variable: String,
     /// The workloads behind it, each with its share of the calls, from 0 to 1.
     pub(crate) callees: Vec<(f64, String)>,
     /// The evidence, and the reasons for which the call is a guess.

@@ -5,6 +5,7 @@
 
 mod application;
 mod calls;
+mod clients;
 mod cluster;
 mod process;
 mod proxy;
@@ -20,6 +21,7 @@ use serde::Serialize;
 
 pub(crate) use self::application::*;
 pub use self::calls::*;
+pub(crate) use self::clients::*;
 pub(crate) use self::cluster::*;
 pub(crate) use self::process::*;
 pub use self::proxy::*;

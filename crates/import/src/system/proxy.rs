@@ -103,6 +103,8 @@ pub(crate) struct Forward {
     pub(crate) timeout_seconds: Sourced<f64>,
     /// The failures after which another server is tried.
     pub(crate) retry_on: Sourced<Vec<Failure>>,
+    /// Whether a request that is not idempotent stays with the server that it was sent to, as in nginx.
+    pub(crate) is_idempotent_only: bool,
     /// The most servers that a request tries; 0 for all.
     pub(crate) tries: Sourced<u32>,
     /// The time after which no further server is tried; 0 for no limit.

@@ -1,6 +1,7 @@
 //! What a workload is and how much it can do: roles, concurrency, start-up time and data stores.
 
 mod capacity;
+mod clients;
 mod consumers;
 mod outages;
 mod reports;

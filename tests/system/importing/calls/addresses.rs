@@ -192,11 +192,12 @@ fn a_wrong_host_is_reported_before_other_omissions() {
         ("PGHOST", "postgrse"),
         ("CART_URL", "http://crat"),
     ] {
-        let own = web(&format!("env: [{{name: HTTP_TIMEOUT, value: 5s}}, {{name: {variable}, value: '{address}'}}]"));
+        let own =
+            web(&format!("env: [{{name: REQUEST_TIMEOUT, value: 5s}}, {{name: {variable}, value: '{address}'}}]"));
         let imported = manifests(&[own, inner("redis", "image: redis"), inner("postgres", "image: postgres")]);
         let position = |field: &str| imported.draft.omissions().iter().position(|one| one.field.contains(field));
         assert!(imported.omission(variable).is_some_and(|one| one.affects_traffic), "{address}: {}", imported.text);
-        assert!(position(variable) < position("HTTP_TIMEOUT"), "{address}");
+        assert!(position(variable) < position("REQUEST_TIMEOUT"), "{address}");
     }
     let typo =
         compose("  web: {image: example/web, environment: {CART_URL: 'http://crat'}}\n  cart: {image: example/cart}");

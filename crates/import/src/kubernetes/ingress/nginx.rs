@@ -106,7 +106,9 @@ impl Settings<'_> {
             self.get("proxy-next-upstream-timeout").omit("only the number of tries limits retries");
         }
         let is_off = words.contains(&"off");
+        let retries_all = self.config.is_some_and(|config| config.key("retry-non-idempotent").is_true());
         RetryPolicy {
+            is_idempotent_only: !(retries_all || words.contains(&"non_idempotent")),
             retries: if is_off { Sourced::new(0, origin) } else { tries.map(|tries| tries - 1) },
             on,
             backoff: Sourced::default_of(PRODUCT, 0.0),

@@ -240,11 +240,17 @@ impl Node {
                 is_external: false,
             });
         } else if let Some(outgoing) = outgoing {
-            paths.extend(outgoing.edges.iter().map(|edge| Path {
-                callees: positions(&edge.callees, outgoing.share()),
-                share: outgoing.share(),
-                limits: system.call_limits(Some(workload), &edge.host),
-                is_external: edge.is_external,
+            paths.extend(outgoing.edges.iter().map(|edge| {
+                Path {
+                    callees: positions(&edge.callees, outgoing.share()),
+                    share: outgoing.share(),
+                    limits: Limits {
+                        timeout_seconds: super::clients::timeout_seconds(workload, edge),
+                        ..Limits::default()
+                    }
+                    .and(system.call_limits(Some(workload), &edge.host)),
+                    is_external: edge.is_external,
+                }
             }));
         }
         let work_seconds = match (&routed, workload.role().is_store()) {

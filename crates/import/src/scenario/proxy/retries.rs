@@ -4,6 +4,7 @@ use super::calls::TIMEOUT_SECONDS_MIN;
 use crate::origin::Origin;
 use crate::ron::{Entry, Ron, cite, element, field, fields, list, plain, text};
 use crate::scenario::span;
+use crate::scenario::values::IDEMPOTENT_ONLY;
 use crate::system::{Failure, Forward, Reconnect};
 
 /// The most attempts that a `Retry` accepts.
@@ -16,6 +17,7 @@ pub(super) struct Retries {
     pub(super) origins: Vec<Origin>,
     /// The wait before each retry, if they all go to the same server.
     same_server_seconds: Option<f64>,
+    is_idempotent_only: bool,
 }
 
 pub(super) fn classes(failures: &[Failure]) -> Ron {
@@ -31,7 +33,8 @@ impl Retries {
         let stays = forward.reconnect.is_some_and(|to| to == Reconnect::SameServer || addresses == 1);
         let same_server_seconds = stays.then(|| forward.connect_timeout_seconds.value.min(1.0));
         let attempts = if stays { tries } else { tries.min(addresses) };
-        let mut retries = Retries { attempts, on: forward.retry_on.value.clone(), origins, same_server_seconds };
+        let (on, is_idempotent_only) = (forward.retry_on.value.clone(), forward.is_idempotent_only);
+        let mut retries = Retries { attempts, on, origins, same_server_seconds, is_idempotent_only };
         retries.origins.extend(forward.retry_seconds.iter().map(|limit| limit.origin.clone()));
         // Other failures take almost no time, so the time limit decides only how many attempts can time out.
         let limit = forward.retry_seconds.as_ref().map(|limit| limit.value).filter(|limit| *limit > 0.0);
@@ -68,6 +71,7 @@ impl Retries {
             None => settings.extend([field("first", text("0s")), field("elsewhere", plain(true))]),
         }
         settings.push(field("retry_on", classes(&self.on)));
-        vec![element(fields("Retry", settings)).origins(&self.origins)]
+        let comment = self.is_idempotent_only.then(|| IDEMPOTENT_ONLY.to_owned());
+        vec![element(fields("Retry", settings)).origins(&self.origins).comments(comment)]
     }
 }

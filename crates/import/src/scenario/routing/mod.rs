@@ -53,9 +53,10 @@ impl System {
         Plan::new(self, &self.resolve(Caller::Pod(caller), host)).reached()
     }
 
-    pub(super) fn route_call(&self, caller: &Workload, host: &str) -> Routed {
+    /// A call of `caller` to `host`, with the caller's own `policies` outside those of any proxy.
+    pub(super) fn route_call(&self, caller: &Workload, host: &str, policies: Vec<Entry>) -> Routed {
         let routes = self.resolve(Caller::Pod(caller), host);
-        let plan = Plan::new(self, &routes).with_deadline(super::application::deadline(caller));
+        let plan = Plan::new(self, &routes).with_client_policies(policies);
         let mut steps = plan.steps();
         let is_direct = routes.iter().all(|route| route.router.value == Router::Direct);
         if is_direct
@@ -172,7 +173,8 @@ impl System {
             let service = self.destination(name)?;
             let sleep = element(fields("Sleep", vec![element(span(EXTERNAL_SECONDS))]));
             let sleep = sleep.guessed("the files do not give the response time of an external host");
-            let mut all = vec![field("workers", plain("None"))];
+            let mut all =
+                vec![super::aliases::of_host(name, Some(&service.access.host)), field("workers", plain("None"))];
             all.extend(self.balancing_fields(name, false, false));
             all.push(field("endpoints", map(vec![entry("request", list(vec![sleep]))])));
             let comment = format!("{} is outside the cluster.", service.access.host);

@@ -4,6 +4,7 @@ use crate::origin::Sourced;
 use crate::ron::{Entry, cite, element, field, fields, left_out, list, plain, setting, text};
 use crate::scenario::baseline::Limits;
 use crate::scenario::span;
+use crate::scenario::values::IDEMPOTENT_ONLY;
 use crate::system::{Cluster, ConnectionPool, Protocol, RateLimit, RetryOn, RetryPolicy, RouteRule};
 use crate::system::{Leg, ResolvedRoute, Workload};
 
@@ -96,7 +97,8 @@ fn retry(policy: &RetryPolicy, cluster: &Cluster) -> Vec<Entry> {
     settings.push(setting("elsewhere", avoids_tried, plain).implied(!avoids_tried.value));
     settings.push(field("retry_on", list(classes)));
     settings.extend(budget(cluster));
-    let retry = element(fields("Retry", settings));
+    let retry =
+        element(fields("Retry", settings)).comments(policy.is_idempotent_only.then(|| IDEMPOTENT_ONLY.to_owned()));
     if retries.value == 0 || seen.is_empty() { super::accounts(vec![retry]) } else { vec![retry] }
 }
 

@@ -22,13 +22,13 @@ pub(super) struct Plan<'a> {
     groups: Vec<Vec<&'a ResolvedRoute>>,
     /// The sum of the shares that each Service and subset gets of all groups.
     loads: BTreeMap<(&'a str, Option<&'a str>), f64>,
-    /// The caller's own timeout, outside all policies of the proxy.
-    deadline: Option<Entry>,
+    /// The caller's own policies, outside those of the proxy.
+    client_policies: Vec<Entry>,
 }
 
 impl<'a> Plan<'a> {
     pub(super) fn new(system: &'a System, routes: &'a [ResolvedRoute]) -> Plan<'a> {
-        let mut plan = Plan { system, groups: Vec::new(), loads: BTreeMap::new(), deadline: None };
+        let mut plan = Plan { system, groups: Vec::new(), loads: BTreeMap::new(), client_policies: Vec::new() };
         let mut positions = BTreeMap::new();
         for route in routes {
             let key = if routes.len() > 1 { list(plan.route_steps(route)).line() } else { String::new() };
@@ -44,8 +44,8 @@ impl<'a> Plan<'a> {
         plan
     }
 
-    pub(super) fn with_deadline(self, deadline: Option<Entry>) -> Plan<'a> {
-        Plan { deadline, ..self }
+    pub(super) fn with_client_policies(self, client_policies: Vec<Entry>) -> Plan<'a> {
+        Plan { client_policies, ..self }
     }
 
     fn routes(&self) -> impl Iterator<Item = &'a ResolvedRoute> + '_ {
@@ -213,7 +213,7 @@ impl<'a> Plan<'a> {
         let part = load.map_or(1.0, |load| leg.share.value / load);
         let all = policies(&route.rule, cluster, part, self.system.workload(name));
         let is_guess = route.router.origin.is_guess() && all.iter().any(Entry::is_written);
-        let policies = field("policies", list(self.deadline.iter().cloned().chain(all).collect())).optional();
+        let policies = field("policies", list(self.client_policies.iter().cloned().chain(all).collect())).optional();
         if is_guess { policies.origin(&route.router.origin) } else { policies }
     }
 }

@@ -7,8 +7,8 @@ use super::{Access, Link, Stores};
 use crate::origin::Sourced;
 use crate::ron::{Entry, element, entry, field, fields, list, plain, setting, text};
 use crate::scenario::application::{COUNT_MAX, deadline};
-use crate::scenario::span;
-use crate::system::{Engine, Role, Topology, Workload};
+use crate::scenario::{clients, span};
+use crate::system::{ClientOption, ClientTarget, Engine, Role, Topology, Workload};
 
 /// The connections of each process's pool, if it has that many threads.
 const POOL_SIZE: u32 = 10;
@@ -83,12 +83,18 @@ impl Stores<'_> {
         let typical = Sourced::guess(threads.unwrap_or(POOL_SIZE).min(POOL_SIZE), "the files give no pool size");
         let by_variable = &pool.max_by_variable;
         let in_address = by_variable.get(&link.usage.variable);
-        let size = in_address.or(pool.max.as_ref()).unwrap_or(&typical);
+        let names = self.names_of(link);
+        let find = |option| application.clients.find(&[option], target(link, &names));
+        let named = find(ClientOption::PoolSize).map(|size| Sourced::new(size.value as u32, size.origins[0].clone()));
+        let size = in_address.or(named.as_ref()).or(pool.max.as_ref()).unwrap_or(&typical);
         let total =
             |each: u32| plain(each.min(size.value).saturating_mul(capacity.process_count()).min(COUNT_MAX / 10));
         let max = |name| setting(name, size, total).origins(capacity.processes.as_ref().map(|count| &count.origin));
         let usual = Sourced::guess(30.0, "the files do not say how long a request waits for a connection");
-        let timeout = setting("timeout", pool.timeout_seconds.as_ref().unwrap_or(&usual), |time| span(time.max(0.25)));
+        let timeout = match find(ClientOption::PoolTimeout) {
+            Some(timeout) => field("timeout", span(timeout.value)).origins(&timeout.origins),
+            None => setting("timeout", pool.timeout_seconds.as_ref().unwrap_or(&usual), |time| span(time.max(0.25))),
+        };
         // A pool's connection reaches only one shard.
         let plan = &self.plans[link.usage.store.as_str()];
         if plan.data.as_ref().is_some_and(|(_, layout)| layout.shards > 1) {
@@ -121,8 +127,30 @@ impl Stores<'_> {
             )
         };
         let to = field("to", text(format!("{}/{endpoint}", link.usage.store)));
-        element(fields("Call", vec![to, field("policies", list(vec![deadline(caller).unwrap_or_else(typical)]))]))
+        let mut policies = Vec::from_iter(deadline(caller));
+        let (names, mut timeout) = (self.names_of(link), None);
+        // The timeouts and retries of a consumer are about its messages, and not about the fetch.
+        if link.access != Access::Consume {
+            policies.extend(clients::retry(&caller.application.clients, target(link, &names)));
+            timeout = clients::timeout(&caller.application.clients, target(link, &names));
+        }
+        policies.extend(timeout.or_else(|| deadline(caller).is_none().then(typical)));
+        element(fields("Call", vec![to, field("policies", list(policies)).optional()]))
     }
+
+    /// The names by which variables refer to a store: its own, its product's, and that of its kind.
+    fn names_of<'l>(&self, link: &Link<'l>) -> [&'l str; 3] {
+        let kind = match link.access {
+            Access::Query => "DB",
+            Access::Lookup => "CACHE",
+            Access::Publish | Access::Consume => "BROKER",
+        };
+        [&link.usage.store, self.plans[link.usage.store.as_str()].application.runtime, kind]
+    }
+}
+
+fn target<'a>(link: &Link<'a>, names: &'a [&'a str]) -> ClientTarget<'a> {
+    ClientTarget { variable: &link.usage.variable, names, is_store: true }
 }
 
 /// A use of `component` that runs `step`.

@@ -54,9 +54,13 @@ impl Stores<'_> {
 
     /// A service for each store that is known only from its address, and for each placeholder consumer.
     pub(in crate::scenario) fn external_services(&self) -> Vec<Entry> {
-        let plans = self.system.external_stores.values().filter_map(|store| self.plans.get(store.name.as_str()));
-        let service = |plan: &Plan<'_>| {
-            let mut all = vec![field("replicas", plain(1)).guessed("the files do not show whether it has a standby")];
+        let stores = self.system.external_stores.iter();
+        let plans = stores.filter_map(|((host, _), store)| Some((host, self.plans.get(store.name.as_str())?)));
+        let service = |(host, plan): (&String, &Plan<'_>)| {
+            let mut all = vec![
+                crate::scenario::aliases::of_host(plan.name, Some(host)),
+                field("replicas", plain(1)).guessed("the files do not show whether it has a standby"),
+            ];
             all.extend(capacity_of(plan.application, None, None));
             // It runs on none of the cluster's nodes.
             all.push(field("pod", fields("", vec![field("cpu", text("0")), startup_of(plan.application, None)])));
@@ -218,6 +222,12 @@ impl Plan<'_> {
 
 fn prefetch(consumer: Option<&Workload>) -> Entry {
     let application = consumer.map(|consumer| &consumer.application);
+    if let Some(application) = application.filter(|application| application.prefetch.is_none())
+        && let Some(each) = &application.process_prefetch
+    {
+        let processes = application.capacity.process_count();
+        return setting("prefetch", each, |each| plain(each.saturating_mul(processes).min(65_535)));
+    }
     let threads = application.and_then(|application| workers(&application.capacity)).unwrap_or(10);
     let typical = Sourced::new(1, Origin::guess("one message for each of the consumer's workers"));
     let each = application.and_then(|application| application.prefetch.as_ref()).unwrap_or(&typical);

@@ -117,6 +117,8 @@ pub(crate) struct RetryPolicy {
     pub(crate) has_jitter: bool,
     /// Whether a retry avoids the pods that were tried.
     pub(crate) avoids_tried: Sourced<bool>,
+    /// Whether a request that is not idempotent is no longer retried once it is sent, as in nginx.
+    pub(crate) is_idempotent_only: bool,
 }
 
 /// A kind of failure that is retried. All but `Grpc` have the names of the scenario's error classes.
@@ -152,7 +154,15 @@ impl RetryPolicy {
     /// Envoy's backoff, and retries on another host.
     pub(crate) fn envoy(retries: Sourced<u32>, on: Vec<Sourced<RetryOn>>) -> RetryPolicy {
         let (backoff, avoids_tried) = (Sourced::default_of("Envoy", 0.025), Sourced::default_of("Envoy", true));
-        RetryPolicy { retries, on, backoff, backoff_max: None, has_jitter: true, avoids_tried }
+        RetryPolicy {
+            retries,
+            on,
+            backoff,
+            backoff_max: None,
+            has_jitter: true,
+            avoids_tried,
+            is_idempotent_only: false,
+        }
     }
 
     /// What Istio does without a retry policy.

@@ -1,0 +1,105 @@
+//! The settings of an application's clients, which variables such as `STOCK_TIMEOUT_MS` give.
+
+use crate::origin::Origin;
+
+/// Words that do not say which dependency a variable is about.
+const FILLERS: &str = "ADDR ADDRESS API BASE CALL CLIENT COMMAND CONNECTIONSTRING DEFAULT DSN ENDPOINT GRPC HOST \
+    HOSTNAME HTTP QUERY READ REQUEST RESPONSE RPC SERVICE SOCKET STATEMENT SVC URI URL";
+/// Last words of the variables that hold an address.
+const ADDRESSES: &str = "ADDR ADDRESS DSN ENDPOINT HOST HOSTNAME URI URL";
+
+/// What a variable sets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ClientOption {
+    /// The limit on each attempt.
+    Timeout,
+    /// The attempts after the first.
+    Retries,
+    /// All attempts.
+    Attempts,
+    /// The first wait before a retry, which grows.
+    Backoff,
+    /// The wait before each retry.
+    RetryDelay,
+    BackoffMax,
+    PoolSize,
+    PoolTimeout,
+}
+
+/// One variable.
+#[derive(Clone, Debug)]
+pub(crate) struct ClientSetting {
+    pub(crate) option: ClientOption,
+    /// The [words] of its name before the option.
+    pub(crate) prefix: Vec<String>,
+    /// Whether it applies to all calls to services that have no setting of their own.
+    pub(crate) is_general: bool,
+    /// A count, or a time in seconds.
+    pub(crate) value: f64,
+    /// The variable, and any assumption about it.
+    pub(crate) origins: Vec<Origin>,
+}
+
+/// The client settings of a process.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Clients(pub(crate) Vec<ClientSetting>);
+
+/// What a client connects to.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ClientTarget<'a> {
+    /// The variable that has its address.
+    pub(crate) variable: &'a str,
+    /// Its other names, the most specific first.
+    pub(crate) names: &'a [&'a str],
+    pub(crate) is_store: bool,
+}
+
+impl Clients {
+    /// The most specific setting for `target` that has one of `options`.
+    pub(crate) fn find(&self, options: &[ClientOption], target: ClientTarget<'_>) -> Option<&ClientSetting> {
+        let all = || self.0.iter().filter(|setting| options.contains(&setting.option));
+        all().next()?;
+        let prefix = address_prefix(target.variable);
+        let by_prefix = all().find(|setting| prefix.as_ref() == Some(&setting.prefix));
+        let by_name = |name: &&str| {
+            let words = words(name);
+            subject(&words).next()?;
+            all().find(|setting| subject(&setting.prefix).eq(subject(&words)))
+        };
+        let is_pool_timeout = options == [ClientOption::PoolTimeout];
+        by_prefix
+            .or_else(|| [target.variable].iter().chain(target.names).find_map(by_name))
+            .or_else(|| all().find(|setting| setting.is_general && !target.is_store))
+            .or_else(|| all().find(|setting| is_pool_timeout && setting.prefix.is_empty()))
+    }
+}
+
+/// A name as upper-case words, with one spelling for each store.
+pub(crate) fn words(name: &str) -> Vec<String> {
+    let name = name.to_ascii_uppercase().replace("PGPOOL", "PG_POOL").replace("SERVICE", "_SERVICE");
+    let word = |word| match word {
+        "DATABASE" | "SQL" | "SQLALCHEMY" => "DB",
+        "PG" | "PGHOST" | "POSTGRES" => "POSTGRESQL",
+        "MARIADB" => "MYSQL",
+        "MONGO" => "MONGODB",
+        word => word,
+    };
+    let parts = name.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(|part| !part.is_empty());
+    parts.map(|part| word(part).to_owned()).collect()
+}
+
+/// The words before `URL` or `HOST` in the name of a variable that holds an address, if there are any.
+pub(crate) fn address_prefix(variable: &str) -> Option<Vec<String>> {
+    let mut words = words(variable);
+    let last = words.pop()?;
+    (is_one_of(&last, ADDRESSES) && !words.is_empty()).then_some(words)
+}
+
+/// The words that say which dependency a name is about.
+pub(crate) fn subject(words: &[String]) -> impl Iterator<Item = &String> {
+    words.iter().filter(|word| !is_one_of(word, FILLERS))
+}
+
+pub(crate) fn is_one_of(word: &str, terms: &str) -> bool {
+    terms.split(' ').any(|term| term == word)
+}
