@@ -38,6 +38,7 @@ const COPIES: &str = "Replication";
 const BACKUPS: &str = "Backups";
 const HELM: &str = "Helm";
 const COMPOSE: &str = "Compose";
+const TELEMETRY: &str = "Telemetry options";
 
 /// Options that every subcommand accepts.
 #[derive(Debug, Args)]
@@ -398,7 +399,8 @@ pub(crate) struct ImportArgs {
     /// Write to this file, which must not exist, instead of standard output
     #[arg(long, short, value_name = "FILE")]
     pub(crate) out: Option<PathBuf>,
-    /// Exit with 99 and write no scenario if a setting that affects traffic is not modelled, or an input is unreadable
+    /// Exit with 99 and write no scenario if a setting that affects traffic is not modelled, an input is unreadable, or
+    /// the scenario is not validated against the telemetry
     #[arg(long)]
     pub(crate) strict: bool,
     /// Output format; json has the whole summary, the origin of each value, and the scenario
@@ -416,6 +418,38 @@ pub(crate) struct ImportArgs {
     /// File of variables for Compose, instead of .env; repeatable
     #[arg(help_heading = COMPOSE, long, value_name = "FILE")]
     pub(crate) env_file: Vec<String>,
+    /// Share of the requests that have a trace, such as 10% or 0.1, if no log or metric counts them
+    #[arg(help_heading = TELEMETRY, long, value_name = "SHARE", value_parser = sample_ratio)]
+    pub(crate) sample_ratio: Option<f64>,
+    /// Unit of the durations in access logs whose format does not fix it
+    #[arg(help_heading = TELEMETRY, long, value_name = "UNIT")]
+    pub(crate) duration_unit: Option<DurationUnit>,
+    /// The nginx log_format or Apache LogFormat of text logs, if it is not recognised
+    #[arg(help_heading = TELEMETRY, long, value_name = "FORMAT")]
+    pub(crate) log_format: Option<String>,
+}
+
+/// The unit of a duration in an access log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum DurationUnit {
+    S,
+    Ms,
+    Us,
+    Ns,
+}
+
+impl DurationUnit {
+    pub(crate) fn seconds(self) -> f64 {
+        [1.0, 1e-3, 1e-6, 1e-9][self as usize]
+    }
+}
+
+fn sample_ratio(text: &str) -> Result<f64, String> {
+    let (number, whole) = text.strip_suffix('%').map_or((text, 1.0), |number| (number, 100.0));
+    let ratio = number.trim().parse::<f64>().ok().map(|number| number / whole);
+    ratio
+        .filter(|ratio| *ratio > 0.0 && *ratio <= 1.0)
+        .ok_or_else(|| "expected a share above 0 and up to 100%".to_owned())
 }
 
 #[cfg(feature = "mcp")]

@@ -209,6 +209,47 @@ impl scenarios::study::Progress for StudyReporter {
     }
 }
 
+/// Shows the progress of a step that runs on one thread, such as reading a file. It clears its bar when dropped.
+pub(crate) struct StepReporter {
+    begun: Instant,
+    display: std::cell::RefCell<Display>,
+}
+
+impl StepReporter {
+    pub(crate) fn new(quiet: bool) -> StepReporter {
+        let display = match (quiet, io::stderr().is_terminal()) {
+            (true, _) => Display::Nothing,
+            (false, true) => Display::Bar(bar()),
+            (false, false) => Display::Plain(Pace::default()),
+        };
+        StepReporter { begun: Instant::now(), display: display.into() }
+    }
+
+    /// `share` is the completed fraction, from 0 to 1.
+    pub(crate) fn advanced(&self, share: f64, message: &str) {
+        match &mut *self.display.borrow_mut() {
+            Display::Bar(bar) => {
+                bar.set_message(message.to_owned());
+                bar.set_position((share * BAR_STEPS as f64) as u64);
+            }
+            Display::Plain(pace) => {
+                if pace.is_due(self.begun.elapsed(), share) {
+                    print_line(share, message);
+                }
+            }
+            Display::Nothing => {}
+        }
+    }
+}
+
+impl Drop for StepReporter {
+    fn drop(&mut self) {
+        if let Display::Bar(bar) = self.display.get_mut() {
+            bar.finish_and_clear();
+        }
+    }
+}
+
 fn study_bar() -> ProgressBar {
     let style = BarStyle::with_template("{bar:40} {percent:>3}%  {msg}");
     ProgressBar::new(BAR_STEPS).with_style(style.unwrap_or_else(|_| BarStyle::default_bar()))

@@ -10,23 +10,26 @@ use import::layout::{Input, is_configuration};
 use measured::Recordings;
 use sim_core::text::decode;
 
+use crate::progress::StepReporter;
+
 /// The number of bytes at the start of a file from which its type is detected.
 pub(crate) const SNIFFED_BYTES: u64 = 1 << 16;
+const MEGABYTE: u64 = 1_000_000;
 
 /// Returns the configuration among `paths`, and adds the telemetry to `recordings`.
-pub(super) fn read(paths: &[PathBuf], recordings: &mut Recordings) -> anyhow::Result<Vec<Input>> {
+pub(super) fn read(paths: &[PathBuf], recordings: &mut Recordings, is_quiet: bool) -> anyhow::Result<Vec<Input>> {
     let mut inputs = Vec::new();
     for path in paths {
         match path.is_dir() {
             true => inputs.push(Input::Path(path.clone())),
-            false => inputs.extend(file(path, recordings)?.map(Input::Text)),
+            false => inputs.extend(file(path, recordings, is_quiet)?.map(Input::Text)),
         }
     }
     Ok(inputs)
 }
 
 /// Reads a file once, since it may be a pipe. Telemetry is streamed, because logs can be larger than memory.
-fn file(path: &Path, recordings: &mut Recordings) -> anyhow::Result<Option<File>> {
+fn file(path: &Path, recordings: &mut Recordings, is_quiet: bool) -> anyhow::Result<Option<File>> {
     let is_standard_input = path == Path::new("-");
     let name = if is_standard_input { "standard input".into() } else { path.to_string_lossy() };
     let unreadable = || format!("cannot read {name}");
@@ -44,9 +47,33 @@ fn file(path: &Path, recordings: &mut Recordings) -> anyhow::Result<Option<File>
     }
     let start = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes);
     if Recordings::is_one(&name, start) && !is_configuration(&name, &String::from_utf8_lossy(start)) {
-        recordings.read(&name, start.chain(input)).map_err(anyhow::Error::msg)?;
+        let size = fs::metadata(path).map_or(0, |metadata| metadata.len());
+        let input =
+            Counted { input: start.chain(input), name: &name, size, read: 0, progress: StepReporter::new(is_quiet) };
+        recordings.read(&name, input).map_err(anyhow::Error::msg)?;
         return Ok(None);
     }
     input.read_to_end(&mut bytes).with_context(unreadable)?;
     Ok(Some(File { text: decode(bytes).with_context(unreadable)?, name: name.into_owned() }))
+}
+
+/// Reports how much of a file has been read. The size of a pipe is 0.
+struct Counted<'a, R> {
+    input: R,
+    name: &'a str,
+    size: u64,
+    read: u64,
+    progress: StepReporter,
+}
+
+impl<R: Read> Read for Counted<'_, R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let (count, before) = (self.input.read(buffer)?, self.read / MEGABYTE);
+        self.read += count as u64;
+        if self.read / MEGABYTE > before {
+            let share = if self.size > 0 { (self.read as f64 / self.size as f64).min(1.0) } else { 0.0 };
+            self.progress.advanced(share, &format!("reading {}, {} MB", self.name, self.read / MEGABYTE));
+        }
+        Ok(count)
+    }
 }

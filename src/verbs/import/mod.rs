@@ -3,6 +3,7 @@
 //! See docs/guides/import.md and docs/guides/calibration.md.
 
 mod calibration;
+mod comparison;
 mod configuration;
 mod inputs;
 mod output;
@@ -28,13 +29,16 @@ const UNSAVED: &str = "the imported scenario";
 
 pub(crate) fn import(args: &ImportArgs, console: &Console) -> anyhow::Result<Exit> {
     args.out.as_deref().map_or(Ok(()), output::ensure_new)?;
-    let mut recordings = Recordings::default();
-    let inputs = inputs::read(&args.files, &mut recordings)?;
+    let mut recordings = Recordings::new(calibration::options(args));
+    let inputs = inputs::read(&args.files, &mut recordings, console.is_quiet())?;
     let has_telemetry = !recordings.files.is_empty();
-    ensure!(!has_telemetry || args.format == Format::Human, "--format json is not available with telemetry");
+    ensure!(
+        has_telemetry || (args.sample_ratio, args.duration_unit, &args.log_format) == (None, None, &None),
+        "--sample-ratio, --duration-unit and --log-format apply only to telemetry files"
+    );
     if args.into.is_some() || inputs.is_empty() {
         return match uncalibrated(&inputs, args)? {
-            Ok(source) => calibration::calibrate(source, &recordings, args, console),
+            Ok(source) => calibration::calibrate(&source, &recordings, None, args, console),
             Err(errors) => Ok(invalid(&errors, console)),
         };
     }
@@ -57,12 +61,13 @@ pub(crate) fn import(args: &ImportArgs, console: &Console) -> anyhow::Result<Exi
         console.error(&anyhow::anyhow!("the files give an invalid scenario, so none was written"));
         return Ok(exit);
     }
+    if has_telemetry {
+        summary.gaps().iter().for_each(|gaps| console.warning(gaps));
+        return calibration::calibrate(&source, &recordings, Some(&summary), args, console);
+    }
     show(&summary, Some(source.text()), args, console)?;
     if let Some(gaps) = summary.gaps() {
         console.warning(&gaps);
-    }
-    if has_telemetry {
-        return calibration::calibrate(source, &recordings, args, console);
     }
     if args.format == Format::Human {
         output::scenario(source.text(), args, console)?;
@@ -91,10 +96,10 @@ fn uncalibrated(inputs: &[Input], args: &ImportArgs) -> anyhow::Result<Result<So
             name.display()
         );
     }
-    let has_options = args.strict || args.skip_missing_charts || !args.values.is_empty();
+    let has_options = args.skip_missing_charts || !args.values.is_empty();
     ensure!(
         !has_options && args.profile.is_empty() && args.env_file.is_empty(),
-        "--strict, --values, --skip-missing-charts, --profile and --env-file apply only to configuration files"
+        "--values, --skip-missing-charts, --profile and --env-file apply only to configuration files"
     );
     let name = configuration::name(args);
     let empty = format!(
@@ -106,19 +111,13 @@ fn uncalibrated(inputs: &[Input], args: &ImportArgs) -> anyhow::Result<Result<So
     })
 }
 
-/// Prints the summary. As JSON it is the whole output, so it contains the `scenario`, which is saved first.
+/// Prints the summary. As JSON it is the whole output, so it contains the `scenario`.
 fn show(summary: &Summary, scenario: Option<&str>, args: &ImportArgs, console: &Console) -> anyhow::Result<()> {
     if args.format == Format::Human {
         let text = summary.text(console.is_verbose());
         return if console.is_quiet() { Ok(()) } else { output::report(&(text + ending(args)), args, console) };
     }
-    if let Some(text) = scenario.filter(|_| args.out.is_some()) {
-        output::scenario(text, args, console)?;
-    }
-    let mut json = serde_json::to_value(summary)?;
-    json["out"] = args.out.as_ref().filter(|_| scenario.is_some()).map(|path| path.to_string_lossy()).into();
-    json["scenario"] = scenario.into();
-    console.result(&(serde_json::to_string_pretty(&json)? + "\n"))
+    output::json(serde_json::to_value(summary)?, scenario, args, console)
 }
 
 /// The blank line after the summary. A note adds its own.

@@ -36,6 +36,21 @@ pub(super) fn scenario(text: &str, args: &ImportArgs, console: &Console) -> anyh
     Ok(())
 }
 
+/// Prints `json` with the scenario, which is saved first.
+pub(super) fn json(
+    mut json: serde_json::Value,
+    text: Option<&str>,
+    args: &ImportArgs,
+    console: &Console,
+) -> anyhow::Result<()> {
+    if let Some(text) = text.filter(|_| args.out.is_some()) {
+        scenario(text, args, console)?;
+    }
+    json["out"] = args.out.as_ref().filter(|_| text.is_some()).map(|path| path.to_string_lossy()).into();
+    json["scenario"] = text.into();
+    console.result(&(serde_json::to_string_pretty(&json)? + "\n"))
+}
+
 /// Creates the file at `path` with all of `text`, or not at all.
 fn create(path: &Path, text: &str) -> io::Result<()> {
     path.parent().map_or(Ok(()), fs::create_dir_all)?;

@@ -74,10 +74,21 @@ impl Page {
 impl Summary {
     /// The summary for a terminal. Unless `shows_all` is set, its length does not grow with the size of the system.
     pub fn text(&self, shows_all: bool) -> String {
+        self.page(shows_all, true)
+    }
+
+    /// The summary without the services, calls and guesses, which telemetry is about to change. It ends in a blank line.
+    pub fn text_before_calibration(&self, shows_all: bool) -> String {
+        self.page(shows_all, false) + "\n"
+    }
+
+    fn page(&self, shows_all: bool, is_final: bool) -> String {
         let mut page = Page { text: String::new(), shows_all, is_cut: false };
         self.sources(&mut page);
-        self.contents(&mut page);
-        self.guesses(&mut page);
+        if is_final {
+            self.contents(&mut page);
+            self.guesses(&mut page);
+        }
         self.omissions(&mut page);
         let notes = self.notes.iter().map(|note| match note.about.is_empty() || note.text.contains(&note.about) {
             true => (note.text.clone(), String::new()),

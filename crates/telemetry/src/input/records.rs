@@ -39,14 +39,14 @@ impl<'a> Records<'a> {
 
     fn logs(&mut self) -> &mut Logs {
         if !std::mem::replace(&mut self.has_started_logs, true) {
-            self.error = self.telemetry.logs.start_file(&self.report.file, self.options).err();
+            self.error = self.telemetry.logs.start_file(file_name(&self.report.file), self.options).err();
         }
         &mut self.telemetry.logs
     }
 
     fn metrics(&mut self) -> &mut Metrics {
         if !std::mem::replace(&mut self.has_started_metrics, true) {
-            self.telemetry.metrics.start_file(&self.report.file);
+            self.telemetry.metrics.start_file(file_name(&self.report.file));
         }
         &mut self.telemetry.metrics
     }
@@ -134,4 +134,9 @@ impl<'a> Records<'a> {
         };
         self.report.format = format.unwrap_or(self.report.format);
     }
+}
+
+/// The name of a file without its folders, by which a scenario cites it on any machine.
+fn file_name(path: &str) -> &str {
+    path.rsplit(['/', '\\']).next().unwrap_or(path)
 }

@@ -1,0 +1,145 @@
+//! Classifies the endpoints of the base scenario, and lists their calls.
+
+use models::component::Component;
+use scenarios::schema::{Call, Step, walk};
+use scenarios::text::key;
+
+use super::{Base, PROXY_TIME, service_path};
+
+pub(crate) struct BaseEndpoint<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) path: String,
+    pub(crate) steps: &'a [Step],
+    pub(crate) role: Role,
+    pub(crate) sites: Vec<Site<'a>>,
+}
+
+/// What calibration may do with an endpoint.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    /// Its service time is a guess, and traces replace its calls.
+    Placeholder,
+    /// Its service time is a guess, but its steps have a structure that someone has written, which is kept.
+    Structured,
+    /// It only passes requests on, as in a proxy. It is copied for each route.
+    Forwarder,
+    /// It has no guess, so it is only compared with the telemetry.
+    Fixed,
+}
+
+/// A call in an endpoint.
+pub(crate) struct Site<'a> {
+    pub(crate) path: String,
+    pub(crate) call: &'a Call,
+    pub(crate) service: usize,
+    pub(crate) endpoint: usize,
+    /// The index of the endpoint's step that contains it.
+    pub(crate) step: usize,
+    /// The innermost pool or lock that is held during it.
+    pub(crate) pool: Option<&'a str>,
+}
+
+impl BaseEndpoint<'_> {
+    pub(crate) fn step_path(&self, index: usize) -> String {
+        format!("{}[{index}]", self.path)
+    }
+
+    /// Whether its name is one that the import gives to a placeholder, and so says nothing about a route.
+    pub(crate) fn is_generic(&self) -> bool {
+        ["request", "other", "read", "write", "get", "publish", "fetch"].contains(&self.name)
+    }
+
+    pub(crate) fn has_open_time(&self) -> bool {
+        matches!(self.role, Role::Placeholder | Role::Structured)
+    }
+}
+
+pub(super) fn describe<'a>(base: &Base<'a>) -> Vec<Vec<BaseEndpoint<'a>>> {
+    let of_service = |(service, settings): (&'a String, &'a scenarios::schema::Service)| {
+        let endpoint = |(name, steps): (&'a String, &'a Vec<Step>)| {
+            let path = format!("{}.endpoints.{}", service_path(service), key(name));
+            let mut sites = Vec::new();
+            for (index, step) in steps.iter().enumerate() {
+                collect(base, step, &format!("{path}[{index}]"), (index, None), &mut sites);
+            }
+            BaseEndpoint { name, role: role(base, &path, steps, !sites.is_empty()), path, steps, sites }
+        };
+        settings.endpoints.iter().map(endpoint).collect()
+    };
+    base.scenario.services.iter().map(of_service).collect()
+}
+
+fn collect<'a>(
+    base: &Base<'a>,
+    step: &'a Step,
+    path: &str,
+    (index, pool): (usize, Option<&'a str>),
+    sites: &mut Vec<Site<'a>>,
+) {
+    for (number, call) in step.calls().iter().enumerate() {
+        if let Some((service, endpoint)) = base.scenario.resolve(&call.to) {
+            sites.push(Site { path: step.path_of_call(path, number), call, service, endpoint, step: index, pool });
+        }
+    }
+    let pool = match step {
+        Step::Use(usage) if is_pool(base, &usage.of) => Some(usage.of.as_str()),
+        _ => pool,
+    };
+    for (path, steps) in step.inside(path) {
+        for (number, inner) in steps.iter().enumerate() {
+            collect(base, inner, &format!("{path}[{number}]"), (index, pool), sites);
+        }
+    }
+}
+
+fn is_pool(base: &Base<'_>, name: &str) -> bool {
+    matches!(base.scenario.components.get(name), Some(Component::Pool(_) | Component::Lock(_)))
+}
+
+fn role(base: &Base<'_>, path: &str, steps: &[Step], has_calls: bool) -> Role {
+    let (mut has_time, mut has_open_time, mut has_structure) = (false, false, false);
+    for (index, step) in steps.iter().enumerate() {
+        let path = format!("{path}[{index}]");
+        let is_open = base.is_open(&path);
+        match step {
+            _ if base.span(&path).is_some_and(|span| base.line_after(span.end).contains(PROXY_TIME)) => {}
+            Step::Work(_) | Step::Sleep(_) | Step::RecordedWork => {
+                has_time |= is_open || !matches!(step, Step::Sleep(_));
+                has_open_time |= is_open;
+            }
+            // An earlier calibration has put the service time inside a lock or a branch.
+            _ if is_open && !has_calls => {
+                walk("", std::slice::from_ref(step), &mut |_, inner| {
+                    has_open_time |= matches!(inner, Step::Work(_) | Step::Sleep(_));
+                });
+            }
+            _ => has_structure |= !is_open && is_structure(base, step),
+        }
+    }
+    match () {
+        () if has_open_time && has_structure => Role::Structured,
+        () if has_open_time => Role::Placeholder,
+        () if has_calls && !has_time && steps.iter().all(forwards) => Role::Forwarder,
+        () => Role::Fixed,
+    }
+}
+
+/// Whether a step decides on its calls in a way that traces cannot show, such as a cache or a quorum.
+fn is_structure(base: &Base<'_>, step: &Step) -> bool {
+    let (mut has_calls, mut is_special) = (false, false);
+    walk("", std::slice::from_ref(step), &mut |_, inner| {
+        has_calls |= !inner.calls().is_empty();
+        is_special |= match inner {
+            Step::Use(usage) => !is_pool(base, &usage.of),
+            Step::Call(call) => call.key != scenarios::schema::Key::Own,
+            Step::All(_) | Step::Branch(_) | Step::Balance(_) | Step::Mirror(_) | Step::Sleep(_) => false,
+            Step::Fallback { .. } | Step::FallbackOn { .. } | Step::Fail(_) | Step::Answer(_) => false,
+            _ => true,
+        };
+    });
+    has_calls && is_special
+}
+
+fn forwards(step: &Step) -> bool {
+    !matches!(step, Step::All(_) | Step::Any(_) | Step::Quorum { .. } | Step::Vote { .. } | Step::Cascade { .. })
+}

@@ -1,0 +1,73 @@
+//! Finds how many messages a consumer processes at once.
+
+use models::component::Component;
+
+use super::Subject;
+use super::overlap::Overlap;
+use crate::base::{Base, component_path, service_path};
+use crate::model::{Mark, Model};
+use crate::normalise::{Cause, Request};
+use crate::units::count;
+
+pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
+    let is_message = |request: &Request| matches!(request.source, Cause::Message(_));
+    let groups =
+        subject.groups(&|_, request| is_message(request).then_some((request.start, request.end)).into_iter().collect());
+    let queues: Vec<usize> =
+        (0..model.queues.len()).filter(|one| subject.endpoints.contains(&model.queues[*one].consumer)).collect();
+    let (overlap, name) = (Overlap::of(&groups), model.services[subject.service].name.clone());
+    let Some(first) = queues.first() else { return };
+    let is_known = |path: String| !base.is_unknown(&path);
+    let workers = base
+        .service(subject.service)
+        .and_then(|settings| settings.workers)
+        .filter(|_| is_known(format!("{}.workers", service_path(&name))));
+    let prefetch = model.queues[*first].base.as_ref().and_then(|queue| match base.scenario.components.get(queue)? {
+        Component::Queue(settings) if is_known(format!("{}.prefetch", component_path(queue))) => {
+            Some(settings.prefetch)
+        }
+        _ => None,
+    });
+    let configured =
+        workers.into_iter().chain(prefetch.filter(|prefetch| *prefetch > 0)).min().map(|limit| limit as usize);
+    let (ceiling, peak) =
+        (overlap.ceiling().filter(|_| subject.is_complete), subject.per_replica(overlap.usual_peak()));
+    let (limit, mark) = match (ceiling, configured) {
+        (Some(ceiling), _) => {
+            let evidence = format!(
+                "{} messages waited for a consumer in {}",
+                count(ceiling.handovers as f64),
+                subject.traced.files
+            );
+            (subject.per_replica(ceiling.limit), Mark::Measured(evidence))
+        }
+        (None, Some(limit)) if limit >= peak => (limit, Mark::Measured("the consumer's workers".to_owned())),
+        _ => (subject.per_replica(overlap.peak()).max(1), Mark::Guess),
+    };
+    if mark == Mark::Guess {
+        let text = format!("it processed {limit} messages per replica at once, which is assumed to be its limit");
+        model.add_unknown(&name, text, "set its `workers` and the queue's `prefetch`, or record it with a backlog");
+    }
+    if let Some(before) = configured.filter(|configured| *configured != limit) {
+        model.notes.push(format!(
+            "{name} was to process {before} messages per replica at once, but its spans show {limit}, which is used"
+        ));
+    }
+    for queue in queues {
+        if prefetch.is_none_or(|prefetch| (1..limit as u32).contains(&prefetch)) {
+            model.queues[queue].prefetch = Some((limit, mark.clone()));
+        }
+        // A worker also fetches and acknowledges each message, outside its span.
+        let time = model.endpoints[model.queues[queue].consumer].time.as_mut();
+        if let Some((time, ceiling)) = time.zip(ceiling) {
+            time.measured = time.measured.moved(1.0, time.measured.mean() + ceiling.delay);
+            time.mean = time.measured.mean();
+        }
+    }
+    let only_consumes = subject.requests.iter().all(|index| is_message(&subject.traced.requests[*index]));
+    if only_consumes && workers != Some(limit as u32) {
+        let settings = &mut model.services[subject.service].settings;
+        settings.retain(|(field, ..)| *field != "workers");
+        settings.push(("workers", limit.to_string(), mark));
+    }
+}

@@ -1,0 +1,78 @@
+//! Finds what a service's own time competes for: its cores, a lock, or nothing.
+
+use std::collections::BTreeMap;
+
+use telemetry::traces::{Protocol, StoreKind};
+
+use super::Subject;
+use super::overlap::{Group, Overlap, Serialisation, overlap_freely};
+use crate::base::Base;
+use crate::model::{Cpu, Lock, Model};
+use crate::samples::{mean, sorted};
+use crate::shape::Shape;
+use crate::units::count;
+
+pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
+    let groups = subject.groups(&|index, _| vec![subject.timelines[index].longest]);
+    let service = &model.services[subject.service];
+    let cores = service.cores.map(|cores| (cores / subject.processes as f64).ceil().max(1.0) as usize);
+    let busy = groups.iter().flatten().map(|period| period.seconds()).sum::<f64>()
+        / (subject.traced.period.end - subject.traced.period.start);
+    // The wait for a core is simulated, so it needs no lock.
+    let is_computing =
+        matches!(service.cpu, Cpu::Measured { cores, .. } if cores > 0.5 * busy) || service.cpu == Cpu::Saturating;
+    let overlap = Overlap::of(&groups);
+    let lock = (subject.is_complete && !is_computing).then(|| Serialisation::find(&groups, overlap.peak())).flatten();
+    let is_at_cores = |limit: usize| Some(limit) == cores && service.cpu == Cpu::Unknown;
+    let has_ceiling = subject.is_complete && overlap.ceiling().is_some_and(|ceiling| is_at_cores(ceiling.limit));
+    let cpu = match &lock {
+        _ if service.cpu != Cpu::Unknown => service.cpu.clone(),
+        Some(lock) if is_at_cores(lock.holders) && lock.share > 0.7 => Cpu::Saturating,
+        Some(_) => Cpu::Waiting,
+        None if has_ceiling => Cpu::Saturating,
+        None if cores.is_some_and(|cores| overlap_freely(&groups, cores)) || is_mostly_network(subject, base) => {
+            Cpu::Waiting
+        }
+        None => Cpu::Unknown,
+    };
+    if let Some(lock) = &lock {
+        remove_waits(subject, &groups, lock, model);
+    }
+    let service = &mut model.services[subject.service];
+    service.lock = lock.filter(|_| cpu != Cpu::Saturating).map(|lock| Lock {
+        holders: if subject.is_dependency { lock.holders } else { subject.per_replica(lock.holders) },
+        share: lock.share,
+        is_shared: subject.is_dependency && subject.replicas > 1,
+        evidence: format!("{} requests waited their turn in {}", count(lock.contended as f64), subject.traced.files),
+    });
+    service.cpu = cpu;
+}
+
+/// Whether a dependency is outside the system, or is a cache or broker, whose commands take microseconds of CPU time.
+fn is_mostly_network(subject: &Subject<'_>, base: &Base<'_>) -> bool {
+    let protocol = &subject.traced.operation(subject.traced.requests[subject.requests[0]].operation).protocol;
+    let has_no_cores = base.service(subject.service).is_none_or(|settings| settings.usable_cores().is_none());
+    let is_light = matches!(protocol, Protocol::Database { store: StoreKind::Cache, .. } | Protocol::Messaging { .. });
+    subject.is_dependency && (has_no_cores || is_light)
+}
+
+/// Replaces each endpoint's own time with that without the wait for the lock.
+fn remove_waits(subject: &Subject<'_>, groups: &[Group], lock: &Serialisation, model: &mut Model) {
+    let mut times: BTreeMap<u32, (Vec<f64>, Vec<f64>)> = BTreeMap::new();
+    for group in groups {
+        for (period, wait) in group.iter().zip(lock.waits(group)) {
+            let (own, index) = (subject.timelines[period.request as usize].own, period.request as usize);
+            if subject.traced.requests[index].is_ok() {
+                let (owns, waits) = times.entry(period.class).or_default();
+                owns.push((own - wait).max(0.0));
+                waits.push(wait.min(own));
+            }
+        }
+    }
+    for (endpoint, (owns, waits)) in times {
+        if let Some(time) = &mut model.endpoints[endpoint as usize].time {
+            time.measured = Shape::fit(&sorted(owns));
+            (time.mean, time.known_wait, time.is_exact) = (time.measured.mean(), time.known_wait + mean(&waits), true);
+        }
+    }
+}

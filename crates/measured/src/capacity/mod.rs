@@ -1,0 +1,135 @@
+//! Infers the capacity of each service: its workers, cores, locks, pools and consumers, and how much of its time is CPU.
+//!
+//! The configuration gives these limits. The overlap of spans bounds them, and shows those that the recording reached.
+
+mod consumers;
+mod contention;
+mod overlap;
+mod pools;
+mod processes;
+mod workers;
+
+use telemetry::ServiceName;
+use telemetry::metrics::CpuUsage;
+
+use self::overlap::{Group, Period};
+use crate::base::Base;
+use crate::model::{Body, Cpu, Model, OwnTime};
+use crate::normalise::Request;
+use crate::shape::Shape;
+use crate::structure::{Timeline, Traced};
+use crate::units::listed;
+
+/// One service, and its traced requests.
+struct Subject<'a> {
+    service: usize,
+    endpoints: &'a [usize],
+    traced: &'a Traced<'a>,
+    timelines: &'a [Timeline],
+    /// The indices of the requests that have spans of their own, or else of those that callers saw.
+    requests: Vec<usize>,
+    is_dependency: bool,
+    replicas: usize,
+    /// The number of processes that reported at the same time; 1 if the spans do not tell them apart.
+    processes: usize,
+    /// Whether every request has a trace, so that the overlap of the spans is the real one.
+    is_complete: bool,
+}
+
+impl Subject<'_> {
+    /// The periods that `of` gives for the requests, grouped by process.
+    fn groups(&self, of: &dyn Fn(usize, &Request) -> Vec<(u64, u64)>) -> Vec<Group> {
+        let periods = self.requests.iter().flat_map(|index| {
+            let request = &self.traced.requests[*index];
+            let process = if self.is_dependency { "" } else { processes::instance(self.traced, request) };
+            let (trace, class) = (request.trace, request.endpoint);
+            let period = move |(start, end): (u64, u64)| Period {
+                start,
+                end: end.max(start),
+                trace,
+                class,
+                request: *index as u32,
+            };
+            of(*index, request).into_iter().map(move |times| (process, period(times)))
+        });
+        overlap::groups(periods)
+    }
+
+    /// A count for one process as a count for one replica.
+    fn per_replica(&self, count: usize) -> usize {
+        (count * self.processes).div_ceil(self.replicas)
+    }
+}
+
+pub(crate) fn infer(traced: &Traced<'_>, timelines: &[Timeline], cpu: &[CpuUsage], base: &Base<'_>, model: &mut Model) {
+    let by_service = model.by_service();
+    add_cpu(cpu, &by_service, base, model);
+    for (service, endpoints) in by_service.iter().enumerate() {
+        let all = endpoints.iter().filter_map(|endpoint| traced.by_endpoint.get(*endpoint)).flatten().copied();
+        let has_spans = all.clone().any(|index| !traced.requests[index].is_dependency);
+        let requests: Vec<usize> = all.filter(|index| traced.requests[*index].is_dependency != has_spans).collect();
+        // Some systems report a database's spans under its own name, but from the caller's process.
+        let is_client =
+            |index: &usize| traced.operation(traced.requests[*index].operation).kind == telemetry::traces::Kind::Client;
+        let is_dependency = !has_spans || requests.iter().all(is_client);
+        let is_complete = model.sampling.unwrap_or(traced.traces.kept_share()) >= 1.0;
+        let mut subject = Subject {
+            service,
+            endpoints,
+            traced,
+            timelines,
+            requests,
+            is_dependency,
+            replicas: 1,
+            processes: 1,
+            is_complete,
+        };
+        let reported =
+            cpu.iter().find(|usage| name(usage) == model.services[service].name).and_then(|usage| usage.replicas);
+        processes::infer(&mut subject, reported, base, model);
+        let is_open = endpoints.iter().any(|endpoint| model.endpoints[*endpoint].body != Body::Fixed);
+        if is_open && !subject.requests.is_empty() {
+            workers::infer(&subject, base, model);
+            consumers::infer(&subject, base, model);
+            contention::infer(&subject, base, model);
+            pools::infer(&subject, base, model);
+        }
+    }
+    pools::remove_double_limits(base, model);
+}
+
+fn name(usage: &CpuUsage) -> &str {
+    let (ServiceName::Known(name) | ServiceName::Unknown(name)) = &usage.service;
+    name
+}
+
+/// Gives each service its measured CPU usage, and a service time to the endpoints that only this can give one.
+fn add_cpu(cpu: &[CpuUsage], by_service: &[Vec<usize>], base: &Base<'_>, model: &mut Model) {
+    let mut unused = Vec::new();
+    for usage in cpu {
+        let only = (model.services.len() == 1 && cpu.len() == 1).then_some(0);
+        let Some(service) = model.services.iter().position(|one| one.name == name(usage)).or(only) else { continue };
+        model.services[service].cpu = Cpu::Measured { cores: usage.cores, source: usage.source.clone() };
+        let endpoints = &by_service[service];
+        let is_timed = endpoints.iter().any(|index| model.endpoints[*index].time.is_some());
+        for index in endpoints.iter().filter(|_| !is_timed) {
+            let endpoint = &mut model.endpoints[*index];
+            if endpoint.base.is_some_and(|own| base.endpoints[service][own].has_open_time()) {
+                endpoint.body = if endpoint.body == Body::Fixed { Body::Kept } else { endpoint.body.clone() };
+                endpoint.time = Some(OwnTime { is_exact: true, ..OwnTime::new(Shape::constant(0.0), String::new()) });
+            }
+        }
+        if endpoints.iter().all(|index| model.endpoints[*index].body == Body::Fixed) {
+            unused.push(model.services[service].name.clone());
+        }
+    }
+    if !unused.is_empty() {
+        model.notes.push(format!(
+            "the CPU usage of {} was not used, because no service time there is a guess",
+            listed(unused)
+        ));
+    }
+    for endpoint in model.endpoints.iter_mut().filter(|endpoint| matches!(endpoint.body, Body::Forward(_))) {
+        endpoint.time = Some(OwnTime { is_exact: true, ..OwnTime::new(Shape::constant(0.0), String::new()) });
+    }
+}

@@ -1,0 +1,312 @@
+//! Finds limits on concurrency from how periods of work overlap.
+//!
+//! A limit shows in one of two ways. If the wait for it is outside the spans, their overlap stops at a ceiling, and a
+//! span begins as soon as another ends. If the wait is inside, as for a mutex, a span is longer by the time that those
+//! before it still needed.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BinaryHeap};
+
+use crate::normalise::{resolution, seconds};
+use crate::samples::{mean, median};
+
+/// A ceiling counts if random arrivals would have exceeded it this often. The chance of none is 0.03%.
+const EXCEEDED_MIN: f64 = 8.0;
+/// The periods of a group that the search for a lock uses.
+const SEARCHED_MAX: usize = 4_000;
+const HOLDERS_MAX: usize = 32;
+
+/// A period of work. Times are in nanoseconds.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Period {
+    pub(super) start: u64,
+    pub(super) end: u64,
+    pub(super) trace: u64,
+    /// The periods of one class have the same distribution of lengths.
+    pub(super) class: u32,
+    /// The request that it belongs to.
+    pub(super) request: u32,
+}
+
+/// Periods that compete for the same resource, such as those of one process, in the order of their starts.
+pub(super) type Group = Vec<Period>;
+
+impl Period {
+    pub(super) fn seconds(&self) -> f64 {
+        seconds(self.start, self.end)
+    }
+
+    /// Its end, less the overlap that inexact timestamps can cause.
+    fn certain_end(&self) -> u64 {
+        self.end - resolution(self.start).max((self.end - self.start) / 100).min((self.end - self.start) / 2)
+    }
+}
+
+pub(super) fn groups<K: Ord>(periods: impl Iterator<Item = (K, Period)>) -> Vec<Group> {
+    let mut groups: BTreeMap<K, Group> = BTreeMap::new();
+    periods.for_each(|(key, period)| groups.entry(key).or_default().push(period));
+    groups
+        .values_mut()
+        .for_each(|group| group.sort_unstable_by_key(|period| (period.start, period.end, period.request)));
+    groups.into_values().collect()
+}
+
+/// What happened while so many periods were in progress.
+#[derive(Clone, Debug, Default)]
+struct Level {
+    /// The starts that random arrivals would give, and those that there were.
+    expected: f64,
+    starts: f64,
+    /// The delays of the starts that directly followed an end, and how many of these chance would give.
+    handovers: Vec<f64>,
+    by_chance: f64,
+}
+
+/// How the periods of some groups overlap.
+pub(super) struct Overlap {
+    levels: Vec<Level>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) struct Ceiling {
+    pub(super) limit: usize,
+    /// The number of periods that began as another ended, and the usual delay between the two.
+    pub(super) handovers: usize,
+    pub(super) delay: f64,
+}
+
+impl Overlap {
+    pub(super) fn of(groups: &[Group]) -> Overlap {
+        let mut overlap = Overlap { levels: vec![Level::default()] };
+        groups.iter().filter(|group| !group.is_empty()).for_each(|group| overlap.add(group));
+        overlap
+    }
+
+    fn add(&mut self, group: &Group) {
+        // The periods of one trace are not independent arrivals.
+        let traces = group.iter().map(|period| period.trace).collect::<std::collections::BTreeSet<_>>().len();
+        let rate = traces as f64 / seconds(group[0].start, group[group.len() - 1].end).max(1e-9);
+        let soon = (0.05 * group.iter().map(Period::seconds).sum::<f64>() / group.len() as f64).max(0.004);
+        let (mut running, mut now, mut ended) = (BinaryHeap::<Reverse<(u64, u64, u64)>>::new(), group[0].start, None);
+        for period in group {
+            while let Some(&Reverse((end, real_end, trace))) =
+                running.peek().filter(|Reverse((end, ..))| *end <= period.start)
+            {
+                self.levels[running.len()].expected += rate * seconds(now, end);
+                running.pop();
+                self.levels[running.len()].by_chance += (rate * soon).min(1.0);
+                (now, ended) = (now.max(end), Some((real_end, trace)));
+            }
+            let level = &mut self.levels[running.len()];
+            (level.expected, level.starts) = (level.expected + rate * seconds(now, period.start), level.starts + 1.0);
+            let delay =
+                ended.take().filter(|(_, trace)| *trace != period.trace).map(|(end, _)| seconds(end, period.start));
+            level.handovers.extend(delay.filter(|delay| *delay <= soon));
+            now = period.start;
+            running.push(Reverse((period.certain_end(), period.end, period.trace)));
+            self.levels.resize(self.levels.len().max(running.len() + 1), Level::default());
+        }
+    }
+
+    /// The most periods in progress at once.
+    pub(super) fn peak(&self) -> usize {
+        self.levels.len() - 1
+    }
+
+    /// The most that were in progress several times, which a wrong timestamp does not explain.
+    pub(super) fn usual_peak(&self) -> usize {
+        self.levels.iter().rposition(|level| level.starts >= 5.0).map_or(self.peak().min(1), |level| level + 1)
+    }
+
+    /// The limit that the periods waited for before they began.
+    pub(super) fn ceiling(&self) -> Option<Ceiling> {
+        let all: f64 = self.levels.iter().map(|level| level.expected).sum();
+        (1..self.levels.len()).find_map(|limit| {
+            let (Level { expected, starts, .. }, below) = (&self.levels[limit], &self.levels[limit - 1]);
+            let handovers = below.handovers.len() as f64;
+            let is_kept = *expected >= EXCEEDED_MIN && *starts <= 0.05 * expected;
+            let have_waited = handovers >= 0.4 * expected && handovers > below.by_chance + 4.0 * below.by_chance.sqrt();
+            // A fixed number of clients without pauses stays at its number all the time.
+            let is_closed_loop = *expected > 0.85 * all;
+            let ceiling =
+                || Ceiling { limit, handovers: below.handovers.len(), delay: median(below.handovers.clone()) };
+            (is_kept && have_waited && !is_closed_loop).then(ceiling)
+        })
+    }
+}
+
+/// A lock that periods wait for after they have begun.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Serialisation {
+    pub(super) holders: usize,
+    /// The part of a period's own length for which it holds the lock.
+    pub(super) share: f64,
+    /// The number of periods that waited.
+    pub(super) contended: usize,
+}
+
+impl Serialisation {
+    /// The wait of each period of a group, if the lock is granted in the order of arrival.
+    pub(super) fn waits(&self, group: &[Period]) -> Vec<f64> {
+        let mut releases: BinaryHeap<Reverse<u64>> = vec![Reverse(0); self.holders].into();
+        let wait = |period: &Period| {
+            let granted = releases.pop().map_or(0, |release| release.0).max(period.start);
+            releases.push(Reverse(granted + (self.share * period.end.saturating_sub(granted) as f64) as u64));
+            seconds(period.start, granted)
+        };
+        group.iter().map(wait).collect()
+    }
+
+    /// The lock that explains the most of the variance of the lengths, if the periods that it makes wait are otherwise
+    /// like the rest.
+    pub(super) fn find(groups: &[Group], peak: usize) -> Option<Serialisation> {
+        let each = (SEARCHED_MAX / groups.len().max(1)).max(200);
+        let groups: Vec<&[Period]> = groups.iter().take(50).map(|group| &group[..group.len().min(each)]).collect();
+        let periods: Vec<Period> = groups.concat();
+        let lengths: Vec<f64> = periods.iter().map(Period::seconds).collect();
+        let unexplained = squares(&periods, &lengths);
+        let mut best: Option<(f64, Serialisation, Vec<f64>)> = None;
+        for holders in 1..peak.min(HOLDERS_MAX + 1) {
+            for share in [1.0, 0.8, 0.6, 0.45, 0.3, 0.2] {
+                let lock = Serialisation { holders, share, contended: 0 };
+                let waits: Vec<f64> = groups.iter().flat_map(|group| lock.waits(group)).collect();
+                let own: Vec<f64> = lengths.iter().zip(&waits).map(|(length, wait)| length - wait).collect();
+                let left = squares(&periods, &own);
+                if left < best.as_ref().map_or(unexplained, |best| best.0) {
+                    best = Some((left, lock, waits));
+                }
+            }
+        }
+        let (left, lock, waits) = best?;
+        let is_significant = (unexplained - left) * periods.len() as f64 > 30.0 * left;
+        let time: f64 = groups.iter().filter_map(|group| Some(seconds(group.first()?.start, group.last()?.end))).sum();
+        let utilisation =
+            lock.share * (lengths.iter().sum::<f64>() - waits.iter().sum::<f64>()) / time / lock.holders as f64;
+        let contended = contended(&periods, &waits).filter(|_| is_significant && utilisation > 0.05)?;
+        Some(Serialisation { contended, ..lock })
+    }
+}
+
+/// The mean of the values of each class.
+fn class_means<'a>(pairs: impl Iterator<Item = (&'a Period, f64)>) -> BTreeMap<u32, f64> {
+    let mut sums: BTreeMap<u32, (f64, f64)> = BTreeMap::new();
+    for (period, value) in pairs {
+        let sum = sums.entry(period.class).or_default();
+        *sum = (sum.0 + value, sum.1 + 1.0);
+    }
+    sums.into_iter().map(|(class, (sum, count))| (class, (sum / count).max(1e-9))).collect()
+}
+
+/// The sum of the squared differences from the means of the classes.
+fn squares(periods: &[Period], values: &[f64]) -> f64 {
+    let means = class_means(periods.iter().zip(values.iter().copied()));
+    periods
+        .iter()
+        .zip(values)
+        .map(|(period, value)| (value - means[&period.class]) * (value - means[&period.class]))
+        .sum()
+}
+
+/// The number of periods with a clear wait, if without it they are as long as those that did not wait.
+fn contended(periods: &[Period], waits: &[f64]) -> Option<usize> {
+    let free =
+        || periods.iter().zip(waits).filter(|(_, wait)| **wait == 0.0).map(|(period, _)| (period, period.seconds()));
+    let usual = class_means(free());
+    let relative = |period: &Period, value: f64| Some(value / usual.get(&period.class)?);
+    let waited =
+        periods.iter().zip(waits).filter(|(period, wait)| relative(period, **wait).is_some_and(|wait| wait > 0.1));
+    let own: Vec<f64> = waited.filter_map(|(period, wait)| relative(period, period.seconds() - wait)).collect();
+    let impossible = own.iter().filter(|own| **own < -0.02).count();
+    let typical = median(free().filter_map(|(period, length)| relative(period, length)).collect());
+    let (count, tolerance) = (own.len(), 0.15 + 1.0 / (own.len() as f64).sqrt());
+    let is_alike = (median(own) / typical - 1.0).abs() < tolerance;
+    (count >= 10 && 30 * impossible <= count && is_alike).then_some(count)
+}
+
+/// Whether periods that begin while `cores` others are in progress take no longer than the rest, so that they do not
+/// compete for these cores.
+pub(super) fn overlap_freely(groups: &[Group], cores: usize) -> bool {
+    let (mut crowded, mut free) = (Vec::new(), Vec::new());
+    for group in groups {
+        let mut running = BinaryHeap::new();
+        for period in group {
+            while running.peek().is_some_and(|Reverse(end)| *end <= period.start) {
+                running.pop();
+            }
+            if running.len() >= cores { &mut crowded } else { &mut free }.push((period, period.seconds()));
+            running.push(Reverse(period.certain_end()));
+        }
+    }
+    let usual = class_means(free.iter().copied());
+    let ratios: Vec<f64> =
+        crowded.iter().filter_map(|(period, length)| Some(length / usual.get(&period.class)?)).collect();
+    // Sharing the cores with one more would add about half of this much.
+    ratios.len() >= 15 && mean(&ratios) < 1.0 + 0.25 / cores as f64
+}
+
+#[cfg(test)]
+mod tests {
+    use sim_core::rng::mix;
+
+    use super::*;
+
+    /// 2,000 random arrivals of 100 ms on average at `rate`, served by so many servers. The wait is inside the periods or
+    /// before them.
+    fn queue(rate: f64, servers: usize, is_inside: bool) -> Vec<Group> {
+        let uniform = |index: u64| (mix(index) >> 11) as f64 / (1_u64 << 53) as f64;
+        let (mut now, mut free) = (1_000_000_007_u64, vec![0; servers]);
+        let period = |index: u64| {
+            now += (-libm::log(1.0 - uniform(2 * index)) / rate * 1e9) as u64;
+            free.sort_unstable();
+            let granted = now.max(free[0]);
+            free[0] = granted + (5e7 + 1e8 * uniform(2 * index + 1)) as u64;
+            let start = if is_inside { now } else { granted };
+            ((), Period { start, end: free[0], trace: index, class: 0, request: index as u32 })
+        };
+        groups((0..2_000).map(period))
+    }
+
+    fn lock(groups: &[Group]) -> Option<(usize, f64)> {
+        Serialisation::find(groups, Overlap::of(groups).peak()).map(|lock| (lock.holders, lock.share))
+    }
+
+    #[test]
+    fn a_ceiling_is_found_at_a_third_of_the_capacity() {
+        for servers in [1, 2, 4] {
+            let ceiling = Overlap::of(&queue(3.3 * servers as f64, servers, false)).ceiling();
+            assert_eq!(ceiling.map(|ceiling| ceiling.limit), Some(servers));
+        }
+    }
+
+    #[test]
+    fn a_wait_inside_the_spans_is_found() {
+        for servers in [1, 2, 4] {
+            assert_eq!(lock(&queue(4.0 * servers as f64, servers, true)), Some((servers, 1.0)));
+        }
+    }
+
+    #[test]
+    fn work_without_a_limit_shows_none() {
+        for rate in [1.0, 10.0, 100.0] {
+            let groups = queue(rate, 100, true);
+            assert_eq!((Overlap::of(&groups).ceiling(), lock(&groups)), (None, None), "{rate}");
+            assert!(overlap_freely(&groups, 1));
+        }
+        assert!(!overlap_freely(&queue(4.0, 1, true), 1));
+    }
+
+    #[test]
+    fn a_load_generator_is_not_a_limit() {
+        let spaced = |length: u64| {
+            let period = |index: u64| Period {
+                start: index * 100_000_007,
+                end: index * 100_000_007 + length,
+                trace: index,
+                class: 0,
+                request: 0,
+            };
+            Overlap::of(&groups((0..1_000).map(|index| ((), period(index))))).ceiling()
+        };
+        assert_eq!([spaced(50_000_000), spaced(99_000_000)], [None, None]);
+    }
+}

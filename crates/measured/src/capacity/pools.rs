@@ -1,0 +1,90 @@
+//! Finds the size of a service's connection pools from the overlap of its held connections.
+
+use std::collections::BTreeSet;
+
+use models::component::Component;
+
+use super::Subject;
+use super::overlap::Overlap;
+use crate::base::{Base, component_path};
+use crate::model::{Mark, Model, Pool};
+use crate::units::count;
+
+/// The pool of the base scenario through which one service calls another: its name, its size, and whether that is known.
+fn configured<'a>(base: &Base<'a>, (caller, callee): (usize, usize)) -> Option<(&'a str, usize, bool)> {
+    let mut sites = base.endpoints_of(caller).iter().flat_map(|endpoint| &endpoint.sites);
+    let name = sites.find_map(|site| site.pool.filter(|_| site.service == callee))?;
+    let (field, size) = match base.scenario.components.get(name)? {
+        Component::Pool(pool) => ("max", pool.max as usize),
+        Component::Lock(lock) => ("holders", lock.holders),
+        _ => return None,
+    };
+    let path = format!("{}.{field}", component_path(name));
+    Some((name, size, base.span(&path).is_none() || !base.is_unknown(&path)))
+}
+
+pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
+    let timelines = || subject.requests.iter().map(|index| &subject.timelines[*index]);
+    let databases: BTreeSet<usize> = timelines().flat_map(|timeline| &timeline.holds).map(|hold| hold.0).collect();
+    let callees: Vec<usize> = model.links.keys().filter(|link| link.0 == subject.service).map(|link| link.1).collect();
+    for callee in callees {
+        let (link, caller) = ((subject.service, callee), model.services[subject.service].name.clone());
+        let configured = configured(base, link);
+        let name = configured
+            .map_or_else(|| format!("{caller}-{}-pool", model.services[callee].name), |pool| pool.0.to_owned());
+        let holds = |index: usize| subject.timelines[index].holds.iter().filter(move |hold| hold.0 == callee);
+        let overlap = Overlap::of(&subject.groups(&|index, _| holds(index).map(|hold| (hold.1, hold.2)).collect()));
+        let peak = subject.per_replica(overlap.peak());
+        // A pool that is as large as the number of workers never limits them.
+        let workers = base.service(subject.service).and_then(|settings| settings.workers);
+        let ceiling = overlap
+            .ceiling()
+            .filter(|ceiling| subject.is_complete && workers != Some(subject.per_replica(ceiling.limit) as u32));
+        let size = match (ceiling, configured) {
+            (Some(ceiling), _)
+                if configured.is_none_or(|pool| !pool.2 || pool.1 != subject.per_replica(ceiling.limit)) =>
+            {
+                let evidence = format!(
+                    "{} requests waited for a connection in {}",
+                    count(ceiling.handovers as f64),
+                    subject.traced.files
+                );
+                Some((subject.per_replica(ceiling.limit), Mark::Measured(evidence)))
+            }
+            (None, Some((_, size, false))) if size < peak => Some((peak, Mark::Guess)),
+            _ => None,
+        };
+        if let (Some((_, before, true)), Some((size, _))) = (configured, &size) {
+            model.notes.push(format!(
+                "{name} had {before} connections per replica, but the traces show {size}, which are used"
+            ));
+        }
+        if databases.contains(&callee) && ceiling.is_none() && configured.is_none_or(|pool| !pool.2) {
+            let assumed = configured.map_or("no limit is".to_owned(), |pool| format!("{} are", pool.1.max(peak)));
+            let limit = format!(
+                "the size of its pool for {} is unknown; the traces show {peak} connections per replica, and {assumed} assumed",
+                model.services[callee].name
+            );
+            model.add_unknown(&caller, limit, "add the pool's size to its environment, or set `max` of a `Pool`");
+        }
+        if configured.is_some() || size.is_some() {
+            if databases.contains(&callee) && timelines().any(|timeline| timeline.has_parallel_queries) {
+                let limit = "the parallel queries of a request are modelled as holding one connection".to_owned();
+                model.add_unknown(&name, limit, "divide its `max` by their number");
+            }
+            model.links.entry(link).or_default().pool = Some(Pool { name, size });
+        }
+    }
+}
+
+/// Removes the lock of a database whose callers' pools have as many connections: the wait for them is inside their spans.
+pub(super) fn remove_double_limits(base: &Base<'_>, model: &mut Model) {
+    for callee in 0..model.services.len() {
+        let connections = |link: &(usize, usize)| {
+            let (_, size, is_known) = configured(base, *link)?;
+            is_known.then_some(size * base.service(link.0)?.replica_count() as usize)
+        };
+        let total: Option<usize> = model.links.keys().filter(|link| link.1 == callee).map(connections).sum();
+        model.services[callee].lock.take_if(|lock| Some(lock.holders) == total);
+    }
+}

@@ -1,0 +1,96 @@
+//! Counts the processes of a service, and takes its cores from their runtime if the configuration does not give them.
+
+use std::collections::BTreeMap;
+
+use super::Subject;
+use crate::base::{Base, service_path};
+use crate::model::{Mark, Model};
+use crate::normalise::Request;
+use crate::structure::Traced;
+
+/// The instrumentations of Python's asynchronous servers.
+const ASYNC_SCOPES: [&str; 6] = ["asgi", "fastapi", "starlette", "aiohttp", "tornado", "aio_pika"];
+
+/// What tells the process of a request from the others of its service.
+pub(super) fn instance<'a>(traced: &Traced<'a>, request: &Request) -> &'a str {
+    let process = &traced.traces.processes()[request.process as usize];
+    if process.instance.is_empty() { &process.replica } else { &process.instance }
+}
+
+/// `reported` is the number of replicas that have CPU metrics.
+pub(super) fn infer(subject: &mut Subject<'_>, reported: Option<f64>, base: &Base<'_>, model: &mut Model) {
+    let (settings, traced) = (base.service(subject.service), subject.traced);
+    let has_spans = !subject.is_dependency && !subject.requests.is_empty();
+    let mut pods = 1;
+    if has_spans {
+        subject.processes = concurrent(subject, &|request| instance(traced, request));
+        pods = concurrent(subject, &|request| &traced.traces.processes()[request.process as usize].replica);
+    }
+    let seen = reported.map_or(pods, |replicas| replicas.round() as usize).max(1);
+    let service = &mut model.services[subject.service];
+    let source = || Mark::Measured("the processes that reported".to_owned());
+    subject.replicas = match settings {
+        None => {
+            if pods > 1 || reported.is_some() {
+                seen
+            } else {
+                subject.processes
+            }
+        }
+        Some(settings) => settings.replica_count().max(1) as usize,
+    };
+    match settings {
+        None if subject.replicas > 1 => service.settings.push(("replicas", subject.replicas.to_string(), source())),
+        Some(settings) if seen != subject.replicas && (seen > 1 || reported.is_some()) => {
+            let is_scaled = base.scenario.is_scaled(settings);
+            let advice =
+                if is_scaled { "its autoscaler decides" } else { "if that is right, set `replicas` and import again" };
+            let (name, replicas) = (&service.name, subject.replicas);
+            model.notes.push(format!("{name} has {replicas} replicas in the scenario, but {seen} reported; {advice}"));
+            subject.replicas = if is_scaled { seen.max(replicas) } else { replicas };
+        }
+        _ => {}
+    }
+    let service = &mut model.services[subject.service];
+    service.is_event_loop = settings.is_some_and(|settings| settings.event_loop);
+    let limit = settings.and_then(|settings| settings.pod.cpu_limit).map(|limit| limit.as_milli() as f64 / 1e3);
+    let mut cores = settings.and_then(|settings| settings.usable_cores());
+    let path = service_path(&service.name);
+    let is_unknown = settings.is_none()
+        || base.span(&format!("{path}.workers")).is_some() && base.is_unknown(&format!("{path}.workers"));
+    if let Some((runtime, is_event_loop)) = single_threaded(subject).filter(|_| has_spans && is_unknown) {
+        let (each, mark) = (subject.per_replica(1), Mark::Measured(format!("each {runtime} process uses one core")));
+        service.settings.push(("cores", each.to_string(), mark.clone()));
+        if is_event_loop {
+            service
+                .settings
+                .extend([("workers", "None".to_owned(), mark.clone()), ("event_loop", "true".to_owned(), mark)]);
+        }
+        service.is_event_loop = is_event_loop;
+        cores = Some(limit.map_or(each as f64, |limit| limit.min(each as f64)));
+    }
+    service.cores = cores.map(|cores| cores * subject.replicas as f64);
+}
+
+/// The most of the processes or replicas that `key` names that were alive at once.
+fn concurrent<'a>(subject: &Subject<'a>, key: &dyn Fn(&Request) -> &'a str) -> usize {
+    let mut lives: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
+    for request in subject.requests.iter().map(|index| &subject.traced.requests[*index]) {
+        let life = lives.entry(key(request)).or_insert((request.start, request.end));
+        *life = (life.0.min(request.start), life.1.max(request.end));
+    }
+    let alive = |at: u64| lives.values().filter(|(start, end)| (*start..=*end).contains(&at)).count();
+    lives.values().take(2_000).map(|(start, _)| alive(*start)).max().unwrap_or(1)
+}
+
+/// The runtime of a service that runs on one core per process, and whether it is an event loop.
+fn single_threaded(subject: &Subject<'_>) -> Option<(&'static str, bool)> {
+    let request = &subject.traced.requests[*subject.requests.first()?];
+    let scope = &subject.traced.operation(request.operation).scope;
+    match subject.traced.traces.processes()[request.process as usize].language.as_str() {
+        "nodejs" => Some(("Node.js", true)),
+        "python" => Some(("Python", ASYNC_SCOPES.iter().any(|name| scope.contains(name)))),
+        "ruby" => Some(("Ruby", false)),
+        _ => None,
+    }
+}

@@ -1,0 +1,74 @@
+//! Bounds the workers of a service by the overlap of its server spans.
+
+use super::Subject;
+use super::overlap::Overlap;
+use crate::base::{Base, service_path};
+use crate::model::{Cpu, Mark, Model};
+use crate::normalise::Cause;
+use crate::units::count;
+
+pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
+    let is_served = |request: &crate::normalise::Request| !matches!(request.source, Cause::Message(_));
+    let groups =
+        subject.groups(&|_, request| is_served(request).then_some((request.start, request.end)).into_iter().collect());
+    if groups.is_empty() || subject.is_dependency {
+        return;
+    }
+    let (overlap, service) = (Overlap::of(&groups), &mut model.services[subject.service]);
+    let (name, files) = (service.name.clone(), subject.traced.files);
+    let settings = base.service(subject.service);
+    let has_runtime = service.settings.iter().any(|(field, ..)| *field == "workers");
+    let configured =
+        settings.and_then(|settings| settings.workers).filter(|_| !has_runtime).map(|workers| workers as usize);
+    let is_guess = !has_runtime && (settings.is_none() || base.is_unknown(&format!("{}.workers", service_path(&name))));
+    let ceiling = overlap.ceiling().filter(|_| subject.is_complete);
+    let (workers, mark) = match ceiling {
+        // Without calls, the spans of an event loop that computes never overlap.
+        Some(ceiling)
+            if service.is_event_loop
+                && ceiling.limit == 1
+                && subject.processes <= subject.replicas.max(service.cores.unwrap_or(1.0) as usize) =>
+        {
+            if service.cpu == Cpu::Unknown {
+                service.cpu = Cpu::Saturating;
+            }
+            return;
+        }
+        Some(ceiling) => {
+            let evidence = format!("{} requests waited for a worker in {files}", count(ceiling.handovers as f64));
+            (subject.per_replica(ceiling.limit), Mark::Measured(evidence))
+        }
+        None => {
+            // Processes do not all reach their peaks together, but each has its own workers.
+            let least = subject.per_replica(overlap.usual_peak());
+            if configured.is_none_or(|workers| workers >= least) {
+                if is_guess {
+                    let assumed =
+                        configured.map_or("none is".to_owned(), |workers| format!("{workers} per replica are"));
+                    let limit = format!(
+                        "its limit on concurrent requests is unknown; the traces show {} per replica, and {assumed} assumed",
+                        subject.per_replica(overlap.peak())
+                    );
+                    model.add_unknown(&name, limit, "set `workers`, or record it at a higher load");
+                }
+                return;
+            }
+            (subject.per_replica(overlap.peak()), Mark::Guess)
+        }
+    };
+    if configured == Some(workers) && !is_guess {
+        return;
+    }
+    service.settings.retain(|(field, ..)| *field != "workers");
+    service.settings.push(("workers", workers.to_string(), mark.clone()));
+    if mark == Mark::Guess {
+        let limit = format!("it handled {workers} requests per replica at once, which is assumed to be its limit");
+        model.add_unknown(&name, limit, "set `workers`, or record it at a higher load");
+    }
+    if !is_guess {
+        let before = configured.map_or("no limit on".to_owned(), |workers| workers.to_string());
+        model
+            .notes
+            .push(format!("{name} had {before} workers per replica, but its spans show {workers}, which are used"));
+    }
+}

@@ -1,0 +1,84 @@
+//! Decides how much of each endpoint's time is CPU time.
+//!
+//! Measured CPU usage is divided among a service's endpoints in proportion to their own times. What is left over is
+//! spent around the spans, and is the same for every request.
+
+use crate::model::{Body, Cpu, Model};
+
+/// The CPU utilisation up to which own time without any evidence counts as CPU time. The recording was calm.
+const UTILISATION_MAX: f64 = 0.5;
+/// The CPU time of a request that mostly waits, in seconds, and the same as a part of its time.
+const WAITING: (f64, f64) = (5e-4, 0.1);
+/// By how much the CPU time of a request can exceed the time that it was seen to take, for exporting spans and collecting
+/// garbage. More is taken to be background work.
+const UNSEEN: f64 = 0.25;
+
+/// Sets the CPU time of each endpoint, given their rates. Returns the largest relative change.
+pub(super) fn allocate(model: &mut Model, rates: &[f64], is_loaded: bool) -> f64 {
+    let mut change: f64 = 0.0;
+    for (service, endpoints) in model.by_service().into_iter().enumerate() {
+        let timed: Vec<usize> = endpoints.into_iter().filter(|index| model.endpoints[*index].time.is_some()).collect();
+        let times: Vec<f64> = timed.iter().map(|index| own_time(model, *index)).collect();
+        let sum = |values: &mut dyn Iterator<Item = f64>| {
+            values.zip(&timed).map(|(value, index)| value * rates[*index]).sum::<f64>()
+        };
+        let (busy, rate) = (sum(&mut times.iter().copied()), sum(&mut std::iter::repeat(1.0)));
+        let unknown = model.services[service]
+            .cores
+            .filter(|_| is_loaded)
+            .map_or(1.0, |cores| (UTILISATION_MAX * cores / busy).min(1.0));
+        let cpu = |(index, own): (&usize, &f64)| match model.services[service].cpu {
+            Cpu::Measured { cores, .. } if is_loaded && rate > 0.0 => match cores < busy {
+                true => own * cores / busy,
+                false => own + ((cores - busy) / rate).min(room(model, *index, *own)),
+            },
+            Cpu::Saturating => *own,
+            Cpu::Waiting if model.services[service].cores.is_none() => 0.0,
+            Cpu::Waiting => WAITING.0.min(WAITING.1 * own),
+            Cpu::Measured { .. } | Cpu::Unknown => own * unknown,
+        };
+        let cpu: Vec<f64> = timed.iter().zip(&times).map(cpu).collect();
+        model.services[service].used_cores = sum(&mut cpu.iter().copied());
+        for (index, cpu) in timed.iter().zip(cpu) {
+            let Some(time) = &mut model.endpoints[*index].time else { continue };
+            // The rates of a run vary by chance.
+            if (cpu - time.cpu).abs() > 0.004 * time.cpu {
+                change = change.max((cpu - time.cpu).abs() / cpu.max(2e-3) / 2.0);
+                time.cpu = cpu;
+            }
+        }
+    }
+    change
+}
+
+/// The time of a request that can be CPU time.
+fn own_time(model: &Model, endpoint: usize) -> f64 {
+    let is_event_loop = model.services[model.endpoints[endpoint].service].is_event_loop;
+    let time =
+        model.endpoints[endpoint].time.as_ref().map_or(0.0, |time| match is_event_loop && !time.is_whole_latency {
+            true => time.measured.mean(),
+            false => time.mean,
+        });
+    time + model.held_time(endpoint)
+}
+
+/// The CPU time that a request can have outside its own time.
+fn room(model: &Model, index: usize, own: f64) -> f64 {
+    let endpoint = &model.endpoints[index];
+    let transit = |index: usize| model.endpoints[index].transit.measured.unwrap_or(0.0);
+    match &endpoint.time {
+        // Nothing else is known about its time.
+        Some(time)
+            if time.source.is_empty()
+                && (endpoint.body == Body::Kept || model.sum_over_calls(index, &transit) == 0.0) =>
+        {
+            f64::MAX
+        }
+        // A client library's work is inside the span of its call.
+        _ => {
+            UNSEEN * own
+                + endpoint.transit.measured.unwrap_or(1e-3)
+                + model.sum_over_calls(index, &|callee| transit(callee).max(1e-3))
+        }
+    }
+}

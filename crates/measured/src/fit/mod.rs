@@ -1,0 +1,105 @@
+//! Removes the queueing from measured times, and divides them into CPU time and waiting.
+//!
+//! The scenario is run at the recorded rates. Whatever waiting the run adds to an endpoint was also in its measurement,
+//! so it is taken off, and the run is repeated until nothing changes. Without a known rate, the queueing stays.
+
+mod cpu;
+mod simulate;
+mod times;
+
+use std::path::Path;
+
+use scenarios::text::{Diagnostics, Source};
+
+pub(crate) use self::simulate::{Simulated, Simulation, simulate};
+use crate::base::Base;
+use crate::model::{Body, Model};
+use crate::write;
+
+const RUNS_MAX: usize = 14;
+/// A run that changes no value by more than this is the last.
+const TOLERANCE: f64 = 0.005;
+/// A run whose endpoints take this many times their measured time is saturated.
+const SATURATED_FACTOR: f64 = 0.6;
+
+/// Fits the model. Returns its scenario and the last run, which is `None` if the recorded load saturates it.
+pub(crate) fn fit(
+    base: &Base<'_>,
+    model: &mut Model,
+    folder: &Path,
+    on_run: &dyn Fn(),
+) -> Result<(scenarios::Loaded, Option<Simulation>), Diagnostics> {
+    let is_loaded = model.workloads.iter().any(|workload| workload.profile.is_some());
+    let mut steps = vec![times::Step::default(); model.endpoints.len()];
+    let rates: Vec<f64> = model.endpoints.iter().map(|endpoint| endpoint.observed.rate.unwrap_or(0.0)).collect();
+    cpu::allocate(model, &rates, is_loaded);
+    for run in 1.. {
+        let source = Source::new(base.source.name(), write::scenario(base, model, None));
+        let loaded = scenarios::parse(&source, folder)?;
+        let simulation = simulate(&loaded, model);
+        on_run();
+        let before = model.clone();
+        let change = match &simulation {
+            Some(simulation) => adjust(model, simulation, &mut steps, is_loaded),
+            None => shorten(model),
+        };
+        if change < TOLERANCE || run == RUNS_MAX {
+            // The scenario is the one that was run.
+            let used: Vec<f64> = model.services.iter().map(|service| service.used_cores).collect();
+            *model = before;
+            model.services.iter_mut().zip(used).for_each(|(service, used)| service.used_cores = used);
+            return Ok((loaded, simulation));
+        }
+    }
+    unreachable!("the last run returns")
+}
+
+/// Moves the model towards the measurements, and returns the largest relative change.
+fn adjust(model: &mut Model, simulation: &Simulation, steps: &mut [times::Step], is_loaded: bool) -> f64 {
+    let runs: Vec<Option<&Simulated>> =
+        (0..model.endpoints.len()).map(|one| simulation.endpoints.get(&model.reference(one))).collect();
+    let rates: Vec<f64> = runs.iter().map(|run| run.map_or(0.0, |run| run.attempts / simulation.seconds)).collect();
+    let mut change = times::adjust(model, &runs, steps, is_loaded);
+    change = change.max(adjust_failures(model, &runs));
+    if is_loaded {
+        change = change.max(adjust_calls(model, &rates));
+    }
+    change.max(cpu::allocate(model, &rates, is_loaded))
+}
+
+/// Shortens the times that include queueing, after a run that could not finish.
+fn shorten(model: &mut Model) -> f64 {
+    let times = model.endpoints.iter_mut().filter_map(|endpoint| endpoint.time.as_mut()).filter(|time| !time.is_exact);
+    times.map(|time| (time.mean, time.cpu) = (time.mean * SATURATED_FACTOR, time.cpu * SATURATED_FACTOR)).count() as f64
+}
+
+/// Without traces, an endpoint's own failures are those that its calls do not cause.
+fn adjust_failures(model: &mut Model, runs: &[Option<&Simulated>]) -> f64 {
+    let mut change: f64 = 0.0;
+    for (endpoint, run) in model.endpoints.iter_mut().zip(runs).filter(|(endpoint, _)| endpoint.body == Body::Kept) {
+        let (Some(failure), Some(run), Some(measured)) = (&mut endpoint.failure, run, endpoint.observed.failed) else {
+            continue;
+        };
+        let excess = run.failed / run.attempts - measured;
+        if excess.abs() > 2.5 * (measured * (1.0 - measured) / run.attempts).sqrt() {
+            let share = (failure.share - excess).clamp(0.0, measured);
+            (change, failure.share) = (change.max((share - failure.share).abs()), share);
+        }
+    }
+    change
+}
+
+/// Without traces, the rates of the services show how often they are called.
+fn adjust_calls(model: &mut Model, rates: &[f64]) -> f64 {
+    let mut change: f64 = 0.0;
+    for service in model.services.iter_mut().enumerate() {
+        let Some((measured, factor)) = service.1.counted_rate.zip(service.1.call_factor.as_mut()) else { continue };
+        let endpoints = model.endpoints.iter().zip(rates).filter(|(endpoint, _)| endpoint.service == service.0);
+        let ratio = measured / endpoints.map(|(_, rate)| rate).sum::<f64>();
+        if ratio.is_finite() && (ratio - 1.0).abs() > 0.05 {
+            let next = (*factor * ratio).clamp(0.001, 50.0);
+            (change, *factor) = (change.max((next / *factor - 1.0).abs()), next);
+        }
+    }
+    change
+}

@@ -1,0 +1,242 @@
+//! Runs a scenario at the recorded rates, and measures each endpoint as the telemetry does.
+//!
+//! The run has a compressed or stretched timeline, so that a long recording stays cheap and a short one still gives tail
+//! latencies. Faults, operator actions, releases and monitoring are off.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::AtomicBool;
+
+use models::requests::call::CallId;
+use models::requests::plan::EndpointId;
+use models::requests::workload::WorkloadId;
+use models::service::ServiceId;
+use models::traffic::{Arrivals, Deterministic, Profile};
+use models::world::{Fact, World};
+use scenarios::Loaded;
+use scenarios::layout::Layout;
+use scenarios::run::observe;
+use scenarios::schema::Scenario;
+use sim_core::sim::Observer;
+use sim_core::stats::Histogram;
+use sim_core::{Rate, SimDuration, Time};
+
+use crate::model::{Body, Model, Workload};
+
+/// The clients' requests in a run, and in one that an autoscaler must follow in real time.
+const REQUESTS: f64 = 30_000.0;
+const REQUESTS_MAX: f64 = 500_000.0;
+/// The simulated time of a run, and of one with an autoscaler, whose idle time costs more.
+const SECONDS_MAX: f64 = 86_400.0;
+const SCALED_SECONDS_MAX: f64 = 7_200.0;
+
+/// The results of a run.
+#[derive(Debug, Default)]
+pub(crate) struct Simulation {
+    pub(crate) seconds: f64,
+    /// By "service/endpoint", and by the name of a workload.
+    pub(crate) endpoints: BTreeMap<String, Simulated>,
+    pub(crate) workloads: BTreeMap<String, Simulated>,
+}
+
+/// The attempts to one endpoint, or the requests of one workload.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Simulated {
+    pub(crate) attempts: f64,
+    pub(crate) failed: f64,
+    /// Of the successful ones, with and without the wait for a worker.
+    pub(crate) latency: Histogram,
+    pub(crate) after_queue: Histogram,
+    /// The wait for a worker, and the time after it outside calls, of the calls that succeeded at once.
+    pub(crate) queued: Moments,
+    pub(crate) own: Moments,
+    /// The number of calls that they made to each endpoint.
+    pub(crate) calls: BTreeMap<String, f64>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Moments {
+    pub(crate) count: f64,
+    sum: f64,
+    squares: f64,
+}
+
+impl Moments {
+    fn add(&mut self, nanoseconds: u64) {
+        let seconds = nanoseconds as f64 / 1e9;
+        *self = Moments { count: self.count + 1.0, sum: self.sum + seconds, squares: self.squares + seconds * seconds };
+    }
+
+    pub(crate) fn mean(&self) -> f64 {
+        self.sum / self.count.max(1.0)
+    }
+
+    pub(crate) fn variance(&self) -> f64 {
+        (self.squares / self.count.max(1.0) - self.mean() * self.mean()).max(0.0)
+    }
+}
+
+impl Simulated {
+    fn add(&mut self, attempts: u32, is_served: bool, latency: u64, queued: u64) {
+        self.attempts += f64::from(attempts);
+        self.failed += f64::from(attempts - u32::from(is_served));
+        if is_served {
+            self.latency.record(latency);
+            self.after_queue.record(latency.saturating_sub(queued));
+        }
+    }
+}
+
+/// A call in flight. Times are in nanoseconds.
+#[derive(Clone, Debug, Default)]
+struct Open {
+    number: u64,
+    /// The parent, with its number, since its ID can be reused.
+    parent: Option<(CallId, u64)>,
+    attempts: u32,
+    sent: u64,
+    queued: u64,
+    /// For a proxy, the wait for a worker of the service behind it.
+    queued_behind: Option<u64>,
+    children: u32,
+    waiting_since: u64,
+    waited: u64,
+    callees: Vec<usize>,
+}
+
+struct Watch<'a> {
+    layout: Layout<'a>,
+    proxies: BTreeSet<ServiceId>,
+    open: BTreeMap<CallId, Open>,
+    /// The index of each endpoint in `endpoints`.
+    indices: BTreeMap<(ServiceId, EndpointId), usize>,
+    endpoints: Vec<(String, Simulated, BTreeMap<usize, f64>)>,
+    workloads: BTreeMap<WorkloadId, Simulated>,
+}
+
+impl Observer<World> for Watch<'_> {
+    fn fact(&mut self, now: Time, fact: &Fact) {
+        let now = now.as_nanos();
+        match *fact {
+            Fact::Called { call, parent, number, .. } => {
+                let parent = parent.and_then(|id| {
+                    let parent = self.open.get_mut(&id)?;
+                    parent.waiting_since = if parent.children == 0 { now } else { parent.waiting_since };
+                    parent.children += 1;
+                    Some((id, parent.number))
+                });
+                self.open.insert(call, Open { number, parent, sent: now, ..Open::default() });
+            }
+            Fact::Sent { call, .. } => {
+                if let Some(open) = self.open.get_mut(&call) {
+                    // The wait of the first attempt for a connection or a proxy is part of its latency.
+                    (open.sent, open.attempts) = (if open.attempts == 0 { open.sent } else { now }, open.attempts + 1);
+                }
+            }
+            Fact::Started { call, waited, .. } => {
+                if let Some(open) = self.open.get_mut(&call) {
+                    open.queued = waited.as_nanos();
+                }
+            }
+            Fact::Returned { service, endpoint, outcome, latency, call, customer, .. } => {
+                let Some(mut open) = self.open.remove(&call) else { return };
+                open.queued_behind = open.queued_behind.filter(|_| self.proxies.contains(&service));
+                let index = *self.indices.entry((service, endpoint)).or_insert_with(|| {
+                    self.endpoints.push((
+                        self.layout.endpoint_name(service, endpoint),
+                        Simulated::default(),
+                        BTreeMap::new(),
+                    ));
+                    self.endpoints.len() - 1
+                });
+                self.end(&open, index, outcome.is_served(), now);
+                if let Some((workload, _)) = customer {
+                    let queued = open.queued + open.queued_behind.unwrap_or(0);
+                    self.workloads.entry(workload).or_default().add(1, outcome.is_served(), latency.as_nanos(), queued);
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Watch<'_> {
+    fn end(&mut self, open: &Open, index: usize, is_served: bool, now: u64) {
+        let (_, endpoint, calls) = &mut self.endpoints[index];
+        endpoint.add(open.attempts.max(1), is_served, now - open.sent, open.queued);
+        if is_served && open.attempts <= 1 {
+            let waited = open.waited + if open.children > 0 { now - open.waiting_since } else { 0 };
+            endpoint.queued.add(open.queued);
+            endpoint.own.add((now - open.sent).saturating_sub(open.queued + waited));
+            open.callees.iter().for_each(|callee| *calls.entry(*callee).or_default() += 1.0);
+        }
+        let parent =
+            open.parent.and_then(|(id, number)| self.open.get_mut(&id).filter(|parent| parent.number == number));
+        if let Some(parent) = parent.filter(|parent| parent.children > 0) {
+            parent.children -= 1;
+            parent.waited += if parent.children == 0 { now - parent.waiting_since } else { 0 };
+            parent.queued_behind = Some(open.queued + open.queued_behind.unwrap_or(0));
+            parent.callees.push(index);
+        }
+    }
+}
+
+/// Runs a scenario with the workloads of `model`; `None` if it had to stop with too many requests in flight.
+pub(crate) fn simulate(loaded: &Loaded, model: &Model) -> Option<Simulation> {
+    let scenario = prepared(&loaded.scenario, &model.workloads);
+    let layout = Layout::of(&scenario);
+    let proxies = model.endpoints.iter().filter(|endpoint| matches!(endpoint.body, Body::Forward(_)));
+    let proxies = proxies
+        .map(|endpoint| &model.services[endpoint.service].name)
+        .filter(|name| scenario.services.contains_key(*name));
+    let proxies = proxies.map(|name| layout.service(name)).collect();
+    let (open, indices, endpoints, by_workload) = Default::default();
+    let watch = Watch { layout, proxies, open, indices, endpoints, workloads: by_workload };
+    let mut watch = observe(&scenario, &loaded.inputs, watch, &AtomicBool::new(false))?;
+    let mut simulation = Simulation { seconds: scenario.duration.as_secs_f64(), ..Simulation::default() };
+    for (name, endpoint, calls) in &watch.endpoints {
+        let calls = calls.iter().map(|(callee, count)| (watch.endpoints[*callee].0.clone(), *count)).collect();
+        simulation.endpoints.insert(name.clone(), Simulated { calls, ..endpoint.clone() });
+    }
+    for name in scenario.workloads.keys() {
+        simulation
+            .workloads
+            .extend(watch.workloads.remove(&watch.layout.workload(name)).map(|one| (name.clone(), one)));
+    }
+    Some(simulation)
+}
+
+fn prepared(scenario: &Scenario, workloads: &[Workload]) -> Scenario {
+    let mut scenario = scenario.uneventful();
+    scenario.expect.clear();
+    (scenario.monitoring, scenario.sample_every, scenario.warm_up) = (None, None, SimDuration::ZERO);
+    let profiles = workloads.iter().filter_map(|workload| Some((workload, workload.profile.as_ref()?)));
+    let seconds = profiles
+        .clone()
+        .map(|(_, profile)| profile.seconds)
+        .reduce(f64::max)
+        .unwrap_or(scenario.duration.as_secs_f64());
+    for (measured, profile) in profiles {
+        let Some(workload) = scenario.workloads.get_mut(&measured.name).filter(|one| one.rate.is_some()) else {
+            continue;
+        };
+        let step = |(start, rate): &(f64, f64)| (SimDuration::from_secs_f64(*start), Rate::per_second(*rate));
+        workload.rate = Some(Profile::Steps(profile.steps.iter().map(step).collect()));
+        if measured.is_even && matches!(workload.arrivals, Arrivals::Poisson(_)) {
+            workload.arrivals = Arrivals::Deterministic(Deterministic::default());
+        }
+    }
+    let end = Time::ZERO + SimDuration::from_secs_f64(seconds);
+    let rates = scenario.workloads.values().filter_map(|workload| workload.rate.as_ref());
+    let requests = rates.map(|rate| rate.rate_mean(Time::ZERO, end)).sum::<f64>() * seconds;
+    let is_recorded = scenario.workloads.values().any(|workload| workload.arrivals.have_own_times());
+    let mut pace = if requests > 0.0 && !is_recorded { REQUESTS / requests } else { 1.0 };
+    match scenario.services.values().any(|service| scenario.is_scaled(service)) {
+        true => pace = pace.max((REQUESTS_MAX / requests).min(1.0)).min(SCALED_SECONDS_MAX / seconds),
+        // Without faults, probes only cost time.
+        false => scenario.services.values_mut().for_each(|service| service.probes = Default::default()),
+    }
+    let pace = pace.min(SECONDS_MAX / seconds);
+    scenario.workloads.values_mut().filter_map(|workload| workload.rate.as_mut()).for_each(|rate| rate.stretch(pace));
+    scenario.duration = SimDuration::from_secs_f64((seconds * pace).max(1.0));
+    scenario
+}

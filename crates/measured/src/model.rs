@@ -1,0 +1,366 @@
+//! The measured system: what inference and fitting produce, and the writer puts into the scenario.
+//!
+//! Services and endpoints refer to each other by index. The services of the base scenario come first. Times are in
+//! seconds.
+
+use std::collections::BTreeMap;
+
+use telemetry::Latency;
+
+use crate::profile::LoadProfile;
+use crate::shape::Shape;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Model {
+    pub(crate) services: Vec<Service>,
+    pub(crate) endpoints: Vec<Endpoint>,
+    /// By the services of the caller and the callee.
+    pub(crate) links: BTreeMap<(usize, usize), Link>,
+    pub(crate) queues: Vec<Queue>,
+    pub(crate) caches: Vec<Cache>,
+    pub(crate) workloads: Vec<Workload>,
+    /// The workloads of the base scenario that stand for callers which the telemetry shows not to exist.
+    pub(crate) obsolete_workloads: Vec<String>,
+    /// The share of the requests that have a trace; `None` if nothing shows it.
+    pub(crate) sampling: Option<f64>,
+    pub(crate) notes: Vec<String>,
+    pub(crate) unknowns: Vec<Unknown>,
+}
+
+/// The source of a value, which becomes the comment on its line.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Mark {
+    Measured(String),
+    Guess,
+}
+
+/// A limit that the recording cannot show.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Unknown {
+    /// The service or component.
+    pub about: String,
+    /// What is unknown, and what the scenario assumes.
+    pub limit: String,
+    /// What to measure or set to settle it.
+    pub measure: String,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Service {
+    pub(crate) name: String,
+    /// The fields that the telemetry sets, each with its value in RON.
+    pub(crate) settings: Vec<(&'static str, String, Mark)>,
+    pub(crate) cpu: Cpu,
+    /// The cores that all its replicas can use; `None` if they are unlimited.
+    pub(crate) cores: Option<f64>,
+    pub(crate) is_event_loop: bool,
+    /// The CPU usage in the latest simulation, in cores.
+    pub(crate) used_cores: f64,
+    pub(crate) lock: Option<Lock>,
+    /// The rate that logs or metrics count, if its callers have no traces.
+    pub(crate) counted_rate: Option<f64>,
+    /// The factor on the calls that untraced callers make to it, so that it gets its measured rate.
+    pub(crate) call_factor: Option<f64>,
+}
+
+/// The evidence on how much of a service's own time is CPU time.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) enum Cpu {
+    /// A metric gives the cores that it used.
+    Measured { cores: f64, source: String },
+    /// No more requests work at once than it has cores, so all of it is.
+    Saturating,
+    /// Requests overlap without slowing each other, or it is outside the system, so little is.
+    Waiting,
+    /// There is none, so it is assumed to be, as far as that leaves the recorded load calm.
+    #[default]
+    Unknown,
+}
+
+/// A mutex or semaphore around a part of a service's own time.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Lock {
+    pub(crate) holders: usize,
+    /// The part of the time for which it is held.
+    pub(crate) share: f64,
+    pub(crate) is_shared: bool,
+    pub(crate) evidence: String,
+}
+
+/// What a request asks for, as the telemetry names it. Either part can be empty.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Route {
+    pub(crate) method: String,
+    pub(crate) path: String,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Endpoint {
+    pub(crate) service: usize,
+    pub(crate) name: String,
+    pub(crate) route: Route,
+    /// The comment above it.
+    pub(crate) description: String,
+    /// The endpoint of the base scenario that it is derived from.
+    pub(crate) base: Option<usize>,
+    pub(crate) body: Body,
+    pub(crate) time: Option<OwnTime>,
+    pub(crate) transit: Transit,
+    pub(crate) failure: Option<Failure>,
+    pub(crate) observed: Observed,
+}
+
+/// Where the steps of an endpoint come from.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) enum Body {
+    /// The base scenario has them, and they are not changed.
+    #[default]
+    Fixed,
+    /// The base scenario has all but the service time and the failures.
+    Kept,
+    /// Traces show them.
+    Traced(Flow),
+    /// Only its callers' spans show it, so it makes no calls. It publishes to these queues, so many messages each.
+    Dependency(Vec<(usize, f64)>),
+    /// It is a proxy's copy of its base endpoint, for the route of this endpoint behind it.
+    Forward(usize),
+}
+
+/// The calls of an endpoint in order.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Flow {
+    pub(crate) nodes: Vec<Node>,
+    /// The index of the node before which most of the endpoint's own time is spent.
+    pub(crate) time_position: usize,
+    /// The number of requests that it was inferred from.
+    pub(crate) requests: usize,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Node {
+    Call(usize),
+    /// Calls at the same time, each so many times.
+    Parallel(Vec<(usize, usize)>),
+    /// A call that the request does not wait for.
+    Detached(usize),
+    /// Nodes that hold a connection to a database, with the caller's own time among them.
+    Hold {
+        database: usize,
+        time: Shape,
+        nodes: Vec<Node>,
+    },
+    /// Alternatives, each with its share of the requests.
+    Branch(Vec<(f64, Vec<Node>)>),
+    /// Nodes that run only on a miss of this cache.
+    Miss {
+        cache: usize,
+        nodes: Vec<Node>,
+    },
+}
+
+/// The time that a request spends in its service, outside calls and held connections.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct OwnTime {
+    /// As measured, so it can include queueing. Without traces it is the whole latency.
+    pub(crate) measured: Shape,
+    pub(crate) is_whole_latency: bool,
+    /// The waiting that was measured apart from it: for a connection or a lock.
+    pub(crate) known_wait: f64,
+    /// Whether it is known to include no queueing.
+    pub(crate) is_exact: bool,
+    /// The fitted mean. It is negative if the transit of its calls includes more queueing than this time has.
+    pub(crate) mean: f64,
+    /// The fitted factor on the standard deviation.
+    pub(crate) spread: f64,
+    /// The CPU time of a request, including that inside held connections.
+    pub(crate) cpu: f64,
+    /// The part of a dependency's time that is its caller's wait for the event loop.
+    pub(crate) caller_wait: f64,
+    pub(crate) source: String,
+}
+
+/// The time between a client's span and the server's: the network, the frameworks and the server's queue.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Transit {
+    /// The measured mean; `None` if no caller saw the requests.
+    pub(crate) measured: Option<f64>,
+    /// The measured median, which a calm recording has without queueing.
+    pub(crate) typical: f64,
+    /// The part that is not simulated as queueing or CPU time. The callers wait for it.
+    pub(crate) fitted: f64,
+}
+
+/// The failures that an endpoint causes itself.
+#[derive(Clone, Debug)]
+pub(crate) struct Failure {
+    pub(crate) share: f64,
+    pub(crate) status: u16,
+    /// The time of a failure that happens instead of the usual steps; `None` if it happens after them.
+    pub(crate) time: Option<Shape>,
+    pub(crate) source: String,
+}
+
+/// What was measured of an endpoint or a workload, for the comparison with a simulation.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Observed {
+    pub(crate) count: f64,
+    pub(crate) rate: Option<f64>,
+    /// The share that failed.
+    pub(crate) failed: Option<f64>,
+    pub(crate) latency: Option<Latency>,
+    /// Whether the latency includes the wait for a worker.
+    pub(crate) includes_queue: bool,
+}
+
+/// How one service calls another.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Link {
+    pub(crate) timeout: Option<(f64, Mark)>,
+    pub(crate) retry: Option<Retry>,
+    /// Whether requests succeed although the call fails.
+    pub(crate) is_optional: bool,
+    pub(crate) pool: Option<Pool>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Retry {
+    pub(crate) attempts: u32,
+    /// The backoff before the first retry, and its factor for each further one.
+    pub(crate) backoff: (f64, f64),
+    pub(crate) has_jitter: bool,
+    /// Whether a proxy makes the retries, since they have no client spans.
+    pub(crate) is_in_proxy: bool,
+    pub(crate) mark: Mark,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Pool {
+    pub(crate) name: String,
+    /// The connections of a replica, if the telemetry changes them.
+    pub(crate) size: Option<(usize, Mark)>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Queue {
+    pub(crate) name: String,
+    pub(crate) consumer: usize,
+    /// The component of the base scenario whose settings it has.
+    pub(crate) base: Option<String>,
+    pub(crate) prefetch: Option<(usize, Mark)>,
+    /// The partitions of a Kafka topic.
+    pub(crate) partitions: Option<usize>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Cache {
+    pub(crate) name: String,
+    pub(crate) server: usize,
+    pub(crate) hit_ratio: f64,
+    pub(crate) lookups: usize,
+}
+
+/// The traffic of one entry point.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Workload {
+    pub(crate) name: String,
+    /// The endpoints that clients call, each with its share.
+    pub(crate) mix: Vec<(usize, f64)>,
+    pub(crate) profile: Option<LoadProfile>,
+    /// Whether requests arrive evenly spaced, as from a load generator.
+    pub(crate) is_even: bool,
+    pub(crate) source: String,
+    pub(crate) observed: Observed,
+}
+
+impl Model {
+    /// "service/endpoint".
+    pub(crate) fn reference(&self, endpoint: usize) -> String {
+        let endpoint = &self.endpoints[endpoint];
+        format!("{}/{}", self.services[endpoint.service].name, endpoint.name)
+    }
+
+    /// The endpoints of each service.
+    pub(crate) fn by_service(&self) -> Vec<Vec<usize>> {
+        let mut all = vec![Vec::new(); self.services.len()];
+        self.endpoints.iter().enumerate().for_each(|(index, endpoint)| all[endpoint.service].push(index));
+        all
+    }
+
+    /// Adds the services of `names` that it lacks.
+    pub(crate) fn add_services(&mut self, names: &[String]) {
+        let new = names.iter().skip(self.services.len());
+        self.services.extend(new.map(|name| Service { name: name.clone(), ..Service::default() }));
+    }
+
+    pub(crate) fn add_unknown(&mut self, about: &str, limit: String, measure: &str) {
+        let unknown = Unknown { about: about.to_owned(), limit, measure: measure.to_owned() };
+        if !self.unknowns.contains(&unknown) {
+            self.unknowns.push(unknown);
+        }
+    }
+
+    /// The sum of `value` over the steps of a request that wait for a call, with parallel calls counted once.
+    pub(crate) fn sum_over_calls(&self, endpoint: usize, value: &dyn Fn(usize) -> f64) -> f64 {
+        match &self.endpoints[endpoint].body {
+            Body::Forward(callee) => value(*callee),
+            Body::Traced(flow) => self.sum(&flow.nodes, &|node| match node {
+                Node::Call(callee) => value(*callee),
+                Node::Parallel(calls) => calls.iter().map(|(callee, _)| value(*callee)).fold(0.0, f64::max),
+                _ => 0.0,
+            }),
+            _ => 0.0,
+        }
+    }
+
+    /// The transit time of a request's calls, which it waits for besides its own time.
+    pub(crate) fn carried_transit(&self, endpoint: usize) -> f64 {
+        self.sum_over_calls(endpoint, &|callee| self.endpoints[callee].transit.fitted)
+    }
+
+    /// The mean time of the steps that stand for an endpoint's own time outside held connections.
+    pub(crate) fn planned_time(&self, endpoint: usize) -> f64 {
+        let Some(time) = &self.endpoints[endpoint].time else { return 0.0 };
+        (time.mean - time.caller_wait + self.carried_transit(endpoint)).max(self.cpu_outside_holds(endpoint))
+    }
+
+    /// The part of an endpoint's own time that is CPU time.
+    pub(crate) fn cpu_share(&self, endpoint: usize) -> f64 {
+        let Some(time) = &self.endpoints[endpoint].time else { return 0.0 };
+        (time.cpu / (time.mean + self.held_time(endpoint)).max(1e-9)).min(1.0)
+    }
+
+    pub(crate) fn cpu_outside_holds(&self, endpoint: usize) -> f64 {
+        let cpu = self.endpoints[endpoint].time.as_ref().map_or(0.0, |time| time.cpu);
+        (cpu - self.cpu_share(endpoint) * self.held_time(endpoint)).max(0.0)
+    }
+
+    /// The own time of a request while it holds connections.
+    pub(crate) fn held_time(&self, endpoint: usize) -> f64 {
+        let Body::Traced(flow) = &self.endpoints[endpoint].body else { return 0.0 };
+        self.sum(&flow.nodes, &|node| if let Node::Hold { time, .. } = node { time.mean() } else { 0.0 })
+    }
+
+    /// The mean of the sum of `value` over the nodes that a request runs.
+    fn sum(&self, nodes: &[Node], value: &dyn Fn(&Node) -> f64) -> f64 {
+        let inside = |node: &Node| match node {
+            Node::Hold { nodes, .. } => self.sum(nodes, value),
+            Node::Branch(ways) => ways.iter().map(|(share, nodes)| share * self.sum(nodes, value)).sum(),
+            Node::Miss { cache, nodes } => (1.0 - self.caches[*cache].hit_ratio) * self.sum(nodes, value),
+            Node::Call(_) | Node::Parallel(_) | Node::Detached(_) => 0.0,
+        };
+        nodes.iter().map(|node| value(node) + inside(node)).sum()
+    }
+}
+
+impl OwnTime {
+    pub(crate) fn new(measured: Shape, source: String) -> OwnTime {
+        OwnTime { mean: measured.mean(), measured, spread: 1.0, source, ..OwnTime::default() }
+    }
+}
+
+impl Route {
+    pub(crate) fn label(&self) -> String {
+        format!("{} {}", self.method, self.path).trim().to_owned()
+    }
+}

@@ -1,0 +1,164 @@
+//! Finds the service behind each call that has no server span, and adds a request for it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use telemetry::traces::{DatabaseAction, Kind, Operation, Protocol, StoreKind};
+
+use super::{Call, Cause, Request};
+use crate::base::{Base, Names, is_anonymous};
+
+/// A caller, and the operations of its client span and of the span that names the peer.
+type Client = (u32, u32, u32);
+
+/// The name of the endpoint that the import gives a store of this kind.
+fn store_endpoint(operation: &Operation) -> Option<&'static str> {
+    match operation.protocol {
+        Protocol::Database { store: StoreKind::Cache, .. } => Some("get"),
+        Protocol::Database { .. } => Some("read"),
+        Protocol::Messaging { .. } => Some("publish"),
+        _ => matches!(operation.kind, Kind::Producer | Kind::Consumer).then_some("publish"),
+    }
+}
+
+pub(super) fn add(
+    requests: &mut Vec<Request>,
+    operations: &[Operation],
+    (base, names): (&Base<'_>, &mut Names),
+    notes: &mut Vec<String>,
+) {
+    let mut clients: BTreeMap<Client, Option<u32>> = BTreeMap::new();
+    for request in requests.iter() {
+        for call in &request.calls {
+            let example = clients.entry((request.service, call.operation, call.peer)).or_default();
+            *example = example.or(call.callee);
+        }
+    }
+    let unanswered: Vec<Client> = clients.iter().filter(|(_, example)| example.is_none()).map(|one| *one.0).collect();
+    let services = services(&unanswered, operations, (base, names), notes);
+    for index in 0..requests.len() {
+        let mut calls = std::mem::take(&mut requests[index].calls);
+        calls.retain_mut(|call| {
+            if call.callee.is_some() {
+                return true;
+            }
+            let client = (requests[index].service, call.operation, call.peer);
+            // A call to a traced service lacks its server span if that was dropped, or the connection failed.
+            let like = clients[&client].map(|example| &requests[example as usize]);
+            let like = like.map(|example| (example.service, example.operation));
+            let Some((service, operation)) = like.or(services.get(&client).map(|found| (*found, call.operation)))
+            else {
+                return false;
+            };
+            let protocol = &operations[call.operation as usize].protocol;
+            if matches!(protocol, Protocol::Database { action: DatabaseAction::Checkout, .. }) {
+                call.database = Some(service);
+            } else {
+                call.callee = Some(requests.len() as u32);
+                requests.push(dependency(&requests[index], index, call, (service, operation)));
+            }
+            true
+        });
+        requests[index].calls = calls;
+    }
+}
+
+fn dependency(caller: &Request, index: usize, call: &Call, (service, operation): (u32, u32)) -> Request {
+    Request {
+        trace: caller.trace,
+        start: call.start,
+        end: call.end,
+        service,
+        process: caller.process,
+        operation,
+        endpoint: 0,
+        status: call.status,
+        source: Cause::Call(index as u32),
+        is_dependency: true,
+        messages: 1,
+        partition: None,
+        calls: Vec::new(),
+    }
+}
+
+/// The service that each client calls. A client span that names no peer and no protocol is the caller's own time.
+fn services(
+    clients: &[Client],
+    operations: &[Operation],
+    (base, names): (&Base<'_>, &mut Names),
+    notes: &mut Vec<String>,
+) -> BTreeMap<Client, u32> {
+    let named = |names: &Names, peer: &Operation| {
+        let host = Some(&peer.peer_host).filter(|host| !is_anonymous(host));
+        [Some(&peer.peer_service), host].into_iter().flatten().find_map(|name| names.find(name))
+    };
+    let taken: BTreeSet<usize> = clients.iter().filter_map(|one| named(names, &operations[one.2 as usize])).collect();
+    // The addresses that match no service, by caller and kind of store.
+    let mut unmatched: BTreeMap<(u32, &str), BTreeSet<(&str, Option<u16>)>> = BTreeMap::new();
+    for (caller, operation, peer) in clients {
+        let (kind, peer) = (store_endpoint(&operations[*operation as usize]), &operations[*peer as usize]);
+        if let Some(kind) = kind.filter(|_| named(names, peer).is_none() && !peer.peer_host.is_empty()) {
+            unmatched.entry((*caller, kind)).or_default().insert((&peer.peer_host, peer.peer_port));
+        }
+    }
+    let mut found = BTreeMap::new();
+    for client @ (caller, operation, peer) in clients {
+        let (operation, peer) = (&operations[*operation as usize], &operations[*peer as usize]);
+        let kind = store_endpoint(operation);
+        let addresses = kind.and_then(|kind| unmatched.get(&(*caller, kind))).map_or(0, BTreeSet::len);
+        let configured = || {
+            let store = configured_store(base, *caller, kind?).filter(|_| addresses <= 1)?;
+            (is_anonymous(&peer.peer_host) || !taken.contains(&store)).then_some(store)
+        };
+        let service = named(names, peer).or_else(|| {
+            let store = configured()?;
+            if !is_anonymous(&peer.peer_host) {
+                names.add_alias(&peer.peer_host, store);
+                notes.push(format!("the host {} is taken to be {}", peer.peer_host, names.all()[store]));
+            }
+            Some(store)
+        });
+        // A span without a host, such as a pool's, is for the only such store that its service calls.
+        let sibling = || {
+            let is_sibling =
+                |other: &&Client| other.0 == *caller && store_endpoint(&operations[other.1 as usize]) == kind;
+            let peers = clients.iter().filter(is_sibling).map(|other| &operations[other.2 as usize]);
+            let mut labels = peers.filter(|peer| !peer.peer_host.is_empty()).map(|peer| label(operation, peer, false));
+            let first = labels.next().filter(|_| kind.is_some() && peer.peer_host.is_empty())?;
+            labels.all(|other| other == first).then_some(first).flatten()
+        };
+        let name = || sibling().filter(|_| peer.peer_service.is_empty()).or(label(operation, peer, addresses > 1));
+        let service = service.or_else(|| name().map(|name| names.find_or_add(&name)));
+        found.extend(service.map(|service| (*client, service as u32)));
+    }
+    found
+}
+
+/// The only store with this endpoint that the configuration has for `caller`.
+fn configured_store(base: &Base<'_>, caller: u32, endpoint: &str) -> Option<usize> {
+    let sites = base.endpoints_of(caller as usize).iter().flat_map(|one| &one.sites);
+    let is_store = |service: &usize| base.endpoints_of(*service).iter().any(|one| one.name == endpoint);
+    let stores: BTreeSet<usize> = sites.map(|site| site.service).filter(is_store).collect();
+    stores.first().copied().filter(|_| stores.len() == 1)
+}
+
+/// The name of a dependency that the configuration lacks. `has_twins` says that its product alone would be ambiguous.
+fn label(operation: &Operation, peer: &Operation, has_twins: bool) -> Option<String> {
+    if !peer.peer_service.is_empty() {
+        return Some(peer.peer_service.clone());
+    }
+    if !is_anonymous(&peer.peer_host) {
+        return Some(peer.peer_host.clone());
+    }
+    let address = peer.peer_port.map_or(peer.peer_host.clone(), |port| format!("{}-{port}", peer.peer_host));
+    let product = match &operation.protocol {
+        Protocol::Database { system, .. } if system.is_empty() => "database",
+        Protocol::Database { system, .. } => system,
+        Protocol::Messaging { system, .. } if !system.is_empty() => system,
+        _ if store_endpoint(operation).is_some() => "broker",
+        Protocol::Rpc { method } if address.is_empty() => method.trim_matches('/').split('/').next()?,
+        Protocol::Unknown if address.is_empty() => return None,
+        _ if address.is_empty() => "external",
+        _ => return Some(address),
+    };
+    Some(if has_twins && !address.is_empty() { format!("{product}-{address}") } else { product.to_owned() })
+}

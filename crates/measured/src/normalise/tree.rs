@@ -1,0 +1,281 @@
+//! Walks the spans of each trace from its roots, and groups them into requests and calls.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use sim_core::order::Order;
+use telemetry::traces::{DatabaseAction, Kind, Link, MessageAction, Operation, Protocol, Relation, Span, Traces};
+
+use super::{Call, Cause, Request, resolution};
+use crate::units::count;
+
+/// A request and the start of one of its calls, which identify the call while the list still changes.
+pub(super) type Producer = (u32, u64);
+
+pub(super) struct Builder<'a> {
+    operations: &'a [Operation],
+    services: &'a [u32],
+    /// The services that have spans for processing messages, so that their other consumer spans are polls.
+    processing: BTreeSet<u32>,
+    requests: Vec<Request>,
+    producers: BTreeMap<Link, Producer>,
+    consumers: Vec<(u32, Producer)>,
+    linked: Vec<(u32, Link)>,
+    monitoring: usize,
+    merged: usize,
+}
+
+/// Where a span belongs.
+#[derive(Clone, Copy, Debug, Default)]
+struct Position {
+    request: Option<u32>,
+    /// The call of that request within which it is.
+    call: Option<usize>,
+}
+
+impl<'a> Builder<'a> {
+    pub(super) fn new(traces: &'a Traces, services: &'a [u32]) -> Builder<'a> {
+        let operations = traces.operations();
+        let is_processing = |span: &&Span| action(&operations[span.operation as usize]) == Some(MessageAction::Process);
+        let processing = traces.spans().iter().filter(is_processing).map(|span| services[span.process as usize]);
+        let (requests, producers, consumers, linked) = Default::default();
+        let processing = processing.collect();
+        Builder { operations, services, processing, requests, producers, consumers, linked, monitoring: 0, merged: 0 }
+    }
+
+    pub(super) fn add(&mut self, spans: &[Span]) {
+        let indices: BTreeMap<u64, usize> = spans.iter().enumerate().map(|(index, span)| (span.id, index)).collect();
+        let (mut children, mut pending) = (vec![Vec::new(); spans.len()], Vec::new());
+        for (index, span) in spans.iter().enumerate() {
+            match indices.get(&span.parent).filter(|parent| **parent != index) {
+                Some(parent) => children[*parent].push(index),
+                None => pending.push((index, Position::default())),
+            }
+        }
+        pending.reverse();
+        let first = self.requests.len();
+        while let Some((index, outer)) = pending.pop() {
+            let span = &spans[index];
+            if self.operation(span).is_monitoring {
+                self.monitoring += 1;
+                continue;
+            }
+            let is_step = |child: &&usize| self.is_inner_call(span, &spans[**child]);
+            let is_wrapper = children[index].iter().filter(is_step).count() > 1;
+            let position = self.place(span, outer, is_wrapper);
+            pending.extend(children[index].iter().rev().map(|child| (*child, position)));
+        }
+        for request in &mut self.requests[first..] {
+            request.calls.order_by_key(|call| (call.start, u64::MAX - call.end));
+            self.merged += merge_duplicates(&mut request.calls, self.operations);
+            let (end, is_ok) = (request.end, request.is_ok());
+            for call in request.calls.iter_mut().filter(|_| is_ok) {
+                call.is_awaited &= call.end <= end + (2 * resolution(call.start)).max((call.end - call.start) / 10);
+            }
+            request.calls.shrink_to_fit();
+        }
+    }
+
+    /// The requests, and the producer of each message that has one.
+    pub(super) fn finish(mut self, notes: &mut Vec<String>) -> (Vec<Request>, Vec<(u32, Producer)>) {
+        let linked = self.linked.iter().filter_map(|(consumer, link)| Some((*consumer, *self.producers.get(link)?)));
+        self.consumers.extend(linked);
+        if self.monitoring > 0 {
+            notes.push(format!("left out {} traced health checks and scrapes", count(self.monitoring as f64)));
+        }
+        if self.merged > 0 {
+            let merged = count(self.merged as f64);
+            notes.push(format!("{merged} client spans repeat another span of the same call, and were counted once"));
+        }
+        (self.requests, self.consumers)
+    }
+
+    fn operation(&self, span: &Span) -> &'a Operation {
+        &self.operations[span.operation as usize]
+    }
+
+    /// Whether `child` is one of several calls that the client span `outer` may only wrap, such as retries.
+    fn is_inner_call(&self, outer: &Span, child: &Span) -> bool {
+        let (outer_operation, operation) = (self.operation(outer), self.operation(child));
+        let is_checkout = |operation: &Operation| {
+            matches!(operation.protocol, Protocol::Database { action: DatabaseAction::Checkout, .. })
+        };
+        child.process == outer.process
+            && child.start < outer.end
+            && is_call(operation)
+            && operation.protocol != Protocol::Unknown
+            && !is_checkout(operation)
+            && !is_checkout(outer_operation)
+            && action(outer_operation).is_none()
+    }
+
+    fn is_consumer(&self, span: &Span) -> bool {
+        let operation = self.operation(span);
+        match action(operation) {
+            Some(MessageAction::Process) => true,
+            // Some instrumentations have only this span, which then covers the handler.
+            Some(MessageAction::Receive) => {
+                operation.kind == Kind::Consumer
+                    && !self.processing.contains(&self.services[span.process as usize])
+                    && (span.parent != 0 || span.link.is_some())
+            }
+            Some(_) => false,
+            None => operation.kind == Kind::Consumer,
+        }
+    }
+
+    fn place(&mut self, span: &Span, outer: Position, is_wrapper: bool) -> Position {
+        let (operation, service) = (self.operation(span), self.services[span.process as usize]);
+        let parent = outer.request.map(|request| &self.requests[request as usize]);
+        let is_same_service = parent.is_some_and(|parent| parent.service == service);
+        if self.is_consumer(span) || (span.relation == Relation::FollowsFrom && parent.is_some() && !is_same_service) {
+            let is_nested = is_same_service
+                && outer.call.is_none()
+                && parent.is_some_and(|parent| matches!(parent.source, Cause::Message(_)));
+            return if is_nested { outer } else { self.consume(span, outer) };
+        }
+        if matches!(action(operation), Some(MessageAction::Receive | MessageAction::Settle)) {
+            // A poll is idle time, and its children are not part of the request that sent the message.
+            let is_passed_on = is_same_service || operation.kind == Kind::Consumer;
+            return if is_passed_on { outer } else { Position::default() };
+        }
+        let Some(request) = outer.request else {
+            let cause = if span.parent == 0 { Cause::Client } else { Cause::MissingParent };
+            // A client span without a request around it is a poll or a load generator's. Its callee is the root.
+            return if is_call(operation) { Position::default() } else { self.begin(span, cause) };
+        };
+        if !is_same_service || (operation.kind == Kind::Server && outer.call.is_some()) {
+            return self.respond(span, request, outer.call);
+        }
+        if !is_call(operation) || is_wrapper {
+            return outer;
+        }
+        let calls = &mut self.requests[request as usize].calls;
+        let enclosing = outer.call.filter(|call| {
+            span.start + resolution(span.start) < calls[*call].end.max(1) || span.end <= calls[*call].end
+        });
+        let call = enclosing.unwrap_or_else(|| {
+            calls.push(call(span, true));
+            calls.len() - 1
+        });
+        if enclosing.is_some() && operation.protocol != Protocol::Unknown {
+            self.merged += 1;
+            if !names_peer(&self.operations[calls[call].peer as usize]) {
+                calls[call].peer = span.operation;
+            }
+        }
+        if action(operation).is_some() || operation.kind == Kind::Producer {
+            self.producers.insert(Link { trace: span.trace, id: span.id }, (request, calls[call].start));
+        }
+        Position { request: Some(request), call: Some(call) }
+    }
+
+    fn begin(&mut self, span: &Span, source: Cause) -> Position {
+        self.requests.push(Request {
+            trace: span.trace,
+            start: span.start,
+            end: span.end,
+            service: self.services[span.process as usize],
+            process: span.process,
+            operation: span.operation,
+            endpoint: 0,
+            status: span.status,
+            source,
+            is_dependency: false,
+            messages: span.messages.max(1),
+            partition: span.partition,
+            calls: Vec::new(),
+        });
+        Position { request: Some(self.requests.len() as u32 - 1), call: None }
+    }
+
+    /// Begins the request that responds to a call of `caller`.
+    fn respond(&mut self, span: &Span, caller: u32, index: Option<usize>) -> Position {
+        let position = self.begin(span, Cause::Call(caller));
+        let own = Call { callee: position.request, ..call(span, false) };
+        let Some(index) = index else {
+            self.requests[caller as usize].calls.push(own);
+            return position;
+        };
+        match self.requests[caller as usize].calls[index].callee {
+            None => self.requests[caller as usize].calls[index].callee = position.request,
+            // A proxy has retried, so the client span covers several attempts.
+            Some(earlier) => {
+                let Request { start, end, status, .. } = self.requests[earlier as usize];
+                let calls = &mut self.requests[caller as usize].calls;
+                calls[index] = Call { start, end, status, has_span: false, ..calls[index] };
+                calls.push(Call { operation: calls[index].operation, peer: calls[index].peer, ..own });
+            }
+        }
+        position
+    }
+
+    /// Begins the request that processes a message.
+    fn consume(&mut self, span: &Span, outer: Position) -> Position {
+        let position = self.begin(span, Cause::Message(None));
+        let consumer = self.requests.len() as u32 - 1;
+        let Some(request) = outer.request else {
+            self.linked.extend(span.link.map(|link| (consumer, link)));
+            return position;
+        };
+        let producer = &mut self.requests[request as usize];
+        let start = outer.call.map_or(producer.end, |call| producer.calls[call].start);
+        if outer.call.is_none() && !producer.calls.iter().any(|call| call.start == start) {
+            // Without a producer span, the message is sent as its request ends.
+            producer.calls.push(Call { start, end: start, status: telemetry::traces::Status::Ok, ..call(span, false) });
+        }
+        self.consumers.push((consumer, (request, start)));
+        position
+    }
+}
+
+fn call(span: &Span, has_span: bool) -> Call {
+    let Span { start, end, operation, status, .. } = *span;
+    let is_awaited = span.relation == Relation::ChildOf;
+    Call { start, end, operation, peer: operation, status, callee: None, database: None, has_span, is_awaited }
+}
+
+fn action(operation: &Operation) -> Option<MessageAction> {
+    match operation.protocol {
+        Protocol::Messaging { action, .. } => Some(action),
+        _ => None,
+    }
+}
+
+fn is_call(operation: &Operation) -> bool {
+    matches!(operation.kind, Kind::Client | Kind::Producer)
+        || (operation.kind == Kind::Internal && matches!(operation.protocol, Protocol::Database { .. }))
+}
+
+fn names_peer(operation: &Operation) -> bool {
+    !operation.peer_service.is_empty() || !operation.peer_host.is_empty()
+}
+
+/// Removes the sibling spans that a second instrumentation writes for a call, as SQLAlchemy's and psycopg2's do, and
+/// returns their number.
+fn merge_duplicates(calls: &mut Vec<Call>, operations: &[Operation]) -> usize {
+    let before = calls.len();
+    calls.dedup_by(|inner, outer| {
+        let [one, other] = [&*inner, &*outer].map(|call| &operations[call.operation as usize]);
+        let is_checkout = |operation: &Operation| {
+            matches!(operation.protocol, Protocol::Database { action: DatabaseAction::Checkout, .. })
+        };
+        let is_same_kind = std::mem::discriminant(&one.protocol) == std::mem::discriminant(&other.protocol)
+            && is_checkout(one) == is_checkout(other);
+        let is_same_peer = !names_peer(one) || !names_peer(other) || one.peer_host == other.peer_host;
+        let is_inside = inner.end <= outer.end + resolution(inner.start);
+        // Parallel calls of one instrumentation differ in their lengths, or have the same name.
+        let is_second_view = match one.scope == other.scope {
+            true => one.name != other.name && one.scope.is_empty() && inner.seconds() > 0.9 * outer.seconds(),
+            false => true,
+        };
+        let has_two_callees = inner.callee.is_some() && outer.callee.is_some();
+        let is_duplicate = is_same_kind && is_same_peer && is_inside && is_second_view && !has_two_callees;
+        if is_duplicate && inner.has_span && outer.has_span {
+            outer.callee = outer.callee.or(inner.callee);
+            outer.peer = if names_peer(other) { outer.peer } else { inner.peer };
+            return true;
+        }
+        false
+    });
+    before - calls.len()
+}

@@ -1,0 +1,70 @@
+//! Runs the stages in order: on the first three quarters of the recording to validate the method, then on all of it.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use scenarios::schema::Scenario;
+use scenarios::text::{Diagnostics, Source};
+
+use crate::base::Base;
+use crate::fit::{fit, simulate};
+use crate::structure::{Evidence, Part, infer};
+use crate::validate::{self, Comparison};
+use crate::{Calibration, unknowns, write};
+
+/// The simulations of a typical fit, for reporting progress.
+const USUAL_RUNS: f64 = 6.0;
+
+pub(crate) fn calibrate(
+    source: &Source,
+    folder: &Path,
+    evidence: Evidence<'_>,
+    progress: &dyn Fn(f64),
+) -> Result<Calibration, Diagnostics> {
+    let scenario = Scenario::from_source(source)?;
+    if !scenario.services.is_empty() && !scenario.workloads.is_empty() {
+        scenarios::parse(source, folder)?;
+    }
+    let base = Base::new(source, &scenario)?;
+    let runs = std::cell::Cell::new(0.0);
+    let on_run = |done: f64| {
+        runs.set(runs.get() + 1.0);
+        progress(done + 0.5 * runs.get() / (runs.get() + USUAL_RUNS / 2.0));
+    };
+    let held_out = hold_out(&base, folder, evidence, &|| on_run(0.0));
+    runs.set(0.0);
+    let mut model = infer(&base, evidence, Part::All);
+    let (_, simulation) = fit(&base, &mut model, folder, &|| on_run(0.5))?;
+    unknowns::add(&base, &mut model, simulation.as_ref());
+    let validation = validate::verdict(held_out, Comparison::new(&model, &model, simulation.as_ref()));
+    let source = Source::new(source.name(), write::scenario(&base, &model, Some(&validation)));
+    scenarios::parse(&source, folder)?;
+    let mut seen = BTreeSet::new();
+    model.notes.retain(|note| seen.insert(note.clone()));
+    Ok(Calibration {
+        source,
+        verdict: validation.verdict,
+        summary: validation.summary,
+        entry_points: validation.entry_points,
+        endpoints: validation.endpoints,
+        unknowns: model.unknowns,
+        notes: model.notes,
+    })
+}
+
+/// Fits the first part of the recording and compares it with the last; `None` if either has too few requests.
+fn hold_out(base: &Base<'_>, folder: &Path, evidence: Evidence<'_>, on_run: &dyn Fn()) -> Option<Comparison> {
+    let held_out = infer(base, evidence, Part::HeldOut);
+    let is_enough = |workload: &crate::model::Workload| {
+        workload
+            .observed
+            .latency
+            .as_ref()
+            .is_some_and(|latency| latency.count == 0.0 || latency.count >= validate::REQUESTS_MIN)
+    };
+    held_out.workloads.iter().any(is_enough).then_some(())?;
+    let mut model = infer(base, evidence, Part::Training);
+    // The final fit reports any error in the scenario.
+    let (loaded, _) = fit(base, &mut model, folder, on_run).ok()?;
+    Some(Comparison::new(&model, &held_out, simulate(&loaded, &held_out).as_ref()))
+}

@@ -1,0 +1,173 @@
+//! Fits a piecewise-constant load profile to recorded arrivals.
+//!
+//! Fitting starts with one step per second, or longer steps for long recordings. It repeatedly merges the two most
+//! similar adjacent steps, until all remaining differences are statistically significant and at most 24 steps remain.
+
+use sim_core::{Rate, SimDuration};
+use telemetry::Interval;
+
+use crate::units::significant;
+
+const INITIAL_STEPS: f64 = 720.0;
+const STEPS_MAX: usize = 24;
+/// Neighbours differ if they are six standard deviations apart, squared. Among hundreds of thousands of pairs, chance
+/// alone gives five.
+const SIGNIFICANT: f64 = 36.0;
+
+/// The request rate over time.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct LoadProfile {
+    /// The start of each step in seconds, and its rate per second.
+    pub(crate) steps: Vec<(f64, f64)>,
+    /// The length of the recording.
+    pub(crate) seconds: f64,
+    pub(crate) mean: f64,
+    /// The variance of the counts within a step over their mean: 1 for random arrivals, and 0 for evenly spaced ones.
+    /// `None` if there are too few.
+    pub(crate) dispersion: Option<f64>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Step {
+    start: f64,
+    length: f64,
+    count: f64,
+}
+
+impl Step {
+    fn rate(&self) -> f64 {
+        self.count / self.length
+    }
+
+    fn joined(&self, next: &Step) -> Step {
+        Step { start: self.start, length: self.length + next.length, count: self.count + next.count }
+    }
+
+    /// The difference of the rates in standard deviations of a Poisson process, squared.
+    fn distance(&self, next: &Step) -> f64 {
+        let (both, difference) = (self.joined(next).rate(), self.rate() - next.rate());
+        if both > 0.0 { difference * difference / (both / self.length + both / next.length) } else { 0.0 }
+    }
+}
+
+impl LoadProfile {
+    /// Fits arrivals, which can overlap, within a period in seconds since 1970. `None` if the period is empty.
+    pub(crate) fn fit(arrivals: &[Interval], period: &std::ops::Range<f64>) -> Option<LoadProfile> {
+        let seconds = period.end - period.start;
+        let resolution = arrivals.iter().map(|interval| interval.length).fold(1.0, f64::max);
+        if seconds <= 0.0 || arrivals.is_empty() {
+            return None;
+        }
+        let size = resolution * (seconds / INITIAL_STEPS / resolution).ceil().max(1.0);
+        let count = (seconds / size).round().max(1.0) as usize;
+        let size = seconds / count as f64;
+        let mut bins: Vec<Step> =
+            (0..count).map(|at| Step { start: at as f64 * size, length: size, count: 0.0 }).collect();
+        let mut is_covered = vec![false; count];
+        for interval in arrivals {
+            let (from, length) = ((interval.start - period.start) / size, interval.length / size);
+            let index = |position: f64| (position.max(0.0) as usize).min(count - 1);
+            let (first, last) = (index(from), index(from + length));
+            for (at, bin) in bins.iter_mut().enumerate().take(last + 1).skip(first) {
+                is_covered[at] = true;
+                let start = if at == first { from } else { at as f64 };
+                let end = if at == last { from + length } else { at as f64 + 1.0 };
+                bin.count += interval.count * if length > 0.0 { (end - start) / length } else { 1.0 };
+            }
+        }
+        // Counts have no interval while nothing was scraped, which is not the same as no requests.
+        if arrivals.iter().all(|interval| interval.length > 0.0) {
+            let mean =
+                bins.iter().map(|bin| bin.count).sum::<f64>() / is_covered.iter().filter(|one| **one).count() as f64;
+            bins.iter_mut().zip(is_covered).filter(|(_, is_covered)| !is_covered).for_each(|(bin, _)| bin.count = mean);
+        }
+        let steps = merged(bins.clone());
+        Some(LoadProfile {
+            dispersion: dispersion(&bins, &steps),
+            mean: bins.iter().map(|bin| bin.count).sum::<f64>() / seconds,
+            steps: steps.iter().map(|step| (step.start.round(), step.rate())).collect(),
+            seconds,
+        })
+    }
+
+    pub(crate) fn scale(&mut self, factor: f64) {
+        self.mean *= factor;
+        self.steps.iter_mut().for_each(|(_, rate)| *rate *= factor);
+    }
+
+    /// The profile in RON.
+    pub(crate) fn text(&self) -> String {
+        if let [(_, rate)] = self.steps[..] {
+            return format!("\"{}\"", rate_text(rate));
+        }
+        let step = |(start, rate): &(f64, f64)| {
+            format!("(\"{}\", \"{}\")", SimDuration::from_secs_f64(*start), rate_text(*rate))
+        };
+        format!("Steps([{}])", self.steps.iter().map(step).collect::<Vec<_>>().join(", "))
+    }
+}
+
+pub(crate) fn rate_text(per_second: f64) -> String {
+    Rate::per_second(significant(per_second, 3)).to_string()
+}
+
+fn merged(mut steps: Vec<Step>) -> Vec<Step> {
+    let join = |steps: &mut Vec<Step>, at: usize| {
+        steps[at] = steps[at].joined(&steps[at + 1]);
+        steps.remove(at + 1);
+    };
+    // A recording can begin and end in the middle of a step.
+    if let last @ 2.. = steps.len().saturating_sub(2) {
+        join(&mut steps, last);
+        join(&mut steps, 0);
+    }
+    loop {
+        let distances = steps.windows(2).map(|pair| pair[0].distance(&pair[1])).enumerate();
+        match distances.min_by(|a, b| a.1.total_cmp(&b.1)) {
+            Some((at, least)) if least <= SIGNIFICANT || steps.len() > STEPS_MAX => join(&mut steps, at),
+            _ => return steps,
+        }
+    }
+}
+
+fn dispersion(bins: &[Step], steps: &[Step]) -> Option<f64> {
+    let inner = bins.get(1..bins.len() - 1).filter(|inner| inner.len() >= 12)?;
+    let (mut squares, mut total) = (0.0, 0.0);
+    for bin in inner {
+        let expected = steps.iter().rfind(|step| step.start <= bin.start)?.rate() * bin.length;
+        squares += (bin.count - expected) * (bin.count - expected);
+        total += expected;
+    }
+    (total > 0.0).then(|| squares / total)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn fit(length: f64, counts: impl Iterator<Item = f64>) -> LoadProfile {
+        let interval = |(index, count)| Interval { start: 5_000.0 + index as f64 * length, length, count };
+        let arrivals: Vec<Interval> = counts.enumerate().map(interval).collect();
+        LoadProfile::fit(&arrivals, &(5_000.0..5_000.0 + arrivals.len() as f64 * length)).expect("a period")
+    }
+
+    #[test]
+    fn a_surge_is_found_where_it_is() {
+        let rate = |second: i32| if (200..260).contains(&second) { 300 } else { 100 } + second * 8 % 21 - 10;
+        let profile = fit(1.0, (0..600).map(|second| f64::from(rate(second))));
+        assert_eq!(profile.text(), r#"Steps([("0s", "100/s"), ("3min20s", "300/s"), ("4min20s", "100/s")])"#);
+    }
+
+    #[test]
+    fn a_day_has_few_steps() {
+        let count =
+            |minute: i32| 60.0 * (100.0 + 80.0 * libm::sin(f64::from(minute) / 1_440.0 * std::f64::consts::TAU));
+        assert_eq!(fit(60.0, (0..1_440).map(count)).steps.len(), STEPS_MAX);
+    }
+
+    #[test]
+    fn evenly_spaced_arrivals_have_no_dispersion() {
+        let profile = fit(1.0, [10.0; 60].into_iter());
+        assert_eq!((profile.text().as_str(), profile.dispersion), ("\"10/s\"", Some(0.0)));
+    }
+}

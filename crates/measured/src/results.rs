@@ -1,0 +1,93 @@
+//! What reading and calibrating return.
+
+use scenarios::text::Source;
+
+use crate::Unknown;
+
+/// A summary of one telemetry file.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ImportSummary {
+    /// The file name.
+    pub file: String,
+    /// The number of records read.
+    pub count: u64,
+    /// The kind of record: "requests", "spans", "series" or "samples".
+    pub what: &'static str,
+    /// The number of lines that could not be parsed.
+    pub broken: u64,
+    /// The number of the first such line, from 1.
+    pub first_broken: u64,
+}
+
+/// A calibrated scenario, and how far it can be trusted.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Calibration {
+    /// The scenario file. Its field `calibration` has the verdict, the summary and the unknowns.
+    pub source: Source,
+    /// The result of the validation.
+    pub verdict: Verdict,
+    /// The evidence for the verdict, in complete sentences.
+    pub summary: String,
+    /// The comparison of each workload, on which the verdict rests.
+    pub entry_points: Vec<Row>,
+    /// The comparison of each measured endpoint.
+    pub endpoints: Vec<Row>,
+    /// The limits that the recording never approached, those of the busiest services first.
+    pub unknowns: Vec<Unknown>,
+    /// What was assumed, changed or not used.
+    pub notes: Vec<String>,
+}
+
+/// The result of validating a calibrated scenario at its entry points.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Verdict {
+    /// It matches a part of the recording that was not used for fitting.
+    Matches,
+    /// Its latency, its error rate or the load on a service differs from the recording.
+    Mismatch,
+    /// The recording has too few requests, or no latency.
+    Unvalidated,
+}
+
+/// A calibrated scenario, with the evidence for judging its accuracy.
+#[derive(Clone, Debug)]
+pub struct Fitted {
+    /// The calibrated scenario file.
+    pub source: Source,
+    /// Notes on unmatched telemetry and on values that were left unchanged.
+    pub notes: Vec<String>,
+    /// Measured and simulated metrics for each endpoint.
+    pub rows: Vec<Row>,
+}
+
+/// The measured and simulated metrics of one endpoint or workload.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Row {
+    /// "service/endpoint", or the name of the workload.
+    pub place: String,
+    /// The metrics from the telemetry.
+    pub measured: Figures,
+    /// The metrics from a short run of the calibrated scenario.
+    pub simulated: Figures,
+}
+
+/// The metrics of an endpoint. Unknown values are `None`.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Figures {
+    /// The request rate, per second.
+    pub rate: Option<f64>,
+    /// The success rate, from 0 to 1.
+    pub ok: Option<f64>,
+    /// The p50, p95 and p99 latency, in seconds.
+    pub latency: [Option<f64>; 3],
+}
+
+impl Figures {
+    /// Returns all metrics with their names.
+    pub fn all(&self) -> [(&'static str, Option<f64>); 5] {
+        let [p50, p95, p99] = self.latency;
+        [("rate", self.rate), ("ok", self.ok), ("p50", p50), ("p95", p95), ("p99", p99)]
+    }
+}

@@ -1,0 +1,110 @@
+//! Statistics of measured durations.
+
+use telemetry::Latency;
+
+/// The values that stand for a larger sample.
+const KEPT: usize = 1_000;
+
+pub(crate) fn sorted(mut values: Vec<f64>) -> Vec<f64> {
+    values.sort_unstable_by(f64::total_cmp);
+    values
+}
+
+pub(crate) fn mean(values: &[f64]) -> f64 {
+    values.iter().sum::<f64>() / values.len().max(1) as f64
+}
+
+pub(crate) fn variance(values: &[f64]) -> f64 {
+    let mean = mean(values);
+    values.iter().map(|value| (value - mean) * (value - mean)).sum::<f64>() / values.len().max(1) as f64
+}
+
+/// The quantile of sorted values; 0 if there are none.
+pub(crate) fn quantile(sorted: &[f64], share: f64) -> f64 {
+    let index = (share.clamp(0.0, 1.0) * sorted.len() as f64) as usize;
+    sorted.get(index).or(sorted.last()).copied().unwrap_or(0.0)
+}
+
+pub(crate) fn median(values: Vec<f64>) -> f64 {
+    quantile(&sorted(values), 0.5)
+}
+
+/// At most [`KEPT`] equally likely values with the same mean: each is the mean of an equal part of the sorted ones.
+pub(crate) fn condensed(sorted: &[f64]) -> Vec<f64> {
+    let weighted: Vec<(f64, f64)> = sorted.iter().map(|value| (*value, 1.0)).collect();
+    if sorted.len() <= KEPT { sorted.to_vec() } else { parts(&weighted) }
+}
+
+/// The means of [`KEPT`] parts of equal weight of sorted values.
+fn parts(weighted: &[(f64, f64)]) -> Vec<f64> {
+    let size = weighted.iter().map(|(_, weight)| weight).sum::<f64>() / KEPT as f64;
+    let (mut parts, mut sum, mut room) = (Vec::new(), 0.0, size);
+    for &(value, mut weight) in weighted.iter().filter(|_| size > 0.0) {
+        while weight >= room * (1.0 - 1e-9) && parts.len() < KEPT {
+            parts.push((sum + value * room) / size);
+            (weight, sum, room) = (weight - room, 0.0, size);
+        }
+        (sum, room) = (sum + value * weight, room - weight);
+    }
+    parts
+}
+
+/// The latency of exactly measured requests; `None` if there are none.
+pub(crate) fn latency(values: Vec<f64>, source: &str) -> Option<Latency> {
+    let values = sorted(values);
+    let mut latency = Latency::default();
+    latency.quantile_bounds = [0.5, 0.95, 0.99].map(|share| Some((quantile(&values, share), quantile(&values, share))));
+    (latency.samples, latency.count, latency.mean) = (condensed(&values), values.len() as f64, mean(&values));
+    source.clone_into(&mut latency.source);
+    (!values.is_empty()).then_some(latency)
+}
+
+/// The latency of several groups of requests together, each with its weight.
+pub(crate) fn merged(groups: &[(f64, &Latency)]) -> Option<Latency> {
+    let groups: Vec<_> = groups.iter().filter(|(weight, one)| *weight > 0.0 && !one.samples.is_empty()).collect();
+    let mut all = groups.first()?.1.clone();
+    if groups.len() == 1 {
+        return Some(all);
+    }
+    let total: f64 = groups.iter().map(|(weight, _)| weight).sum();
+    let values = |(weight, one): &&(f64, &Latency)| {
+        let each = weight / one.samples.len() as f64;
+        one.samples.iter().map(|value| (*value, each)).collect::<Vec<_>>()
+    };
+    let mut weighted: Vec<(f64, f64)> = groups.iter().flat_map(values).collect();
+    weighted.sort_unstable_by(|a, b| a.0.total_cmp(&b.0));
+    all.samples = parts(&weighted);
+    all.count = groups.iter().map(|(_, one)| one.count).sum();
+    all.mean = groups.iter().map(|(weight, one)| weight * one.mean).sum::<f64>() / total;
+    for (index, share) in [0.5, 0.95, 0.99].into_iter().enumerate() {
+        // The quantile is as uncertain as that of the largest group.
+        let largest = groups.iter().max_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, one)| one);
+        all.quantile_bounds[index] = largest.and_then(|one| {
+            let ((low, high), own) = (one.quantile_bounds[index]?, quantile(&one.samples, share).max(1e-9));
+            let value = quantile(&all.samples, share);
+            Some((value * (low / own).min(1.0), value * (high / own).max(1.0)))
+        });
+    }
+    Some(all)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_condensed_sample_keeps_the_mean_of_a_rare_outlier() {
+        let values: Vec<f64> = (0..10_001).map(|index| if index == 10_000 { 1e4 } else { 1.0 }).collect();
+        let condensed = condensed(&values);
+        assert_eq!(condensed.len(), KEPT);
+        assert!((mean(&condensed) / mean(&values) - 1.0).abs() < 1e-6);
+    }
+
+    #[test]
+    fn groups_count_by_their_weights() {
+        let [fast, slow] = [0.01, 1.0].map(|value| latency(vec![value; 10], "").expect("values"));
+        let all = merged(&[(9.0, &fast), (1.0, &slow)]).expect("values");
+        assert!((all.mean - 0.109).abs() < 1e-9);
+        assert!((quantile(&all.samples, 0.85) - 0.01).abs() < 1e-9 && quantile(&all.samples, 0.95) > 0.99);
+    }
+}

@@ -1,0 +1,194 @@
+//! Fits a distribution to measured durations, and keeps its shape when the mean changes.
+//!
+//! The candidates are a gamma distribution and mixtures of up to three log-normal ones, fitted by expectation
+//! maximisation. The Bayesian information criterion (BIC) chooses among them. Each component gets the mean and the
+//! variance of its samples, because these decide the queueing.
+
+use crate::samples::{condensed, mean, variance};
+use crate::units::{duration, significant};
+
+/// Shorter durations are treated as this one, in seconds.
+const SHORTEST: f64 = 1e-6;
+/// A component with less variation is written as a constant.
+const CV_MIN: f64 = 0.02;
+/// The samples that each further component needs.
+const SAMPLES_PER_COMPONENT: usize = 25;
+const ITERATIONS: usize = 25;
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Shape {
+    parts: Vec<Part>,
+    is_gamma: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+struct Part {
+    weight: f64,
+    mean: f64,
+    deviation: f64,
+}
+
+impl Shape {
+    pub(crate) fn constant(seconds: f64) -> Shape {
+        Shape { parts: vec![Part { weight: 1.0, mean: seconds.max(SHORTEST), deviation: 0.0 }], is_gamma: false }
+    }
+
+    /// Fits sorted durations.
+    pub(crate) fn fit(sorted: &[f64]) -> Shape {
+        let values: Vec<f64> = condensed(sorted).into_iter().map(|value| value.max(SHORTEST)).collect();
+        let whole = Part { weight: 1.0, mean: mean(&values).max(SHORTEST), deviation: variance(&values).sqrt() };
+        if whole.deviation < CV_MIN * whole.mean {
+            return Shape::constant(whole.mean);
+        }
+        let logs: Vec<f64> = values.iter().map(|value| libm::log(*value)).collect();
+        let penalty = libm::log(values.len() as f64);
+        let gamma = Shape { parts: vec![whole], is_gamma: true };
+        // The log-normal distribution is the usual one, so the other needs clear evidence.
+        let mut best = (2.0 * gamma_likelihood(&logs, &whole) - 3.0 * penalty, gamma);
+        for components in (1..=3).take_while(|count| (count - 1) * SAMPLES_PER_COMPONENT <= values.len()) {
+            let (likelihood, parts) = mixture(&values, &logs, components);
+            let score = 2.0 * likelihood - (4 * components - 2) as f64 * penalty;
+            if score > best.0 {
+                best = (score, Shape { parts, is_gamma: false });
+            }
+        }
+        best.1
+    }
+
+    pub(crate) fn mean(&self) -> f64 {
+        self.parts.iter().map(|part| part.weight * part.mean).sum()
+    }
+
+    pub(crate) fn variance(&self) -> f64 {
+        let mean = self.mean();
+        let of =
+            |part: &Part| part.weight * (part.deviation * part.deviation + (part.mean - mean) * (part.mean - mean));
+        self.parts.iter().map(of).sum()
+    }
+
+    /// The shape as one component, if its variation is too small to show in a latency of so many seconds.
+    pub(crate) fn simplified(&self, latency: f64) -> Shape {
+        let whole = Part { weight: 1.0, mean: self.mean(), deviation: self.variance().sqrt() };
+        if whole.deviation < 0.03 * latency { Shape { parts: vec![whole], is_gamma: false } } else { self.clone() }
+    }
+
+    /// The same shape with every duration multiplied.
+    pub(crate) fn scaled(&self, factor: f64) -> Shape {
+        self.map(|part| Part { mean: part.mean * factor, deviation: part.deviation * factor, ..part })
+    }
+
+    /// The shape with all differences from the mean multiplied by `spread`, moved to another mean.
+    pub(crate) fn moved(&self, spread: f64, mean: f64) -> Shape {
+        let old = self.mean();
+        let moved = self.map(|part| {
+            // A component that would become negative keeps a tenth of its length.
+            let moved = (mean + spread * (part.mean - old)).max(0.1 * part.mean * mean / old);
+            let cv_max = (2.0 * part.deviation / part.mean).max(1.0);
+            Part { mean: moved, deviation: (part.deviation * spread).min(cv_max * moved), ..part }
+        });
+        moved.scaled(mean / moved.mean().max(f64::MIN_POSITIVE))
+    }
+
+    fn map(&self, change: impl Fn(Part) -> Part) -> Shape {
+        Shape { parts: self.parts.iter().copied().map(change).collect(), is_gamma: self.is_gamma }
+    }
+
+    /// The distribution of each component in RON, with its weight in percent.
+    pub(crate) fn components(&self) -> Vec<(f64, String)> {
+        let name = if self.is_gamma { "Gamma" } else { "LogNormal" };
+        let written = |part: &Part| {
+            let (mean, cv) = (duration(part.mean), significant(part.deviation / part.mean, 2));
+            match cv < CV_MIN {
+                true if self.parts.len() == 1 => format!("\"{mean}\""),
+                true => format!("Constant(\"{mean}\")"),
+                false => format!("{name}(mean: \"{mean}\", cv: {cv})"),
+            }
+        };
+        self.parts.iter().map(|part| (significant(100.0 * part.weight, 3), written(part))).collect()
+    }
+}
+
+/// The log-likelihood of the logarithms of the samples under the gamma distribution with these moments.
+fn gamma_likelihood(logs: &[f64], whole: &Part) -> f64 {
+    let shape = (whole.mean / whole.deviation) * (whole.mean / whole.deviation);
+    let scale = whole.mean / shape;
+    let constant = libm::lgamma(shape) + shape * libm::log(scale);
+    logs.iter().map(|log| shape * log - libm::exp(*log) / scale - constant).sum()
+}
+
+/// Fits a mixture of normal distributions to the sorted logarithms. Returns the log-likelihood and the components.
+fn mixture(values: &[f64], logs: &[f64], components: usize) -> (f64, Vec<Part>) {
+    // The components start on equal parts of the range, so that a few outliers can get their own.
+    let (low, range) = (logs[0], logs[logs.len() - 1] - logs[0]);
+    let start = |log: &f64| (((log - low) / range * components as f64) as usize).min(components - 1);
+    let mut shares: Vec<[f64; 3]> = logs.iter().map(|log| [0, 1, 2].map(|one| f64::from(start(log) == one))).collect();
+    let mut likelihood = 0.0;
+    for _ in 0..if components == 1 { 1 } else { ITERATIONS } {
+        let parts: Vec<Part> = (0..components).map(|index| moments(logs, &shares, index)).collect();
+        likelihood = 0.0;
+        for (log, share) in logs.iter().zip(&mut shares) {
+            for (part, share) in parts.iter().zip(share.iter_mut()) {
+                let deviation = part.deviation.max(CV_MIN);
+                let distance = (log - part.mean) / deviation;
+                *share = part.weight / deviation * libm::exp(-0.5 * distance * distance) + f64::MIN_POSITIVE;
+            }
+            let density: f64 = share.iter().sum();
+            share.iter_mut().for_each(|share| *share /= density);
+            likelihood += libm::log(density / std::f64::consts::TAU.sqrt());
+        }
+    }
+    let parts = (0..components).map(|index| moments(values, &shares, index));
+    (likelihood, parts.filter(|part| part.weight > 1e-5).collect())
+}
+
+fn moments(values: &[f64], shares: &[[f64; 3]], index: usize) -> Part {
+    let sum = |term: &dyn Fn(f64) -> f64| -> f64 {
+        values.iter().zip(shares).map(|(value, share)| share[index] * term(*value)).sum()
+    };
+    let total = sum(&|_| 1.0).max(f64::MIN_POSITIVE);
+    let mean = sum(&|value| value) / total;
+    let deviation = (sum(&|value| (value - mean) * (value - mean)) / total).sqrt();
+    Part { weight: total / values.len() as f64, mean, deviation }
+}
+
+#[cfg(test)]
+mod tests {
+    use sim_core::stats::normal_quantile;
+
+    use super::*;
+    use crate::samples::sorted;
+
+    fn quantiles(count: usize, value: impl Fn(f64) -> f64) -> Vec<f64> {
+        (0..count).map(|index| value((index as f64 + 0.5) / count as f64)).collect()
+    }
+
+    fn log_normal(count: usize, median: f64, sigma: f64) -> Vec<f64> {
+        quantiles(count, |share| median * libm::exp(sigma * normal_quantile(share)))
+    }
+
+    fn written(values: Vec<f64>) -> Vec<(f64, String)> {
+        Shape::fit(&sorted(values)).components()
+    }
+
+    #[test]
+    fn the_simplest_distribution_that_fits_is_chosen() {
+        assert_eq!(written(vec![0.02; 50]), [(100.0, "\"20ms\"".to_owned())]);
+        assert_eq!(written(log_normal(900, 0.01, 0.47))[0], (100.0, "LogNormal(mean: \"11.2ms\", cv: 0.5)".to_owned()));
+        let exponential = quantiles(900, |share| -0.01 * libm::log(1.0 - share));
+        assert_eq!(written(exponential), [(100.0, "Gamma(mean: \"10ms\", cv: 1)".to_owned())]);
+    }
+
+    #[test]
+    fn a_slow_mode_keeps_its_weight() {
+        let parts = written([log_normal(950, 0.01, 0.1), log_normal(50, 0.5, 0.1)].concat());
+        let expected = [(95.0, "LogNormal(mean: \"10.1ms\", cv: 0.1)"), (5.0, "LogNormal(mean: \"502ms\", cv: 0.099)")];
+        assert_eq!(parts, expected.map(|(weight, text)| (weight, text.to_owned())));
+    }
+
+    #[test]
+    fn moving_keeps_the_variance() {
+        let shape = Shape::fit(&log_normal(500, 0.1, 0.3));
+        let moved = shape.moved(1.0, 0.08);
+        assert!((moved.mean() - 0.08).abs() < 1e-12 && (moved.variance() / shape.variance() - 1.0).abs() < 1e-9);
+    }
+}

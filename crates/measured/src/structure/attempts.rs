@@ -1,0 +1,169 @@
+//! Joins the attempts of a call, and infers the caller's retries and timeouts, and whether it tolerates a failure.
+//!
+//! A retry is a call to the same endpoint after one that failed. A timeout is the common length of the calls that
+//! failed without a response.
+
+use std::collections::BTreeMap;
+
+use telemetry::traces::Status;
+
+use super::Traced;
+use super::proxies::Targets;
+use crate::model::{Link, Mark, Model, Retry};
+use crate::normalise::{Call, Request, resolution, seconds};
+use crate::samples::{mean, median, quantile, sorted, variance};
+use crate::units::{count, significant};
+
+const ATTEMPTS_MAX: u32 = 10;
+/// The assumed time of a dependency's request that timed out, as a multiple of the timeout.
+const CENSORED: f64 = 1.3;
+
+/// A call with all its attempts.
+pub(super) struct LogicalCall<'a> {
+    pub(super) target: usize,
+    pub(super) attempts: Vec<&'a Call>,
+}
+
+impl LogicalCall<'_> {
+    pub(super) fn first(&self) -> &Call {
+        self.attempts[0]
+    }
+
+    pub(super) fn last(&self) -> &Call {
+        self.attempts[self.attempts.len() - 1]
+    }
+}
+
+/// The calls of a request, without the checkouts of connections.
+pub(super) fn logical_calls<'a>(request: &'a Request, traced: &Traced<'_>, targets: &Targets) -> Vec<LogicalCall<'a>> {
+    let (mut calls, mut failed): (Vec<LogicalCall<'a>>, Vec<usize>) = (Vec::new(), Vec::new());
+    for call in &request.calls {
+        let Some(callee) = call.callee else { continue };
+        let target = targets.of(request.service, traced.requests[callee as usize].endpoint);
+        let is_retried = |index: &usize| {
+            calls[*index].target == target && calls[*index].last().end <= call.start + resolution(call.start)
+        };
+        let index = failed.iter().position(is_retried).map_or(calls.len(), |position| failed.remove(position));
+        match calls.get_mut(index) {
+            Some(earlier) => earlier.attempts.push(call),
+            None => calls.push(LogicalCall { target, attempts: vec![call] }),
+        }
+        failed.extend((!call.is_ok()).then_some(index));
+    }
+    calls
+}
+
+/// The calls from one service to another.
+#[derive(Default)]
+struct History {
+    calls: usize,
+    successes: Vec<f64>,
+    /// The lengths of the attempts that are marked as timeouts, and of others that failed without a response.
+    timeouts: Vec<f64>,
+    errors: Vec<f64>,
+    failed_attempts: usize,
+    /// The waits before the second attempt, and before the third.
+    backoffs: [Vec<f64>; 2],
+    retried_by_client: usize,
+    most_attempts: u32,
+    /// The calls that failed in the end, by whether they were retried, and by whether the request succeeded.
+    failed: [usize; 2],
+    tolerated: usize,
+}
+
+impl History {
+    fn add(&mut self, call: &LogicalCall<'_>, is_request_ok: bool) {
+        self.calls += 1;
+        self.most_attempts = self.most_attempts.max(call.attempts.len() as u32);
+        for attempt in &call.attempts {
+            self.failed_attempts += usize::from(!attempt.is_ok());
+            match attempt.status {
+                Status::Ok => self.successes.push(attempt.seconds()),
+                Status::Timeout if attempt.has_span => self.timeouts.push(attempt.seconds()),
+                Status::Error if attempt.has_span => self.errors.push(attempt.seconds()),
+                _ => {}
+            }
+        }
+        for (backoffs, pair) in self.backoffs.iter_mut().zip(call.attempts.windows(2)) {
+            backoffs.push(seconds(pair[0].end, pair[1].start));
+        }
+        self.retried_by_client += usize::from(call.attempts.len() > 1 && call.first().has_span);
+        if !call.last().is_ok() && call.last().is_awaited {
+            self.failed[usize::from(call.attempts.len() > 1)] += 1;
+            self.tolerated += usize::from(is_request_ok);
+        }
+    }
+
+    fn timeout(&self) -> Option<(f64, usize)> {
+        let longest = quantile(&sorted(self.successes.clone()), 0.99);
+        let errors = sorted(self.errors.clone());
+        let (low, high) = (quantile(&errors, 0.1), quantile(&errors, 0.9));
+        let are_alike = errors.len() >= 5 && high - low < 0.03 * low + 0.002 && low > 0.01 && longest > 0.3 * low;
+        let lengths = if self.timeouts.is_empty() && are_alike { errors } else { sorted(self.timeouts.clone()) };
+        let length = quantile(&lengths, 0.25);
+        // A timer fires a little late, and people choose round numbers.
+        let round = [1, 2].map(|digits| significant(length, digits));
+        let round = round.into_iter().find(|round| (round - length).abs() < 0.04 * length + 0.001);
+        (length > 0.0 && length >= 0.9 * longest).then(|| (round.unwrap_or(significant(length, 3)), lengths.len()))
+    }
+
+    fn retry(&self, files: &str) -> Option<Retry> {
+        let retried = self.backoffs[0].len();
+        if retried == 0 || retried < self.failed[0] / 4 {
+            return None;
+        }
+        // If retries fail less often than first attempts, the scenario needs more of them for the same error rate.
+        let failure = self.failed_attempts as f64 / (self.failed_attempts + self.successes.len()) as f64;
+        let exhausted = |attempts: u32| self.calls as f64 * libm::pow(failure, f64::from(attempts));
+        let (mut attempts, seen) = (self.most_attempts.min(ATTEMPTS_MAX), self.failed[1] as f64);
+        let mut source = format!("{} retried calls in {files}", count(retried as f64));
+        if exhausted(attempts) > seen + 3.0 * exhausted(attempts).sqrt() + 1.0 {
+            attempts = (attempts..ATTEMPTS_MAX).find(|more| exhausted(*more) <= seen + 1.0).unwrap_or(ATTEMPTS_MAX);
+            source += &format!("; at most {} attempts were seen, but retries fail less often", self.most_attempts);
+        }
+        let first = mean(&self.backoffs[0]);
+        let has_jitter = first > 0.005 && variance(&self.backoffs[0]).sqrt() > 0.35 * first;
+        let first = if has_jitter { 2.0 * first } else { median(self.backoffs[0].clone()) };
+        let factor = match self.backoffs[1].len() >= 3 && first > 0.005 {
+            true => (mean(&self.backoffs[1]) / mean(&self.backoffs[0]) * 2.0).round().max(2.0) / 2.0,
+            false => 2.0,
+        };
+        let backoff = (if first < 0.002 { 0.0 } else { significant(first, 2) }, factor);
+        let is_in_proxy = 2 * self.retried_by_client < retried;
+        Some(Retry { attempts, backoff, has_jitter, is_in_proxy, mark: Mark::Measured(source) })
+    }
+}
+
+pub(super) fn infer(traced: &mut Traced<'_>, targets: &Targets, model: &mut Model) {
+    let mut histories: BTreeMap<(usize, usize), History> = BTreeMap::new();
+    for request in &traced.requests {
+        for call in logical_calls(request, traced, targets) {
+            let link = (request.service as usize, model.endpoints[call.target].service);
+            histories.entry(link).or_default().add(&call, request.is_ok());
+        }
+    }
+    for (link, history) in histories {
+        let source = |calls: usize| Mark::Measured(format!("{} timeouts in {}", count(calls as f64), traced.files));
+        let timeout = history.timeout().map(|(seconds, calls)| (seconds, source(calls)));
+        let failed = history.failed[0] + history.failed[1];
+        let is_optional = history.tolerated >= 2 && 2 * history.tolerated > failed;
+        model.links.insert(link, Link { timeout, retry: history.retry(traced.files), is_optional, pool: None });
+    }
+    extend_timed_out(traced, model);
+}
+
+/// A dependency has not failed if its caller stopped waiting, but it took longer than the span shows.
+fn extend_timed_out(traced: &mut Traced<'_>, model: &Model) {
+    for index in 0..traced.requests.len() {
+        let request = &traced.requests[index];
+        let crate::normalise::Cause::Call(caller) = request.source else { continue };
+        let link = (traced.requests[caller as usize].service as usize, request.service as usize);
+        let timeout = model.links.get(&link).and_then(|link| link.timeout.as_ref());
+        let has_no_response = request.is_dependency && matches!(request.status, Status::Timeout | Status::Error);
+        if let Some((timeout, _)) = timeout.filter(|(timeout, _)| has_no_response && request.seconds() > 0.95 * timeout)
+        {
+            let request = &mut traced.requests[index];
+            (request.status, request.end) = (Status::Ok, request.start + (CENSORED * timeout * 1e9) as u64);
+        }
+    }
+}

@@ -1,0 +1,243 @@
+//! Gives each traced request an endpoint.
+//!
+//! A service with spans gets one for each route. A dependency gets one for each statement or route of each calling
+//! endpoint, because their times differ. Rare ones are merged.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use sim_core::order::Order;
+use telemetry::traces::{DatabaseAction, Kind, Protocol, StoreKind};
+
+use super::{Traced, routes};
+use crate::base::{Base, Role};
+use crate::model::{Body, Endpoint, Flow, Model, Route};
+use crate::normalise::Cause;
+use crate::units::listed;
+
+/// The requests that a dependency's endpoint needs, below which it is merged with those of the same command.
+const DEPENDENCY_REQUESTS_MIN: usize = 15;
+/// A route with a smaller share of its service's requests is merged into `other`, unless it is the only one.
+const ROUTE_SHARE_MIN: f64 = 0.001;
+/// The endpoint of a request that is left out.
+pub(super) const NONE: u32 = u32::MAX;
+
+/// What the requests of one endpoint have in common.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Key {
+    route: Route,
+    /// For a dependency, the base endpoints that it can be derived from.
+    preferred: Option<&'static [&'static str]>,
+    caller: Option<usize>,
+    statement: u64,
+}
+
+/// The requests by service and key.
+type Groups = BTreeMap<usize, BTreeMap<Key, Vec<usize>>>;
+
+pub(super) fn assign(traced: &mut Traced<'_>, base: &Base<'_>, model: &mut Model) {
+    let mut by_operation: BTreeMap<(u32, u32), Vec<usize>> = BTreeMap::new();
+    for (index, request) in traced.requests.iter().enumerate().filter(|(_, request)| !request.is_dependency) {
+        by_operation.entry((request.service, request.operation)).or_default().push(index);
+    }
+    let mut dependencies = Vec::new();
+    for (index, request) in traced.requests.iter().enumerate().filter(|(_, request)| request.is_dependency) {
+        by_operation.get_mut(&(request.service, request.operation)).unwrap_or(&mut dependencies).push(index);
+    }
+    let mut groups = Groups::new();
+    for ((service, operation), requests) in by_operation {
+        let route = routes::of_operation(traced.operation(operation));
+        let key = Key { route, preferred: None, caller: None, statement: 0 };
+        groups.entry(service as usize).or_default().entry(key).or_default().extend(requests);
+    }
+    create(groups, traced, base, model);
+    let mut groups = Groups::new();
+    for index in dependencies {
+        let service = traced.requests[index].service as usize;
+        groups.entry(service).or_default().entry(dependency_key(traced, index)).or_default().push(index);
+    }
+    create(groups, traced, base, model);
+    break_cycles(traced, model);
+    traced.by_endpoint = vec![Vec::new(); model.endpoints.len()];
+    for (index, request) in traced.requests.iter().enumerate().filter(|(_, request)| request.endpoint != NONE) {
+        traced.by_endpoint[request.endpoint as usize].push(index);
+    }
+    traced.roots = traced.by_endpoint.iter().map(|all| roots(all, traced)).collect();
+}
+
+/// The requests of an endpoint that come from outside. If most have a traced caller, the others have only lost theirs.
+fn roots(all: &[usize], traced: &Traced<'_>) -> Vec<usize> {
+    let with = |cause: Cause| all.iter().copied().filter(move |index| traced.requests[*index].source == cause);
+    let are_external = 2 * with(Cause::MissingParent).count() > all.len();
+    let roots: Vec<usize> = with(Cause::Client).chain(with(Cause::MissingParent).filter(|_| are_external)).collect();
+    // A few requests to an inner service are someone's manual test.
+    if roots.len() >= 5 || 10 * roots.len() > all.len() { roots } else { Vec::new() }
+}
+
+fn dependency_key(traced: &Traced<'_>, index: usize) -> Key {
+    let request = &traced.requests[index];
+    let operation = traced.operation(request.operation);
+    let caller = match request.source {
+        Cause::Call(caller) => Some(traced.requests[caller as usize].endpoint as usize),
+        _ => None,
+    };
+    let mut route = routes::of_operation(operation);
+    let (preferred, statement): (&[&str], u64) = match operation.protocol {
+        Protocol::Database { store: StoreKind::Cache, statement, .. } => (&["get", "read"], statement),
+        Protocol::Database { action: DatabaseAction::Write, statement, .. } => (&["write", "read"], statement),
+        Protocol::Database { statement, .. } => (&["read"], statement),
+        _ if matches!(operation.kind, Kind::Producer | Kind::Consumer) => {
+            "publish".clone_into(&mut route.method);
+            route.path = if let Protocol::Messaging { destination, .. } = &operation.protocol {
+                destination.clone()
+            } else {
+                String::new()
+            };
+            (&["publish", "get", "write"], 0)
+        }
+        Protocol::Messaging { .. } => (&["publish", "get", "write"], 0),
+        _ => (&[], 0),
+    };
+    Key { route, preferred: Some(preferred), caller, statement }
+}
+
+fn create(groups: Groups, traced: &mut Traced<'_>, base: &Base<'_>, model: &mut Model) {
+    let limit = routes::limit(model);
+    for (service, groups) in groups {
+        let mut groups = merge_rare(groups, limit);
+        groups.order_by_key(|(_, requests)| usize::MAX - requests.len());
+        for (key, requests) in &groups {
+            let endpoint = endpoint(key, (service, groups.len() == 1), base, model);
+            requests.iter().for_each(|index| traced.requests[*index].endpoint = endpoint as u32);
+        }
+    }
+}
+
+/// Merges the rarest groups: first those of one command or route, then all.
+fn merge_rare(groups: BTreeMap<Key, Vec<usize>>, limit: usize) -> Vec<(Key, Vec<usize>)> {
+    let total: usize = groups.values().map(Vec::len).sum();
+    let is_few = |key: &Key, count: usize| key.preferred.is_some() && count < DEPENDENCY_REQUESTS_MIN;
+    let groups = merge(groups, limit, &is_few, &|key| Key { caller: None, statement: 0, ..key.clone() });
+    let is_rare = |key: &Key, count: usize| key.preferred.is_none() && (count as f64) < ROUTE_SHARE_MIN * total as f64;
+    let other = |key: &Key| Key { route: routes::other(), caller: None, statement: 0, ..key.clone() };
+    let rare = groups.iter().filter(|(key, requests)| is_rare(key, requests.len())).count();
+    if rare <= 1 && groups.len() <= limit {
+        return groups.into_iter().collect();
+    }
+    merge(groups, limit, &is_rare, &other).into_iter().collect()
+}
+
+fn merge(
+    groups: BTreeMap<Key, Vec<usize>>,
+    limit: usize,
+    is_rare: &dyn Fn(&Key, usize) -> bool,
+    coarser: &dyn Fn(&Key) -> Key,
+) -> BTreeMap<Key, Vec<usize>> {
+    let mut groups: Vec<(Key, Vec<usize>)> = groups.into_iter().collect();
+    groups.order_by_key(|(_, requests)| usize::MAX - requests.len());
+    let mut merged: BTreeMap<Key, Vec<usize>> = BTreeMap::new();
+    for (rank, (key, requests)) in groups.into_iter().enumerate() {
+        let key = if rank >= limit || is_rare(&key, requests.len()) { coarser(&key) } else { key };
+        merged.entry(key).or_default().extend(requests);
+    }
+    merged
+}
+
+/// The endpoint for a key, which is added unless the base scenario has it. `is_only` says that it is the only key.
+fn endpoint(key: &Key, (service, is_only): (usize, bool), base: &Base<'_>, model: &mut Model) -> usize {
+    let bases = base.endpoints_of(service);
+    let is_dependency = key.preferred.is_some();
+    let body = if is_dependency { Body::Dependency(Vec::new()) } else { Body::Traced(Flow::default()) };
+    let mut name = routes::name(&key.route);
+    let mut description = key.route.label();
+    if let Some(caller) = key.caller {
+        name = format!(
+            "{name}-for-{}",
+            routes::name(&Route { method: String::new(), path: model.endpoints[caller].name.clone() })
+        );
+        description = format!("{description} from {}", model.reference(caller));
+    }
+    let exactly = bases.iter().position(|one| one.name == name && !(is_dependency && one.is_generic()));
+    let named = exactly.or_else(|| {
+        routes::named(bases, &key.route)
+            .filter(|index| !is_dependency || !bases[*index].is_generic() && !bases[*index].name.contains("-for-"))
+    });
+    let template = named.or_else(|| routes::default(bases, key.preferred.unwrap_or_default()));
+    let Some(index) = template else {
+        return routes::add(
+            model,
+            Endpoint { service, name, route: key.route.clone(), description, body, ..Endpoint::default() },
+        );
+    };
+    let own = routes::of_base(base, service, index);
+    let is_free = is_only && model.endpoints[own].body == Body::Fixed;
+    let body = match bases[index].role {
+        Role::Fixed => Body::Fixed,
+        Role::Forwarder if is_dependency => Body::Fixed,
+        Role::Structured => Body::Kept,
+        _ if named.is_some() || is_free => body,
+        _ => {
+            let route = key.route.clone();
+            let endpoint =
+                Endpoint { service, name, route, description, base: Some(index), body, ..Endpoint::default() };
+            return routes::add(model, endpoint);
+        }
+    };
+    let endpoint = &mut model.endpoints[own];
+    if endpoint.route == Route::default() {
+        (endpoint.route, endpoint.description, endpoint.body) = (key.route.clone(), description, body);
+    }
+    own
+}
+
+/// Leaves out the requests that would make an endpoint call itself, directly or not. They count as its own time.
+fn break_cycles(traced: &mut Traced<'_>, model: &mut Model) {
+    let parent = |request: &crate::normalise::Request| match request.source {
+        Cause::Call(parent) | Cause::Message(Some(parent)) => Some(parent as usize),
+        _ => None,
+    };
+    let mut counts: BTreeMap<(u32, u32), usize> = BTreeMap::new();
+    for request in &traced.requests {
+        if let Some(parent) = parent(request) {
+            *counts.entry((traced.requests[parent].endpoint, request.endpoint)).or_default() += 1;
+        }
+    }
+    let mut edges: Vec<((u32, u32), usize)> = counts.into_iter().collect();
+    edges.order_by_key(|(_, count)| usize::MAX - count);
+    let (mut graph, mut removed) = (vec![Vec::new(); model.endpoints.len()], BTreeSet::new());
+    for ((from, to), _) in edges {
+        match reaches(&graph, to, from) {
+            true => _ = removed.insert((from, to)),
+            false => graph[from as usize].push(to),
+        }
+    }
+    let is_removed = |request: &&crate::normalise::Request| {
+        parent(request).is_some_and(|parent| removed.contains(&(traced.requests[parent].endpoint, request.endpoint)))
+    };
+    let left_out: Vec<bool> = traced.requests.iter().map(|request| is_removed(&request)).collect();
+    for (request, is_left_out) in traced.requests.iter_mut().zip(&left_out) {
+        request.calls.retain(|call| call.callee.is_none_or(|callee| !left_out[callee as usize]));
+        request.endpoint = if *is_left_out { NONE } else { request.endpoint };
+    }
+    if !removed.is_empty() {
+        let call = |(from, to): &(u32, u32)| {
+            format!("{} -> {}", model.reference(*from as usize), model.reference(*to as usize))
+        };
+        let calls = listed(removed.iter().map(call));
+        model.add_unknown(
+            "calls",
+            format!("recursive calls are modelled as the caller's own time: {calls}"),
+            "check the load that they put on their callees",
+        );
+    }
+}
+
+fn reaches(graph: &[Vec<u32>], from: u32, to: u32) -> bool {
+    let (mut pending, mut seen) = (vec![from], BTreeSet::new());
+    while let Some(endpoint) = pending.pop() {
+        if endpoint == to {
+            return true;
+        }
+        pending.extend(graph[endpoint as usize].iter().filter(|next| seen.insert(**next)));
+    }
+    false
+}

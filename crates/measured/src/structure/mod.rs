@@ -1,0 +1,146 @@
+//! Infers the structure of the system: its endpoints, their calls, and the traffic that reaches them.
+//!
+//! Traces give the calls. Logs and metrics give the rates, and the latency of services without traces.
+
+mod attempts;
+mod caches;
+mod counted;
+mod endpoints;
+mod flow;
+mod proxies;
+mod queues;
+mod routes;
+mod sampling;
+mod timeline;
+mod timing;
+mod traffic;
+
+use std::ops::Range;
+
+use telemetry::Telemetry;
+
+pub(crate) use self::timeline::Timeline;
+use crate::base::{Base, Names};
+use crate::model::{Endpoint, Model};
+use crate::normalise::{self, Request};
+use crate::{Options, capacity};
+
+/// The part of each recording that is held out for validation. It is at the end, so a drift shows.
+const HELD_OUT: f64 = 0.25;
+
+/// A part of the recordings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Part {
+    All,
+    Training,
+    HeldOut,
+}
+
+impl Part {
+    fn of(self, period: Range<f64>) -> Range<f64> {
+        let split = period.end - HELD_OUT * (period.end - period.start);
+        match self {
+            Part::All => period,
+            Part::Training => period.start..split,
+            Part::HeldOut => split..period.end,
+        }
+    }
+}
+
+/// The telemetry, and how to read it.
+#[derive(Clone, Copy)]
+pub(crate) struct Evidence<'a> {
+    pub(crate) telemetry: &'a Telemetry,
+    pub(crate) options: &'a Options,
+    /// The names of the trace files, for comments.
+    pub(crate) trace_files: &'a str,
+}
+
+/// The traced requests of a part of the recording.
+pub(crate) struct Traced<'a> {
+    pub(crate) traces: &'a telemetry::traces::Traces,
+    pub(crate) requests: Vec<Request>,
+    /// The indices of the requests of each endpoint.
+    pub(crate) by_endpoint: Vec<Vec<usize>>,
+    /// Those of them that come from outside the traced services.
+    roots: Vec<Vec<usize>>,
+    /// In seconds since 1970.
+    pub(crate) period: Range<f64>,
+    pub(crate) files: &'a str,
+}
+
+impl Traced<'_> {
+    pub(crate) fn of(&self, endpoint: usize) -> impl Iterator<Item = &Request> {
+        self.by_endpoint.get(endpoint).into_iter().flatten().map(|index| &self.requests[*index])
+    }
+
+    fn roots(&self, endpoint: usize) -> impl Iterator<Item = &Request> {
+        self.roots.get(endpoint).into_iter().flatten().map(|index| &self.requests[*index])
+    }
+
+    pub(crate) fn count(&self, endpoint: usize) -> usize {
+        self.by_endpoint.get(endpoint).map_or(0, Vec::len)
+    }
+
+    pub(crate) fn operation(&self, index: u32) -> &telemetry::traces::Operation {
+        &self.traces.operations()[index as usize]
+    }
+
+    fn seconds(&self) -> f64 {
+        self.period.end - self.period.start
+    }
+}
+
+/// The model that a part of the telemetry gives. Its service times still include queueing.
+pub(crate) fn infer(base: &Base<'_>, evidence: Evidence<'_>, part: Part) -> Model {
+    let (mut names, mut model) = (Names::new(base.scenario), Model::default());
+    for (service, endpoints) in base.endpoints.iter().enumerate() {
+        let endpoint = |(index, one): (usize, &crate::base::BaseEndpoint<'_>)| Endpoint {
+            service,
+            name: one.name.to_owned(),
+            base: Some(index),
+            ..Endpoint::default()
+        };
+        model.endpoints.extend(endpoints.iter().enumerate().map(endpoint));
+    }
+    let traces = &evidence.telemetry.traces;
+    let period = part.of(trace_period(traces));
+    let nanoseconds = |seconds: f64| (seconds * 1e9) as u64;
+    let first = if part == Part::HeldOut { nanoseconds(period.start) } else { 0 };
+    let last = if part == Part::Training { nanoseconds(period.end) } else { u64::MAX };
+    let requests = normalise::requests(traces, &(first..last), (base, &mut names), &mut model.notes);
+    model.add_services(names.all());
+    let mut traced =
+        Traced { traces, requests, by_endpoint: Vec::new(), roots: Vec::new(), period, files: evidence.trace_files };
+    endpoints::assign(&mut traced, base, &mut model);
+    let mut proxies = proxies::Proxies::new(base, &model);
+    let targets = proxies.targets(&traced, &mut model);
+    attempts::infer(&mut traced, &targets, &mut model);
+    let timelines = timing::measure(&traced, &targets, &mut model);
+    caches::infer(&traced, base, &mut model);
+    let publishers = queues::infer(&traced, (base, &mut names), &mut model);
+    let counted = counted::place(evidence.telemetry, part, &traced, (&proxies, &mut names), &mut model);
+    sampling::infer(evidence, &traced, &counted, &mut model);
+    counted::apply(&counted, &traced, base, &mut model);
+    traffic::infer(&traced, &publishers, &counted, &mut proxies, &mut model);
+    counted::mark_callees(&counted, base, &mut model);
+    let window = evidence.telemetry.metrics.period().map(|period| part.of(period));
+    let resolve = |name: &str| names.find(name).map(|service| names.all()[service].clone());
+    let cpu = evidence.telemetry.metrics.cpu(window.as_ref(), &resolve);
+    capacity::infer(&traced, &timelines, &cpu, base, &mut model);
+    if part == Part::All {
+        model.notes.extend(traces.notes());
+        model.notes.extend(evidence.telemetry.logs.notes(&resolve));
+        model.notes.extend(evidence.telemetry.metrics.notes(&resolve));
+    }
+    model
+}
+
+/// The period in which traces begin. It has room for the interval after the last, so that their rate is unbiased.
+fn trace_period(traces: &telemetry::traces::Traces) -> Range<f64> {
+    let starts = || traces.spans().chunk_by(|a, b| a.trace == b.trace).map(|trace| trace[0].start);
+    let (first, last) = (starts().min().unwrap_or(0), starts().max().unwrap_or(0));
+    let seconds = normalise::seconds(first, last);
+    let start = first as f64 / 1e9;
+    start..start + seconds + seconds / starts().count().saturating_sub(1).max(1) as f64
+}

@@ -1,0 +1,165 @@
+//! Leads measured routes through the proxies of the base scenario that have no spans of their own.
+//!
+//! Such a proxy gets a copy of its endpoint for each route, so that a mix of routes reaches the services behind it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Traced, routes};
+use crate::base::{Base, Role};
+use crate::model::{Body, Endpoint, Model, Route};
+
+/// A base endpoint: its service, and its index there.
+type Hop = (usize, usize);
+
+/// A service that requests reach directly or through proxies.
+#[derive(Clone, Debug)]
+pub(super) struct Front {
+    pub(super) proxies: Vec<Hop>,
+    pub(super) service: usize,
+    pub(super) endpoint: usize,
+}
+
+pub(super) struct Proxies<'a, 'b> {
+    pub(super) base: &'a Base<'b>,
+    /// What each workload of the base scenario reaches.
+    pub(super) fronts: Vec<Vec<Front>>,
+    traced: BTreeSet<usize>,
+    copies: BTreeMap<(Hop, Route), usize>,
+}
+
+/// The endpoint that a service calls to reach another endpoint, if that is a proxy's.
+#[derive(Default)]
+pub(super) struct Targets(BTreeMap<(usize, usize), usize>);
+
+impl Targets {
+    pub(super) fn of(&self, caller: u32, endpoint: u32) -> usize {
+        self.0.get(&(caller as usize, endpoint as usize)).copied().unwrap_or(endpoint as usize)
+    }
+}
+
+impl<'a, 'b> Proxies<'a, 'b> {
+    pub(super) fn new(base: &'a Base<'b>, model: &Model) -> Proxies<'a, 'b> {
+        let traced = model.endpoints.iter().filter(|one| matches!(one.body, Body::Traced(_))).map(|one| one.service);
+        let mut proxies = Proxies { base, fronts: Vec::new(), traced: traced.collect(), copies: BTreeMap::new() };
+        for workload in base.scenario.workloads.values() {
+            let targets = workload.targets().into_iter().filter_map(|(_, to)| base.scenario.resolve(to));
+            proxies.fronts.push(proxies.behind(targets));
+        }
+        proxies
+    }
+
+    pub(super) fn is_proxy(&self, service: usize) -> bool {
+        let mut endpoints = self.base.endpoints_of(service).iter();
+        !self.traced.contains(&service)
+            && endpoints.clone().any(|one| one.role == Role::Forwarder)
+            && !endpoints.any(|one| one.has_open_time())
+    }
+
+    /// The services that calls to these endpoints reach, nearest first.
+    pub(super) fn behind(&self, targets: impl Iterator<Item = Hop>) -> Vec<Front> {
+        let front = |(service, endpoint): Hop| Front { proxies: Vec::new(), service, endpoint };
+        let (mut pending, mut fronts): (Vec<Front>, _) = (targets.map(front).collect(), Vec::new());
+        let (mut next, mut seen) = (0, BTreeSet::new());
+        while let Some(one) = pending.get(next).cloned() {
+            next += 1;
+            let endpoint = &self.base.endpoints[one.service][one.endpoint];
+            if endpoint.role != Role::Forwarder || self.traced.contains(&one.service) {
+                fronts.push(one);
+            } else if seen.insert((one.service, one.endpoint)) {
+                let proxies = [&one.proxies[..], &[(one.service, one.endpoint)]].concat();
+                let behind = |site: &crate::base::Site<'_>| Front {
+                    proxies: proxies.clone(),
+                    ..front((site.service, site.endpoint))
+                };
+                pending.extend(endpoint.sites.iter().map(behind));
+            }
+        }
+        fronts
+    }
+
+    /// The one of `fronts` by which a route reaches `service`, or any service. A proxy's endpoints are named after
+    /// their paths.
+    pub(super) fn choose<'f>(&self, fronts: &'f [Front], service: Option<usize>, route: &Route) -> Option<&'f Front> {
+        let score = |front: &&Front| {
+            let hops = front.proxies.iter().copied().chain([(front.service, front.endpoint)]);
+            let of = |(service, endpoint): Hop| {
+                let endpoints = self.base.endpoints_of(service);
+                match routes::named(endpoints, route) == Some(endpoint) {
+                    true => 4,
+                    false => usize::from(endpoints[endpoint].is_generic() || endpoints[endpoint].name == "root"),
+                }
+            };
+            hops.map(of).max()
+        };
+        fronts.iter().rev().filter(|front| service.is_none_or(|service| front.service == service)).max_by_key(score)
+    }
+
+    /// The endpoint of the first proxy of `front` that leads to `endpoint`.
+    pub(super) fn lead(&mut self, front: &Front, endpoint: usize, model: &mut Model) -> usize {
+        let Endpoint { route, name, description, .. } = model.endpoints[endpoint].clone();
+        let name = if route == Route::default() { name } else { routes::name(&route) };
+        front.proxies.iter().rev().fold(endpoint, |callee, hop @ (service, index)| {
+            // Servers that a proxy balances across share its copy.
+            let is_shared = |copy: &&usize| match model.endpoints[**copy].body {
+                Body::Forward(other) => self.same_step(*hop, [other, callee].map(|one| model.endpoints[one].service)),
+                _ => false,
+            };
+            if let Some(copy) = self.copies.get(&(*hop, route.clone())).filter(is_shared) {
+                return *copy;
+            }
+            let (route, description, body) = (route.clone(), description.clone(), Body::Forward(callee));
+            let copy = Endpoint {
+                service: *service,
+                name: name.clone(),
+                route,
+                description,
+                base: Some(*index),
+                body,
+                ..Endpoint::default()
+            };
+            // An earlier calibration has made the copy already.
+            let own = routes::of_base(self.base, *service, *index);
+            let key = (*hop, copy.route.clone());
+            let copy = match model.endpoints[own].name == name && model.endpoints[own].body == Body::Fixed {
+                true => {
+                    model.endpoints[own] = copy;
+                    own
+                }
+                false => routes::add(model, copy),
+            };
+            self.copies.insert(key, copy);
+            copy
+        })
+    }
+
+    /// Whether a proxy's endpoint chooses between two services by itself, and not by a guessed share of the paths.
+    fn same_step(&self, (service, index): Hop, callees: [usize; 2]) -> bool {
+        let endpoint = &self.base.endpoints[service][index];
+        let [one, other] =
+            callees.map(|callee| endpoint.sites.iter().find(|site| site.service == callee).map(|site| site.step));
+        callees[0] == callees[1]
+            || one.is_some_and(|step| Some(step) == other && !self.base.is_guessed_branch(&endpoint.step_path(step)))
+    }
+
+    /// Finds the traced calls that the configuration sends through a proxy.
+    pub(super) fn targets(&mut self, traced: &Traced<'_>, model: &mut Model) -> Targets {
+        let mut calls = BTreeSet::new();
+        for request in &traced.requests {
+            let callees = request.calls.iter().filter_map(|call| call.callee);
+            calls.extend(
+                callees.map(|callee| (request.service as usize, traced.requests[callee as usize].endpoint as usize)),
+            );
+        }
+        let mut targets = Targets::default();
+        for (caller, endpoint) in calls {
+            let sites = self.base.endpoints_of(caller).iter().flat_map(|one| &one.sites);
+            let (fronts, callee) =
+                (self.behind(sites.map(|site| (site.service, site.endpoint))), &model.endpoints[endpoint]);
+            let is_direct = fronts.iter().any(|front| front.service == callee.service && front.proxies.is_empty());
+            if let Some(front) = self.choose(&fronts, Some(callee.service), &callee.route).filter(|_| !is_direct) {
+                targets.0.insert((caller, endpoint), self.lead(front, endpoint, model));
+            }
+        }
+        targets
+    }
+}

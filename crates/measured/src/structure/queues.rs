@@ -1,0 +1,125 @@
+//! Connects the endpoints that publish messages to those that process them, through queues.
+//!
+//! A consumer's span leads to its producer as a child or by a link. Those without either are matched by their
+//! destination. If no producer is traced, the messages become a workload.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use telemetry::traces::Protocol;
+
+use super::{Traced, routes};
+use crate::base::{Base, Names};
+use crate::model::{Body, Endpoint, Model, Queue, Route};
+use crate::normalise::{Cause, Request};
+
+/// Returns the endpoints at which messages enter the system, each with the endpoint that processes them.
+pub(super) fn infer(
+    traced: &Traced<'_>,
+    (base, names): (&Base<'_>, &mut Names),
+    model: &mut Model,
+) -> Vec<(usize, usize)> {
+    let mut entries = Vec::new();
+    for consumer in 0..traced.by_endpoint.len() {
+        let messages: Vec<&Request> =
+            traced.of(consumer).filter(|one| matches!(one.source, Cause::Message(_))).collect();
+        let Some(example) = messages.first() else { continue };
+        let (system, destination) = match &traced.operation(example.operation).protocol {
+            Protocol::Messaging { system, destination, .. } => (system.as_str(), destination.as_str()),
+            _ => ("", ""),
+        };
+        let partitions: BTreeSet<u16> = messages.iter().filter_map(|one| one.partition).collect();
+        let partitions = partitions.last().filter(|_| system == "kafka").map(|last| usize::from(*last) + 1);
+        let queue = add_queue(base, model, consumer, destination, partitions);
+        let shares = publishers(traced, &messages, destination, model);
+        let total: f64 = messages.iter().map(|one| f64::from(one.messages)).sum();
+        for (publisher, share) in &shares {
+            let sent = traced.of(*publisher).filter(|one| one.is_ok()).count().max(1) as f64;
+            let each = total * share / sent;
+            // Some messages are still queued when a recording ends, and linked traces are sampled separately.
+            let each = if (each - 1.0).abs() < 0.1 + 4.0 / sent.sqrt().max(10.0) { 1.0 } else { each };
+            if let Body::Dependency(queues) = &mut model.endpoints[*publisher].body {
+                queues.push((queue, each));
+            }
+        }
+        if shares.is_empty() {
+            let endpoint = add_publisher(base, names, model, queue, (system, destination));
+            entries.push((endpoint, consumer));
+        }
+    }
+    entries
+}
+
+/// The endpoints that publish the messages, each with its share.
+fn publishers(traced: &Traced<'_>, messages: &[&Request], destination: &str, model: &Model) -> Vec<(usize, f64)> {
+    let mut counts: BTreeMap<usize, usize> = BTreeMap::new();
+    for message in messages {
+        if let Cause::Message(Some(published)) = message.source {
+            *counts.entry(traced.requests[published as usize].endpoint as usize).or_default() += 1;
+        }
+    }
+    counts.retain(|endpoint, _| {
+        model.endpoints.get(*endpoint).is_some_and(|one| matches!(one.body, Body::Dependency(_)))
+    });
+    if counts.is_empty() {
+        let is_publisher = |one: &Endpoint| one.route.method == "publish" && one.route.path == destination;
+        let publishers = (0..traced.by_endpoint.len()).filter(|index| is_publisher(&model.endpoints[*index]));
+        counts.extend(publishers.map(|index| (index, traced.count(index))));
+    }
+    let total: usize = counts.values().sum();
+    counts.into_iter().map(|(endpoint, count)| (endpoint, count as f64 / total as f64)).collect()
+}
+
+fn add_queue(
+    base: &Base<'_>,
+    model: &mut Model,
+    consumer: usize,
+    destination: &str,
+    partitions: Option<usize>,
+) -> usize {
+    let (service, reference) = (model.endpoints[consumer].service, model.reference(consumer));
+    let of_service: Vec<_> =
+        base.queues().filter(|(_, to)| base.scenario.resolve(to).is_some_and(|to| to.0 == service)).collect();
+    let configured =
+        of_service.iter().find(|(_, to)| **to == reference).or(of_service.first()).map(|(name, _)| (*name).clone());
+    let is_free = |name: &String| model.queues.iter().all(|queue| queue.name != *name);
+    let topic = routes::name(&Route { method: String::new(), path: destination.to_owned() });
+    let stem = if destination.is_empty() { &model.services[service].name } else { &topic };
+    let new = (1..).map(|number| if number == 1 { format!("{stem}-queue") } else { format!("{stem}-queue-{number}") });
+    let mut new = new.filter(|name| is_free(name) && !base.scenario.components.contains_key(name));
+    let name = configured.clone().filter(is_free).or_else(|| new.next()).unwrap_or_default();
+    model.queues.push(Queue { name, consumer, base: configured, prefetch: None, partitions });
+    model.queues.len() - 1
+}
+
+/// Adds an endpoint to the broker that publishes to a queue.
+fn add_publisher(
+    base: &Base<'_>,
+    names: &mut Names,
+    model: &mut Model,
+    queue: usize,
+    (system, destination): (&str, &str),
+) -> usize {
+    let publishes = |endpoint: &crate::base::BaseEndpoint<'_>| {
+        let component = model.queues[queue].base.as_deref().unwrap_or_default();
+        endpoint.name == "publish" && base.scenario.uses(endpoint.steps, component).next().is_some()
+    };
+    let configured =
+        base.endpoints.iter().enumerate().find_map(|(service, all)| Some((service, all.iter().position(publishes)?)));
+    let service = configured
+        .map_or_else(|| names.find_or_add(if system.is_empty() { "broker" } else { system }), |found| found.0);
+    model.add_services(names.all());
+    let route = Route { method: "publish".to_owned(), path: destination.to_owned() };
+    let (name, description, body) = (routes::name(&route), route.label(), Body::Dependency(vec![(queue, 1.0)]));
+    routes::add(
+        model,
+        Endpoint {
+            service,
+            name,
+            route,
+            description,
+            base: configured.map(|found| found.1),
+            body,
+            ..Endpoint::default()
+        },
+    )
+}

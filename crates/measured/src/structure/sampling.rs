@@ -1,0 +1,94 @@
+//! Finds the share of the requests that have a trace, and looks for signs that they were not chosen at random.
+
+use std::collections::BTreeMap;
+
+use super::counted::{Counted, combined};
+use super::{Evidence, Traced};
+use crate::model::Model;
+use crate::normalise::Request;
+use crate::samples::{mean, variance};
+use crate::units::{percent, time};
+
+/// Above this share, the difference from 1 is put down to the edges of the recordings.
+const COMPLETE: f64 = 0.9;
+
+/// Sets the model's sampling ratio, and the rate of each traced endpoint.
+pub(super) fn infer(evidence: Evidence<'_>, traced: &Traced<'_>, counted: &[Counted], model: &mut Model) {
+    if traced.requests.is_empty() {
+        return;
+    }
+    let mut by_service: BTreeMap<usize, Vec<&Counted>> = BTreeMap::new();
+    counted.iter().for_each(|one| by_service.entry(one.service).or_default().push(one));
+    let endpoints = model.by_service();
+    // The best comparison is at the service with the most requests that both count.
+    let pairs = by_service.iter().map(|(service, counted)| {
+        let is_counted = |index: &&usize| counted.iter().any(|one| one.endpoint.is_none_or(|own| own == **index));
+        let requests: Vec<&Request> =
+            endpoints[*service].iter().filter(is_counted).flat_map(|one| traced.of(*one)).collect();
+        let is_traced = |one: &&&Counted| one.endpoint.is_none_or(|index| traced.count(index) > 0);
+        (requests, counted.iter().filter(is_traced).copied().collect::<Vec<_>>())
+    });
+    let pair =
+        pairs.filter(|(requests, _)| requests.iter().any(|one| !one.is_dependency)).max_by_key(|pair| pair.0.len());
+    let compared = pair.as_ref().and_then(|(requests, counted)| {
+        let rate: f64 = counted.iter().filter_map(|one| rate_during(one, traced)).sum();
+        let ratio = requests.len() as f64 / traced.seconds() / rate;
+        ratio.is_finite().then_some((ratio, "their number and the counted requests"))
+    });
+    let kept = traced.traces.kept_share();
+    let given = evidence.options.sample_ratio.map(|ratio| (ratio * kept, "--sample-ratio"));
+    let stated = traced.traces.sampling().map(|stated| (stated.ratio * kept, stated.evidence));
+    let found = compared.or(given).or(stated);
+    model.sampling = found.map(|(ratio, _)| if ratio > COMPLETE { 1.0 } else { ratio });
+    if let Some((ratio, basis)) = found.filter(|(ratio, _)| *ratio / kept <= COMPLETE) {
+        model.notes.push(format!("the traces are {} of the requests, judging by {basis}", percent(ratio / kept)));
+    }
+    if found.is_none() {
+        let limit = "no log or metric counts the requests, so every request is assumed to have a trace".to_owned();
+        model.add_unknown("traffic", limit, "pass --sample-ratio, or add an access log or a request counter");
+    }
+    let ratio = model.sampling.unwrap_or(kept);
+    for endpoint in model.endpoints.iter_mut().filter(|one| one.observed.count > 0.0 && traced.seconds() > 0.0) {
+        endpoint.observed.rate = Some(endpoint.observed.count / traced.seconds() / ratio);
+    }
+    let sign = match pair {
+        Some((requests, counted)) if ratio < COMPLETE => bias(&requests, &counted),
+        Some(_) => None,
+        None => many_errors(traced).filter(|_| model.sampling != Some(1.0)),
+    };
+    if let Some(sign) = sign {
+        let limit = format!("{sign}, as with tail sampling, so the fitted times and error rates are biased");
+        model.add_unknown("traces", limit, "export traces before the tail sampler, or with head sampling only");
+    }
+}
+
+/// The rate of counted requests in the period of the traces, or else in their own.
+fn rate_during(counted: &Counted, traced: &Traced<'_>) -> Option<f64> {
+    let (start, end) = (traced.period.start.max(counted.period.start), traced.period.end.min(counted.period.end));
+    if end - start < 0.5 * traced.seconds() || counted.stats.arrivals.is_empty() {
+        return counted.rate();
+    }
+    let inside = |one: &telemetry::Interval| {
+        one.count * (((one.start + one.length).min(end) - one.start.max(start)) / one.length).clamp(0.0, 1.0)
+    };
+    Some(counted.stats.arrivals.iter().map(inside).sum::<f64>() / (end - start))
+}
+
+/// How the traced requests differ from all, if it is more than chance explains.
+fn bias(requests: &[&Request], counted: &[&Counted]) -> Option<String> {
+    let (all, size) = (combined(counted), requests.len() as f64);
+    let failed = requests.iter().filter(|one| !one.is_ok()).count() as f64;
+    if let Some(share) = all.failed.filter(|share| failed > 1.5 * share * size + 4.0 * (share * size + 1.0).sqrt()) {
+        return Some(format!("{} of the traces fail but {} of the requests", percent(failed / size), percent(share)));
+    }
+    let times: Vec<f64> = requests.iter().filter(|one| one.is_ok()).map(|one| one.seconds()).collect();
+    let (traced, error) = (mean(&times), (variance(&times) / size).sqrt());
+    let latency = all.latency.filter(|latency| traced > 1.15 * latency.mean + 3.0 * error)?;
+    Some(format!("traced requests take {} on average but all take {}", time(traced), time(latency.mean)))
+}
+
+fn many_errors(traced: &Traced<'_>) -> Option<String> {
+    let roots = (0..traced.by_endpoint.len()).flat_map(|endpoint| traced.roots(endpoint));
+    let (failed, all) = roots.fold((0.0, 0.0), |(failed, all), root| (failed + f64::from(!root.is_ok()), all + 1.0));
+    (all >= 20.0 && failed > 0.2 * all).then(|| format!("{} of the traces fail", percent(failed / all)))
+}

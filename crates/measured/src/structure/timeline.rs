@@ -1,0 +1,196 @@
+//! Divides one request into its own time and stages of calls, and finds when it holds a database connection.
+//!
+//! Calls that overlap form one stage. A connection is held from its checkout or the start of a transaction until the
+//! last query before the next checkout, the end of the transaction, or its release. Without such spans, each query
+//! holds one.
+
+use telemetry::traces::{DatabaseAction, Protocol, StoreKind};
+
+use super::Traced;
+use super::attempts::{LogicalCall, logical_calls};
+use super::proxies::Targets;
+use crate::normalise::{Request, resolution, seconds};
+
+/// Less own time than this inside a held connection is counted outside it.
+const HELD_MIN: f64 = 3e-4;
+
+/// What a request did, without the order of its calls.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Timeline {
+    /// Its own time outside held connections, in seconds.
+    pub(crate) own: f64,
+    /// The time of its checkouts.
+    pub(crate) checkout: f64,
+    /// The longest stretch of its own time.
+    pub(crate) longest: (u64, u64),
+    /// The database and the period of each held connection.
+    pub(crate) holds: Vec<(usize, u64, u64)>,
+    pub(crate) has_parallel_queries: bool,
+    /// Whether a call failed in the end.
+    pub(crate) has_failed_call: bool,
+}
+
+/// What identifies a step when requests are compared.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Token {
+    Call(usize),
+    /// The different endpoints, sorted.
+    Parallel(Vec<usize>),
+    Detached(usize),
+    /// The database, and the endpoint of the first query.
+    Hold(usize, usize),
+}
+
+/// A step of one request.
+#[derive(Clone, Debug)]
+pub(super) struct Item {
+    pub(super) token: Token,
+    /// The own time before it.
+    pub(super) gap: f64,
+    /// For parallel calls, the endpoint and the period of each.
+    pub(super) calls: Vec<(usize, u64, u64)>,
+    /// For a held connection, its steps and the own time among them.
+    pub(super) inner: Vec<Item>,
+    pub(super) held: f64,
+}
+
+#[derive(Clone, Debug)]
+struct Stage {
+    start: u64,
+    end: u64,
+    /// Empty for a checkout.
+    calls: Vec<(usize, u64, u64)>,
+    database: Option<(usize, DatabaseAction)>,
+    is_detached: bool,
+}
+
+/// The timeline of a request, its steps, and its own time after the last.
+pub(super) fn of(request: &Request, traced: &Traced<'_>, targets: &Targets) -> (Timeline, Vec<Item>, f64) {
+    let calls = logical_calls(request, traced, targets);
+    let stages = stages(request, &calls, traced);
+    let has_failed_call = calls.iter().any(|call| !call.last().is_ok() && call.last().is_awaited);
+    let mut timeline = Timeline { own: request.seconds(), has_failed_call, ..Timeline::default() };
+    let (mut gaps, mut previous) = (Vec::new(), request.start);
+    for (start, end) in stages.iter().map(|stage| (stage.start, stage.end)).chain([(request.end, request.end)]) {
+        gaps.push(seconds(previous, start));
+        timeline.own -= seconds(start, end);
+        if start.saturating_sub(previous) >= timeline.longest.1 - timeline.longest.0 {
+            timeline.longest = (previous, start.max(previous));
+        }
+        previous = previous.max(end);
+    }
+    let (mut items, mut index, mut gap) = (Vec::new(), 0, 0.0);
+    while let Some(stage) = stages.get(index) {
+        gap += gaps[index];
+        let last = last_held(&stages, index);
+        let held = &stages[index..=last.unwrap_or(index)];
+        timeline.checkout +=
+            held.iter().filter(|one| one.calls.is_empty()).map(|one| seconds(one.start, one.end)).sum::<f64>();
+        let mut inner: Vec<Item> = held.iter().filter_map(item).collect();
+        if let (Some(last), Some((database, _)), Some(query)) =
+            (last, stage.database, held.iter().find_map(|one| one.calls.first()))
+        {
+            let time: f64 = gaps[index + 1..=last].iter().sum();
+            let time = if time < HELD_MIN { 0.0 } else { time };
+            timeline.own -= time;
+            timeline.holds.push((
+                database,
+                if stage.calls.is_empty() { stage.end } else { stage.start },
+                stages[last].end,
+            ));
+            timeline.has_parallel_queries |= held.iter().any(|one| one.database.is_some() && one.calls.len() > 1);
+            inner =
+                vec![Item { token: Token::Hold(database, query.0), gap: 0.0, calls: Vec::new(), inner, held: time }];
+        }
+        if let Some(first) = inner.first_mut() {
+            first.gap = std::mem::take(&mut gap);
+        }
+        items.extend(inner);
+        index += held.len();
+    }
+    timeline.own = timeline.own.max(0.0);
+    (timeline, items, gap + gaps[stages.len()])
+}
+
+fn item(stage: &Stage) -> Option<Item> {
+    let (token, calls) = match stage.calls[..] {
+        [] => return None,
+        [(target, ..)] if stage.is_detached => (Token::Detached(target), Vec::new()),
+        [(target, ..)] => (Token::Call(target), Vec::new()),
+        _ => {
+            let targets: std::collections::BTreeSet<usize> = stage.calls.iter().map(|call| call.0).collect();
+            (Token::Parallel(targets.into_iter().collect()), stage.calls.clone())
+        }
+    };
+    Some(Item { token, gap: 0.0, calls, inner: Vec::new(), held: 0.0 })
+}
+
+fn stages(request: &Request, calls: &[LogicalCall<'_>], traced: &Traced<'_>) -> Vec<Stage> {
+    let of_call = |call: &LogicalCall<'_>| {
+        let (first, last) = (call.first(), call.last());
+        let service = first.callee.map(|callee| traced.requests[callee as usize].service as usize);
+        let database = match traced.operation(first.operation).protocol {
+            Protocol::Database { store: StoreKind::Database, action, .. } if last.is_awaited => {
+                service.zip(Some(action))
+            }
+            _ => None,
+        };
+        let end = if last.is_awaited { last.end } else { first.start };
+        Stage {
+            start: first.start,
+            end,
+            calls: vec![(call.target, first.start, end)],
+            database,
+            is_detached: !last.is_awaited,
+        }
+    };
+    let checkouts = request.calls.iter().filter_map(|call| {
+        let is_database =
+            matches!(traced.operation(call.operation).protocol, Protocol::Database { store: StoreKind::Database, .. });
+        let database = Some((call.database.filter(|_| is_database)? as usize, DatabaseAction::Checkout));
+        Some(Stage { start: call.start, end: call.end, calls: Vec::new(), database, is_detached: false })
+    });
+    let mut all: Vec<Stage> = checkouts.chain(calls.iter().map(of_call)).collect();
+    all.sort_by_key(|stage| stage.start);
+    // Go's database/sql resets a connection as it takes it from the pool, and not as it returns it.
+    if all.iter().find_map(|stage| stage.database).is_some_and(|(_, action)| action == DatabaseAction::Release) {
+        let actions = all.iter_mut().filter_map(|stage| stage.database.as_mut()).map(|(_, action)| action);
+        actions
+            .filter(|action| **action == DatabaseAction::Release)
+            .for_each(|action| *action = DatabaseAction::Checkout);
+    }
+    let mut stages: Vec<Stage> = Vec::new();
+    for stage in all {
+        // With coarse timestamps, calls in sequence seem to overlap a little.
+        let error = resolution(stage.start);
+        let overlaps = |last: &&mut Stage| {
+            stage.start + error < last.end || stage.start == last.start && stage.end > stage.start + error
+        };
+        match stages.iter_mut().rfind(|last| !last.is_detached).filter(overlaps).filter(|_| !stage.is_detached) {
+            Some(last) => {
+                last.end = last.end.max(stage.end);
+                last.database = last.database.or(stage.database);
+                last.calls.extend(stage.calls);
+            }
+            None => stages.push(stage),
+        }
+    }
+    stages
+}
+
+/// The last stage of the hold that the stage at `first` begins; `None` if it uses no database.
+fn last_held(stages: &[Stage], first: usize) -> Option<usize> {
+    let (database, opening) = stages[first].database?;
+    let action = |index: usize| stages[index].database.filter(|one| one.0 == database).map(|one| (index, one.1));
+    let later = (first + 1..stages.len()).filter_map(action).take_while(|one| one.1 != DatabaseAction::Checkout);
+    let until = |wanted: DatabaseAction| later.clone().find(|one| one.1 == wanted).map(|one| one.0);
+    let last = match opening {
+        DatabaseAction::Release => None,
+        DatabaseAction::Checkout => until(DatabaseAction::Release).or(later.clone().last().map(|one| one.0)),
+        DatabaseAction::Begin => until(DatabaseAction::Release).or(until(DatabaseAction::End)),
+        // A commit without a span for its start ends a transaction that the first query began.
+        _ => until(DatabaseAction::Release)
+            .or(until(DatabaseAction::End).filter(|end| until(DatabaseAction::Begin).is_none_or(|begin| begin > *end))),
+    };
+    Some(last.unwrap_or(first))
+}

@@ -1,0 +1,127 @@
+//! Measures each traced endpoint: its flow of calls, its own time, its failures, and the transit of calls to it.
+
+use std::collections::BTreeMap;
+
+use telemetry::traces::Status;
+
+use super::proxies::Targets;
+use super::timeline::{self, Item, Timeline};
+use super::{Traced, flow};
+use crate::model::{Body, Failure, Flow, Model, Observed, OwnTime, Transit};
+use crate::normalise::{Call, Cause, Request};
+use crate::samples::{latency, mean, median, quantile, sorted};
+use crate::shape::Shape;
+use crate::units::count;
+
+/// The requests that a flow is inferred from. More are thinned evenly.
+const FLOW_REQUESTS_MAX: usize = 4_000;
+
+/// Returns the timeline of each request.
+pub(super) fn measure(traced: &Traced<'_>, targets: &Targets, model: &mut Model) -> Vec<Timeline> {
+    let mut timelines = vec![Timeline::default(); traced.requests.len()];
+    let mut clients: Vec<Option<&Call>> = vec![None; traced.requests.len()];
+    for call in traced.requests.iter().flat_map(|request| &request.calls).filter(|call| call.has_span) {
+        if let Some(callee) = call.callee.filter(|callee| !traced.requests[*callee as usize].is_dependency) {
+            clients[callee as usize] = Some(call);
+        }
+    }
+    for (endpoint, all) in traced.by_endpoint.iter().enumerate().filter(|(_, all)| !all.is_empty()) {
+        let typical = typical(all, traced);
+        let (stride, mut sequences) = (typical.len().div_ceil(FLOW_REQUESTS_MAX), Vec::new());
+        for index in all {
+            let (timeline, items, tail) = timeline::of(&traced.requests[*index], traced, targets);
+            timelines[*index] = timeline;
+            if typical.binary_search(index).is_ok_and(|rank| rank % stride == 0) {
+                sequences.push((items, tail));
+            }
+        }
+        let endpoint = &mut model.endpoints[endpoint];
+        endpoint.observed = observed(all, &clients, traced);
+        if endpoint.body == Body::Fixed {
+            continue;
+        }
+        if let Body::Traced(own) = &mut endpoint.body {
+            *own = flow(&sequences);
+        }
+        endpoint.time = Some(own_time(&typical, &timelines, traced));
+        endpoint.failure = failure(all, &typical, &timelines, traced);
+        let gap = |index: &usize| {
+            let client = clients[*index].filter(|client| client.is_ok())?;
+            Some((client.seconds() - traced.requests[*index].seconds()).max(0.0))
+        };
+        let gaps: Vec<f64> = typical.iter().filter_map(gap).collect();
+        if 2 * gaps.len() > typical.len() {
+            let (measured, typical) = (mean(&gaps), median(gaps));
+            endpoint.transit =
+                Transit { measured: Some(measured), typical: typical.min(measured), fitted: typical.min(measured) };
+        }
+    }
+    timelines
+}
+
+/// The requests that show what an endpoint usually does: the successful ones with spans of their own, if it has any.
+fn typical(all: &[usize], traced: &Traced<'_>) -> Vec<usize> {
+    let rank = |index: &usize| (traced.requests[*index].is_ok(), !traced.requests[*index].is_dependency);
+    let best = all.iter().map(rank).max();
+    all.iter().copied().filter(|index| Some(rank(index)) == best).collect()
+}
+
+fn flow(sequences: &[(Vec<Item>, f64)]) -> Flow {
+    let items: Vec<&[Item]> = sequences.iter().map(|(items, _)| &items[..]).collect();
+    let (nodes, mut gaps): (Vec<_>, Vec<f64>) = flow::infer(&items).into_iter().unzip();
+    gaps.push(sequences.iter().map(|(_, tail)| tail).sum());
+    let longest = gaps.iter().enumerate().rev().max_by(|a, b| a.1.total_cmp(b.1));
+    Flow { nodes, time_position: longest.map_or(0, |(position, _)| position), requests: sequences.len() }
+}
+
+fn own_time(typical: &[usize], timelines: &[Timeline], traced: &Traced<'_>) -> OwnTime {
+    // A checkout takes some time even if a connection is free.
+    let checkouts = typical.iter().map(|index| timelines[*index].checkout).filter(|time| *time > 0.0);
+    let usual = 1.5 * quantile(&sorted(checkouts.collect()), 0.25);
+    let own = |index: &usize| {
+        let timeline = &timelines[*index];
+        (timeline.own + timeline.checkout.min(usual)) / f64::from(traced.requests[*index].messages)
+    };
+    let waits: Vec<f64> = typical.iter().map(|index| (timelines[*index].checkout - usual).max(0.0)).collect();
+    let source = format!("{} spans in {}", count(typical.len() as f64), traced.files);
+    OwnTime { known_wait: mean(&waits), ..OwnTime::new(Shape::fit(&sorted(typical.iter().map(own).collect())), source) }
+}
+
+/// The failures that no failed call explains.
+fn failure(all: &[usize], typical: &[usize], timelines: &[Timeline], traced: &Traced<'_>) -> Option<Failure> {
+    let (failed, passed): (Vec<usize>, Vec<usize>) = all.iter().partition(|index| !traced.requests[**index].is_ok());
+    let own = failed.iter().filter(|index| !timelines[**index].has_failed_call);
+    let own: Vec<&Request> = own.map(|index| &traced.requests[*index]).collect();
+    let mut statuses: BTreeMap<u16, usize> = BTreeMap::new();
+    for request in &own {
+        *statuses.entry(if let Status::Response(status) = request.status { status } else { 500 }).or_default() += 1;
+    }
+    let (status, _) = statuses.into_iter().max_by_key(|(_, count)| *count)?;
+    let times = sorted(own.iter().map(|request| request.seconds()).collect());
+    let usual = mean(&typical.iter().map(|index| traced.requests[*index].seconds()).collect::<Vec<_>>());
+    let has_no_calls = 2 * own.iter().filter(|request| request.calls.is_empty()).count() > own.len();
+    let is_different = !(0.7 * usual..1.4 * usual).contains(&mean(&times));
+    let time = (has_no_calls && is_different).then(|| Shape::fit(&times));
+    let total = if time.is_some() { all.len() } else { own.len() + passed.len() };
+    let source = format!("{} of {} spans in {}", count(own.len() as f64), count(total as f64), traced.files);
+    Some(Failure { share: own.len() as f64 / total as f64, status, time, source })
+}
+
+fn observed(all: &[usize], clients: &[Option<&Call>], traced: &Traced<'_>) -> Observed {
+    let is_seen = |index: &&usize| clients[**index].is_some() || traced.requests[**index].is_dependency;
+    let includes_queue = 2 * all.iter().filter(is_seen).count() > all.len();
+    let outcome = |index: &usize| match (clients[*index], &traced.requests[*index]) {
+        (Some(client), _) if includes_queue => client.is_ok().then(|| client.seconds()),
+        (_, request) => request.is_ok().then(|| request.seconds() / f64::from(request.messages)),
+    };
+    let successes: Vec<f64> = all.iter().filter_map(outcome).collect();
+    let is_message = |request: &&Request| matches!(request.source, Cause::Message(_));
+    let batched = all.iter().map(|index| &traced.requests[*index]).filter(is_message).map(|one| one.messages - 1);
+    Observed {
+        count: all.len() as f64 + batched.map(f64::from).sum::<f64>(),
+        rate: None,
+        failed: Some(1.0 - successes.len() as f64 / all.len() as f64),
+        latency: latency(successes, &format!("spans in {}", traced.files)),
+        includes_queue,
+    }
+}

@@ -1,0 +1,252 @@
+//! Infers the workloads: the rate at each entry point over time, and its mix of routes.
+//!
+//! An entry point keeps the workload that leads to it in the base scenario. Logs and metrics give its rate, or else the
+//! roots of the traces do.
+
+use std::collections::BTreeMap;
+
+use sim_core::SimDuration;
+use telemetry::Interval;
+use telemetry::traces::Kind;
+
+use super::Traced;
+use super::counted::{Counted, combined};
+use super::proxies::Proxies;
+use crate::base::workload_path;
+use crate::model::{Body, Model, Observed, Workload};
+use crate::normalise::Request;
+use crate::profile::LoadProfile;
+use crate::samples::merged;
+use crate::units::count;
+
+/// Below this variance of the counts over their mean, arrivals are evenly spaced; above the next, they are bursty.
+const EVEN: f64 = 0.25;
+const BURSTY: f64 = 4.0;
+/// The traces that a rate needs.
+const TRACES_MIN: usize = 5;
+
+/// What reaches one workload's endpoints.
+#[derive(Default)]
+struct Traffic<'a> {
+    /// The endpoint that clients call, the one behind it that handles the request, and the traced roots there.
+    traced: Vec<(usize, usize, Vec<&'a Request>)>,
+    /// The endpoint that clients call if that is known, the requests, and the share of them that come from outside.
+    counted: Vec<(Option<usize>, &'a Counted, f64)>,
+}
+
+pub(super) fn infer(
+    traced: &Traced<'_>,
+    publishers: &[(usize, usize)],
+    counted: &[Counted],
+    proxies: &mut Proxies<'_, '_>,
+    model: &mut Model,
+) {
+    let mut all: BTreeMap<String, Traffic<'_>> = BTreeMap::new();
+    let mut external = vec![0.0; model.endpoints.len()];
+    let served: Vec<usize> = traced
+        .requests
+        .iter()
+        .filter(|one| traced.operation(one.operation).kind == Kind::Server)
+        .map(|one| one.service as usize)
+        .collect::<std::collections::BTreeSet<_>>()
+        .into_iter()
+        .collect();
+    for endpoint in 0..traced.by_endpoint.len() {
+        let roots: Vec<&Request> = traced.roots(endpoint).collect();
+        let Some(first) = roots.first() else { continue };
+        let service = model.endpoints[endpoint].service;
+        let is_job = traced.operation(first.operation).kind == Kind::Internal && served.contains(&service);
+        let found = match is_job {
+            true => Some((format!("{}-jobs", model.services[service].name), endpoint)),
+            false => {
+                enter(service, Some(endpoint), proxies, model).map(|(name, target)| (name, target.unwrap_or(endpoint)))
+            }
+        };
+        if let Some((name, target)) = found {
+            external[endpoint] = roots.len() as f64;
+            all.entry(name).or_default().traced.push((target, endpoint, roots));
+        }
+    }
+    for (publisher, consumer) in publishers {
+        let name = format!("{}-publishers", model.services[model.endpoints[*publisher].service].name);
+        all.entry(name).or_default().traced.push((*publisher, *publisher, traced.of(*consumer).collect()));
+    }
+    let by_service = model.by_service();
+    for one in counted {
+        let endpoints = one.endpoint.map_or(by_service[one.service].clone(), |endpoint| vec![endpoint]);
+        let spans: usize = endpoints.iter().map(|endpoint| traced.count(*endpoint)).sum();
+        let roots: f64 = endpoints.iter().filter_map(|endpoint| external.get(*endpoint)).sum();
+        let share = if spans == 0 { 1.0 } else { roots / spans as f64 };
+        if let Some((name, target)) = (share > 0.0).then(|| enter(one.service, one.endpoint, proxies, model)).flatten()
+        {
+            all.entry(name).or_default().counted.push((target, one, share));
+        }
+    }
+    let is_only = all.len() == 1 && proxies.base.scenario.workloads.is_empty();
+    for (name, traffic) in all {
+        let workload = workload(if is_only { "customers".to_owned() } else { name }, &traffic, traced, model);
+        model.workloads.push(workload);
+    }
+    find_obsolete(traced, proxies, model);
+}
+
+/// The workload for requests from outside to a service, and the endpoint that it calls for them. `None` if the base
+/// scenario has a caller for them that is not traced.
+fn enter(
+    service: usize,
+    endpoint: Option<usize>,
+    proxies: &mut Proxies<'_, '_>,
+    model: &mut Model,
+) -> Option<(String, Option<usize>)> {
+    let base = proxies.base;
+    let route = endpoint.map(|endpoint| model.endpoints[endpoint].route.clone()).unwrap_or_default();
+    let own = endpoint.and_then(|endpoint| model.endpoints[endpoint].base);
+    let candidates = proxies
+        .fronts
+        .iter()
+        .enumerate()
+        .filter_map(|(index, fronts)| Some((index, proxies.choose(fronts, Some(service), &route)?.clone())));
+    let best = candidates.min_by_key(|(_, front)| (Some(front.endpoint) != own, front.proxies.is_empty()));
+    if let Some((index, front)) = best {
+        let name = base.scenario.workloads.get_index(index)?.0.clone();
+        return Some((name, endpoint.map(|endpoint| proxies.lead(&front, endpoint, model))));
+    }
+    let is_traced =
+        |caller: usize| model.endpoints.iter().any(|one| one.service == caller && matches!(one.body, Body::Traced(_)));
+    let calls = |endpoints: &Vec<crate::base::BaseEndpoint<'_>>| {
+        endpoints.iter().flat_map(|one| &one.sites).any(|site| site.service == service)
+    };
+    let has_caller =
+        base.endpoints.iter().enumerate().any(|(caller, endpoints)| calls(endpoints) && !is_traced(caller));
+    let is_consumer =
+        endpoint.is_none_or(|one| !matches!(model.endpoints[one].body, Body::Traced(_))) && base.is_consumer(service);
+    (!has_caller && !is_consumer).then(|| (format!("{}-customers", model.services[service].name), endpoint))
+}
+
+fn workload(name: String, traffic: &Traffic<'_>, traced: &Traced<'_>, model: &mut Model) -> Workload {
+    let ratio = model.sampling.unwrap_or(traced.traces.kept_share());
+    let roots = || traffic.traced.iter().flat_map(|(.., roots)| roots);
+    let arrival =
+        |root: &&Request| Interval { start: root.start as f64 / 1e9, length: 0.0, count: f64::from(root.messages) };
+    let from_traces = LoadProfile::fit(&roots().map(arrival).collect::<Vec<_>>(), &traced.period)
+        .filter(|_| roots().count() >= TRACES_MIN);
+    let timed: Vec<_> = traffic.counted.iter().filter(|(_, one, _)| one.rate().is_some()).collect();
+    let scaled = |(_, one, share): &&(_, &Counted, f64)| {
+        one.stats.arrivals.iter().map(|one| Interval { count: one.count * share, ..*one }).collect::<Vec<_>>()
+    };
+    let period =
+        timed.iter().map(|(_, one, _)| one.period.clone()).reduce(|a, b| a.start.min(b.start)..a.end.max(b.end));
+    let from_counts =
+        period.and_then(|period| LoadProfile::fit(&timed.iter().flat_map(scaled).collect::<Vec<_>>(), &period));
+    // Counters that are scraped a few times a minute cannot show how requests are spaced.
+    let is_exact = timed.iter().flat_map(|(_, one, _)| &one.stats.arrivals).all(|one| one.length <= 1.0);
+    let dispersion = from_traces
+        .as_ref()
+        .filter(|_| ratio == 1.0)
+        .or(from_counts.as_ref().filter(|_| is_exact))
+        .and_then(|one| one.dispersion);
+    let length = |profile: &LoadProfile| SimDuration::from_secs(profile.seconds.round() as u64);
+    let (profile, source) = match (from_counts, from_traces) {
+        (Some(profile), _) => {
+            let source = format!(
+                "{} requests in {}, {}",
+                count(profile.mean * profile.seconds),
+                length(&profile),
+                timed[0].1.stats.source
+            );
+            (Some(profile), source)
+        }
+        (None, Some(mut profile)) => {
+            profile.scale(1.0 / ratio);
+            let source = format!("{} traces in {}, {}", count(roots().count() as f64), length(&profile), traced.files);
+            (Some(profile), source)
+        }
+        (None, None) => {
+            (None, traffic.counted.first().map_or(traced.files, |(_, one, _)| &one.stats.source).to_owned())
+        }
+    };
+    if let Some(dispersion) = dispersion.filter(|dispersion| *dispersion > BURSTY) {
+        let limit = format!(
+            "its requests per second vary {dispersion:.0} times as much as the random arrivals that are simulated"
+        );
+        model.add_unknown(&name, limit, "set `arrivals` to `Bursty`, or replay the log with `Times`");
+    }
+    let is_even = dispersion.is_some_and(|dispersion| dispersion < EVEN);
+    if is_even {
+        model.notes.push(format!("the requests of {name} are evenly spaced, as from a load generator; they were fitted so, but the scenario has random arrivals, which queue more"));
+    }
+    let (mix, mut observed) = mix(traffic, model);
+    observed.rate = profile.as_ref().map(|profile| profile.mean);
+    Workload { name, mix, profile, is_even, source, observed }
+}
+
+/// The share of each endpoint that clients call, and what was measured of all together.
+fn mix(traffic: &Traffic<'_>, model: &mut Model) -> (Vec<(usize, f64)>, Observed) {
+    // Each target with the endpoint behind it, and its weight.
+    let mut parts: Vec<(usize, usize, f64)> = Vec::new();
+    for (target, one, share) in &traffic.counted {
+        let of_service =
+            traffic.traced.iter().filter(|(_, endpoint, _)| model.endpoints[*endpoint].service == one.service);
+        let roots: usize = of_service.clone().map(|(.., roots)| roots.len()).sum();
+        let weight = one.rate().unwrap_or(one.stats.total).max(1e-12) * share;
+        match target.zip(one.endpoint) {
+            Some((target, endpoint)) => parts.push((target, endpoint, weight)),
+            None => parts.extend(
+                of_service
+                    .map(|(target, endpoint, own)| (*target, *endpoint, weight * own.len() as f64 / roots as f64)),
+            ),
+        }
+    }
+    // The traced routes that were not counted have their share of the traces.
+    let is_counted = |endpoint: usize| parts.iter().any(|part| part.1 == endpoint);
+    let (counted, rest): (Vec<_>, Vec<_>) = traffic.traced.iter().partition(|(_, endpoint, _)| is_counted(*endpoint));
+    if parts.is_empty() || counted.is_empty() && traffic.counted.iter().all(|(_, one, _)| one.rate().is_none()) {
+        parts = rest.iter().map(|(target, endpoint, roots)| (*target, *endpoint, roots.len() as f64)).collect();
+    }
+    let total: f64 = parts.iter().map(|part| part.2).sum();
+    let mut mix: BTreeMap<usize, f64> = BTreeMap::new();
+    parts.iter().for_each(|(target, _, weight)| *mix.entry(*target).or_default() += weight / total);
+    let whole: Vec<&Counted> =
+        traffic.counted.iter().map(|(_, one, _)| *one).filter(|one| one.endpoint.is_none()).collect();
+    let mut weights: BTreeMap<usize, f64> = BTreeMap::new();
+    parts.iter().for_each(|(_, endpoint, weight)| *weights.entry(*endpoint).or_default() += weight / total);
+    let each: Vec<(f64, &Observed)> =
+        weights.iter().map(|(endpoint, weight)| (*weight, &model.endpoints[*endpoint].observed)).collect();
+    let latencies: Vec<_> = each.iter().filter_map(|(weight, one)| Some((*weight, one.latency.as_ref()?))).collect();
+    let mut observed = Observed {
+        count: each.iter().map(|(_, one)| one.count).sum(),
+        rate: None,
+        failed: each.iter().filter_map(|(weight, one)| Some(weight * one.failed?)).reduce(|a, b| a + b),
+        latency: merged(&latencies),
+        includes_queue: each.iter().any(|(_, one)| one.includes_queue),
+    };
+    if !whole.is_empty() {
+        let whole = combined(&whole);
+        observed.failed = whole.failed.or(observed.failed);
+        if whole.latency.is_some() && (observed.latency.is_none() || observed.count < 0.5 * whole.count) {
+            observed = Observed { failed: observed.failed, ..whole };
+        }
+    }
+    (mix.into_iter().collect(), observed)
+}
+
+/// Finds the guessed workloads of services whose requests all have a traced caller.
+fn find_obsolete(traced: &Traced<'_>, proxies: &Proxies<'_, '_>, model: &mut Model) {
+    let by_service = model.by_service();
+    let is_traced = |service: usize| {
+        by_service[service]
+            .iter()
+            .any(|one| traced.count(*one) > 0 || matches!(model.endpoints[*one].body, Body::Dependency(_)))
+    };
+    for (name, fronts) in proxies.base.scenario.workloads.keys().zip(&proxies.fronts) {
+        let is_measured = model.workloads.iter().any(|workload| workload.name == *name);
+        let is_guess = proxies.base.is_guess(&format!("{}.rate", workload_path(name)));
+        if !is_measured
+            && is_guess
+            && !model.workloads.is_empty()
+            && fronts.iter().all(|front| is_traced(front.service))
+        {
+            model.obsolete_workloads.push(name.clone());
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! Formats numbers for scenarios and messages.
+
+/// The names that a sentence lists one by one.
+const LISTED_MAX: usize = 5;
+
+/// A number rounded to so many significant digits.
+pub(crate) fn significant(number: f64, digits: i32) -> f64 {
+    if number == 0.0 || !number.is_finite() {
+        return 0.0;
+    }
+    let places = digits - 1 - libm::floor(libm::log10(number.abs())) as i32;
+    // Dividing by a whole power of ten gives the float that prints with these digits.
+    let unit = libm::pow(10.0, f64::from(places.abs()));
+    if places >= 0 { (number * unit).round() / unit } else { (number / unit).round() * unit }
+}
+
+/// A duration for a scenario, with three digits and one unit. It is at least a microsecond.
+pub(crate) fn duration(seconds: f64) -> String {
+    let seconds = significant(seconds.max(1e-6), 3);
+    let units = [(1.0, "s"), (1e-3, "ms")];
+    let (unit, name) = units.into_iter().find(|(unit, _)| seconds >= *unit).unwrap_or((1e-6, "us"));
+    format!("{}{name}", significant(seconds / unit, 3))
+}
+
+/// A duration for a sentence.
+pub(crate) fn time(seconds: f64) -> String {
+    match seconds < 1.0 {
+        true => format!("{} ms", significant(seconds * 1e3, 3)),
+        false => format!("{} s", significant(seconds, 3)),
+    }
+}
+
+/// A whole number with thousands separators.
+pub(crate) fn count(number: f64) -> String {
+    let digits = format!("{:.0}", number.max(0.0));
+    let groups: Vec<&str> = digits.as_bytes().rchunks(3).rev().filter_map(|group| str::from_utf8(group).ok()).collect();
+    groups.join(",")
+}
+
+pub(crate) fn percent(share: f64) -> String {
+    format!("{}%", significant(share * 100.0, 2))
+}
+
+/// The first few of many names.
+pub(crate) fn listed(names: impl IntoIterator<Item = String>) -> String {
+    let names: Vec<String> = names.into_iter().collect();
+    let first = names[..names.len().min(LISTED_MAX)].join(", ");
+    match names.len().saturating_sub(LISTED_MAX) {
+        0 => first,
+        more => format!("{first} and {more} more"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers_have_three_digits() {
+        assert_eq!([0.000_251_49, 0.012_345, 0.9996, 1_234.5].map(duration), ["251us", "12.3ms", "1s", "1230s"]);
+        assert_eq!([96.276, 1_234_567.0, 0.001_234_5].map(|one| significant(one, 3)), [96.3, 1_230_000.0, 0.001_23]);
+        assert_eq!([7.0, 1_000.0, 1_234_567.4].map(count), ["7", "1,000", "1,234,567"]);
+    }
+}

@@ -1,0 +1,209 @@
+//! Names the limits that the recording never approached, and the guesses that it could not replace.
+
+use std::collections::BTreeSet;
+
+use models::policy::CallPolicy;
+
+use crate::base::{Base, Role, service_path, workload_path};
+use crate::fit::Simulation;
+use crate::model::{Body, Cpu, Model};
+use crate::profile::rate_text;
+use crate::units::{listed, percent, significant, time};
+
+/// Adds them to the model, those of the busiest services first.
+pub(crate) fn add(base: &Base<'_>, model: &mut Model, simulation: Option<&Simulation>) {
+    let by_service = model.by_service();
+    // The mean number of requests in progress, outside their calls.
+    let busy = |endpoint: &usize| {
+        let run = simulation.and_then(|run| Some((run.endpoints.get(&model.reference(*endpoint))?, run.seconds)));
+        run.map_or(0.0, |(run, seconds)| run.attempts / seconds * run.own.mean())
+    };
+    let load: Vec<f64> = by_service.iter().map(|endpoints| endpoints.iter().map(busy).sum()).collect();
+    let mut unmeasured = Vec::new();
+    for (service, endpoints) in by_service.iter().enumerate() {
+        let is_timed =
+            |index: &usize| model.endpoints[*index].time.as_ref().is_some_and(|time| !time.source.is_empty());
+        if endpoints.iter().any(is_timed) {
+            capacity(base, model, service, endpoints);
+            missing_calls(base, model, service, endpoints);
+        } else if base.endpoints_of(service).iter().any(|endpoint| endpoint.has_open_time()) && load[service] > 0.0 {
+            unmeasured.push(model.services[service].name.clone());
+        }
+    }
+    timeouts(base, model);
+    for server in model.caches.iter().map(|cache| model.services[cache.server].name.clone()).collect::<BTreeSet<_>>() {
+        let limit = "its number of keys is a guess, which decides how long it takes to refill".to_owned();
+        model.add_unknown(
+            &server,
+            limit,
+            "scale the workload's `keys` and the cache's `entries` and `preloaded` together",
+        );
+    }
+    let rank = |about: &str| {
+        model.services.iter().position(|service| service.name == about).map_or(0.0, |service| load[service])
+    };
+    let mut ranked: Vec<_> = model.unknowns.iter().map(|unknown| (rank(&unknown.about), unknown.clone())).collect();
+    let is_first = |about: &str| ["traces", "traffic"].contains(&about);
+    ranked.sort_by(|a, b| is_first(&b.1.about).cmp(&is_first(&a.1.about)).then(b.0.total_cmp(&a.0)));
+    model.unknowns = ranked.into_iter().map(|(_, unknown)| unknown).collect();
+    if !unmeasured.is_empty() {
+        let limit = "nothing measures the latency, so the service times are still guesses".to_owned();
+        model.add_unknown(&listed(unmeasured), limit, "add traces, or a histogram of request durations");
+        model.unknowns.rotate_right(1);
+    }
+    workloads(base, model);
+}
+
+fn capacity(base: &Base<'_>, model: &mut Model, index: usize, endpoints: &[usize]) {
+    let service = model.services[index].clone();
+    let is_dependency = endpoints.iter().any(|one| matches!(model.endpoints[*one].body, Body::Dependency(_)));
+    let is_traced = endpoints.iter().any(|one| matches!(model.endpoints[*one].body, Body::Traced(_)));
+    let is_unknown = |field: &str| {
+        let path = format!("{}.{field}", service_path(&service.name));
+        !service.settings.iter().any(|(name, ..)| *name == field)
+            && (base.service(index).is_none() || base.span(&path).is_some() && base.is_unknown(&path))
+    };
+    if !is_traced
+        && !is_dependency
+        && (is_unknown("workers") || base.span(&format!("{}.workers", service_path(&service.name))).is_none())
+    {
+        let workers = base.service(index).and_then(|settings| settings.workers);
+        let assumed = workers.map_or("none is".to_owned(), |workers| format!("{workers} per replica are"));
+        model.add_unknown(
+            &service.name,
+            format!("its limit on concurrent requests is unknown, and {assumed} assumed"),
+            "set `workers`",
+        );
+    }
+    let (used, cores) = (significant(service.used_cores, 2), service.cores);
+    match (&service.cpu, cores) {
+        (Cpu::Unknown, Some(_)) => {
+            let limit = format!("its CPU time is not measured, so its own time is assumed to use {used} cores");
+            model.add_unknown(
+                &service.name,
+                limit,
+                "add container_cpu_usage_seconds_total or process_cpu_seconds_total",
+            );
+        }
+        (Cpu::Waiting, Some(_)) if !is_dependency => {
+            let limit = "its CPU time is not measured; its requests overlap without slowing down, so little is assumed"
+                .to_owned();
+            model.add_unknown(
+                &service.name,
+                limit,
+                "add container_cpu_usage_seconds_total or process_cpu_seconds_total",
+            );
+        }
+        (Cpu::Measured { cores: measured, .. }, _) if *measured > 1.2 * service.used_cores + 0.01 => {
+            let rest = significant(measured - service.used_cores, 2);
+            let limit = format!(
+                "it used {rest} cores more than its requests explain, which is taken to be background work and left out"
+            );
+            model.add_unknown(&service.name, limit, "measure its CPU usage without traffic");
+        }
+        _ => {}
+    }
+    if is_dependency && service.lock.is_none() {
+        let limit = "it is known only from its callers' spans, so its disks, locks and quotas are assumed to have room"
+            .to_owned();
+        model.add_unknown(&service.name, limit, "record its latency at a higher load");
+    } else if is_unknown("cores") && !is_dependency {
+        let assumed = cores.map_or("no limit is".to_owned(), |cores| format!("{cores} in all are"));
+        model.add_unknown(
+            &service.name,
+            format!("the cores that it can use are unknown, and {assumed} assumed"),
+            "set `cores` or `pod.cpu_limit`",
+        );
+    }
+    for endpoint in endpoints {
+        let Some(own) = model.endpoints[*endpoint].time.as_ref().filter(|time| time.is_whole_latency) else { continue };
+        if own.mean < 0.01 * own.measured.mean() {
+            let (reference, latency) = (model.reference(*endpoint), time(own.measured.mean()));
+            model.notes.push(format!(
+                "{reference} takes {latency}, which is less than its calls take, so at least one guessed call is wrong"
+            ));
+        }
+    }
+    let has_calls = base
+        .endpoints_of(index)
+        .iter()
+        .any(|endpoint| endpoint.role == Role::Placeholder && !endpoint.sites.is_empty());
+    if !is_traced && !is_dependency && (has_calls || base.service(index).is_none()) {
+        let limit = "it has no traces, so its calls are not measured".to_owned();
+        model.add_unknown(&service.name, limit, "add its traces");
+    }
+}
+
+/// The configured calls of a traced service that no trace has.
+fn missing_calls(base: &Base<'_>, model: &mut Model, service: usize, endpoints: &[usize]) {
+    if !endpoints.iter().any(|one| matches!(model.endpoints[*one].body, Body::Traced(_))) {
+        return;
+    }
+    let sites =
+        base.endpoints_of(service).iter().filter(|one| one.role == Role::Placeholder).flat_map(|one| &one.sites);
+    let sites = sites.filter(|site| base.endpoints[site.service][site.endpoint].name != "fetch");
+    let missing: BTreeSet<usize> =
+        sites.map(|site| site.service).filter(|callee| !model.links.contains_key(&(service, *callee))).collect();
+    if !missing.is_empty() {
+        let names = listed(missing.iter().map(|callee| model.services[*callee].name.clone()));
+        let limit = format!(
+            "no trace has a call from it to {names}, so the scenario has none and a fault there does not affect it"
+        );
+        model.add_unknown(
+            &model.services[service].name.clone(),
+            limit,
+            "check that its client for them is instrumented",
+        );
+    }
+}
+
+fn timeouts(base: &Base<'_>, model: &mut Model) {
+    let is_configured = |(caller, callee): &(usize, usize)| {
+        let mut sites =
+            base.endpoints_of(*caller).iter().flat_map(|one| &one.sites).filter(|site| site.service == *callee);
+        sites.any(|site| {
+            let mut policies = site.call.policies.iter().enumerate();
+            policies.any(|(index, policy)| {
+                matches!(policy, CallPolicy::Timeout(_)) && !base.is_guess(&format!("{}.policies[{index}]", site.path))
+            })
+        })
+    };
+    let unknown = model.links.iter().filter(|(link, one)| one.timeout.is_none() && !is_configured(link));
+    let calls: Vec<String> = unknown
+        .map(|((caller, callee), _)| format!("{} -> {}", model.services[*caller].name, model.services[*callee].name))
+        .collect();
+    if !calls.is_empty() {
+        let limit =
+            format!("no call timed out, so timeouts and any retries after them are unknown for {}", listed(calls));
+        model.add_unknown("calls", limit, "add the clients' `Timeout` and `Retry` policies");
+    }
+}
+
+fn workloads(base: &Base<'_>, model: &mut Model) {
+    for name in base.scenario.workloads.keys() {
+        let path = format!("{}.rate", workload_path(name));
+        let profile =
+            model.workloads.iter().find(|workload| workload.name == *name).and_then(|one| one.profile.as_ref());
+        match profile {
+            _ if model.obsolete_workloads.contains(name) => {
+                model.notes.push(format!("removed the workload {name}, because the traces show the real callers"));
+            }
+            Some(profile) if !base.is_open(&path) => {
+                let rate = rate_text(profile.mean);
+                model.notes.push(format!("{path} is not marked `// guess` and was kept; the recording has {rate}"));
+            }
+            None if base.is_guess(&path) => {
+                let limit = "its rate is not in the recording, so it is still a guess".to_owned();
+                model.add_unknown(name, limit, "add an access log or a request counter");
+            }
+            _ => {}
+        }
+    }
+    if let Some(ratio) = model.sampling.filter(|ratio| *ratio < 1.0) {
+        let limit = format!(
+            "only {} of the requests have traces, which cannot show a mutex or a pool that the configuration lacks",
+            percent(ratio)
+        );
+        model.add_unknown("sampling", limit, "record a minute of traces without sampling");
+    }
+}

@@ -1,0 +1,203 @@
+//! Writes calls. They keep the policies and the routing that the base scenario has for their callee.
+
+use models::policy::CallPolicy;
+use scenarios::schema::Step;
+
+use super::Writer;
+use super::ron::{Item, quoted};
+use crate::base::{BaseEndpoint, Site};
+use crate::model::{Body, Link, Mark, Retry};
+use crate::units::duration;
+
+/// The comment with which the import marks nginx's retries.
+const IDEMPOTENT_ONLY: &str = "// Not for POST, LOCK or PATCH";
+
+impl<'b> Writer<'_, 'b> {
+    /// The base scenario's call from an endpoint, or else from its service, to a service.
+    fn site(&self, caller: usize, service: usize) -> Option<(&BaseEndpoint<'b>, &Site<'b>)> {
+        let caller = &self.model.endpoints[caller];
+        let endpoints = self.base.endpoints_of(caller.service);
+        let mut candidates = caller.base.map(|own| &endpoints[own]).into_iter().chain(endpoints);
+        candidates.find_map(|endpoint| Some((endpoint, endpoint.sites.iter().find(|site| site.service == service)?)))
+    }
+
+    pub(super) fn link(&self, caller: usize, service: usize) -> Option<&Link> {
+        self.model.links.get(&(self.model.endpoints[caller].service, service))
+    }
+
+    /// The step with which `caller` calls `callee`.
+    pub(super) fn call(&self, caller: usize, callee: usize) -> Item {
+        let service = self.model.endpoints[callee].service;
+        if let Some((endpoint, site)) = self.site(caller, service)
+            && self.is_routing(endpoint, site.step)
+            && let Some(step) = self.copy(endpoint, &endpoint.step_path(site.step), Some(callee))
+        {
+            return step;
+        }
+        match self.link(caller, service).is_some_and(|link| link.is_optional) {
+            true => {
+                let of = Item::group("[", vec![self.arguments("(", caller, callee, 1)], "]").named("of");
+                Item::group("Fallback(", vec![of, Item::new("or_default: true")], ")")
+                    .measured("requests succeed although this call fails")
+            }
+            false => self.arguments("Call(", caller, callee, 1),
+        }
+    }
+
+    /// Whether a step of the base scenario always calls something, and decides what by more than a guess.
+    fn is_routing(&self, endpoint: &BaseEndpoint<'_>, index: usize) -> bool {
+        let path = endpoint.step_path(index);
+        let is_routing = match &endpoint.steps[index] {
+            Step::Branch(ways) => {
+                let is_single =
+                    |steps: &[Step]| steps.iter().filter(|step| !matches!(step, Step::Mirror(_))).count() == 1;
+                ways.iter().all(|way| is_single(&way.steps)) && !self.base.is_guessed_branch(&path)
+            }
+            Step::Balance(_) | Step::Fallback { .. } | Step::FallbackOn { .. } => true,
+            _ => false,
+        };
+        is_routing && !self.base.is_open(&path)
+    }
+
+    /// The fields of a call after `open`.
+    pub(super) fn arguments(&self, open: &str, caller: usize, callee: usize, times: usize) -> Item {
+        let mut fields = vec![Item::new(self.refer(callee)).named("to")];
+        fields.extend((times > 1).then(|| Item::new(format!("times: {}", times.min(usize::from(u16::MAX))))));
+        let policies = self.policies(caller, self.model.endpoints[callee].service);
+        let has_guess = policies.iter().any(Item::has_guess);
+        match &policies[..] {
+            [] => Item::group(open, fields, ")"),
+            // A guessed timeout is on every call to a store, so it shares the call's line.
+            [only] if has_guess && only.clone().unmarked().lines_in_list().len() == 1 => {
+                fields.push(Item::group("[", vec![only.clone().unmarked()], "]").named("policies"));
+                Item::group(open, fields, ")").marked(&Mark::Guess)
+            }
+            _ => {
+                fields.push(Item::group("[", policies, "]").named("policies"));
+                Item::group(open, fields, ")")
+            }
+        }
+    }
+
+    /// The configured policies, with the measured ones in place of guesses.
+    fn policies(&self, caller: usize, service: usize) -> Vec<Item> {
+        let mut policies: Vec<(Option<&CallPolicy>, Item)> = Vec::new();
+        if let Some((_, site)) = self.site(caller, service) {
+            for (index, policy) in site.call.policies.iter().enumerate() {
+                let path = format!("{}.policies[{index}]", site.path);
+                policies.extend(Item::copy(self.base, &path, &[]).map(|item| (Some(policy), item)));
+            }
+        }
+        let Some(link) = self.link(caller, service) else {
+            return policies.into_iter().map(|(_, item)| item).collect();
+        };
+        if let Some((seconds, mark)) = &link.timeout {
+            let timeout = |policy: Option<&CallPolicy>| match policy {
+                Some(CallPolicy::Timeout(timeout)) => Some(timeout.0.as_secs_f64()),
+                _ => None,
+            };
+            policies.retain(|(policy, item)| timeout(*policy).is_none() || !item.is_open());
+            if !policies.iter().filter_map(|(policy, _)| timeout(*policy)).any(|own| own < 1.2 * seconds) {
+                policies.push((None, Item::new(format!("Timeout(\"{}\")", duration(*seconds))).marked(mark)));
+            }
+        }
+        if let Some(retry) = &link.retry {
+            add_retry(&mut policies, retry);
+        }
+        policies.into_iter().map(|(_, item)| item).collect()
+    }
+
+    /// The steps of a proxy's endpoint for the route of `callee`, without the paths that lead to other services.
+    pub(super) fn forward(
+        &self,
+        endpoint: &BaseEndpoint<'_>,
+        (path, steps): (&str, &[Step]),
+        callee: usize,
+    ) -> Vec<Item> {
+        let service = self.model.endpoints[callee].service;
+        let reaches =
+            |path: &str| endpoint.sites.iter().any(|site| site.service == service && site.path.starts_with(path));
+        let mut items = Vec::new();
+        for (index, step) in steps.iter().enumerate() {
+            let path = format!("{path}[{index}]");
+            let way = step.inside(&path).into_iter().find(|(path, _)| reaches(path));
+            match way.filter(|_| self.base.is_guessed_branch(&path)) {
+                Some((path, steps)) => items.extend(self.forward(endpoint, (&path, steps), callee)),
+                None if matches!(step, Step::Work(_) | Step::Sleep(_)) && self.base.is_open(&path) => {}
+                None => items.extend(self.copy(endpoint, &path, Some(callee))),
+            }
+        }
+        items
+    }
+
+    /// A step of the base scenario. With `callee`, its calls go to the endpoints that have this one's route.
+    pub(super) fn copy(&self, endpoint: &BaseEndpoint<'_>, path: &str, callee: Option<usize>) -> Option<Item> {
+        let mut replacements = Vec::new();
+        let is_unsafe = callee.is_some_and(|callee| {
+            ["POST", "LOCK", "PATCH"].contains(&self.model.endpoints[callee].route.method.as_str())
+        });
+        let is_limited = is_unsafe && Item::copy(self.base, path, &[])?.contains(IDEMPOTENT_ONLY);
+        let mut limit = |path: String| {
+            replacements.extend(is_limited.then(|| (format!("{path}.retry_on"), "[ConnectFailure]".to_owned())))
+        };
+        limit(path.to_owned());
+        let sites = || endpoint.sites.iter().filter(|site| site.path.starts_with(path));
+        sites().for_each(|site| {
+            (0..site.call.policies.len()).for_each(|index| limit(format!("{}.policies[{index}]", site.path)))
+        });
+        for site in sites() {
+            let own = self.of_base(site.service, site.endpoint);
+            let target = callee.and_then(|callee| self.counterpart(callee, site.service)).unwrap_or(own);
+            let reference = self.refer(target);
+            // Without its endpoint, a call is ambiguous once the service has several.
+            let is_same = target == own
+                && (site.call.to.contains('/')
+                    || self.by_service[site.service].len() == self.base.endpoints[site.service].len());
+            replacements.extend((!is_same).then(|| (format!("{}.to", site.path), reference)));
+        }
+        Item::copy(self.base, path, &replacements)
+    }
+
+    /// The endpoint of `service` with the route of `endpoint`.
+    fn counterpart(&self, endpoint: usize, service: usize) -> Option<usize> {
+        let wanted = &self.model.endpoints[endpoint];
+        let is_same = |other: &&usize| {
+            self.model.endpoints[**other].route == wanted.route && self.model.endpoints[**other].body != Body::Fixed
+        };
+        if wanted.service == service { Some(endpoint) } else { self.by_service[service].iter().find(is_same).copied() }
+    }
+
+    /// The reference to an endpoint, which is written from now on.
+    pub(super) fn refer(&self, endpoint: usize) -> String {
+        self.needed.borrow_mut().insert(endpoint);
+        quoted(&self.model.reference(endpoint))
+    }
+}
+
+/// Adds a measured retry, unless the configuration explains it.
+fn add_retry(policies: &mut Vec<(Option<&CallPolicy>, Item)>, retry: &Retry) {
+    let configured = policies.iter().enumerate().find_map(|(index, (policy, item))| match policy {
+        // A proxy's retries select errors by class, and have no client spans.
+        Some(CallPolicy::Retry(own)) if own.retry_on.is_empty() != retry.is_in_proxy => {
+            Some((index, own.attempts, item))
+        }
+        _ => None,
+    });
+    let mut attempts = retry.attempts;
+    if let Some((index, own, item)) = configured {
+        if retry.is_in_proxy || own >= attempts && !item.is_open() {
+            return;
+        }
+        attempts = attempts.max(own);
+        policies.remove(index);
+    }
+    let backoff = match retry.backoff {
+        (0.0, _) => "first: \"0s\"".to_owned(),
+        (first, factor) => format!(
+            "first: \"{}\", factor: {factor:?}{}",
+            duration(first),
+            if retry.has_jitter { "" } else { ", jitter: None" }
+        ),
+    };
+    policies.insert(0, (None, Item::new(format!("Retry(attempts: {attempts}, {backoff})")).marked(&retry.mark)));
+}

@@ -1,0 +1,155 @@
+//! Writes pools, locks, caches and queues, and removes the guessed ones that nothing uses any more.
+
+use models::component::Component;
+use sim_core::Keys;
+
+use super::Writer;
+use super::patch::Patch;
+use super::ron::{Item, quoted};
+use super::time::lock_name;
+use crate::base::component_path;
+use crate::model::{Cache, Mark, Queue};
+use crate::units::{count, percent};
+
+/// The number of cache keys if no workload has one. It decides only how long an emptied cache takes to refill.
+pub(crate) const KEYS: u64 = 10_000;
+/// The age at which an unprocessed message fails a check, as in an import of configuration.
+const MESSAGE_AGE: &str = "10s";
+
+fn field(name: &str, value: impl ToString, mark: &Mark) -> Item {
+    Item::new(value.to_string()).named(name).marked(mark)
+}
+
+impl Writer<'_, '_> {
+    /// The number of keys that the workloads ask for.
+    pub(super) fn keys(&self) -> u64 {
+        let uniform = |workload: &scenarios::schema::Workload| match workload.keys {
+            Some(Keys::Uniform { keys }) => Some(u64::from(keys)),
+            _ => None,
+        };
+        self.base.scenario.workloads.values().find_map(uniform).unwrap_or(KEYS)
+    }
+
+    /// Returns the checks that new queues need.
+    pub(super) fn components(&self, patch: &mut Patch<'_, '_>) -> Vec<Item> {
+        let mut all: Vec<(String, Item)> = Vec::new();
+        for ((_, callee), pool) in self.model.links.iter().filter_map(|(link, one)| Some((link, one.pool.as_ref()?))) {
+            let (Some((size, mark)), path) = (&pool.size, component_path(&pool.name)) else { continue };
+            match self.base.scenario.components.get(&pool.name) {
+                Some(Component::Pool(own)) => {
+                    patch.set(&path, "max", Item::new(size.to_string()).marked(mark));
+                    if own.min.is_some_and(|min| min as usize > *size) {
+                        patch.set(&path, "min", Item::new(size.to_string()).marked(mark));
+                    }
+                }
+                Some(_) => patch.set(&path, "holders", Item::new(size.to_string()).marked(mark)),
+                None => {
+                    let to = Item::new(quoted(&self.model.services[*callee].name)).named("to");
+                    let fields = vec![to, field("max", size, mark), field("timeout", "\"30s\"", &Mark::Guess)];
+                    all.push((pool.name.clone(), Item::group("Pool(", fields, ")")));
+                }
+            }
+        }
+        for (service, lock) in self.model.services.iter().filter_map(|service| Some((service, service.lock.as_ref()?)))
+        {
+            let text = format!("Lock(holders: {}, shared: {})", lock.holders, lock.is_shared);
+            all.push((lock_name(&service.name), Item::new(text).measured(&lock.evidence)));
+        }
+        all.extend(self.model.caches.iter().map(|cache| (cache.name.clone(), self.cache(cache))));
+        all.extend(self.model.queues.iter().filter_map(|queue| Some((queue.name.clone(), self.queue(queue, patch)?))));
+        let (known, new): (Vec<_>, Vec<_>) =
+            all.into_iter().partition(|(name, _)| self.base.scenario.components.contains_key(name));
+        known.iter().for_each(|(name, item)| patch.replace(&component_path(name), item));
+        self.remove_unused(patch);
+        patch.extend(
+            "components",
+            ("{", "}"),
+            new.into_iter().map(|(name, item)| item.named(&quoted(&name))).collect(),
+        );
+        let is_new = |queue: &&Queue| !self.base.scenario.components.contains_key(&queue.name);
+        let check = |queue: &Queue| {
+            let metric = quoted(&format!("{}.message_age.max", queue.name));
+            Item::new(format!("(metric: {metric}, below: \"{MESSAGE_AGE}\")")).marked(&Mark::Guess)
+        };
+        self.model.queues.iter().filter(is_new).map(check).collect()
+    }
+
+    /// With equally popular keys, the part of them that fits is the hit ratio.
+    fn cache(&self, cache: &Cache) -> Item {
+        let entries = ((cache.hit_ratio * self.keys() as f64).round() as u64).max(1);
+        let mark =
+            Mark::Measured(format!("{} of {} lookups hit", percent(cache.hit_ratio), count(cache.lookups as f64)));
+        let server = quoted(&self.model.services[cache.server].name);
+        let fields = vec![
+            Item::new("shared: true"),
+            field("entries", entries, &mark),
+            field("preloaded", entries, &mark),
+            field("server", server, &Mark::Guess),
+        ];
+        Item::group("Cache(", fields, ")")
+    }
+
+    /// The value of a queue that the base scenario lacks. One that it has is changed in place.
+    fn queue(&self, queue: &Queue, patch: &mut Patch<'_, '_>) -> Option<Item> {
+        let (to, traced) =
+            (quoted(&self.model.reference(queue.consumer)), Mark::Measured("the consumer's spans".to_owned()));
+        let prefetch = queue.prefetch.as_ref().map(|(limit, mark)| Item::new(limit.to_string()).marked(mark));
+        let configured =
+            queue.base.as_ref().and_then(|name| Some((component_path(name), self.base.scenario.components.get(name)?)));
+        match configured {
+            Some((path, component)) if queue.base.as_ref() == Some(&queue.name) => {
+                patch.set(&path, "to", Item::new(to).marked(&traced));
+                prefetch
+                    .filter(|_| matches!(component, Component::Queue(_)))
+                    .into_iter()
+                    .for_each(|value| patch.set(&path, "prefetch", value));
+                None
+            }
+            Some((path, component)) if prefetch.is_none() || matches!(component, Component::Stream(_)) => {
+                Item::copy(self.base, &path, &[(format!("{path}.to"), to)])
+            }
+            _ => Some(match queue.partitions {
+                Some(partitions) => Item::group(
+                    "Stream(",
+                    vec![field("to", to, &traced), field("partitions", partitions, &traced)],
+                    ")",
+                ),
+                None => Item::group(
+                    "Queue(",
+                    std::iter::once(field("to", to, &traced))
+                        .chain(prefetch.map(|value| value.named("prefetch")))
+                        .collect(),
+                    ")",
+                ),
+            }),
+        }
+    }
+
+    /// Removes the components that only replaced steps used, and the guessed checks on them.
+    fn remove_unused(&self, patch: &mut Patch<'_, '_>) {
+        for name in self.base.scenario.components.keys() {
+            let path = component_path(name);
+            let checks = self.guessed_checks(name);
+            let skipped: Vec<&str> = checks.iter().chain([&path]).map(String::as_str).collect();
+            let was_used = self
+                .base
+                .endpoints
+                .iter()
+                .flatten()
+                .any(|one| self.base.scenario.uses(one.steps, name).next().is_some());
+            if was_used && patch.mentions(name, &skipped) == 0 {
+                skipped.iter().for_each(|path| patch.remove(path));
+            }
+        }
+    }
+
+    /// The paths of the guessed checks on a workload or a component.
+    pub(super) fn guessed_checks(&self, subject: &str) -> Vec<String> {
+        let is_about = |check: &scenarios::schema::Expect| {
+            check.slo.as_deref() == Some(subject)
+                || check.metric.as_ref().is_some_and(|metric| metric.starts_with(&format!("{subject}.")))
+        };
+        let checks = self.base.scenario.expect.iter().enumerate().filter(|(_, check)| is_about(check));
+        checks.map(|(index, _)| format!("expect[{index}]")).filter(|path| self.base.is_guess(path)).collect()
+    }
+}

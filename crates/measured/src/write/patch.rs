@@ -1,0 +1,204 @@
+//! Collects changes to the text of the base scenario, and applies them in one pass. All other text is kept.
+
+use std::ops::Range;
+
+use super::ron::{INDENT, Item, mark_position};
+use crate::base::Base;
+
+struct Edit {
+    range: Range<usize>,
+    text: String,
+    /// For a replaced value, the mark of its line from now on.
+    mark: Option<Option<String>>,
+}
+
+pub(super) struct Patch<'a, 'b> {
+    base: &'a Base<'b>,
+    edits: Vec<Edit>,
+    /// The closing brackets before which something has been added.
+    extended: Vec<usize>,
+}
+
+impl<'a, 'b> Patch<'a, 'b> {
+    pub(super) fn new(base: &'a Base<'b>) -> Patch<'a, 'b> {
+        Patch { base, edits: Vec::new(), extended: Vec::new() }
+    }
+
+    fn indent(&self, offset: usize) -> &'b str {
+        let line = self.base.line_before(offset);
+        &line[..line.len() - line.trim_start().len()]
+    }
+
+    /// The bytes of a field or an entry with its key, or of an element.
+    fn with_key(&self, path: &str) -> Option<Range<usize>> {
+        let (span, text) = (self.base.span(path)?, self.base.source.text());
+        let Some(before) = text[..span.start].trim_end().strip_suffix(':').filter(|_| !path.ends_with(']')) else {
+            return Some(span);
+        };
+        let start = match before.trim_end().strip_suffix('"') {
+            Some(inside) => inside.rmatch_indices('"').find(|(at, _)| !inside[..*at].ends_with('\\'))?.0,
+            None => before.trim_end().trim_end_matches(|c: char| c.is_alphanumeric() || c == '_').len(),
+        };
+        Some(start..span.end)
+    }
+
+    fn put(&mut self, range: Range<usize>, item: &Item) {
+        let (text, mark) = item.in_place(self.indent(range.start));
+        self.edits.push(Edit { range, text, mark: Some(mark.map(str::to_owned)) });
+    }
+
+    pub(super) fn replace(&mut self, path: &str, value: &Item) {
+        self.base.span(path).into_iter().for_each(|span| self.put(span, value));
+    }
+
+    /// Replaces a field together with its name.
+    pub(super) fn replace_field(&mut self, path: &str, field: &Item) {
+        self.with_key(path).into_iter().for_each(|range| self.put(range, field));
+    }
+
+    /// Sets a field of the struct at `parent`, and adds it at the start if it is missing.
+    pub(super) fn set(&mut self, parent: &str, name: &str, value: Item) {
+        let path = format!("{parent}.{name}");
+        let Some(span) = self.base.span(parent).filter(|_| self.base.span(&path).is_none()) else {
+            return self.replace(&path, &value);
+        };
+        let at = span.start + self.base.source.text()[span.clone()].find('(').map_or(0, |at| at + 1);
+        let indent = format!("\n{}{INDENT}", self.indent(span.start));
+        let lines: String =
+            value.named(name).lines_in_list().iter().flat_map(|line| [&indent, line.as_str()]).collect();
+        let is_followed = !self.base.line_after(at).trim().is_empty();
+        // The line break after the last new field is added once.
+        self.edits.retain(|edit| edit.range != (at..at) || edit.text != indent);
+        self.edits.push(Edit { range: at..at, text: lines, mark: None });
+        self.edits.extend(is_followed.then_some(Edit { range: at..at, text: indent, mark: None }));
+    }
+
+    /// Adds items at the end of the list, map or struct at `path`, which is empty for the scenario.
+    pub(super) fn append(&mut self, path: &str, items: &[Item]) {
+        let Some(span) = self.base.span(path).filter(|_| !items.is_empty()) else { return };
+        let (text, close) = (self.base.source.text(), span.end - 1);
+        let indent = self.indent(span.start);
+        let lines: String =
+            items.iter().flat_map(Item::lines_in_list).map(|line| format!("{INDENT}{line}\n{indent}")).collect();
+        if !self.extended.contains(&close) {
+            self.extended.push(close);
+            let last = span.start + last_token(&text[span.start..close]);
+            let is_removed = self.edits.iter().any(|edit| edit.text.is_empty() && edit.range.contains(&(last - 1)));
+            if !text[..last].ends_with([',', '(', '[', '{']) && !is_removed {
+                self.edits.push(Edit { range: last..last, text: ",".to_owned(), mark: None });
+            }
+            if !self.base.line_before(close).trim().is_empty() {
+                // The mark of this line is for what is on it already.
+                let rest = self.base.line_after(close);
+                let mark = mark_position(rest)
+                    .filter(|_| last > span.start + 1)
+                    .map(|at| format!(" {}", rest[at..].trim_end()));
+                self.edits.push(Edit {
+                    range: close..close,
+                    text: format!("{}\n{indent}", mark.unwrap_or_default()),
+                    mark: None,
+                });
+                self.edits.push(Edit { range: close + 1..close + 1, text: String::new(), mark: Some(None) });
+            }
+        }
+        self.edits.push(Edit { range: close..close, text: lines, mark: None });
+    }
+
+    /// Adds items to a top-level field, which is added if it is missing.
+    pub(super) fn extend(&mut self, field: &str, (open, close): (&str, &str), items: Vec<Item>) {
+        match self.base.span(field) {
+            None if !items.is_empty() => self.append("", &[Item::group(open, items, close).named(field)]),
+            _ => self.append(field, &items),
+        }
+    }
+
+    /// Removes a field, an entry or an element, with its lines and the comments above them if it has them to itself.
+    pub(super) fn remove(&mut self, path: &str) {
+        let Some(Range { mut start, mut end }) = self.with_key(path) else { return };
+        let text = self.base.source.text();
+        end = text[end..].trim_start().strip_prefix(',').map_or(end, |rest| text.len() - rest.len());
+        let (before, after) = (self.base.line_before(start), self.base.line_after(end));
+        if before.trim().is_empty() && (after.trim().is_empty() || after.trim_start().starts_with("//")) {
+            start -= before.len();
+            end = text[end..].find('\n').map_or(text.len(), |at| end + at + 1);
+            while let Some(above) = start
+                .checked_sub(1)
+                .map(|at| self.base.line_before(at))
+                .filter(|line| line.trim_start().starts_with("//"))
+            {
+                start -= above.len() + 1;
+            }
+        }
+        self.edits.push(Edit { range: start..end, text: String::new(), mark: None });
+    }
+
+    /// The text of the base scenario that is kept, and the new text. `skipped` are values to leave out.
+    pub(super) fn mentions(&self, name: &str, skipped: &[&str]) -> usize {
+        let (text, quoted) = (self.base.source.text(), format!("\"{name}"));
+        let is_name = |text: &str, at: usize| text[at + quoted.len()..].starts_with(['"', '.']);
+        let skipped: Vec<Range<usize>> = skipped.iter().filter_map(|path| self.with_key(path)).collect();
+        let is_kept =
+            |at: &usize| !self.edits.iter().map(|edit| &edit.range).chain(&skipped).any(|range| range.contains(at));
+        let old = text.match_indices(&quoted).map(|(at, _)| at).filter(|at| is_name(text, *at) && is_kept(at)).count();
+        let new = |edit: &Edit| edit.text.match_indices(&quoted).filter(|(at, _)| is_name(&edit.text, *at)).count();
+        old + self.edits.iter().map(new).sum::<usize>()
+    }
+
+    pub(super) fn apply(mut self) -> String {
+        let old = self.base.source.text();
+        self.edits.sort_by_key(|edit| (edit.range.start, edit.range.end));
+        let (mut text, mut done, mut marks) = (String::new(), 0, Vec::new());
+        for edit in self.edits {
+            if edit.range.start >= done {
+                text.extend([&old[done..edit.range.start], &edit.text]);
+                done = edit.range.end;
+                marks.extend(edit.mark.map(|mark| (text.len(), mark)));
+            }
+        }
+        text.push_str(&old[done..]);
+        with_marks(&text, &marks)
+    }
+}
+
+/// Replaces the marks of the lines on which replaced values end.
+fn with_marks(text: &str, marks: &[(usize, Option<String>)]) -> String {
+    let (mut result, mut done) = (String::new(), 0);
+    let line_end = |at: usize| at + text[at..].find(['\r', '\n']).unwrap_or(text.len() - at);
+    for on_line in marks.chunk_by(|a, b| line_end(a.0) == line_end(b.0)) {
+        let (start, end) = (on_line[on_line.len() - 1].0, line_end(on_line[0].0));
+        let kept = start + mark_position(&text[start..end]).unwrap_or(end - start);
+        result.push_str(text[done..kept].trim_end_matches(' '));
+        let mut new: Vec<&str> = on_line.iter().filter_map(|(_, mark)| mark.as_deref()).collect();
+        new.sort_by_key(|mark| *mark == scenarios::text::GUESS);
+        new.dedup();
+        result.extend(new.into_iter().flat_map(|mark| [" ", mark]));
+        done = end;
+    }
+    result + &text[done..]
+}
+
+/// The end of the last character of a RON text that is neither white space nor a comment.
+fn last_token(text: &str) -> usize {
+    let (mut rest, mut last) = (text, 0);
+    while let Some(first) = rest.chars().next() {
+        let until = |end: &str, from: usize| rest[from..].find(end).map_or(rest.len(), |at| from + at + end.len());
+        let (length, is_token) = match first {
+            '/' if rest.starts_with("//") => (until("\n", 0), false),
+            '/' if rest.starts_with("/*") => (until("*/", 2), false),
+            'r' if rest.starts_with("r#\"") => (until("\"#", 3), true),
+            '"' => {
+                let mut is_escaped = true;
+                let end = rest.find(|c| {
+                    let is_end = c == '"' && !is_escaped;
+                    is_escaped = c == '\\' && !is_escaped;
+                    is_end
+                });
+                (end.map_or(rest.len(), |end| end + 1), true)
+            }
+            _ => (first.len_utf8(), !first.is_whitespace()),
+        };
+        rest = &rest[length..];
+        last = if is_token { text.len() - rest.len() } else { last };
+    }
+    last
+}

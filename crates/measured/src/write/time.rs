@@ -1,0 +1,96 @@
+//! Writes an endpoint's own time as `Work` and `Sleep` steps.
+//!
+//! The larger of the two has the measured distribution and the other is constant, so that their sum keeps its variance.
+
+use super::Writer;
+use super::ron::{Item, quoted};
+use crate::base::PROXY_TIME;
+use crate::model::{Body, Cpu};
+use crate::shape::Shape;
+use crate::units::time;
+
+/// A shorter part is left out, in seconds.
+const NEGLIGIBLE: f64 = 1e-5;
+/// The CPU time with which an event loop resumes a request after a call, and the utilisation from which it matters.
+const RESUME: f64 = 1e-4;
+const RESUME_UTILISATION: f64 = 0.03;
+
+pub(super) fn step(name: &str, shape: &Shape) -> Item {
+    match &shape.components()[..] {
+        [(_, only)] => Item::new(format!("{name}({only})")),
+        all => {
+            let parts = all.iter().map(|(weight, part)| Item::new(format!("({weight}, {part})"))).collect();
+            Item::group(&format!("{name}(Mixture(["), parts, "]))")
+        }
+    }
+}
+
+impl Writer<'_, '_> {
+    /// The CPU time of each turn that a request takes on its event loop besides the main one; 0 if these do not matter.
+    pub(super) fn resume_time(&self, endpoint: usize) -> f64 {
+        let service = &self.model.services[self.model.endpoints[endpoint].service];
+        let is_busy = service.cores.is_some_and(|cores| service.used_cores > RESUME_UTILISATION * cores);
+        let turns = self.model.sum_over_calls(endpoint, &|_| 1.0);
+        let is_traced = matches!(self.model.endpoints[endpoint].body, Body::Traced(_));
+        match service.is_event_loop && is_busy && is_traced && turns > 0.0 {
+            true => RESUME.min(0.3 * self.model.cpu_outside_holds(endpoint) / turns),
+            false => 0.0,
+        }
+    }
+
+    /// A shape without the detail that the endpoint's latency hides.
+    pub(super) fn simplified(&self, endpoint: usize, shape: &Shape) -> Shape {
+        shape.simplified(self.model.endpoints[endpoint].observed.latency.as_ref().map_or(0.0, |latency| latency.mean))
+    }
+
+    /// The steps of an endpoint's own time, less the CPU time that is written `elsewhere`.
+    pub(super) fn own_time(&self, index: usize, elsewhere: f64) -> Vec<Item> {
+        let endpoint = &self.model.endpoints[index];
+        let (Some(own), service) = (&endpoint.time, &self.model.services[endpoint.service]) else { return Vec::new() };
+        let cpu = (self.model.cpu_outside_holds(index) - elsewhere).max(0.0);
+        let total = (self.model.planned_time(index) - elsewhere).max(cpu).max(1e-6);
+        let queueing = own.measured.mean() - own.mean + own.known_wait;
+        let mut source = match endpoint.body {
+            Body::Forward(_) => format!("{PROXY_TIME} and network"),
+            _ => own.source.clone(),
+        };
+        if !own.is_whole_latency && queueing > 0.02 * own.measured.mean() && queueing > 1e-4 {
+            source += &format!(", minus {} of queueing", time(queueing));
+        }
+        let cpu_source = match (&service.cpu, &endpoint.body) {
+            (Cpu::Measured { source, .. }, Body::Forward(_)) => format!("{PROXY_TIME}, {source}"),
+            (Cpu::Measured { source: metric, .. }, _) if cpu < 0.5 * total || source.is_empty() => metric.clone(),
+            (Cpu::Measured { source: metric, .. }, _) => format!("{source}; {metric}"),
+            _ => source.clone(),
+        };
+        let shape = self.simplified(index, &own.measured).moved(own.spread, total);
+        let Some(lock) = service.lock.as_ref().filter(|_| !matches!(endpoint.body, Body::Forward(_))) else {
+            return split(&shape, cpu, [&cpu_source, &source]);
+        };
+        let inside = split(&shape.scaled(lock.share), cpu * lock.share, [&cpu_source, &source]);
+        let of = Item::new(quoted(&lock_name(&service.name))).named("of");
+        let held =
+            Item::group("Use(", vec![of, Item::group("[", inside, "]").named("steps")], ")").measured(&lock.evidence);
+        let rest = 1.0 - lock.share;
+        let outside = (rest > 0.0).then(|| split(&shape.scaled(rest), cpu * rest, [&cpu_source, &source]));
+        std::iter::once(held).chain(outside.into_iter().flatten()).collect()
+    }
+}
+
+pub(super) fn lock_name(service: &str) -> String {
+    format!("{service}-lock")
+}
+
+/// A time with this shape, of which `cpu` seconds are CPU time. The sources are those of `Work` and `Sleep`.
+pub(super) fn split(shape: &Shape, cpu: f64, sources: [&str; 2]) -> Vec<Item> {
+    let (total, waiting) = (shape.mean(), shape.mean() - cpu);
+    let is_small = |part: f64| part < NEGLIGIBLE.max(0.002 * total);
+    let (work, sleep) = match cpu >= waiting {
+        true if is_small(waiting) => (Some(shape.clone()), None),
+        true => (Some(shape.moved(1.0, cpu)), Some(Shape::constant(waiting))),
+        false if cpu < NEGLIGIBLE => (None, Some(shape.clone())),
+        false => (Some(Shape::constant(cpu)), Some(shape.moved(1.0, waiting))),
+    };
+    let work = work.map(|shape| step("Work", &shape).measured(sources[0]));
+    work.into_iter().chain(sleep.map(|shape| step("Sleep", &shape).measured(sources[1]))).collect()
+}

@@ -1,0 +1,120 @@
+//! Writes the rate and the mix of each workload, and a latency threshold that the recording meets.
+
+use super::Writer;
+use super::patch::Patch;
+use super::ron::{Item, quoted};
+use crate::base::workload_path;
+use crate::model::{Mark, Workload};
+use crate::samples::quantile;
+use crate::units::{duration, significant};
+
+impl Writer<'_, '_> {
+    /// Returns the checks that new workloads need.
+    pub(super) fn workloads(&self, patch: &mut Patch<'_, '_>) -> Vec<Item> {
+        let keys = (!self.model.caches.is_empty())
+            .then(|| Item::new(format!("Uniform(keys: {})", self.keys())).marked(&Mark::Guess));
+        for (name, own) in &self.base.scenario.workloads {
+            let (path, checks) = (workload_path(name), self.guessed_checks(name));
+            let skipped: Vec<&str> = checks.iter().chain([&path]).map(String::as_str).collect();
+            if self.model.obsolete_workloads.contains(name) && patch.mentions(name, &skipped) == 0 {
+                skipped.iter().for_each(|path| patch.remove(path));
+                continue;
+            }
+            let measured = self.model.workloads.iter().find(|workload| workload.name == *name);
+            self.update(&path, own, measured, patch);
+            if let Some(keys) = keys.clone().filter(|_| self.base.is_unknown(&format!("{path}.keys"))) {
+                patch.set(&path, "keys", keys);
+            }
+            for check in checks.iter().map(|check| format!("{check}.within")) {
+                let current = self
+                    .base
+                    .text(&check)
+                    .and_then(|text| text.trim_matches('"').parse::<sim_core::SimDuration>().ok());
+                if let Some(within) =
+                    measured.map(threshold).filter(|within| current.is_some_and(|own| own.as_secs_f64() < *within))
+                {
+                    patch.replace(&check, &Item::new(quoted(&duration(within))).marked(&Mark::Guess));
+                }
+            }
+        }
+        let is_new = |workload: &&Workload| {
+            !self.base.scenario.workloads.contains_key(&workload.name) && !workload.mix.is_empty()
+        };
+        let entry = |workload: &Workload| {
+            let rate = rate(workload).unwrap_or_else(|| Item::new("\"10/s\"").marked(&Mark::Guess)).named("rate");
+            let fields = [self.targets(workload), rate].into_iter().chain(keys.clone().map(|keys| keys.named("keys")));
+            Item::group("(", fields.collect(), ")").named(&quoted(&workload.name))
+        };
+        patch.append("workloads", &self.model.workloads.iter().filter(is_new).map(entry).collect::<Vec<_>>());
+        let check = |workload: &Workload| {
+            let text = format!(
+                "(slo: {}, good: \"99%\", within: \"{}\")",
+                quoted(&workload.name),
+                duration(threshold(workload))
+            );
+            Item::new(text).marked(&Mark::Guess)
+        };
+        self.model.workloads.iter().filter(is_new).map(check).collect()
+    }
+
+    fn update(
+        &self,
+        path: &str,
+        own: &scenarios::schema::Workload,
+        measured: Option<&Workload>,
+        patch: &mut Patch<'_, '_>,
+    ) {
+        let rate_path = format!("{path}.rate");
+        match measured.and_then(rate) {
+            Some(rate) if self.base.is_open(&rate_path) => patch.replace(&rate_path, &rate),
+            // Another value on its line can be replaced, and the rate stays a guess.
+            _ if self.base.is_guess(&rate_path) => {
+                Item::copy(self.base, &rate_path, &[]).iter().for_each(|rate| patch.replace(&rate_path, rate))
+            }
+            _ => {}
+        }
+        let weight = |to: &String| format!("{path}.mix.{}", scenarios::text::key(to));
+        let is_open = own.mix.len() <= 1
+            || self.base.is_open(&format!("{path}.mix"))
+            || own.mix.keys().all(|to| self.base.is_open(&weight(to)));
+        let targets: Vec<usize> = own
+            .targets()
+            .iter()
+            .filter_map(|(_, to)| self.base.scenario.resolve(to))
+            .map(|(service, index)| self.of_base(service, index))
+            .collect();
+        let is_same =
+            |measured: &Workload| matches!((&measured.mix[..], &targets[..]), ([(new, _)], [old]) if new == old);
+        match measured.filter(|measured| is_open && !measured.mix.is_empty() && !is_same(measured)) {
+            Some(measured) => patch.replace_field(
+                &format!("{path}.{}", if own.to.is_some() { "to" } else { "mix" }),
+                &self.targets(measured),
+            ),
+            None => targets.into_iter().for_each(|target| _ = self.refer(target)),
+        }
+    }
+
+    /// The field `to` or `mix`.
+    fn targets(&self, workload: &Workload) -> Item {
+        if let [(only, _)] = workload.mix[..] {
+            return Item::new(self.refer(only)).named("to");
+        }
+        let mut mix = workload.mix.clone();
+        mix.sort_by(|a, b| b.1.total_cmp(&a.1));
+        let entry = |(endpoint, share): &(usize, f64)| {
+            Item::new(significant(100.0 * share, 3).max(1e-4).to_string()).named(&self.refer(*endpoint))
+        };
+        Item::group("{", mix.iter().map(entry).collect(), "}").named("mix").measured(&workload.source)
+    }
+}
+
+fn rate(workload: &Workload) -> Option<Item> {
+    workload.profile.as_ref().map(|profile| Item::new(profile.text()).measured(&workload.source))
+}
+
+/// A round latency threshold in seconds, of at least twice the measured p99.
+fn threshold(workload: &Workload) -> f64 {
+    let p99 = workload.observed.latency.as_ref().map_or(0.0, |latency| quantile(&latency.samples, 0.99));
+    let round = [1.0, 2.0, 3.0, 5.0, 10.0, 20.0, 30.0, 60.0].into_iter().find(|seconds| *seconds >= 2.0 * p99);
+    round.unwrap_or((2.0 * p99).ceil())
+}
