@@ -6,6 +6,7 @@ mod support;
 mod advise;
 mod browser;
 mod built_in;
+mod calibration;
 mod ci;
 mod cli;
 mod determinism;

@@ -1,0 +1,14 @@
+//! Calibration, end to end: telemetry with a known truth is imported, and the scenario is run or inspected.
+
+mod calls;
+mod capacity;
+mod command;
+mod generate;
+mod logs;
+mod metrics;
+mod round_trip;
+mod spans;
+mod support;
+mod systems;
+mod traffic;
+mod verdict;

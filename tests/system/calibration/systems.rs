@@ -1,0 +1,118 @@
+//! Predicts the bad days of the real systems in `tests/reality/systems` from their calm recordings, with no edits.
+//!
+//! The runs and the targets are those of `predict.py` and `report.py` there.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use scenarios::text::Source;
+use serde_json::Value;
+
+use super::support::Run;
+use crate::support::scratch::Scratch;
+
+const REPLICATIONS: &str = "replications=10";
+/// Latency has a target up to this share of the capacity.
+const LATENCY_LOAD: f64 = 0.8;
+
+fn read(path: PathBuf) -> Option<Value> {
+    fs::read(path).ok().map(|bytes| serde_json::from_slice(&bytes).unwrap())
+}
+
+fn strings(list: &Value) -> impl Iterator<Item = &str> {
+    list.as_array().into_iter().flatten().map(|item| item.as_str().unwrap())
+}
+
+fn import(folder: &Path, system: &Value, recordings: &Value) -> Source {
+    let scratch = Scratch::new("calibration-systems", "notes.txt", "");
+    let mut command = scratch.command(&["import", "--out", scratch.0.join("x.ron").to_str().unwrap()]);
+    command.current_dir(folder).args(strings(&system["configuration"])).args(strings(recordings));
+    let output = command.output().unwrap();
+    assert!(output.status.success(), "{}: {}", folder.display(), String::from_utf8_lossy(&output.stderr));
+    Source::new("x.ron", scratch.read("x.ron"))
+}
+
+/// Each metric, with its prediction and its tolerance. That of the error rate is absolute.
+fn predictions(run: &Run) -> Vec<(&'static str, f64, f64)> {
+    let metric =
+        |name: &str, subject: &str| run.results.metric("component", subject, name).map_or(f64::NAN, |one| one.value);
+    let queues = run.results.of_kind("component").filter(|one| one.metric.name == "published");
+    let queue = queues.max_by(|a, b| a.value.total_cmp(&b.value)).map_or("", |one| &one.metric.subject);
+    vec![
+        ("goodput", run.goodput(), 0.1),
+        ("error_share", run.error_rate(), 0.05),
+        ("p50_ms", run.clients("p50"), 0.15),
+        ("p99_ms", run.clients("p99"), 0.3),
+        ("queue.throughput", run.per_second(metric("delivered", queue)), 0.1),
+        ("queue.delay_mean_ms", metric("delay.mean", queue), 0.15),
+        ("queue.delay_p99_ms", metric("delay.p99", queue), 0.3),
+    ]
+}
+
+/// The root cause of the worst incident. A queue stands for its consumer, and another component for its users.
+fn bottleneck(run: &Run) -> String {
+    let Some(cause) = run.results.troubles.first().and_then(|incident| incident.why.chain.last()) else {
+        let utilisations = run.results.of_kind("service").filter(|one| one.metric.name == "utilisation");
+        return utilisations.max_by(|a, b| a.value.total_cmp(&b.value)).unwrap().metric.subject.clone();
+    };
+    let consumer = |to: &str| to.split('/').next().unwrap().to_owned();
+    match run.scenario.components.get(&cause.at) {
+        Some(models::component::Component::Queue(queue)) => consumer(&queue.to),
+        Some(models::component::Component::Stream(stream)) => consumer(&stream.to),
+        Some(_) => {
+            let uses = run.results.entries("component_uses", ["service", "component"]);
+            uses.iter().filter(|[_, used]| *used == cause.at).map(|[user, _]| *user).collect::<Vec<_>>().join(", ")
+        }
+        None => cause.at.clone(),
+    }
+}
+
+/// The missed targets by "period.metric", with their values.
+fn misses(source: &Source, system: &Value, measured: &Value) -> BTreeMap<String, String> {
+    let mut misses = BTreeMap::new();
+    for period in system["periods"].as_array().unwrap() {
+        let (name, number) = (period["name"].as_str().unwrap(), |key: &str| period[key].as_f64().unwrap());
+        let Some(real) = measured.get(name) else { continue };
+        let overrides: Vec<&str> = strings(&period["set"]).chain([REPLICATIONS]).collect();
+        let run = Run::new(source, number("rate"), number("seconds"), &overrides);
+        for (metric, predicted, tolerance) in predictions(&run) {
+            let Some(real) = metric.split('.').fold(real, |value, key| &value[key]).as_f64() else { continue };
+            let is_met = (predicted - real).abs() <= tolerance * if metric == "error_share" { 1.0 } else { real };
+            if !is_met && (!metric.ends_with("_ms") || number("load") <= LATENCY_LOAD) {
+                misses.insert(format!("{name}.{metric}"), format!("{predicted:.3} instead of {real}"));
+            }
+        }
+        if name == system["bottleneck_period"].as_str().unwrap_or("overload")
+            && system["bottleneck"] != bottleneck(&run)
+        {
+            misses.insert(format!("{name}.bottleneck"), bottleneck(&run));
+        }
+    }
+    misses
+}
+
+#[test]
+fn calm_recordings_predict_the_measured_bad_days() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/reality/systems");
+    let (mut replayed, mut differences) = (0, Vec::new());
+    for folder in fs::read_dir(root).unwrap().map(|entry| entry.unwrap().path()) {
+        let has_bad_days = |measured: &Value| measured.as_object().unwrap().len() > 1;
+        let Some(measured) = read(folder.join("measured.json")).filter(has_bad_days) else { continue };
+        let system = read(folder.join("system.json")).unwrap();
+        let variants = system["variants"].as_object().into_iter().flatten();
+        let variants = variants.map(|(name, recordings)| (format!("{name}: "), recordings));
+        let mut found = BTreeMap::new();
+        for (prefix, recordings) in std::iter::once((String::new(), &system["recordings"])).chain(variants) {
+            let misses = misses(&import(&folder, &system, recordings), &system, &measured);
+            found.extend(misses.into_iter().map(|(key, values)| (format!("{prefix}{key}"), values)));
+        }
+        let met: Vec<&str> = strings(&system["known_misses"]).filter(|known| found.remove(*known).is_none()).collect();
+        if !found.is_empty() || !met.is_empty() {
+            differences.push(format!("{}: new misses {found:#?}; known misses that are met {met:?}", folder.display()));
+        }
+        replayed += 1;
+    }
+    assert!(replayed >= 2, "the recordings are missing");
+    assert!(differences.is_empty(), "{}", differences.join("\n"));
+}
