@@ -38,7 +38,7 @@ pub(crate) enum Mark {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Unknown {
-    /// The service or component.
+    /// The services, component or workload, or `calls`, `traces`, `traffic` or `sampling`.
     pub about: String,
     /// What is unknown, and what the scenario assumes.
     pub limit: String,
@@ -55,6 +55,8 @@ pub(crate) struct Service {
     /// The cores that all its replicas can use; `None` if they are unlimited.
     pub(crate) cores: Option<f64>,
     pub(crate) is_event_loop: bool,
+    /// Whether traces show it only from the side of its callers.
+    pub(crate) is_dependency: bool,
     /// The CPU usage in the latest simulation, in cores.
     pub(crate) used_cores: f64,
     pub(crate) lock: Option<Lock>,

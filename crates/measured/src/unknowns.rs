@@ -6,7 +6,7 @@ use models::policy::CallPolicy;
 
 use crate::base::{Base, Role, service_path, workload_path};
 use crate::fit::Simulation;
-use crate::model::{Body, Cpu, Model};
+use crate::model::{Body, Cpu, Model, Unknown};
 use crate::profile::rate_text;
 use crate::units::{listed, percent, significant, time};
 
@@ -45,7 +45,7 @@ pub(crate) fn add(base: &Base<'_>, model: &mut Model, simulation: Option<&Simula
     let mut ranked: Vec<_> = model.unknowns.iter().map(|unknown| (rank(&unknown.about), unknown.clone())).collect();
     let is_first = |about: &str| ["traces", "traffic"].contains(&about);
     ranked.sort_by(|a, b| is_first(&b.1.about).cmp(&is_first(&a.1.about)).then(b.0.total_cmp(&a.0)));
-    model.unknowns = ranked.into_iter().map(|(_, unknown)| unknown).collect();
+    model.unknowns = grouped(ranked.into_iter().map(|(_, unknown)| unknown));
     if !unmeasured.is_empty() {
         let limit = "nothing measures the latency, so the service times are still guesses".to_owned();
         model.add_unknown(&listed(unmeasured), limit, "add traces, or a histogram of request durations");
@@ -54,9 +54,21 @@ pub(crate) fn add(base: &Base<'_>, model: &mut Model, simulation: Option<&Simula
     workloads(base, model);
 }
 
+/// Joins the unknowns that differ only in their subjects.
+fn grouped(unknowns: impl Iterator<Item = Unknown>) -> Vec<Unknown> {
+    let mut groups: Vec<(Unknown, Vec<String>)> = Vec::new();
+    for unknown in unknowns {
+        match groups.iter_mut().find(|(first, _)| first.limit == unknown.limit && first.measure == unknown.measure) {
+            Some((_, subjects)) => subjects.push(unknown.about),
+            None => groups.push((unknown.clone(), vec![unknown.about])),
+        }
+    }
+    groups.into_iter().map(|(first, subjects)| Unknown { about: subjects.join(", "), ..first }).collect()
+}
+
 fn capacity(base: &Base<'_>, model: &mut Model, index: usize, endpoints: &[usize]) {
     let service = model.services[index].clone();
-    let is_dependency = endpoints.iter().any(|one| matches!(model.endpoints[*one].body, Body::Dependency(_)));
+    let is_dependency = service.is_dependency;
     let is_traced = endpoints.iter().any(|one| matches!(model.endpoints[*one].body, Body::Traced(_)));
     let is_unknown = |field: &str| {
         let path = format!("{}.{field}", service_path(&service.name));
@@ -104,10 +116,13 @@ fn capacity(base: &Base<'_>, model: &mut Model, index: usize, endpoints: &[usize
         _ => {}
     }
     if is_dependency && service.lock.is_none() {
-        let limit = "it is known only from its callers' spans, so its disks, locks and quotas are assumed to have room"
-            .to_owned();
-        model.add_unknown(&service.name, limit, "record its latency at a higher load");
-    } else if is_unknown("cores") && !is_dependency {
+        let limit =
+            "known only from the callers' spans, so disks, locks and quotas are assumed to have room".to_owned();
+        model.add_unknown(&service.name, limit, "record the latency at a higher load");
+    } else if is_unknown("cores")
+        && !is_dependency
+        && !model.unknowns.iter().any(|one| one.about == service.name && base.service(index).is_none())
+    {
         let assumed = cores.map_or("no limit is".to_owned(), |cores| format!("{cores} in all are"));
         model.add_unknown(
             &service.name,

@@ -87,6 +87,7 @@ pub(crate) fn infer(traced: &Traced<'_>, timelines: &[Timeline], cpu: &[CpuUsage
         let reported =
             cpu.iter().find(|usage| name(usage) == model.services[service].name).and_then(|usage| usage.replicas);
         processes::infer(&mut subject, reported, base, model);
+        model.services[service].is_dependency = is_dependency && !subject.requests.is_empty();
         let is_open = endpoints.iter().any(|endpoint| model.endpoints[*endpoint].body != Body::Fixed);
         if is_open && !subject.requests.is_empty() {
             workers::infer(&subject, base, model);

@@ -59,7 +59,9 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
                 "{name} had {before} connections per replica, but the traces show {size}, which are used"
             ));
         }
-        if databases.contains(&callee) && ceiling.is_none() && configured.is_none_or(|pool| !pool.2) {
+        // A service without any configuration is reported as a whole.
+        let is_unknown = configured.is_none_or(|pool| !pool.2) && base.service(subject.service).is_some();
+        if databases.contains(&callee) && ceiling.is_none() && is_unknown {
             let assumed = configured.map_or("no limit is".to_owned(), |pool| format!("{} are", pool.1.max(peak)));
             let limit = format!(
                 "the size of its pool for {} is unknown; the traces show {peak} connections per replica, and {assumed} assumed",

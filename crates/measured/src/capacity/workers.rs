@@ -42,7 +42,17 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
             // Processes do not all reach their peaks together, but each has its own workers.
             let least = subject.per_replica(overlap.usual_peak());
             if configured.is_none_or(|workers| workers >= least) {
-                if is_guess {
+                if settings.is_none() {
+                    let limit = format!(
+                        "no configuration gives its workers, cores or pools, and the traces show only {} at once",
+                        requests(subject.per_replica(overlap.peak()))
+                    );
+                    model.add_unknown(
+                        &name,
+                        limit,
+                        "import its configuration with the telemetry, or set `workers` and `cores`",
+                    );
+                } else if is_guess {
                     let assumed =
                         configured.map_or("none is".to_owned(), |workers| format!("{workers} per replica are"));
                     let limit = format!(
@@ -71,4 +81,8 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
             .notes
             .push(format!("{name} had {before} workers per replica, but its spans show {workers}, which are used"));
     }
+}
+
+fn requests(count: usize) -> String {
+    if count == 1 { "1 request".to_owned() } else { format!("{count} requests") }
 }

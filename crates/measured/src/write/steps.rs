@@ -16,7 +16,7 @@ const HELD_MIN: f64 = 5e-5;
 
 fn branch(ways: Vec<(f64, Vec<Item>)>) -> Item {
     let way = |(share, steps): (f64, Vec<Item>)| {
-        let weight = Item::new(format!("weight: {}", significant(100.0 * share, if share > 0.9 { 5 } else { 3 })));
+        let weight = Item::new(format!("weight: {}", significant(100.0 * share, if share > 0.99 { 5 } else { 3 })));
         let steps = (!steps.is_empty()).then(|| Item::group("[", steps, "]").named("steps"));
         Item::group("(", std::iter::once(weight).chain(steps).collect(), ")")
     };
