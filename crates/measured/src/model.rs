@@ -3,7 +3,7 @@
 //! Services and endpoints refer to each other by index. The services of the base scenario come first. Times are in
 //! seconds.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use telemetry::Latency;
 
@@ -23,6 +23,8 @@ pub(crate) struct Model {
     pub(crate) obsolete_workloads: Vec<String>,
     /// The share of the requests that have a trace; `None` if nothing shows it.
     pub(crate) sampling: Option<f64>,
+    /// Whether the traces differ from the counted requests, as with tail sampling.
+    pub(crate) is_biased: bool,
     pub(crate) notes: Vec<String>,
     pub(crate) unknowns: Vec<Unknown>,
 }
@@ -179,6 +181,8 @@ pub(crate) struct OwnTime {
     pub(crate) cpu: f64,
     /// The part of a dependency's time that is its caller's wait for the event loop.
     pub(crate) caller_wait: f64,
+    /// The part of its transit that is spent in the service itself.
+    pub(crate) own_transit: f64,
     pub(crate) source: String,
 }
 
@@ -191,6 +195,8 @@ pub(crate) struct Transit {
     pub(crate) typical: f64,
     /// The part that is not simulated as queueing or CPU time. The callers wait for it.
     pub(crate) fitted: f64,
+    /// How much of it counts as the service's own time: the error of sampled spans, or all if no caller can have it.
+    pub(crate) own_max: f64,
 }
 
 /// The failures that an endpoint causes itself.
@@ -220,8 +226,10 @@ pub(crate) struct Observed {
 pub(crate) struct Link {
     pub(crate) timeout: Option<(f64, Mark)>,
     pub(crate) retry: Option<Retry>,
-    /// Whether requests succeed although the call fails.
-    pub(crate) is_optional: bool,
+    /// The HTTP methods or commands that were seen to be retried.
+    pub(crate) retried_methods: BTreeSet<String>,
+    /// The calls without which requests succeed, by the endpoints of the caller and the callee.
+    pub(crate) optional: BTreeSet<(usize, usize)>,
     pub(crate) pool: Option<Pool>,
 }
 
@@ -323,7 +331,8 @@ impl Model {
     /// The mean time of the steps that stand for an endpoint's own time outside held connections.
     pub(crate) fn planned_time(&self, endpoint: usize) -> f64 {
         let Some(time) = &self.endpoints[endpoint].time else { return 0.0 };
-        (time.mean - time.caller_wait + self.carried_transit(endpoint)).max(self.cpu_outside_holds(endpoint))
+        (time.mean + time.own_transit - time.caller_wait + self.carried_transit(endpoint))
+            .max(self.cpu_outside_holds(endpoint))
     }
 
     /// The part of an endpoint's own time that is CPU time.

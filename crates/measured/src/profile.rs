@@ -10,6 +10,8 @@ use crate::units::significant;
 
 const INITIAL_STEPS: f64 = 720.0;
 const STEPS_MAX: usize = 24;
+/// The seconds without a request that count as a gap in the recording.
+const GAP_MIN: f64 = 30.0;
 /// Neighbours differ if they are six standard deviations apart, squared. Among hundreds of thousands of pairs, chance
 /// alone gives five.
 const SIGNIFICANT: f64 = 36.0;
@@ -22,6 +24,8 @@ pub(crate) struct LoadProfile {
     /// The length of the recording.
     pub(crate) seconds: f64,
     pub(crate) mean: f64,
+    /// The time without any request that was left out of it.
+    pub(crate) idle: f64,
     /// The variance of the counts within a step over their mean: 1 for random arrivals, and 0 for evenly spaced ones.
     /// `None` if there are too few.
     pub(crate) dispersion: Option<f64>,
@@ -82,12 +86,16 @@ impl LoadProfile {
             bins.iter_mut().zip(is_covered).filter(|(_, is_covered)| !is_covered).for_each(|(bin, _)| bin.count = mean);
         }
         let steps = merged(bins.clone());
-        Some(LoadProfile {
-            dispersion: dispersion(&bins, &steps),
-            mean: bins.iter().map(|bin| bin.count).sum::<f64>() / seconds,
-            steps: steps.iter().map(|step| (step.start.round(), step.rate())).collect(),
-            seconds,
-        })
+        let (dispersion, total) = (dispersion(&bins, &steps), bins.iter().map(|bin| bin.count).sum::<f64>());
+        let (mut kept, mut idle) = (Vec::new(), 0.0);
+        for (index, step) in steps.iter().enumerate() {
+            // Between two exports, a fault would hit no request.
+            match step.count == 0.0 && step.length >= GAP_MIN && (1..steps.len() - 1).contains(&index) {
+                true => idle += step.length,
+                false => kept.push(((step.start - idle).round(), step.rate())),
+            }
+        }
+        Some(LoadProfile { steps: kept, seconds: seconds - idle, mean: total / (seconds - idle), idle, dispersion })
     }
 
     pub(crate) fn scale(&mut self, factor: f64) {

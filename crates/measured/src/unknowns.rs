@@ -157,6 +157,20 @@ fn missing_calls(base: &Base<'_>, model: &mut Model, service: usize, endpoints: 
     let sites =
         base.endpoints_of(service).iter().filter(|one| one.role == Role::Placeholder).flat_map(|one| &one.sites);
     let sites = sites.filter(|site| base.endpoints[site.service][site.endpoint].name != "fetch");
+    // A named endpoint is someone's statement about the system, so its loss is reported even if its service is called.
+    let is_called = |site: &crate::base::Site<'_>| {
+        let is_own = |one: &&crate::model::Endpoint| one.service == site.service && one.base == Some(site.endpoint);
+        model.endpoints.iter().filter(is_own).any(|one| one.observed.count > 0.0)
+    };
+    let is_written = |site: &&crate::base::Site<'_>| {
+        site.call.to.contains('/') && !base.is_open(&site.path) && site.path.matches('[').count() == 1
+    };
+    let dropped: BTreeSet<String> =
+        sites.clone().filter(is_written).filter(|site| !is_called(site)).map(|site| site.call.to.clone()).collect();
+    if !dropped.is_empty() {
+        let name = &model.services[service].name;
+        model.notes.push(format!("removed the calls from {name} to {}, because no trace has them", listed(dropped)));
+    }
     let missing: BTreeSet<usize> =
         sites.map(|site| site.service).filter(|callee| !model.links.contains_key(&(service, *callee))).collect();
     if !missing.is_empty() {

@@ -40,6 +40,7 @@ pub(crate) struct Comparison {
     /// The latency of the busiest entry point, if any was compared.
     agreement: Option<String>,
     requests: f64,
+    is_biased: bool,
     suspect: Option<String>,
     entry_points: Vec<Row>,
     endpoints: Vec<Row>,
@@ -53,15 +54,19 @@ impl Comparison {
                 "the scenario cannot handle the recorded load, and its run stopped with too many requests in flight";
             return Comparison { misses: vec![(f64::MAX, miss.to_owned())], ..Comparison::default() };
         };
-        let mut comparison = Comparison::default();
+        let (mut comparison, mut untimed) =
+            (Comparison { is_biased: measured.is_biased, ..Comparison::default() }, 0.0);
         let mut workloads: Vec<_> = measured.workloads.iter().collect();
         workloads.sort_by(|a, b| b.observed.count.total_cmp(&a.observed.count));
         for workload in workloads {
             let Some(run) = simulation.workloads.get(&workload.name) else { continue };
             comparison.judge(&workload.name, &workload.observed, run);
+            untimed += if workload.observed.latency.is_none() { workload.observed.count } else { 0.0 };
             comparison.requests += workload.observed.count;
             comparison.entry_points.push(row(workload.name.clone(), &workload.observed, Some(run), simulation.seconds));
         }
+        // A small entry point cannot vouch for the others.
+        comparison.agreement.take_if(|_| untimed > 0.5 * comparison.requests);
         let mut suspect = (0.0, None);
         for (index, endpoint) in measured
             .endpoints
@@ -126,7 +131,10 @@ impl Comparison {
     /// A service that gets another load than it really has saturates at the wrong time, whatever the latency is now.
     fn check_rates(&mut self, model: &Model, simulation: &Simulation) {
         for (service, endpoints) in model.services.iter().zip(model.by_service()) {
-            let Some(real) = service.counted_rate.filter(|rate| *rate > 0.5) else { continue };
+            let observed = endpoints.iter().map(|endpoint| &model.endpoints[*endpoint].observed);
+            let requests: f64 = observed.clone().map(|one| one.count).sum();
+            let traced = observed.filter_map(|one| one.rate).reduce(|a, b| a + b).filter(|_| requests >= 50.0);
+            let Some(real) = service.counted_rate.filter(|rate| *rate > 0.5).or(traced) else { continue };
             let runs = endpoints.iter().filter_map(|endpoint| simulation.endpoints.get(&model.reference(*endpoint)));
             let total = |model: &Model| model.workloads.iter().filter_map(|one| one.observed.rate).sum::<f64>();
             let simulated_total = model
@@ -136,7 +144,12 @@ impl Comparison {
                 .map(|run| run.attempts)
                 .sum::<f64>();
             let simulated = runs.map(|run| run.attempts).sum::<f64>() / simulated_total * total(model);
-            if (simulated / real - 1.0).abs() > RATE_TOLERANCE && simulated.is_finite() {
+            // Traces can miss requests, so they only give a lower bound.
+            let is_off = match service.counted_rate {
+                Some(_) => (simulated / real - 1.0).abs() > RATE_TOLERANCE,
+                None => simulated / real < 1.0 - RATE_TOLERANCE - ERRORS / requests.sqrt(),
+            };
+            if is_off && simulated.is_finite() && total(model) > 0.0 {
                 let text = format!("{} gets {simulated:.1} requests per second instead of {real:.1}", service.name);
                 self.misses.push(((simulated / real - 1.0).abs() / RATE_TOLERANCE, text));
             }
@@ -231,6 +244,9 @@ pub(crate) fn verdict(held_out: Option<Comparison>, whole: Comparison) -> Valida
         Some(one) if one.worst().is_some() => {
             let (verdict, summary) = mismatch(&part(one), one);
             (verdict, summary + " It matches the recording as a whole, so the system may have changed during it.")
+        }
+        _ if whole.is_biased => {
+            (Verdict::Unvalidated, "The traces are not a random sample of the requests.".to_owned())
         }
         Some(one) => (Verdict::Matches, format!("{} {}.", part(one), one.agreement.as_deref().unwrap_or_default())),
         None if whole.agreement.is_some() => {

@@ -4,6 +4,7 @@ mod calls;
 mod capacity;
 mod command;
 mod generate;
+mod incomplete;
 mod logs;
 mod metrics;
 mod round_trip;

@@ -95,8 +95,12 @@ fn a_log_and_traces_give_back_the_scenario() {
 
 #[test]
 fn sampled_traces_alone_give_back_the_service_times() {
-    // At a tenth of the rate nothing queues, so the time includes the 1 ms that requests really waited.
-    near(own_time(&calibrate(&GUESSED.replace(": wrong", ""), &[&EXPORTS[1]]), "shop"), 26.0, 0.03);
+    // At a tenth of the rate nothing queues. The 1 ms that requests waited at shop stays in its time, and their wait at
+    // stock, which is outside the spans of stock, is spent in the caller too.
+    let calibrated = calibrate(&GUESSED.replace(": wrong", ""), &[&EXPORTS[1]]);
+    let Step::Work(work) = &calibrated.scenario.services["shop"].endpoints[0][0] else { panic!("Work comes first") };
+    near(1e3 * work.mean(&Default::default()).unwrap(), 26.0, 0.03);
+    near(own_time(&calibrated, "stock"), 8.0, 0.03);
 }
 
 #[test]

@@ -45,7 +45,9 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
         _ => (subject.per_replica(overlap.peak()).max(1), Mark::Guess),
     };
     if mark == Mark::Guess {
-        let text = format!("it processed {limit} messages per replica at once, which is assumed to be its limit");
+        let text = format!(
+            "its limit on concurrent messages is unknown; the traces show {limit} per replica, which is assumed"
+        );
         model.add_unknown(&name, text, "set its `workers` and the queue's `prefetch`, or record it with a backlog");
     }
     if let Some(before) = configured.filter(|configured| *configured != limit) {

@@ -58,7 +58,9 @@ pub(super) fn infer(subject: &mut Subject<'_>, reported: Option<f64>, base: &Bas
     let path = service_path(&service.name);
     let is_unknown = settings.is_none()
         || base.span(&format!("{path}.workers")).is_some() && base.is_unknown(&format!("{path}.workers"));
-    if let Some((runtime, is_event_loop)) = single_threaded(subject).filter(|_| has_spans && is_unknown) {
+    if let Some((runtime, is_event_loop)) =
+        single_threaded(subject).filter(|_| has_spans && is_unknown && base.is_unknown(&format!("{path}.cores")))
+    {
         let (each, mark) = (subject.per_replica(1), Mark::Measured(format!("each {runtime} process uses one core")));
         service.settings.push(("cores", each.to_string(), mark.clone()));
         if is_event_loop {

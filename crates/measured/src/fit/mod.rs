@@ -19,7 +19,7 @@ use crate::write;
 const RUNS_MAX: usize = 14;
 /// A run that changes no value by more than this is the last.
 const TOLERANCE: f64 = 0.005;
-/// A run whose endpoints take this many times their measured time is saturated.
+/// The factor on the times that include queueing, after a run that was too saturated to finish.
 const SATURATED_FACTOR: f64 = 0.6;
 
 /// Fits the model. Returns its scenario and the last run, which is `None` if the recorded load saturates it.

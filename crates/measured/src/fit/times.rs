@@ -88,7 +88,7 @@ fn fit_latency(
         let target = time.mean + error - of_callees;
         // Calls take the same time whatever this one is, so their part can go at once.
         let next = if stretch < 1.1 { target } else { step.towards(time.mean, target, planned, stretch) };
-        time.mean = next.clamp(1e-6, time.measured.mean());
+        time.mean = next.min(time.measured.mean()).max(1e-6);
     }
     if error.abs() < 0.1 * time.measured.mean() {
         fit_spread(time, variance, run.own.count);
@@ -113,7 +113,12 @@ fn fit_traced(model: &mut Model, before: &Model, index: usize, run: &Simulated, 
     }
     // CPU time beyond the spans is spent before and after them.
     let outside = (time.cpu - time.measured.mean() - before.held_time(index) - carried).max(0.0);
-    endpoint.transit.fitted = (transit(endpoint.transit, queued) - outside).max(0.0);
+    let fitted = (transit(endpoint.transit, queued) - outside).max(0.0);
+    time.own_transit = fitted.min(endpoint.transit.own_max);
+    endpoint.transit.fitted = fitted - time.own_transit;
+    // If callers see much less time outside the span than requests queue, the span includes the queue.
+    let gap = endpoint.transit.measured.filter(|gap| *gap < 0.5 * queued && !is_event_loop);
+    unexplained += gap.map_or(0.0, |gap| queued - gap);
     if is_event_loop {
         time.mean = time.measured.mean() - unexplained.min(carried);
         return charge_dependencies(model, index, unexplained - unexplained.min(carried));

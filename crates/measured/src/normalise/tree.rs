@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use sim_core::order::Order;
-use telemetry::traces::{DatabaseAction, Kind, Link, MessageAction, Operation, Protocol, Relation, Span, Traces};
+use telemetry::traces::{
+    DatabaseAction, Kind, Link, MessageAction, Operation, Protocol, Relation, Span, Status, StoreKind, Traces,
+};
 
 use super::{Call, Cause, Request, resolution};
 use crate::units::count;
@@ -69,6 +71,13 @@ impl<'a> Builder<'a> {
             self.merged += merge_duplicates(&mut request.calls, self.operations);
             let (end, is_ok) = (request.end, request.is_ok());
             for call in request.calls.iter_mut().filter(|_| is_ok) {
+                // A database's error that the request expects, such as a duplicate key, is a response like any other.
+                let protocol = &self.operations[call.operation as usize].protocol;
+                if call.status == Status::Error
+                    && matches!(protocol, Protocol::Database { store: StoreKind::Database, .. })
+                {
+                    call.status = Status::Ok;
+                }
                 call.is_awaited &= call.end <= end + (2 * resolution(call.start)).max((call.end - call.start) / 10);
             }
             request.calls.shrink_to_fit();
@@ -127,7 +136,8 @@ impl<'a> Builder<'a> {
         let (operation, service) = (self.operation(span), self.services[span.process as usize]);
         let parent = outer.request.map(|request| &self.requests[request as usize]);
         let is_same_service = parent.is_some_and(|parent| parent.service == service);
-        if self.is_consumer(span) || (span.relation == Relation::FollowsFrom && parent.is_some() && !is_same_service) {
+        let follows_call = span.relation == Relation::FollowsFrom && outer.call.is_some() && !is_same_service;
+        if self.is_consumer(span) || follows_call {
             let is_nested = is_same_service
                 && outer.call.is_none()
                 && parent.is_some_and(|parent| matches!(parent.source, Cause::Message(_)));
@@ -221,7 +231,7 @@ impl<'a> Builder<'a> {
         let start = outer.call.map_or(producer.end, |call| producer.calls[call].start);
         if outer.call.is_none() && !producer.calls.iter().any(|call| call.start == start) {
             // Without a producer span, the message is sent as its request ends.
-            producer.calls.push(Call { start, end: start, status: telemetry::traces::Status::Ok, ..call(span, false) });
+            producer.calls.push(Call { start, end: start, status: Status::Ok, ..call(span, false) });
         }
         self.consumers.push((consumer, (request, start)));
         position

@@ -3,7 +3,7 @@
 //! A retry is a call to the same endpoint after one that failed. A timeout is the common length of the calls that
 //! failed without a response.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use telemetry::traces::Status;
 
@@ -48,7 +48,8 @@ pub(super) fn logical_calls<'a>(request: &'a Request, traced: &Traced<'_>, targe
             Some(earlier) => earlier.attempts.push(call),
             None => calls.push(LogicalCall { target, attempts: vec![call] }),
         }
-        failed.extend((!call.is_ok()).then_some(index));
+        let is_loop = traced.loops.contains(&(request.endpoint as usize, target));
+        failed.extend((!call.is_ok() && !is_loop && failed.len() < 100).then_some(index));
     }
     calls
 }
@@ -66,13 +67,13 @@ struct History {
     backoffs: [Vec<f64>; 2],
     retried_by_client: usize,
     most_attempts: u32,
-    /// The calls that failed in the end, by whether they were retried, and by whether the request succeeded.
+    /// The calls that failed in the end, by whether they were retried.
     failed: [usize; 2],
-    tolerated: usize,
+    retried_methods: BTreeSet<String>,
 }
 
 impl History {
-    fn add(&mut self, call: &LogicalCall<'_>, is_request_ok: bool) {
+    fn add(&mut self, call: &LogicalCall<'_>, method: &str) {
         self.calls += 1;
         self.most_attempts = self.most_attempts.max(call.attempts.len() as u32);
         for attempt in &call.attempts {
@@ -90,8 +91,8 @@ impl History {
         self.retried_by_client += usize::from(call.attempts.len() > 1 && call.first().has_span);
         if !call.last().is_ok() && call.last().is_awaited {
             self.failed[usize::from(call.attempts.len() > 1)] += 1;
-            self.tolerated += usize::from(is_request_ok);
         }
+        self.retried_methods.extend((call.attempts.len() > 1).then(|| method.to_owned()));
     }
 
     fn timeout(&self) -> Option<(f64, usize)> {
@@ -135,21 +136,59 @@ impl History {
 }
 
 pub(super) fn infer(traced: &mut Traced<'_>, targets: &Targets, model: &mut Model) {
+    traced.loops = loops(traced, targets);
     let mut histories: BTreeMap<(usize, usize), History> = BTreeMap::new();
+    // The calls that failed in the end, by whether their requests succeeded.
+    let mut failures: BTreeMap<(usize, usize), [usize; 2]> = BTreeMap::new();
     for request in &traced.requests {
         for call in logical_calls(request, traced, targets) {
-            let link = (request.service as usize, model.endpoints[call.target].service);
-            histories.entry(link).or_default().add(&call, request.is_ok());
+            let callee = &model.endpoints[call.target];
+            histories.entry((request.service as usize, callee.service)).or_default().add(&call, &callee.route.method);
+            if !call.last().is_ok() && call.last().is_awaited {
+                failures.entry((request.endpoint as usize, call.target)).or_default()[usize::from(request.is_ok())] +=
+                    1;
+            }
         }
     }
     for (link, history) in histories {
         let source = |calls: usize| Mark::Measured(format!("{} timeouts in {}", count(calls as f64), traced.files));
         let timeout = history.timeout().map(|(seconds, calls)| (seconds, source(calls)));
-        let failed = history.failed[0] + history.failed[1];
-        let is_optional = history.tolerated >= 2 && 2 * history.tolerated > failed;
-        model.links.insert(link, Link { timeout, retry: history.retry(traced.files), is_optional, pool: None });
+        let (retry, retried_methods) = (history.retry(traced.files), history.retried_methods);
+        model.links.insert(link, Link { timeout, retry, retried_methods, ..Link::default() });
+    }
+    for ((caller, callee), [fatal, tolerated]) in
+        failures.into_iter().filter(|(_, [fatal, tolerated])| *tolerated > (*fatal).max(1))
+    {
+        let link = (model.endpoints[caller].service, model.endpoints[callee].service);
+        model.links.entry(link).or_default().optional.insert((caller, callee));
+        let (from, to, all) = (model.reference(caller), model.reference(callee), fatal + tolerated);
+        let limit =
+            format!("{from} survived {tolerated} of {all} failures of {to}, and is assumed to survive its outage too");
+        model.add_unknown(
+            &model.services[link.1].name.clone(),
+            limit,
+            "check the caller's error handling, or remove the `Fallback`",
+        );
     }
     extend_timed_out(traced, model);
+}
+
+/// Finds the calls after whose failure a request goes on with its next one. A retry would add a call, and they do not.
+fn loops(traced: &Traced<'_>, targets: &Targets) -> BTreeSet<(usize, usize)> {
+    // The numbers of calls of the requests without an apparent retry, and of those with one.
+    let mut counts: BTreeMap<(usize, usize), [Vec<f64>; 2]> = BTreeMap::new();
+    for request in traced.requests.iter().filter(|request| request.is_ok()) {
+        let mut own: BTreeMap<usize, (f64, bool)> = BTreeMap::new();
+        for call in logical_calls(request, traced, targets) {
+            let (count, is_retried) = own.entry(call.target).or_default();
+            (*count, *is_retried) = (*count + 1.0, *is_retried || call.attempts.len() > 1);
+        }
+        for (target, (count, is_retried)) in own {
+            counts.entry((request.endpoint as usize, target)).or_default()[usize::from(is_retried)].push(count);
+        }
+    }
+    counts.retain(|_, [plain, retried]| !plain.is_empty() && !retried.is_empty() && mean(retried) < mean(plain) - 0.5);
+    counts.into_keys().collect()
 }
 
 /// A dependency has not failed if its caller stopped waiting, but it took longer than the span shows.

@@ -114,7 +114,7 @@ impl Placer<'_, '_, '_> {
     }
 
     fn ignore(&mut self, stats: &RequestStats) {
-        let (Some(ServiceName::Known(name) | ServiceName::Unknown(name)), _) = (&stats.service, ()) else {
+        let Some(ServiceName::Known(name) | ServiceName::Unknown(name)) = &stats.service else {
             return self.ignored.push(format!("{} ({})", route(stats).label(), count(stats.total)));
         };
         self.ignored.push(format!("{} ({})", format!("{name} {}", route(stats).label()).trim(), count(stats.total)));
@@ -261,6 +261,9 @@ fn add_to_traced(endpoint: &mut Endpoint, counted: Observed, traced: &Traced<'_>
     let Some(latency) = counted.latency.filter(|_| is_root && (counted.includes_queue || is_sampled)) else { return };
     if let Some(spans) = own.latency.as_ref().filter(|_| counted.includes_queue && !own.includes_queue) {
         endpoint.transit.measured = Some((latency.mean - spans.mean).max(0.0));
+        if is_sampled {
+            endpoint.transit.own_max = 3.0 * (crate::samples::variance(&spans.samples) / spans.count).sqrt();
+        }
     }
     (own.count, own.latency, own.includes_queue) = (counted.count, Some(latency), counted.includes_queue);
 }

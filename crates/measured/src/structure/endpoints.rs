@@ -56,7 +56,7 @@ pub(super) fn assign(traced: &mut Traced<'_>, base: &Base<'_>, model: &mut Model
         groups.entry(service).or_default().entry(dependency_key(traced, index)).or_default().push(index);
     }
     create(groups, traced, base, model);
-    break_cycles(traced, model);
+    while break_cycles(traced, model) {}
     traced.by_endpoint = vec![Vec::new(); model.endpoints.len()];
     for (index, request) in traced.requests.iter().enumerate().filter(|(_, request)| request.endpoint != NONE) {
         traced.by_endpoint[request.endpoint as usize].push(index);
@@ -189,10 +189,11 @@ fn endpoint(key: &Key, (service, is_only): (usize, bool), base: &Base<'_>, model
     own
 }
 
-/// Leaves out the requests that would make an endpoint call itself, directly or not. They count as its own time.
-fn break_cycles(traced: &mut Traced<'_>, model: &mut Model) {
+/// Leaves out the requests that would make an endpoint call itself, directly or not. Their callers get their time and
+/// their calls. Returns whether there were any.
+fn break_cycles(traced: &mut Traced<'_>, model: &mut Model) -> bool {
     let parent = |request: &crate::normalise::Request| match request.source {
-        Cause::Call(parent) | Cause::Message(Some(parent)) => Some(parent as usize),
+        Cause::Call(parent) | Cause::Message(Some(parent)) if request.endpoint != NONE => Some(parent as usize),
         _ => None,
     };
     let mut counts: BTreeMap<(u32, u32), usize> = BTreeMap::new();
@@ -204,7 +205,7 @@ fn break_cycles(traced: &mut Traced<'_>, model: &mut Model) {
     let mut edges: Vec<((u32, u32), usize)> = counts.into_iter().collect();
     edges.order_by_key(|(_, count)| usize::MAX - count);
     let (mut graph, mut removed) = (vec![Vec::new(); model.endpoints.len()], BTreeSet::new());
-    for ((from, to), _) in edges {
+    for ((from, to), _) in edges.into_iter().filter(|((from, _), _)| *from != NONE) {
         match reaches(&graph, to, from) {
             true => _ = removed.insert((from, to)),
             false => graph[from as usize].push(to),
@@ -218,6 +219,14 @@ fn break_cycles(traced: &mut Traced<'_>, model: &mut Model) {
         request.calls.retain(|call| call.callee.is_none_or(|callee| !left_out[callee as usize]));
         request.endpoint = if *is_left_out { NONE } else { request.endpoint };
     }
+    // Callees come after their callers, so calls move up through several levels.
+    for index in (0..left_out.len()).rev().filter(|index| left_out[*index]) {
+        let (calls, cause) = (std::mem::take(&mut traced.requests[index].calls), traced.requests[index].source);
+        let Cause::Call(caller) = cause else { continue };
+        calls.iter().filter_map(|call| call.callee).for_each(|callee| traced.requests[callee as usize].source = cause);
+        traced.requests[caller as usize].calls.extend(calls);
+        traced.requests[caller as usize].calls.order_by_key(|call| call.start);
+    }
     if !removed.is_empty() {
         let call = |(from, to): &(u32, u32)| {
             format!("{} -> {}", model.reference(*from as usize), model.reference(*to as usize))
@@ -225,10 +234,11 @@ fn break_cycles(traced: &mut Traced<'_>, model: &mut Model) {
         let calls = listed(removed.iter().map(call));
         model.add_unknown(
             "calls",
-            format!("recursive calls are modelled as the caller's own time: {calls}"),
-            "check the load that they put on their callees",
+            format!("recursive calls are modelled as part of their callers: {calls}"),
+            "check the workers that they hold",
         );
     }
+    !removed.is_empty()
 }
 
 fn reaches(graph: &[Vec<u32>], from: u32, to: u32) -> bool {

@@ -64,6 +64,8 @@ pub(crate) struct Traced<'a> {
     pub(crate) by_endpoint: Vec<Vec<usize>>,
     /// Those of them that come from outside the traced services.
     roots: Vec<Vec<usize>>,
+    /// The calls that a request repeats whether or not they fail, by the endpoints of the caller and the callee.
+    loops: std::collections::BTreeSet<(usize, usize)>,
     /// In seconds since 1970.
     pub(crate) period: Range<f64>,
     pub(crate) files: &'a str,
@@ -110,8 +112,15 @@ pub(crate) fn infer(base: &Base<'_>, evidence: Evidence<'_>, part: Part) -> Mode
     let last = if part == Part::Training { nanoseconds(period.end) } else { u64::MAX };
     let requests = normalise::requests(traces, &(first..last), (base, &mut names), &mut model.notes);
     model.add_services(names.all());
-    let mut traced =
-        Traced { traces, requests, by_endpoint: Vec::new(), roots: Vec::new(), period, files: evidence.trace_files };
+    let mut traced = Traced {
+        traces,
+        requests,
+        by_endpoint: Vec::new(),
+        roots: Vec::new(),
+        loops: Default::default(),
+        period,
+        files: evidence.trace_files,
+    };
     endpoints::assign(&mut traced, base, &mut model);
     let mut proxies = proxies::Proxies::new(base, &model);
     let targets = proxies.targets(&traced, &mut model);
@@ -119,8 +128,8 @@ pub(crate) fn infer(base: &Base<'_>, evidence: Evidence<'_>, part: Part) -> Mode
     let timelines = timing::measure(&traced, &targets, &mut model);
     caches::infer(&traced, base, &mut model);
     let publishers = queues::infer(&traced, (base, &mut names), &mut model);
-    let counted = counted::place(evidence.telemetry, part, &traced, (&proxies, &mut names), &mut model);
-    sampling::infer(evidence, &traced, &counted, &mut model);
+    let mut counted = counted::place(evidence.telemetry, part, &traced, (&proxies, &mut names), &mut model);
+    sampling::infer(evidence, &traced, &mut counted, &mut model);
     counted::apply(&counted, &traced, base, &mut model);
     traffic::infer(&traced, &publishers, &counted, &mut proxies, &mut model);
     counted::mark_callees(&counted, base, &mut model);

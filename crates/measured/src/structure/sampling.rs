@@ -13,10 +13,11 @@ use crate::units::{percent, time};
 const COMPLETE: f64 = 0.9;
 
 /// Sets the model's sampling ratio, and the rate of each traced endpoint.
-pub(super) fn infer(evidence: Evidence<'_>, traced: &Traced<'_>, counted: &[Counted], model: &mut Model) {
+pub(super) fn infer(evidence: Evidence<'_>, traced: &Traced<'_>, counted: &mut [Counted], model: &mut Model) {
     if traced.requests.is_empty() {
         return;
     }
+    complete_counts(traced, counted, model);
     let mut by_service: BTreeMap<usize, Vec<&Counted>> = BTreeMap::new();
     counted.iter().for_each(|one| by_service.entry(one.service).or_default().push(one));
     let endpoints = model.by_service();
@@ -33,13 +34,15 @@ pub(super) fn infer(evidence: Evidence<'_>, traced: &Traced<'_>, counted: &[Coun
     let compared = pair.as_ref().and_then(|(requests, counted)| {
         let rate: f64 = counted.iter().filter_map(|one| rate_during(one, traced)).sum();
         let ratio = requests.len() as f64 / traced.seconds() / rate;
-        ratio.is_finite().then_some((ratio, "their number and the counted requests"))
+        ratio
+            .is_finite()
+            .then_some((if ratio > COMPLETE { 1.0 } else { ratio }, "their number and the counted requests"))
     });
     let kept = traced.traces.kept_share();
     let given = evidence.options.sample_ratio.map(|ratio| (ratio * kept, "--sample-ratio"));
     let stated = traced.traces.sampling().map(|stated| (stated.ratio * kept, stated.evidence));
     let found = compared.or(given).or(stated);
-    model.sampling = found.map(|(ratio, _)| if ratio > COMPLETE { 1.0 } else { ratio });
+    model.sampling = found.map(|(ratio, _)| ratio);
     if let Some((ratio, basis)) = found.filter(|(ratio, _)| *ratio / kept <= COMPLETE) {
         model.notes.push(format!("the traces are {} of the requests, judging by {basis}", percent(ratio / kept)));
     }
@@ -57,8 +60,33 @@ pub(super) fn infer(evidence: Evidence<'_>, traced: &Traced<'_>, counted: &[Coun
         None => many_errors(traced).filter(|_| model.sampling != Some(1.0)),
     };
     if let Some(sign) = sign {
+        model.is_biased = true;
         let limit = format!("{sign}, as with tail sampling, so the fitted times and error rates are biased");
         model.add_unknown("traces", limit, "export traces before the tail sampler, or with head sampling only");
+    }
+}
+
+/// Scales up the counts of a service that has more traces than counted requests, as with the log of one replica.
+fn complete_counts(traced: &Traced<'_>, counted: &mut [Counted], model: &mut Model) {
+    for (service, endpoints) in model.by_service().into_iter().enumerate() {
+        let is_traced = |one: &&Counted| one.service == service && one.endpoint.is_none_or(|own| traced.count(own) > 0);
+        let own: Vec<&Counted> = counted.iter().filter(is_traced).collect();
+        let is_counted = |index: &usize| own.iter().any(|one| one.endpoint.is_none_or(|own| own == *index));
+        let expected = own.iter().filter_map(|one| rate_during(one, traced)).sum::<f64>() * traced.seconds();
+        let seen =
+            endpoints.into_iter().filter(is_counted).map(|index| traced.roots(index).count()).sum::<usize>() as f64;
+        if expected <= 0.0 || seen < 1.1 * expected + 4.0 * expected.sqrt() {
+            continue;
+        }
+        let (factor, name) = (seen / expected, &model.services[service].name);
+        model.notes.push(format!(
+            "the logs or metrics count only {} of the traced requests of {name}, so their rate was scaled up",
+            percent(1.0 / factor)
+        ));
+        for stats in counted.iter_mut().filter(|one| one.service == service).map(|one| &mut one.stats) {
+            (stats.total, stats.failed) = (stats.total * factor, stats.failed.map(|failed| failed * factor));
+            stats.arrivals.iter_mut().for_each(|interval| interval.count *= factor);
+        }
     }
 }
 

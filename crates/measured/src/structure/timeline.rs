@@ -181,8 +181,11 @@ fn stages(request: &Request, calls: &[LogicalCall<'_>], traced: &Traced<'_>) -> 
 /// The last stage of the hold that the stage at `first` begins; `None` if it uses no database.
 fn last_held(stages: &[Stage], first: usize) -> Option<usize> {
     let (database, opening) = stages[first].database?;
+    // Each query of a long loop would otherwise search all that follow.
+    let reach = if matches!(opening, DatabaseAction::Checkout | DatabaseAction::Begin) { usize::MAX } else { 100 };
     let action = |index: usize| stages[index].database.filter(|one| one.0 == database).map(|one| (index, one.1));
-    let later = (first + 1..stages.len()).filter_map(action).take_while(|one| one.1 != DatabaseAction::Checkout);
+    let later =
+        (first + 1..stages.len()).take(reach).filter_map(action).take_while(|one| one.1 != DatabaseAction::Checkout);
     let until = |wanted: DatabaseAction| later.clone().find(|one| one.1 == wanted).map(|one| one.0);
     let last = match opening {
         DatabaseAction::Release => None,

@@ -41,7 +41,7 @@ pub(super) fn measure(traced: &Traced<'_>, targets: &Targets, model: &mut Model)
             continue;
         }
         if let Body::Traced(own) = &mut endpoint.body {
-            *own = flow(&sequences);
+            *own = Flow { requests: typical.len(), ..flow(&sequences) };
         }
         endpoint.time = Some(own_time(&typical, &timelines, traced));
         endpoint.failure = failure(all, &typical, &timelines, traced);
@@ -52,8 +52,12 @@ pub(super) fn measure(traced: &Traced<'_>, targets: &Targets, model: &mut Model)
         let gaps: Vec<f64> = typical.iter().filter_map(gap).collect();
         if 2 * gaps.len() > typical.len() {
             let (measured, typical) = (mean(&gaps), median(gaps));
-            endpoint.transit =
-                Transit { measured: Some(measured), typical: typical.min(measured), fitted: typical.min(measured) };
+            endpoint.transit = Transit {
+                measured: Some(measured),
+                typical: typical.min(measured),
+                fitted: typical.min(measured),
+                own_max: 0.0,
+            };
         }
     }
     timelines

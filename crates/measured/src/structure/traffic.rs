@@ -64,6 +64,9 @@ pub(super) fn infer(
         };
         if let Some((name, target)) = found {
             external[endpoint] = roots.len() as f64;
+            if target == endpoint && 2 * roots.len() > traced.count(endpoint) {
+                model.endpoints[endpoint].transit.own_max = f64::MAX;
+            }
             all.entry(name).or_default().traced.push((target, endpoint, roots));
         }
     }
@@ -146,7 +149,7 @@ fn workload(name: String, traffic: &Traffic<'_>, traced: &Traced<'_>, model: &mu
         .or(from_counts.as_ref().filter(|_| is_exact))
         .and_then(|one| one.dispersion);
     let length = |profile: &LoadProfile| SimDuration::from_secs(profile.seconds.round() as u64);
-    let (profile, source) = match (from_counts, from_traces) {
+    let (mut profile, source) = match (from_counts, from_traces) {
         (Some(profile), _) => {
             let source = format!(
                 "{} requests in {}, {}",
@@ -175,13 +178,24 @@ fn workload(name: String, traffic: &Traffic<'_>, traced: &Traced<'_>, model: &mu
     if is_even {
         model.notes.push(format!("the requests of {name} are evenly spaced, as from a load generator; they were fitted so, but the scenario has random arrivals, which queue more"));
     }
-    let (mix, mut observed) = mix(traffic, model);
+    let per_trace = 1.0 / ratio / (traced.period.end - traced.period.start).max(1e-9);
+    let (mix, uncounted, mut observed) = mix(traffic, per_trace, model);
+    if let Some(profile) = profile.as_mut() {
+        profile.scale(1.0 + uncounted / profile.mean.max(1e-12));
+        if profile.idle > 0.0 {
+            let idle = SimDuration::from_secs(profile.idle.round() as u64);
+            model.notes.push(format!(
+                "{name} has no requests for {idle}, which is taken as a gap in the recording and left out"
+            ));
+        }
+    }
     observed.rate = profile.as_ref().map(|profile| profile.mean);
     Workload { name, mix, profile, is_even, source, observed }
 }
 
-/// The share of each endpoint that clients call, and what was measured of all together.
-fn mix(traffic: &Traffic<'_>, model: &mut Model) -> (Vec<(usize, f64)>, Observed) {
+/// The share of each endpoint that clients call, the rate of the traced ones that the counts lack, and what was measured
+/// of all together. `per_trace` is the rate that one trace stands for.
+fn mix(traffic: &Traffic<'_>, per_trace: f64, model: &Model) -> (Vec<(usize, f64)>, f64, Observed) {
     // Each target with the endpoint behind it, and its weight.
     let mut parts: Vec<(usize, usize, f64)> = Vec::new();
     for (target, one, share) in &traffic.counted {
@@ -197,12 +211,16 @@ fn mix(traffic: &Traffic<'_>, model: &mut Model) -> (Vec<(usize, f64)>, Observed
             ),
         }
     }
-    // The traced routes that were not counted have their share of the traces.
-    let is_counted = |endpoint: usize| parts.iter().any(|part| part.1 == endpoint);
-    let (counted, rest): (Vec<_>, Vec<_>) = traffic.traced.iter().partition(|(_, endpoint, _)| is_counted(*endpoint));
-    if parts.is_empty() || counted.is_empty() && traffic.counted.iter().all(|(_, one, _)| one.rate().is_none()) {
-        parts = rest.iter().map(|(target, endpoint, roots)| (*target, *endpoint, roots.len() as f64)).collect();
+    // A route that bypasses the proxy is in the traces, but not in its log.
+    let has_rate = traffic.counted.iter().any(|(_, one, _)| one.rate().is_some());
+    if !has_rate && !traffic.traced.is_empty() {
+        parts.clear();
     }
+    let rest = traffic.traced.iter().filter(|(_, endpoint, _)| parts.iter().all(|part| part.1 != *endpoint));
+    let rest: Vec<_> =
+        rest.map(|(target, endpoint, roots)| (*target, *endpoint, per_trace * roots.len() as f64)).collect();
+    let uncounted = if has_rate { rest.iter().map(|part| part.2).sum() } else { 0.0 };
+    parts.extend(rest);
     let total: f64 = parts.iter().map(|part| part.2).sum();
     let mut mix: BTreeMap<usize, f64> = BTreeMap::new();
     parts.iter().for_each(|(target, _, weight)| *mix.entry(*target).or_default() += weight / total);
@@ -227,7 +245,7 @@ fn mix(traffic: &Traffic<'_>, model: &mut Model) -> (Vec<(usize, f64)>, Observed
             observed = Observed { failed: observed.failed, ..whole };
         }
     }
-    (mix.into_iter().collect(), observed)
+    (mix.into_iter().collect(), uncounted, observed)
 }
 
 /// Finds the guessed workloads of services whose requests all have a traced caller.

@@ -34,7 +34,7 @@ impl<'b> Writer<'_, 'b> {
         {
             return step;
         }
-        match self.link(caller, service).is_some_and(|link| link.is_optional) {
+        match self.link(caller, service).is_some_and(|link| link.optional.contains(&(caller, callee))) {
             true => {
                 let of = Item::group("[", vec![self.arguments("(", caller, callee, 1)], "]").named("of");
                 Item::group("Fallback(", vec![of, Item::new("or_default: true")], ")")
@@ -63,7 +63,7 @@ impl<'b> Writer<'_, 'b> {
     pub(super) fn arguments(&self, open: &str, caller: usize, callee: usize, times: usize) -> Item {
         let mut fields = vec![Item::new(self.refer(callee)).named("to")];
         fields.extend((times > 1).then(|| Item::new(format!("times: {}", times.min(usize::from(u16::MAX))))));
-        let policies = self.policies(caller, self.model.endpoints[callee].service);
+        let policies = self.policies(caller, callee);
         let has_guess = policies.iter().any(Item::has_guess);
         match &policies[..] {
             [] => Item::group(open, fields, ")"),
@@ -80,7 +80,8 @@ impl<'b> Writer<'_, 'b> {
     }
 
     /// The configured policies, with the measured ones in place of guesses.
-    fn policies(&self, caller: usize, service: usize) -> Vec<Item> {
+    fn policies(&self, caller: usize, callee: usize) -> Vec<Item> {
+        let (service, method) = (self.model.endpoints[callee].service, &self.model.endpoints[callee].route.method);
         let mut policies: Vec<(Option<&CallPolicy>, Item)> = Vec::new();
         if let Some((_, site)) = self.site(caller, service) {
             for (index, policy) in site.call.policies.iter().enumerate() {
@@ -101,7 +102,7 @@ impl<'b> Writer<'_, 'b> {
                 policies.push((None, Item::new(format!("Timeout(\"{}\")", duration(*seconds))).marked(mark)));
             }
         }
-        if let Some(retry) = &link.retry {
+        if let Some(retry) = link.retry.as_ref().filter(|_| link.retried_methods.contains(method)) {
             add_retry(&mut policies, retry);
         }
         policies.into_iter().map(|(_, item)| item).collect()

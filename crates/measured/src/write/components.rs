@@ -137,7 +137,8 @@ impl Writer<'_, '_> {
                 .iter()
                 .flatten()
                 .any(|one| self.base.scenario.uses(one.steps, name).next().is_some());
-            if was_used && patch.mentions(name, &skipped) == 0 {
+            let is_generated = Item::copy(self.base, &path, &[]).is_some_and(|item| item.is_open());
+            if was_used && is_generated && patch.mentions(name, &skipped) == 0 {
                 skipped.iter().for_each(|path| patch.remove(path));
             }
         }

@@ -106,7 +106,12 @@ impl Writer<'_, '_> {
         for (index, service) in self.model.services.iter().enumerate() {
             let entry = |endpoint: &usize| {
                 let (steps, endpoint) = (steps.remove(endpoint)?, &self.model.endpoints[*endpoint]);
-                Some(Item::group("[", steps, "]").named(&quoted(&endpoint.name)).described(&endpoint.description))
+                let item = Item::group("[", steps, "]").named(&quoted(&endpoint.name)).described(&endpoint.description);
+                let own = self.base.endpoints_of(index).iter().find(|own| own.name == endpoint.name);
+                Some(match own {
+                    Some(own) => item.commented_as(self.base, &own.path),
+                    None => item,
+                })
             };
             let endpoints = Item::group("{", self.by_service[index].iter().filter_map(entry).collect(), "}");
             let settings = service.settings.iter().map(|(name, value, mark)| (*name, Item::new(value).marked(mark)));

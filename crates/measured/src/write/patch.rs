@@ -156,7 +156,8 @@ impl<'a, 'b> Patch<'a, 'b> {
             }
         }
         text.push_str(&old[done..]);
-        with_marks(&text, &marks)
+        let text = with_marks(&text, &marks);
+        if old.contains("\r\n") { text.replace("\r\n", "\n").replace('\n', "\r\n") } else { text }
     }
 }
 

@@ -107,6 +107,19 @@ impl Item {
         self
     }
 
+    /// Adds the comment lines above a field of the base scenario, if it has any.
+    pub(super) fn commented_as(mut self, base: &Base<'_>, path: &str) -> Item {
+        let Some(span) = base.span(path) else { return self };
+        let above = base.source.text()[..span.start - base.line_before(span.start).len()].lines().rev().map(str::trim);
+        let is_first = base.line_before(span.start).trim_start().starts_with('"')
+            && !base.line_before(span.start).contains(['(', '{']);
+        let comments: Vec<&str> = above.take_while(|line| is_first && line.starts_with("//")).collect();
+        if !comments.is_empty() {
+            self.comments = comments.into_iter().rev().map(str::to_owned).collect();
+        }
+        self
+    }
+
     pub(super) fn has_guess(&self) -> bool {
         self.lines.iter().chain(&self.mark).any(|line| line.trim_end().ends_with(GUESS))
     }

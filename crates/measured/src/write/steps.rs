@@ -199,9 +199,19 @@ impl<'b> Writer<'_, 'b> {
                     });
                 }
                 Node::Parallel(calls) => {
-                    let calls = calls.iter().map(|(callee, times)| self.arguments("(", caller, *callee, *times));
-                    items.push(Item::group("All([", calls.collect(), "])").measured(context.source));
-                    items.extend((context.turn)());
+                    let arguments = calls.iter().map(|(callee, times)| self.arguments("(", caller, *callee, *times));
+                    let mut steps = vec![Item::group("All([", arguments.collect(), "])").measured(context.source)];
+                    steps.extend((context.turn)());
+                    let services: std::collections::BTreeSet<usize> =
+                        calls.iter().map(|call| self.model.endpoints[call.0].service).collect();
+                    let mut pools = std::collections::BTreeSet::new();
+                    for service in services.into_iter().filter(|service| context.held != Some(*service)) {
+                        let pool = self.link(caller, service).and_then(|link| link.pool.as_ref());
+                        if pool.is_some_and(|pool| pools.insert(&pool.name)) {
+                            steps = self.pooled(caller, service, steps, context);
+                        }
+                    }
+                    items.extend(steps);
                 }
                 Node::Detached(callee) => items
                     .push(self.arguments("Mirror(", caller, *callee, 1).measured("the request does not wait for it")),

@@ -37,6 +37,7 @@ impl Writer<'_, '_> {
                 }
             }
         }
+        self.extend_duration(patch);
         let is_new = |workload: &&Workload| {
             !self.base.scenario.workloads.contains_key(&workload.name) && !workload.mix.is_empty()
         };
@@ -91,6 +92,22 @@ impl Writer<'_, '_> {
                 &self.targets(measured),
             ),
             None => targets.into_iter().for_each(|target| _ = self.refer(target)),
+        }
+    }
+
+    /// Makes a run as long as the recording if its rate changes, so that the run reaches the recorded peak.
+    fn extend_duration(&self, patch: &mut Patch<'_, '_>) {
+        let is_written = |workload: &&Workload| {
+            let path = format!("{}.rate", workload_path(&workload.name));
+            self.base.span(&path).is_none() || self.base.is_open(&path)
+        };
+        let profiles = self.model.workloads.iter().filter(is_written).filter_map(|workload| workload.profile.as_ref());
+        let is_cut = |profile: &&crate::profile::LoadProfile| {
+            profile.steps.last().is_some_and(|(start, _)| *start >= self.base.scenario.duration.as_secs_f64())
+        };
+        if let Some(seconds) = profiles.filter(is_cut).map(|profile| profile.seconds.ceil() as u64).max() {
+            let duration = quoted(&sim_core::SimDuration::from_secs(seconds).to_string());
+            patch.replace("duration", &Item::new(duration).measured("the length of the recording, whose rate changes"));
         }
     }
 
