@@ -87,6 +87,12 @@ fn capacity(base: &Base<'_>, model: &mut Model, index: usize, endpoints: &[usize
             "set `workers`",
         );
     }
+    if let Some(lock) = &service.lock {
+        let (name, holders, evidence) = (&service.name, lock.holders, &lock.evidence);
+        model.notes.push(format!(
+            "{name} works on at most {holders} of its requests at a time, which is modelled as a lock: {evidence}"
+        ));
+    }
     let (used, cores) = (significant(service.used_cores, 2), service.cores);
     match (&service.cpu, cores) {
         (Cpu::Unknown, Some(_)) => {
@@ -156,7 +162,7 @@ fn missing_calls(base: &Base<'_>, model: &mut Model, service: usize, endpoints: 
     }
     let sites =
         base.endpoints_of(service).iter().filter(|one| one.role == Role::Placeholder).flat_map(|one| &one.sites);
-    let sites = sites.filter(|site| base.endpoints[site.service][site.endpoint].name != "fetch");
+    let sites = sites.filter(|site| !base.endpoints[site.service][site.endpoint].is_poll());
     // A named endpoint is someone's statement about the system, so its loss is reported even if its service is called.
     let is_called = |site: &crate::base::Site<'_>| {
         let is_own = |one: &&crate::model::Endpoint| one.service == site.service && one.base == Some(site.endpoint);
@@ -214,9 +220,7 @@ fn workloads(base: &Base<'_>, model: &mut Model) {
         let profile =
             model.workloads.iter().find(|workload| workload.name == *name).and_then(|one| one.profile.as_ref());
         match profile {
-            _ if model.obsolete_workloads.contains(name) => {
-                model.notes.push(format!("removed the workload {name}, because the traces show the real callers"));
-            }
+            _ if model.obsolete_workloads.contains(name) => {}
             Some(profile) if !base.is_open(&path) => {
                 let rate = rate_text(profile.mean);
                 model.notes.push(format!("{path} is not marked `// guess` and was kept; the recording has {rate}"));
@@ -227,6 +231,10 @@ fn workloads(base: &Base<'_>, model: &mut Model) {
             }
             _ => {}
         }
+    }
+    if !model.obsolete_workloads.is_empty() {
+        let names = listed(model.obsolete_workloads.iter().cloned());
+        model.notes.push(format!("removed guessed workloads whose real callers the traces show: {names}"));
     }
     if let Some(ratio) = model.sampling.filter(|ratio| *ratio < 1.0) {
         let limit = format!(

@@ -10,6 +10,7 @@ use import::layout::{Input, is_configuration};
 use measured::Recordings;
 use sim_core::text::decode;
 
+use crate::console::Console;
 use crate::progress::StepReporter;
 
 /// The number of bytes at the start of a file from which its type is detected.
@@ -17,15 +18,49 @@ pub(crate) const SNIFFED_BYTES: u64 = 1 << 16;
 const MEGABYTE: u64 = 1_000_000;
 
 /// Returns the configuration among `paths`, and adds the telemetry to `recordings`.
-pub(super) fn read(paths: &[PathBuf], recordings: &mut Recordings, is_quiet: bool) -> anyhow::Result<Vec<Input>> {
+pub(super) fn read(paths: &[PathBuf], recordings: &mut Recordings, console: &Console) -> anyhow::Result<Vec<Input>> {
     let mut inputs = Vec::new();
     for path in paths {
         match path.is_dir() {
-            true => inputs.push(Input::Path(path.clone())),
-            false => inputs.extend(file(path, recordings, is_quiet)?.map(Input::Text)),
+            true => match recorded_files(path) {
+                (files, true) => {
+                    files.iter().try_for_each(|path| file(path, recordings, console.is_quiet()).map(drop))?;
+                }
+                (files, false) => {
+                    if let Some(first) = files
+                        .iter()
+                        .find(|file| !paths.contains(file) && file.extension().is_some_and(|one| one != "json"))
+                    {
+                        console.warning(&format!(
+                            "{} looks like telemetry, and is read only if it is named as an argument",
+                            first.display()
+                        ));
+                    }
+                    inputs.push(Input::Path(path.clone()));
+                }
+            },
+            false => inputs.extend(file(path, recordings, console.is_quiet())?.map(Input::Text)),
         }
     }
     Ok(inputs)
+}
+
+/// The telemetry files directly in a folder, and whether it has nothing else. Links are not followed.
+fn recorded_files(folder: &Path) -> (Vec<PathBuf>, bool) {
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    let entries: Vec<_> = entries.filter(|entry| !entry.file_name().to_string_lossy().starts_with('.')).collect();
+    let is_recording = |entry: &&fs::DirEntry| {
+        let (name, mut start) = (entry.file_name().to_string_lossy().into_owned(), Vec::new());
+        entry.file_type().is_ok_and(|kind| kind.is_file())
+            && [".json", ".jsonl", ".ndjson", ".log", ".gz", ".prom"].iter().any(|ending| name.ends_with(ending))
+            && fs::File::open(entry.path()).and_then(|file| file.take(SNIFFED_BYTES).read_to_end(&mut start)).is_ok()
+            && Recordings::is_one(&name, &start)
+            && !is_configuration(&name, &String::from_utf8_lossy(&start))
+    };
+    let files: std::collections::BTreeSet<PathBuf> =
+        entries.iter().filter(is_recording).map(fs::DirEntry::path).collect();
+    let has_nothing_else = !files.is_empty() && files.len() == entries.len();
+    (files.into_iter().collect(), has_nothing_else)
 }
 
 /// Reads a file once, since it may be a pipe. Telemetry is streamed, because logs can be larger than memory.

@@ -30,7 +30,7 @@ const UNSAVED: &str = "the imported scenario";
 pub(crate) fn import(args: &ImportArgs, console: &Console) -> anyhow::Result<Exit> {
     args.out.as_deref().map_or(Ok(()), output::ensure_new)?;
     let mut recordings = Recordings::new(calibration::options(args));
-    let inputs = inputs::read(&args.files, &mut recordings, console.is_quiet())?;
+    let inputs = inputs::read(&args.files, &mut recordings, console)?;
     let has_telemetry = !recordings.files.is_empty();
     ensure!(
         has_telemetry || (args.sample_ratio, args.duration_unit, &args.log_format) == (None, None, &None),

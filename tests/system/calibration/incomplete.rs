@@ -1,6 +1,6 @@
 //! Recordings that are incomplete or misleading, and must not give an optimistic scenario.
 
-use super::generate::{CLIENT, SERVER, combined, database, log, span, traces};
+use super::generate::{CLIENT, PRODUCER, SERVER, combined, counter, database, log, reply, span, traces};
 use super::support::{EMPTY, calibrate, near};
 
 fn page_log(rate: u32, seconds: u32) -> String {
@@ -113,4 +113,31 @@ fn a_lock_around_parallel_calls_and_the_line_ends_are_kept() {
     let text = calibrated.text();
     assert!(text.matches("\"bulkhead\"").count() == 2 && text.contains("// The home page."), "{text}");
     assert_eq!(text.matches('\n').count(), text.matches("\r\n").count());
+}
+
+#[test]
+fn messages_in_the_backlog_are_still_delivered() {
+    // One consumer needs 150 ms for each of ten messages a second, and the recording ends before it has caught up.
+    let mut free: f64 = 0.0;
+    let recording = traces(10, 60, |trace, start| {
+        let begin = free.max(start + 5.0);
+        free = begin + 150.0;
+        if free < 60_000.0 {
+            return super::calls::publish(trace, start, (begin, free));
+        }
+        let sent = span("front", "jobs publish", PRODUCER, start, start + 3.0).tag("messaging.system", "rabbitmq");
+        trace.add(sent.tag("messaging.destination.name", "jobs"));
+        trace.root(start, start + 3.0);
+    });
+    let calibrated = calibrate(EMPTY, &[&recording]);
+    near(calibrated.run(5).calls("a"), 1.0, 0.03);
+    assert!(calibrated.reports("already saturated"));
+}
+
+#[test]
+fn cpu_usage_of_another_day_is_not_used() {
+    let recording = traces(10, 60, |trace, start| trace.root(start + 9e7, start + 9e7 + 18.0));
+    let cpu = reply(&[counter("process_cpu_seconds_total", "job=front", 0.01)]);
+    let calibrated = calibrate(EMPTY, &[&recording, &cpu]);
+    assert!(calibrated.reports("another period") && !calibrated.text().contains("process_cpu_seconds_total"));
 }

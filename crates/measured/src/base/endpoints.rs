@@ -49,6 +49,11 @@ impl BaseEndpoint<'_> {
         ["request", "other", "read", "write", "get", "publish", "fetch"].contains(&self.name)
     }
 
+    /// Whether it is the one with which the import lets a consumer depend on its broker.
+    pub(crate) fn is_poll(&self) -> bool {
+        self.name == "fetch"
+    }
+
     pub(crate) fn has_open_time(&self) -> bool {
         matches!(self.role, Role::Placeholder | Role::Structured)
     }

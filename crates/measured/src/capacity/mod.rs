@@ -20,6 +20,9 @@ use crate::shape::Shape;
 use crate::structure::{Timeline, Traced};
 use crate::units::listed;
 
+/// A start and an end, in nanoseconds.
+type Times = (u64, u64);
+
 /// One service, and its traced requests.
 struct Subject<'a> {
     service: usize,
@@ -38,7 +41,7 @@ struct Subject<'a> {
 
 impl Subject<'_> {
     /// The periods that `of` gives for the requests, grouped by process.
-    fn groups(&self, of: &dyn Fn(usize, &Request) -> Vec<(u64, u64)>) -> Vec<Group> {
+    fn groups(&self, of: &dyn Fn(usize, &Request) -> Vec<Times>) -> Vec<Group> {
         let periods = self.requests.iter().flat_map(|index| {
             let request = &self.traced.requests[*index];
             let process = if self.is_dependency { "" } else { processes::instance(self.traced, request) };

@@ -9,6 +9,8 @@ use crate::base::{Base, Names, is_anonymous};
 
 /// A caller, and the operations of its client span and of the span that names the peer.
 type Client = (u32, u32, u32);
+/// A host and a port.
+type Address<'a> = (&'a str, Option<u16>);
 
 /// The name of the endpoint that the import gives a store of this kind.
 fn store_endpoint(operation: &Operation) -> Option<&'static str> {
@@ -93,7 +95,7 @@ fn services(
     };
     let taken: BTreeSet<usize> = clients.iter().filter_map(|one| named(names, &operations[one.2 as usize])).collect();
     // The addresses that match no service, by caller and kind of store.
-    let mut unmatched: BTreeMap<(u32, &str), BTreeSet<(&str, Option<u16>)>> = BTreeMap::new();
+    let mut unmatched: BTreeMap<(u32, &str), BTreeSet<Address<'_>>> = BTreeMap::new();
     for (caller, operation, peer) in clients {
         let (kind, peer) = (store_endpoint(&operations[*operation as usize]), &operations[*peer as usize]);
         if let Some(kind) = kind.filter(|_| named(names, peer).is_none() && !peer.peer_host.is_empty()) {

@@ -133,9 +133,15 @@ pub(crate) fn infer(base: &Base<'_>, evidence: Evidence<'_>, part: Part) -> Mode
     counted::apply(&counted, &traced, base, &mut model);
     traffic::infer(&traced, &publishers, &counted, &mut proxies, &mut model);
     counted::mark_callees(&counted, base, &mut model);
-    let window = evidence.telemetry.metrics.period().map(|period| part.of(period));
     let resolve = |name: &str| names.find(name).map(|service| names.all()[service].clone());
+    // CPU usage is divided by the request rate, so both must be from the same period.
+    let arrivals = counted.iter().flat_map(|one| &one.stats.arrivals).map(|one| one.start..one.start + one.length);
+    let window = arrivals.reduce(|a, b| a.start.min(b.start)..a.end.max(b.end));
+    let window = window.or(Some(traced.period.clone()).filter(|period| period.end - period.start >= 1.0));
     let cpu = evidence.telemetry.metrics.cpu(window.as_ref(), &resolve);
+    if cpu.len() < evidence.telemetry.metrics.cpu(None, &resolve).len() {
+        model.notes.push("ignored CPU usage that is from another period than the requests".to_owned());
+    }
     capacity::infer(&traced, &timelines, &cpu, base, &mut model);
     if part == Part::All {
         model.notes.extend(traces.notes());

@@ -5,12 +5,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use sim_core::order::Order;
 use telemetry::traces::Protocol;
 
 use super::{Traced, routes};
 use crate::base::{Base, Names};
 use crate::model::{Body, Endpoint, Model, Queue, Route};
-use crate::normalise::{Cause, Request};
+use crate::normalise::{Cause, Request, seconds};
+use crate::samples::median;
+use crate::units::time;
 
 /// Returns the endpoints at which messages enter the system, each with the endpoint that processes them.
 pub(super) fn infer(
@@ -41,12 +44,47 @@ pub(super) fn infer(
                 queues.push((queue, each));
             }
         }
+        report_lag(traced, &messages, consumer, model);
         if shares.is_empty() {
             let endpoint = add_publisher(base, names, model, queue, (system, destination));
             entries.push((endpoint, consumer));
         }
     }
+    // Messages that no span processes are still in the backlog, or their traces were not sampled. They are not lost.
+    for endpoint in &mut model.endpoints {
+        if let Body::Dependency(queues) = &mut endpoint.body {
+            let delivered = queues.iter().map(|(_, each)| each).sum::<f64>().min(1.0);
+            queues.iter_mut().for_each(|(_, each)| *each /= delivered);
+        }
+    }
     entries
+}
+
+/// Reports a consumer whose messages wait longer and longer.
+fn report_lag(traced: &Traced<'_>, messages: &[&Request], consumer: usize, model: &mut Model) {
+    let wait = |message: &&Request| match message.source {
+        Cause::Message(Some(published)) => {
+            Some((message.start, seconds(traced.requests[published as usize].end, message.start)))
+        }
+        _ => None,
+    };
+    let mut waits: Vec<(u64, f64)> = messages.iter().filter_map(wait).collect();
+    waits.order_by_key(|(start, _)| *start);
+    let quarter = waits.len() / 4;
+    let [first, last] =
+        [&waits[..quarter], &waits[waits.len() - quarter..]].map(|part| median(part.iter().map(|one| one.1).collect()));
+    if last > 1.0 && last > 2.0 * first {
+        let limit = format!(
+            "its messages waited {} at the start of the recording and {} at the end, so it is already saturated",
+            time(first),
+            time(last)
+        );
+        model.add_unknown(
+            &model.services[model.endpoints[consumer].service].name.clone(),
+            limit,
+            "add consumers, or record a calmer period",
+        );
+    }
 }
 
 /// The endpoints that publish the messages, each with its share.

@@ -51,7 +51,7 @@ pub(super) fn infer(
         .collect::<std::collections::BTreeSet<_>>()
         .into_iter()
         .collect();
-    for endpoint in 0..traced.by_endpoint.len() {
+    for (endpoint, external) in external.iter_mut().enumerate() {
         let roots: Vec<&Request> = traced.roots(endpoint).collect();
         let Some(first) = roots.first() else { continue };
         let service = model.endpoints[endpoint].service;
@@ -63,7 +63,7 @@ pub(super) fn infer(
             }
         };
         if let Some((name, target)) = found {
-            external[endpoint] = roots.len() as f64;
+            *external = roots.len() as f64;
             if target == endpoint && 2 * roots.len() > traced.count(endpoint) {
                 model.endpoints[endpoint].transit.own_max = f64::MAX;
             }

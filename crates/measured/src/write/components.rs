@@ -24,7 +24,7 @@ impl Writer<'_, '_> {
     /// The number of keys that the workloads ask for.
     pub(super) fn keys(&self) -> u64 {
         let uniform = |workload: &scenarios::schema::Workload| match workload.keys {
-            Some(Keys::Uniform { keys }) => Some(u64::from(keys)),
+            Some(Keys::Uniform { keys }) => Some(keys),
             _ => None,
         };
         self.base.scenario.workloads.values().find_map(uniform).unwrap_or(KEYS)

@@ -149,7 +149,7 @@ impl<'b> Writer<'_, 'b> {
             for (position, step) in own.steps.iter().enumerate() {
                 let mut sites = own.sites.iter().filter(|site| site.step == position);
                 let is_unseen = |site: &crate::base::Site<'_>| {
-                    let is_poll = self.base.endpoints[site.service][site.endpoint].name == "fetch";
+                    let is_poll = self.base.endpoints[site.service][site.endpoint].is_poll();
                     is_poll
                         || self.base.text(&site.path).is_some_and(|text| text.starts_with("Mirror"))
                             && !self.base.is_open(&site.path)
