@@ -170,8 +170,10 @@ fn collapse(text: &str) -> String {
 fn run_page(path: &str) {
     let page = Page::open(path);
     let scratch = page.scratch("docs");
-    for sample in files("scenarios/imports") {
-        scratch.write(&sample, &read(&sample));
+    for sample in [files("scenarios/imports"), files("tests/reality/systems/shop")].concat() {
+        let copy = scratch.0.join(&sample);
+        fs::create_dir_all(copy.parent().unwrap()).unwrap();
+        fs::copy(Path::new(ROOT).join(&sample), copy).unwrap();
     }
     let binaries = Path::new(env!("CARGO_BIN_EXE_gameday")).parent().unwrap();
     let search_path = format!("{}:{}", binaries.display(), std::env::var("PATH").unwrap());
