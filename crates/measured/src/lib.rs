@@ -5,9 +5,9 @@
 //! ```
 //!
 //! [`Recordings::read`] adds a file of any supported format. [`Recordings::calibrate`] starts from a scenario, which can
-//! be imported, written by hand or empty. It replaces guesses and whatever the traces contradict, validates the result on a part of the
-//! recording that it did not fit, and stores the verdict in the scenario. See `docs/guides/calibration.md` for usage and
-//! `docs/import/inference.md` for the method.
+//! be imported, written by hand or empty. It replaces guesses and whatever the traces contradict, validates the result
+//! on a part of the recording that it did not fit, and stores the verdict in the scenario. See
+//! `docs/guides/calibration.md` for usage and `docs/import/inference.md` for the method.
 //!
 //! # Example
 //!

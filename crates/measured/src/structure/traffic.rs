@@ -176,7 +176,10 @@ fn workload(name: String, traffic: &Traffic<'_>, traced: &Traced<'_>, model: &mu
     }
     let is_even = dispersion.is_some_and(|dispersion| dispersion < EVEN);
     if is_even {
-        model.notes.push(format!("the requests of {name} are evenly spaced, as from a load generator; they were fitted so, but the scenario has random arrivals, which queue more"));
+        model.notes.push(format!(
+            "the requests of {name} are evenly spaced, as from a load generator; they were fitted so, but the \
+             scenario has random arrivals, which queue more"
+        ));
     }
     let per_trace = 1.0 / ratio / (traced.period.end - traced.period.start).max(1e-9);
     let (mix, uncounted, mut observed) = mix(traffic, per_trace, model);

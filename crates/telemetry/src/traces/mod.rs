@@ -1,6 +1,6 @@
 //! Reads distributed traces.
 //!
-//! The reader of each format ([`otlp`], [`jaeger`], [`zipkin`]) fills a [`convert::RawSpan`], whose attributes are then
+//! The reader of each format (`otlp`, `jaeger`, `zipkin`) fills a `convert::RawSpan`, whose attributes are then
 //! interpreted in the same way for all. `docs/import/traces.md` lists the attributes and limits.
 
 mod attributes;
