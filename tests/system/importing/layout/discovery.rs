@@ -170,7 +170,7 @@ fn formats_are_detected_by_content() {
     assert!(services(&summary(&scratch, "default")).contains("nginx="));
     assert!(services(&summary(&scratch, "lb.cfg")).contains("haproxy="));
     let said = scratch.expect(1, "import metrics.json");
-    assert!(said.contains("metrics.json:1: trailing comma") && said.contains("column 45"), "{said}");
+    assert!(said.contains("metrics.json:1:45: invalid JSON: expected a key in quotes"), "{said}");
 }
 
 #[test]
