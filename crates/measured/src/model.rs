@@ -125,7 +125,7 @@ pub(crate) enum Body {
     Kept,
     /// Traces show them.
     Traced(Flow),
-    /// Only its callers' spans show it, so it makes no calls. It publishes to these queues, so many messages each.
+    /// Only its callers' spans show it, so it makes no calls. It has the messages per request for each queue.
     Dependency(Vec<(usize, f64)>),
     /// It is a proxy's copy of its base endpoint, for the route of this endpoint behind it.
     Forward(usize),
@@ -144,7 +144,7 @@ pub(crate) struct Flow {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Node {
     Call(usize),
-    /// Calls at the same time, each so many times.
+    /// Parallel calls: each endpoint with its number of calls.
     Parallel(Vec<(usize, usize)>),
     /// A call that the request does not wait for.
     Detached(usize),

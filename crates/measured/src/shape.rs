@@ -66,7 +66,7 @@ impl Shape {
         self.parts.iter().map(of).sum()
     }
 
-    /// The shape as one component, if its variation is too small to show in a latency of so many seconds.
+    /// The shape as one component, if its variation is too small to show in `latency`, in seconds.
     pub(crate) fn simplified(&self, latency: f64) -> Shape {
         let whole = Part { weight: 1.0, mean: self.mean(), deviation: self.variance().sqrt() };
         if whole.deviation < 0.03 * latency { Shape { parts: vec![whole], is_gamma: false } } else { self.clone() }

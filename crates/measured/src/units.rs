@@ -3,7 +3,7 @@
 /// The names that a sentence lists one by one.
 const LISTED_MAX: usize = 5;
 
-/// A number rounded to so many significant digits.
+/// A number rounded to `digits` significant digits.
 pub(crate) fn significant(number: f64, digits: i32) -> f64 {
     if number == 0.0 || !number.is_finite() {
         return 0.0;

@@ -93,34 +93,8 @@ fn capacity(base: &Base<'_>, model: &mut Model, index: usize, endpoints: &[usize
             "{name} works on at most {holders} of its requests at a time, which is modelled as a lock: {evidence}"
         ));
     }
-    let (used, cores) = (significant(service.used_cores, 2), service.cores);
-    match (&service.cpu, cores) {
-        (Cpu::Unknown, Some(_)) => {
-            let limit = format!("its CPU time is not measured, so its own time is assumed to use {used} cores");
-            model.add_unknown(
-                &service.name,
-                limit,
-                "add container_cpu_usage_seconds_total or process_cpu_seconds_total",
-            );
-        }
-        (Cpu::Waiting, Some(_)) if !is_dependency => {
-            let limit = "its CPU time is not measured; its requests overlap without slowing down, so little is assumed"
-                .to_owned();
-            model.add_unknown(
-                &service.name,
-                limit,
-                "add container_cpu_usage_seconds_total or process_cpu_seconds_total",
-            );
-        }
-        (Cpu::Measured { cores: measured, .. }, _) if *measured > 1.2 * service.used_cores + 0.01 => {
-            let rest = significant(measured - service.used_cores, 2);
-            let limit = format!(
-                "it used {rest} cores more than its requests explain, which is taken to be background work and left out"
-            );
-            model.add_unknown(&service.name, limit, "measure its CPU usage without traffic");
-        }
-        _ => {}
-    }
+    cpu_time(model, &service);
+    let cores = service.cores;
     if is_dependency && service.lock.is_none() {
         let limit =
             "known only from the callers' spans, so disks, locks and quotas are assumed to have room".to_owned();
@@ -152,6 +126,38 @@ fn capacity(base: &Base<'_>, model: &mut Model, index: usize, endpoints: &[usize
     if !is_traced && !is_dependency && (has_calls || base.service(index).is_none()) {
         let limit = "it has no traces, so its calls are not measured".to_owned();
         model.add_unknown(&service.name, limit, "add its traces");
+    }
+}
+
+/// Reports CPU time that is assumed, or that no request explains.
+fn cpu_time(model: &mut Model, service: &crate::model::Service) {
+    let (used, cores) = (significant(service.used_cores, 2), service.cores);
+    match (&service.cpu, cores) {
+        (Cpu::Unknown, Some(_)) => {
+            let limit = format!("its CPU time is not measured, so its own time is assumed to use {used} cores");
+            model.add_unknown(
+                &service.name,
+                limit,
+                "add container_cpu_usage_seconds_total or process_cpu_seconds_total",
+            );
+        }
+        (Cpu::Waiting, Some(_)) if !service.is_dependency => {
+            let limit = "its CPU time is not measured; its requests overlap without slowing down, so little is assumed"
+                .to_owned();
+            model.add_unknown(
+                &service.name,
+                limit,
+                "add container_cpu_usage_seconds_total or process_cpu_seconds_total",
+            );
+        }
+        (Cpu::Measured { cores: measured, .. }, _) if *measured > 1.2 * service.used_cores + 0.01 => {
+            let rest = significant(measured - service.used_cores, 2);
+            let limit = format!(
+                "it used {rest} cores more than its requests explain, which is taken to be background work and left out"
+            );
+            model.add_unknown(&service.name, limit, "measure its CPU usage without traffic");
+        }
+        _ => {}
     }
 }
 

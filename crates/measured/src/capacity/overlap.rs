@@ -51,7 +51,7 @@ pub(super) fn groups<K: Ord>(periods: impl Iterator<Item = (K, Period)>) -> Vec<
     groups.into_values().collect()
 }
 
-/// What happened while so many periods were in progress.
+/// What happened at one level of concurrency.
 #[derive(Clone, Debug, Default)]
 struct Level {
     /// The starts that random arrivals would give, and those that there were.
@@ -250,7 +250,7 @@ mod tests {
 
     use super::*;
 
-    /// 2,000 random arrivals of 100 ms on average at `rate`, served by so many servers. The wait is inside the periods or
+    /// 2,000 random arrivals of 100 ms on average at `rate`, with `servers` servers. The wait is inside the periods or
     /// before them.
     fn queue(rate: f64, servers: usize, is_inside: bool) -> Vec<Group> {
         let uniform = |index: u64| (mix(index) >> 11) as f64 / (1_u64 << 53) as f64;

@@ -236,7 +236,7 @@ fn width(stages: &[&Item]) -> Option<usize> {
 mod tests {
     use super::*;
 
-    /// The flow of requests that each make these calls in sequence, so many times.
+    /// The flow of these sequences of calls, each with its number of requests.
     fn flow(sequences: &[(&[usize], usize)]) -> Vec<Node> {
         let item =
             |target: &usize| Item { token: Token::Call(*target), gap: 0.0, calls: vec![], inner: vec![], held: 0.0 };

@@ -28,7 +28,7 @@ fn using(component: &str, steps: Vec<Item>) -> Item {
     Item::group("Use(", std::iter::once(Item::new(quoted(component)).named("of")).chain(steps).collect(), ")")
 }
 
-/// A step that runs so many times on average.
+/// A step that runs `times` times on average.
 fn repeated(step: &Item, times: f64, source: &str) -> Vec<Item> {
     let (whole, rest) = (times.floor(), times.fract());
     let mut steps = vec![step.clone(); whole as usize];
