@@ -1,5 +1,6 @@
 //! Records the scraped series of a replication, so that other tools can evaluate rules on them.
 
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use language::inputs::Inputs;
@@ -14,10 +15,11 @@ use sim_core::{Seed, Time};
 
 use super::exporters::Exporters;
 use super::registry::Names;
-use super::{Monitor, demand, requests};
+use super::scrape::Scrape;
+use super::{Monitor, Server, demand, requests, run_watched};
 use crate::assemble::assemble;
 use crate::measure::Measure;
-use crate::run::{self, run_watched};
+use crate::run;
 
 /// A series as Prometheus has scraped it.
 #[derive(Clone, Debug, PartialEq)]
@@ -43,20 +45,21 @@ pub fn scraped_series(scenario: &Scenario, inputs: &Inputs, stop: &AtomicBool) -
         let watch = Watch::new(Settings::default(), Vec::new(), Vec::new(), config);
         Box::new(Monitor::new(&layout, watch, &settings, seed, Time::ZERO))
     });
-    let (mut world, demand) = (assemble(scenario, inputs, seed), demand(scenario, monitor.watch(), true));
+    let (mut world, demand) = (assemble(scenario, inputs, seed), Arc::new(demand(scenario, monitor.watch(), true)));
     requests::instrument(&mut world, &demand, &settings);
-    monitor.exporters = Exporters::new(&layout, &settings, demand, seed);
-    monitor.prometheus.recording = Some(Default::default());
+    monitor.exporters = Exporters::new(&layout, &settings, Arc::clone(&demand), seed);
+    monitor.server_mut().scrape = Scrape::new(demand);
+    monitor.server_mut().prometheus.recording = Some(Default::default());
     let mut sim = Sim::new(world, (Measure::new(&layout), Some(monitor), ()));
     sim.prime(World::start);
     if !run_watched(&mut sim, Time::ZERO + scenario.duration, stop, &|_| {}) {
         return None;
     }
     let (_, (_, monitor, ())) = sim.into_parts();
-    let Monitor { exporters, prometheus, .. } = *monitor?;
+    let Server { scrape, prometheus } = *monitor?.server?;
     let mut all = Vec::new();
     for (group, recorded) in prometheus.recording?.into_iter().enumerate() {
-        let Names { metric, labels, bounds } = exporters.registry().names(group);
+        let Names { metric, labels, bounds } = scrape.registry().names(group);
         for (column, samples) in recorded.into_iter().enumerate() {
             let labels = labels.iter().copied().chain(bounds.get(column).map(|bound| ("le", *bound)));
             let labels = labels.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();

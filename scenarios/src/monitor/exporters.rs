@@ -16,7 +16,7 @@ use super::budget::Budget;
 use super::nodes::Nodes;
 use super::pods::Pods;
 use super::proxy::Proxy;
-use super::registry::Registry;
+
 use super::releases::Releases;
 use super::requests::{self, Requests};
 use super::samples::Samples;
@@ -46,7 +46,6 @@ impl Losses {
 #[derive(Clone)]
 pub(super) struct Exporters {
     demand: Arc<Demand>,
-    scrape: Scrape,
     losses: Losses,
     http_metrics: HttpMetrics,
     proxy: Proxy,
@@ -63,8 +62,7 @@ pub(super) struct Exporters {
 }
 
 impl Exporters {
-    pub(super) fn new(layout: &Layout<'_>, settings: &Monitoring, demand: Demand, seed: Seed) -> Exporters {
-        let demand = Arc::new(demand);
+    pub(super) fn new(layout: &Layout<'_>, settings: &Monitoring, demand: Arc<Demand>, seed: Seed) -> Exporters {
         let budgets = settings.slos.iter().map(|(name, slo)| Budget::new(name, slo));
         let readings = |component: &Component| component.readings().iter().map(|reading| (*reading, 0)).collect();
         let draws = RequestRng::new(seed.stream("scrapes").next_u64());
@@ -73,7 +71,6 @@ impl Exporters {
             budgets_of[usize::from(layout.service(slo.service(name)).0)].push(index);
         }
         Exporters {
-            scrape: Scrape::new(Arc::clone(&demand)),
             losses: Losses { draws, probability: settings.scrapes_lost.fraction(), now: Time::ZERO },
             http_metrics: settings.http_metrics,
             proxy: Proxy::new(layout, requests::meter(&demand)),
@@ -87,11 +84,6 @@ impl Exporters {
             components: layout.scenario.components.iter().map(|(name, one)| (name.clone(), readings(one))).collect(),
             demand,
         }
-    }
-
-    /// All series so far.
-    pub(super) fn registry(&self) -> &Registry {
-        self.scrape.registry()
     }
 
     pub(super) fn into_budgets(self) -> Vec<Budget> {
@@ -116,14 +108,14 @@ impl Exporters {
     }
 
     /// Scrapes all targets.
-    pub(super) fn scrape(&mut self, now: Time, world: &World) -> Samples {
+    pub(super) fn scrape(&mut self, now: Time, world: &World, scrape: &mut Scrape) -> Samples {
         self.budgets.iter_mut().for_each(|budget| budget.sample(now));
         if self.demand.outputs().is_empty() {
             return Samples::default();
         }
         let losses = Losses { now, ..self.losses };
         let responds = |target: &str| losses.responds(target);
-        let (demand, scrape) = (&*self.demand, &mut self.scrape);
+        let demand = &*self.demand;
         let names = demand.exports().services();
         let nodes = self.nodes.list(world.node_objects(Place::default()), &losses);
         let pods = self.pods.list(now, world, names, &nodes, &losses);

@@ -13,6 +13,7 @@ mod budget;
 mod export;
 mod exporters;
 mod nodes;
+mod pace;
 mod pods;
 mod prometheus;
 mod proxy;
@@ -24,12 +25,13 @@ mod scrape;
 mod workloads;
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use language::inputs::Inputs;
 use language::layout::Layout;
 use language::schema::{Monitoring, Scenario};
 use language::series::{Demand, Exports};
-use models::chaos::AlertId;
+use models::chaos::{AlertId, Trigger};
 use models::world::{Fact, World};
 use monitoring::alertmanager::Notification;
 use monitoring::promql::Selector;
@@ -42,21 +44,40 @@ use sim_core::{Seed, SimDuration, Time};
 pub(crate) use self::budget::Budget;
 pub use self::export::{ScrapedSeries, scraped_series};
 use self::exporters::Exporters;
+pub(crate) use self::pace::run_watched;
 use self::prometheus::Prometheus;
 pub(crate) use self::requests::code;
+use self::scrape::Scrape;
 use crate::telemetry::{Left, Telemetry};
 
 /// The monitoring of one replication.
 #[derive(Clone)]
 pub(crate) struct Monitor {
     exporters: Exporters,
-    prometheus: Prometheus,
+    /// It is taken out only while the simulation runs.
+    server: Option<Box<Server>>,
+    /// Whether a fault or an operator action waits for an alert.
+    is_awaited: bool,
     /// The names of the alerts, by `AlertId`.
     alerts: Vec<String>,
     scrape_interval: SimDuration,
     scrape_next: Time,
     telemetry: Option<Telemetry>,
     first_change: Option<Time>,
+}
+
+/// The part of the monitoring that does not follow the simulation between two scrapes.
+#[derive(Clone)]
+struct Server {
+    scrape: Scrape,
+    prometheus: Prometheus,
+}
+
+impl Server {
+    /// Returns the names of the alerts that start firing.
+    fn evaluate_before(&mut self, end: Time) -> Vec<String> {
+        self.prometheus.evaluate_before(end, self.scrape.registry())
+    }
 }
 
 /// The alerts and notifications of one replication.
@@ -94,10 +115,16 @@ pub(crate) fn instrument(world: &mut World, scenario: &Scenario, inputs: &Inputs
 impl Monitor {
     /// Creates the monitoring of a replication. Traces and logs that begin before `from` are not counted.
     pub(crate) fn new(layout: &Layout<'_>, watch: Watch, settings: &Monitoring, seed: Seed, from: Time) -> Monitor {
+        let demand = Arc::new(demand(layout.scenario, &watch, false));
+        let mut triggers = layout.scenario.strikes().flat_map(|spec| [spec.when.trigger(), spec.until]).flatten();
         Monitor {
-            exporters: Exporters::new(layout, settings, demand(layout.scenario, &watch, false), seed),
+            exporters: Exporters::new(layout, settings, Arc::clone(&demand), seed),
+            is_awaited: triggers.any(|trigger| matches!(trigger, Trigger::Alert(_))),
             alerts: watch.names().map(str::to_owned).collect(),
-            prometheus: Prometheus::new(watch, settings.scrape_delay),
+            server: Some(Box::new(Server {
+                scrape: Scrape::new(demand),
+                prometheus: Prometheus::new(watch, settings.scrape_delay),
+            })),
             scrape_interval: settings.scrape_interval,
             scrape_next: Time::ZERO + settings.scrape_interval,
             telemetry: Telemetry::new(layout, settings, from),
@@ -107,21 +134,21 @@ impl Monitor {
 
     /// The rules, with their store and their alerts so far.
     pub(crate) fn watch(&self) -> &Watch {
-        self.prometheus.watch()
+        self.server.as_ref().expect("the simulation is paused").prometheus.watch()
     }
 
-    /// The time of the next scrape or rule evaluation.
-    pub(crate) fn next(&self) -> Time {
-        self.watch().next().map_or(self.scrape_next, |rules| rules.min(self.scrape_next))
+    fn server_mut(&mut self) -> &mut Server {
+        self.server.as_mut().expect("the simulation is paused")
     }
 
-    /// Scrapes and evaluates the rules, if either is due. Returns the alerts that start firing.
-    pub(crate) fn look(&mut self, now: Time, world: &World) -> Vec<AlertId> {
+    /// Scrapes, if that is due. If alerts are awaited, evaluates the rules and returns the alerts that start firing.
+    fn look(&mut self, now: Time, world: &World) -> Vec<AlertId> {
+        let server = self.server.as_mut().expect("the simulation is paused");
         if self.scrape_next <= now {
-            self.prometheus.ingest(now, self.exporters.scrape(now, world));
+            server.prometheus.ingest(now, self.exporters.scrape(now, world, &mut server.scrape));
             self.scrape_next = now + self.scrape_interval;
         }
-        let begun = self.prometheus.evaluate(now, self.exporters.registry());
+        let begun = if self.is_awaited { server.evaluate_before(now + SimDuration::from_nanos(1)) } else { Vec::new() };
         let id = |name: &String| self.alerts.iter().position(|other| other == name).map(|at| AlertId(at as u16));
         begun.iter().filter_map(id).collect()
     }
@@ -134,7 +161,7 @@ impl Monitor {
 
     /// Ends the replication, and returns its alerts, traces and logs.
     pub(crate) fn finish(self, now: Time) -> (Alerts, Left) {
-        let (watch, caveats) = self.prometheus.finish(now);
+        let (watch, caveats) = self.server.expect("the simulation has ended").prometheus.finish(now);
         let left = self.telemetry.map(Telemetry::finish).unwrap_or_default();
         let mut names = self.alerts;
         names.order_by(Ord::cmp);

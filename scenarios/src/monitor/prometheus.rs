@@ -24,6 +24,8 @@ pub(super) struct Prometheus {
     delay: SimDuration,
     /// The scrapes that rules do not see yet, with their times.
     pending: VecDeque<(Time, Samples)>,
+    /// The time of the latest scrape, until the rules have been evaluated up to it.
+    scraped: Option<Time>,
     /// The samples of each series of each group, if they are recorded.
     pub(super) recording: Option<Vec<Vec<Recorded>>>,
 }
@@ -58,8 +60,8 @@ impl Evaluator {
 impl Prometheus {
     pub(super) fn new(mut watch: Watch, delay: SimDuration) -> Prometheus {
         watch.limit_retention();
-        let (without_proxy, pending, recording) = Default::default();
-        Prometheus { rules: Evaluator { watch, groups: Vec::new() }, without_proxy, delay, pending, recording }
+        let (without_proxy, pending, scraped, recording) = Default::default();
+        Prometheus { rules: Evaluator { watch, groups: Vec::new() }, without_proxy, delay, pending, scraped, recording }
     }
 
     pub(super) fn watch(&self) -> &Watch {
@@ -76,10 +78,25 @@ impl Prometheus {
             }
         }
         self.pending.push_back((now, samples));
+        self.scraped = Some(now);
     }
 
-    /// Evaluates the rules that are due. Returns the names of the alerts that start firing.
-    pub(super) fn evaluate(&mut self, now: Time, registry: &Registry) -> Vec<String> {
+    /// The number of values in the latest scrape, if that still has to be stored and evaluated.
+    pub(super) fn backlog(&self) -> usize {
+        self.pending.back().filter(|_| self.scraped.is_some()).map_or(0, |(_, samples)| samples.len())
+    }
+
+    /// Makes all evaluations before `end`. Returns the names of the alerts that start firing.
+    pub(super) fn evaluate_before(&mut self, end: Time, registry: &Registry) -> Vec<String> {
+        let mut begun = Vec::new();
+        while let Some(at) = self.watch().next().into_iter().chain(self.scraped).min().filter(|at| *at < end) {
+            self.scraped = self.scraped.filter(|scraped| *scraped > at);
+            begun.extend(self.evaluate(at, registry));
+        }
+        begun
+    }
+
+    fn evaluate(&mut self, now: Time, registry: &Registry) -> Vec<String> {
         let delay = self.delay;
         while let Some((at, samples)) = self.pending.pop_front_if(|(at, _)| *at + delay <= now) {
             for rules in std::iter::once(&mut self.rules).chain(&mut self.without_proxy) {

@@ -30,6 +30,11 @@ pub(super) struct Sample<'a> {
 }
 
 impl Samples {
+    /// The number of values.
+    pub(super) fn len(&self) -> usize {
+        self.values.len()
+    }
+
     pub(super) fn iter(&self) -> impl Iterator<Item = Sample<'_>> {
         self.entries.iter().map(|Entry { group, values, without_proxy }| Sample {
             group: *group,

@@ -17,7 +17,8 @@ use super::Future;
 use super::pulse::Pulse;
 use crate::assemble::assemble;
 use crate::measure::Measure;
-use crate::run::{Watched, monitor, run_watched};
+use crate::monitor::run_watched;
+use crate::run::{Watched, monitor};
 
 /// The fewest and the most clones that are kept of a run, beside that of its beginning.
 const CHECKPOINTS: (usize, usize) = (4, 16);
