@@ -39,7 +39,7 @@ pub struct Matcher {
     pub comparison: Comparison,
     /// With what.
     pub value: String,
-    /// The value as an expression, where it is one.
+    /// The value as an expression, unless it is none or only lists alternatives, such as `cart|cart-canary`.
     regex: Option<Regex>,
 }
 
@@ -51,13 +51,17 @@ impl Matcher {
     /// What is wrong with the regular expression.
     pub fn new(label: &str, comparison: Comparison, value: &str) -> Result<Matcher, String> {
         let is_regex = matches!(comparison, Comparison::Like | Comparison::Unlike);
-        let regex = if is_regex { Some(whole(value)?) } else { None };
+        let is_list = value.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"|-_/:".contains(&byte));
+        let regex = if is_regex && !is_list { Some(whole(value)?) } else { None };
         Ok(Matcher { label: label.to_owned(), comparison, value: value.to_owned(), regex })
     }
 
     /// Whether `value`, empty where the label is missing, is one that is asked for.
     pub fn matches(&self, value: &str) -> bool {
-        let is_like = || self.regex.as_ref().is_some_and(|regex| regex.is_match(value));
+        let is_like = || match &self.regex {
+            Some(regex) => regex.is_match(value),
+            None => self.value.as_bytes().split(|byte| *byte == b'|').any(|one| one == value.as_bytes()),
+        };
         match self.comparison {
             Comparison::Equal => value == self.value,
             Comparison::Unequal => value != self.value,
@@ -108,6 +112,7 @@ mod tests {
         assert!(matches(Comparison::Like, "5..", "503"));
         assert!(!matches(Comparison::Like, "5.", "503"));
         assert!(!matches(Comparison::Like, "200|50", "503"));
+        assert!(["cart", "cart-canary", ""].iter().all(|value| matches(Comparison::Like, "cart|cart-canary|", value)));
         assert!(matches(Comparison::Unlike, "5..", ""));
         assert!(matches(Comparison::Like, ".*", "two\nlines"));
         assert!(matches(Comparison::Like, "/orders/{id}/a{2}", "/orders/{id}/aa"));

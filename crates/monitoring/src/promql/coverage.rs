@@ -4,6 +4,7 @@
 //! `unless` only its left one. `absent()` of such a selector would always hold, and so would a default such as
 //! `or vector(0)`. Neither says anything about the simulated system, so they count as having no data either.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::binary::Operator;
@@ -118,6 +119,24 @@ impl Query {
             Some(refusal) => Coverage::missing(refusal.message.clone()),
             None => coverage(&self.expression, wanted, lookup),
         }
+    }
+
+    /// The value of `label` that all results have, if the selectors that they come from require one.
+    pub(crate) fn only_value(&self, label: &str) -> Option<String> {
+        // Follows a value that no series has down to the selectors that would have to supply it.
+        let probe = [Matcher::new(label, Comparison::Equal, "\0").ok()?];
+        let mut values = BTreeSet::new();
+        let found = self.coverage(&probe, &mut |selector| {
+            let equal = selector.labels().filter(|one| one.label == label && one.comparison == Comparison::Equal);
+            match equal.collect::<Vec<_>>()[..] {
+                [own, .., last] if last.value == probe[0].value => {
+                    values.insert(own.value.clone());
+                    Coverage::of(Data::Missing)
+                }
+                _ => Coverage::of(Data::Simulated),
+            }
+        });
+        values.pop_first().filter(|_| values.is_empty() && found.data <= Data::Absence)
     }
 
     /// Removes the parts that have no data, so that `absent()` of a metric that is not simulated has no result.

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use sim_core::SimDuration;
 
 use super::history::{History, Timings};
+use super::writers::Writers;
 use super::{Kind, Rule, Rules};
 use crate::matcher::{Comparison, Matcher};
 use crate::promql::coverage::{Coverage, Data};
@@ -117,19 +118,19 @@ impl Status {
 pub(crate) struct Resolver<'a> {
     exported: Exported<'a>,
     /// The recording rules, by metric.
-    recordings: BTreeMap<&'a str, Vec<&'a Rule>>,
-    alerts: Vec<&'a Rule>,
+    recordings: BTreeMap<&'a str, Writers<'a, ()>>,
+    alerts: Writers<'a, ()>,
     known: BTreeMap<String, Coverage>,
     depth: usize,
 }
 
 impl<'a> Resolver<'a> {
     pub(crate) fn new(files: &'a [Rules], exported: Exported<'a>) -> Resolver<'a> {
-        let (mut recordings, mut alerts) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
+        let (mut recordings, mut alerts) = (BTreeMap::<_, Writers<'_, ()>>::new(), Writers::default());
         for rule in files.iter().flat_map(Rules::rules) {
             match rule.kind {
-                Kind::Recording => recordings.entry(&*rule.name).or_default().push(rule),
-                Kind::Alerting(_) => alerts.push(rule),
+                Kind::Recording => recordings.entry(&*rule.name).or_default().push(rule, ()),
+                Kind::Alerting(_) => alerts.push(rule, ()),
             }
         }
         Resolver { exported, recordings, alerts, known: BTreeMap::new(), depth: 0 }
@@ -151,7 +152,11 @@ impl<'a> Resolver<'a> {
         if let Some(known) = self.known.get(&key) {
             return known.clone();
         }
-        if self.depth >= DEPTH_MAX || self.known.len() >= SELECTORS_MAX {
+        if self.known.len() >= SELECTORS_MAX {
+            let reason = format!("{selector} was not analysed, because the rules have over {SELECTORS_MAX} selectors");
+            return Coverage::of(Data::Simulated).uncertain(reason);
+        }
+        if self.depth >= DEPTH_MAX {
             return Coverage::of(Data::Simulated)
                 .uncertain(format!("the rules behind {selector} are nested too deeply"));
         }
@@ -173,9 +178,8 @@ impl<'a> Resolver<'a> {
     }
 
     fn alerts(&mut self, selector: &Selector) -> Coverage {
-        let mut rules = self.alerts.clone();
-        rules.retain(|rule| rule.may_write(selector));
-        let coverages = rules.into_iter().map(|rule| match self.query(&rule.query, &[]) {
+        let rules = self.alerts.of(selector);
+        let coverages = rules.into_iter().map(|(rule, ())| match self.query(&rule.query, &[]) {
             found if found.has_data() => Coverage { data: Data::Simulated, ..found },
             found => Coverage { data: Data::Missing, ..found },
         });
@@ -187,17 +191,15 @@ impl<'a> Resolver<'a> {
 
     /// The coverage of a selector of recorded series. `None` if no rule records its metric.
     fn recorded(&mut self, selector: &Selector) -> Option<Coverage> {
-        let rules: Vec<&Rule> = match selector.metric() {
-            Some(metric) => self.recordings.get(metric)?.clone(),
+        let metrics: Vec<_> = match selector.metric() {
+            Some(metric) => vec![self.recordings.get_mut(metric)?.of(selector)],
             None => {
-                self.recordings.values().flatten().copied().filter(|rule| selector.accepts_metric(&rule.name)).collect()
+                let accepted = self.recordings.iter_mut().filter(|(metric, _)| selector.accepts_metric(metric));
+                accepted.map(|(_, writers)| writers.of(selector)).collect()
             }
         };
         let (mut found, mut mismatch) = (None::<Coverage>, None);
-        for rule in &rules {
-            if !rule.may_write(selector) {
-                continue;
-            }
+        for (rule, ()) in metrics.iter().flatten() {
             let wanted: Vec<Matcher> =
                 selector.labels().filter(|one| rule.label(&one.label).is_none()).cloned().collect();
             let whole = self.query(&rule.query, &[]);
@@ -210,7 +212,7 @@ impl<'a> Resolver<'a> {
             }
             found = Some(found.into_iter().fold(whole, |whole, found| found.or(whole)));
         }
-        let unrecorded = || (!rules.is_empty()).then(|| Coverage::missing(format!("no rule records {selector}")));
+        let unrecorded = || (!metrics.is_empty()).then(|| Coverage::missing(format!("no rule records {selector}")));
         found.or(mismatch).or_else(unrecorded)
     }
 }

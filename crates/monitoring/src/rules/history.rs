@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use sim_core::{SimDuration, Time};
 
 use super::assess::DEPTH_MAX;
+use super::writers::Writers;
 use super::{Group, Kind, Rule, Rules};
 use crate::promql::timing::Timing;
 use crate::promql::{Query, Selector};
@@ -40,7 +41,7 @@ impl History {
 /// Resolves the timing of selectors against the rules.
 pub(crate) struct Timings<'a> {
     /// The rules that write each metric.
-    writers: BTreeMap<&'a str, Vec<(&'a Group, &'a Rule)>>,
+    writers: BTreeMap<&'a str, Writers<'a, &'a Group>>,
     first_scrape: i64,
     known: BTreeMap<String, Timing>,
     depth: usize,
@@ -48,14 +49,14 @@ pub(crate) struct Timings<'a> {
 
 impl<'a> Timings<'a> {
     pub(crate) fn new(files: &'a [Rules], first_scrape: Time) -> Timings<'a> {
-        let mut writers = BTreeMap::<_, Vec<_>>::new();
+        let mut writers = BTreeMap::<_, Writers<'_, _>>::new();
         for group in files.iter().flat_map(|file| &file.groups) {
             for rule in group.rules.iter().filter(|rule| rule.is_evaluated(true)) {
                 let metrics = match rule.kind {
                     Kind::Recording => vec![&*rule.name],
                     Kind::Alerting(_) => vec!["ALERTS", "ALERTS_FOR_STATE"],
                 };
-                metrics.into_iter().for_each(|metric| writers.entry(metric).or_default().push((group, rule)));
+                metrics.into_iter().for_each(|metric| writers.entry(metric).or_default().push(rule, group));
             }
         }
         Timings { writers, first_scrape: millis(first_scrape), known: BTreeMap::new(), depth: 0 }
@@ -84,16 +85,15 @@ impl<'a> Timings<'a> {
         }
         // A rule that reads its own series finds this entry.
         self.known.insert(key.clone(), Timing::scraped());
-        let writers: Vec<(&Group, &Rule)> = match selector.metric() {
-            Some(metric) => self.writers.get(metric).cloned().unwrap_or_default(),
+        let writers = match selector.metric() {
+            Some(metric) => self.writers.get_mut(metric).map(|writers| writers.of(selector)).unwrap_or_default(),
             None => {
-                let accepted = self.writers.iter().filter(|(metric, _)| selector.accepts_metric(metric));
-                accepted.flat_map(|(_, writers)| writers.iter().copied()).collect()
+                let accepted = self.writers.iter_mut().filter(|(metric, _)| selector.accepts_metric(metric));
+                accepted.flat_map(|(_, writers)| writers.of(selector)).collect()
             }
         };
         self.depth += 1;
-        let writers = writers.into_iter().filter(|(_, rule)| rule.may_write(selector));
-        let timings = writers.map(|(group, rule)| self.written(group, rule, selector));
+        let timings = writers.into_iter().map(|(rule, group)| self.written(group, rule, selector));
         let timing = timings.reduce(Timing::with).unwrap_or_else(Timing::scraped);
         self.depth -= 1;
         self.known.insert(key, timing);

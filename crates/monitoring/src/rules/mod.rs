@@ -15,6 +15,7 @@ mod firings;
 pub(crate) mod history;
 mod read;
 mod record;
+mod writers;
 mod yaml;
 
 use std::collections::BTreeMap;

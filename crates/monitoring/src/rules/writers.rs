@@ -1,0 +1,66 @@
+//! Finds the rules that can write the series of a selector, without examining every rule of its metric.
+//!
+//! Rule generators record one metric for each service, with rules that differ only in the value of a label.
+
+use std::collections::BTreeMap;
+
+use super::Rule;
+use crate::matcher::Comparison;
+use crate::promql::Selector;
+
+/// The rules that write one metric, each with a `T`.
+pub(super) struct Writers<'a, T> {
+    rules: Vec<(&'a Rule, T)>,
+    /// By the labels that selectors have asked for.
+    by_label: BTreeMap<String, ByValue>,
+}
+
+/// The indices of rules, by the only value of a label that they can write.
+#[derive(Default)]
+struct ByValue {
+    fixed: BTreeMap<String, Vec<usize>>,
+    any: Vec<usize>,
+}
+
+impl<T> Default for Writers<'_, T> {
+    fn default() -> Self {
+        Writers { rules: Vec::new(), by_label: BTreeMap::new() }
+    }
+}
+
+impl<'a, T: Copy> Writers<'a, T> {
+    pub(super) fn push(&mut self, rule: &'a Rule, more: T) {
+        self.rules.push((rule, more));
+    }
+
+    /// The rules that may write series of `selector`, in order. If none does, one whose query shows why, if there is
+    /// one.
+    pub(super) fn of(&mut self, selector: &Selector) -> Vec<(&'a Rule, T)> {
+        let mut fewest: Option<Vec<usize>> = None;
+        for matcher in selector.labels().filter(|one| one.comparison == Comparison::Equal && self.rules.len() > 1) {
+            let by_value = self.by_label.entry(matcher.label.clone());
+            let ByValue { fixed, any } = by_value.or_insert_with(|| index(&self.rules, &matcher.label));
+            let fixed = fixed.get(&matcher.value).map_or(&[][..], Vec::as_slice);
+            if fixed.len() + any.len() < fewest.as_ref().map_or(self.rules.len(), Vec::len) {
+                fewest = Some([fixed, any].concat());
+            }
+        }
+        let mut indices = fewest.unwrap_or_else(|| (0..self.rules.len()).collect());
+        indices.sort_unstable();
+        indices.extend(indices.is_empty().then_some(0));
+        let rules = indices.into_iter().filter_map(|index| self.rules.get(index).copied());
+        rules.filter(|(rule, _)| rule.may_write(selector)).collect()
+    }
+}
+
+fn index<T>(rules: &[(&Rule, T)], label: &str) -> ByValue {
+    let mut by_value = ByValue::default();
+    for (index, (rule, _)) in rules.iter().enumerate() {
+        let own = rule.fixed_labels().find(|(name, _)| *name == label).map(|(_, value)| value.to_owned());
+        match own.or_else(|| rule.query.only_value(label).filter(|_| rule.label(label).is_none())) {
+            Some(value) => by_value.fixed.entry(value).or_default().push(index),
+            None => by_value.any.push(index),
+        }
+    }
+    by_value
+}
