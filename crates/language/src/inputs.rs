@@ -250,18 +250,18 @@ impl Inputs {
             Arrivals::Counts(counts) => self.read_counts(&counts.file, &counts.column, folder),
             Arrivals::Times(times) if !self.lists(&times.file) => {
                 let (file, column) = (&times.file, &times.column);
-                let read =
-                    trace::read_times(folder, file, column).map(|trace| self.traces.insert_times(file, column, trace));
-                self.keep(file, column, read);
+                self.add_trace(folder, ("times", file, column), column, &|all| {
+                    trace::read_times(folder, file, column).map(|times| all.insert_times(file, column, times))
+                });
                 if let Some(work) = &times.work {
-                    let read = trace::read_spans(folder, file, Some(work))
-                        .map(|works| self.traces.insert_works(file, work, works));
-                    self.keep(file, work, read);
+                    self.add_trace(folder, ("work", file, work), work, &|all| {
+                        trace::read_spans(folder, file, Some(work)).map(|works| all.insert_works(file, work, works))
+                    });
                 }
                 if let Some(tokens) = &times.tokens {
-                    let read = trace::read_tokens(folder, file, tokens)
-                        .map(|read| self.traces.insert_tokens(file, tokens, read));
-                    self.keep(file, &tokens.0, read);
+                    self.add_trace(folder, ("tokens", file, &tokens.0), &tokens.1, &|all| {
+                        trace::read_tokens(folder, file, tokens).map(|read| all.insert_tokens(file, tokens, read))
+                    });
                 }
             }
             _ => {}
@@ -272,8 +272,25 @@ impl Inputs {
         if self.lists(file) {
             return;
         }
-        let read = trace::read_counts(folder, file, column).map(|trace| self.traces.insert_counts(file, column, trace));
-        self.keep(file, column, read);
+        self.add_trace(folder, ("counts", file, column), column, &|all| {
+            trace::read_counts(folder, file, column).map(|counts| all.insert_counts(file, column, counts))
+        });
+    }
+
+    /// Adds the recorded traffic that `read` inserts. All variants of a scenario share it.
+    fn add_trace(
+        &mut self,
+        folder: DataFiles<'_>,
+        (kind, file, column): (&str, &str, &str),
+        last_column: &str,
+        read: &dyn Fn(&mut Traces) -> Result<(), String>,
+    ) {
+        let traces = folder.cached(format_args!("{kind} {file:?} {column:?} {last_column:?}"), || {
+            let mut traces = Traces::default();
+            read(&mut traces).map(|()| traces)
+        });
+        let added = traces.map(|traces| self.traces.extend(traces));
+        self.keep(file, column, added);
     }
 
     /// Remembers why a column could not be read, if it could not.
@@ -286,10 +303,13 @@ impl Inputs {
             if self.lists(recording.file) {
                 continue;
             }
-            let read = trace::read_spans(folder, recording.file, recording.column).and_then(|spans| {
+            let read = folder.cached(format_args!("durations {:?} {:?}", recording.file, recording.column), || {
+                let spans = trace::read_spans(folder, recording.file, recording.column)?;
                 let seconds: Vec<f64> = spans.into_iter().map(SimDuration::as_secs_f64).collect();
-                self.recordings.insert(recording, &seconds)
+                let mut recordings = Recordings::default();
+                recordings.insert(recording, &seconds).map(|()| recordings)
             });
+            let read = read.map(|recordings| self.recordings.extend(recordings));
             self.keep(recording.file, recording.column.unwrap_or_default(), read);
         }
     }

@@ -107,6 +107,13 @@ impl Traces {
         self.works.insert((file.to_owned(), columns), Works { tokens: tokens.into(), ..Works::default() });
     }
 
+    /// Adds all recordings of `other`, without copying their data.
+    pub fn extend(&mut self, other: Traces) {
+        self.counts.extend(other.counts);
+        self.times.extend(other.times);
+        self.works.extend(other.works);
+    }
+
     /// Returns the request counts of `column` in `file`, if they are loaded.
     pub fn counts(&self, file: &str, column: &str) -> Option<&Arc<CountTrace>> {
         self.counts.get(&(file.to_owned(), column.to_owned()))

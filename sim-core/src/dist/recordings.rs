@@ -40,6 +40,11 @@ impl Recordings {
         Ok(())
     }
 
+    /// Adds all recordings of `other`, without copying their values.
+    pub fn extend(&mut self, other: Recordings) {
+        self.0.extend(other.0);
+    }
+
     /// The values of a recording, from short to long.
     pub fn get(&self, recording: Recording<'_>) -> Option<&[SimDuration]> {
         self.0.get(&(recording.file.to_owned(), recording.column.map(str::to_owned))).map(AsRef::as_ref)

@@ -26,10 +26,6 @@ fn clock(index: usize, name: &str) -> Option<Clock> {
 
 /// Reads the requests per interval from `column`. `file` is relative to the scenario's `folder`.
 pub(crate) fn read_counts(folder: DataFiles<'_>, file: &str, column: &str) -> Result<CountTrace, String> {
-    folder.cached(format_args!("counts {file:?} {column:?}"), || parse_counts(folder, file, column))
-}
-
-fn parse_counts(folder: DataFiles<'_>, file: &str, column: &str) -> Result<CountTrace, String> {
     let mut rows = Rows::open(folder, file, &|name| matches!(clock(0, name), Some(Clock::Elapsed(..))))?;
     if !rows.header.iter().any(|name| matches!(clock(0, name), Some(Clock::Elapsed(..)))) {
         rows = Rows::open(folder, file, &|name| clock(0, name).is_some())?;

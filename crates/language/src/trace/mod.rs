@@ -44,14 +44,6 @@ pub(crate) fn read_spans(folder: DataFiles<'_>, file: &str, column: Option<&str>
 pub(crate) fn read_tokens(
     folder: DataFiles<'_>,
     file: &str,
-    columns: &(String, String),
-) -> Result<Vec<(u32, u32)>, String> {
-    folder.cached(format_args!("tokens {file:?} {columns:?}"), || parse_tokens(folder, file, columns))
-}
-
-fn parse_tokens(
-    folder: DataFiles<'_>,
-    file: &str,
     (prompt, answer): &(String, String),
 ) -> Result<Vec<(u32, u32)>, String> {
     let mut rows = Rows::open(folder, file, &|name| is_same(name, prompt))?;
@@ -65,10 +57,6 @@ fn parse_tokens(
 }
 
 fn read_column(folder: DataFiles<'_>, file: &str, column: Option<&str>, sorted: bool) -> Result<Vec<Time>, String> {
-    folder.cached(format_args!("times {file:?} {column:?} {sorted}"), || parse_column(folder, file, column, sorted))
-}
-
-fn parse_column(folder: DataFiles<'_>, file: &str, column: Option<&str>, sorted: bool) -> Result<Vec<Time>, String> {
     let mut rows =
         Rows::open(folder, file, &|name| column.map_or(unit(name).is_some(), |column| is_same(name, column)))?;
     let index = column.map_or(Ok(0), |column| rows.column(column))?;
