@@ -52,7 +52,11 @@ pub(crate) fn listen() -> anyhow::Result<&'static AtomicBool> {
 ///
 /// As [`listen`], which it replaces.
 pub(crate) fn exit_at_once() -> anyhow::Result<()> {
-    ctrlc::set_handler(|| std::process::exit(Exit::Interrupted as i32)).context("cannot install the Ctrl-C handler")
+    let exit = || {
+        import::layout::remove_temporary_folders();
+        std::process::exit(Exit::Interrupted as i32)
+    };
+    ctrlc::set_handler(exit).context("cannot install the Ctrl-C handler")
 }
 
 /// A limit on the wall-clock time of the whole process.

@@ -8,8 +8,6 @@ use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use tempfile::TempDir;
-
 use super::contents::{Applications, is_application, role};
 use super::format::{CHART, Format};
 use super::message::Vocabulary;
@@ -17,6 +15,7 @@ use super::outline::{Outline, outline};
 use super::paths::{environment_name, file_name, is_within, join, parent, quoted, real, shown};
 use super::project::{Kind, Part, Project, Role};
 use super::source_map::Rendered;
+use super::temporary::PrivateFolder;
 use super::tool::Tool;
 use super::walk::Found;
 use super::{Disk, Request, schema};
@@ -216,13 +215,9 @@ pub(super) fn missing_dependencies(folder: &Path, disk: &Disk) -> Vec<String> {
     missing(&Chart::read(folder, disk), disk, 0).0
 }
 
-/// A temporary folder that only the user can read, because values files contain secrets.
-fn private_folder(disk: &Disk) -> Result<TempDir, String> {
+fn private_folder(disk: &Disk) -> Result<PrivateFolder, String> {
     let place = disk.boundary().map_or_else(std::env::temp_dir, Path::to_owned);
-    let mut builder = tempfile::Builder::new();
-    #[cfg(unix)]
-    builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700));
-    let folder = builder.prefix(".gameday-chart-").tempdir_in(&place);
+    let folder = PrivateFolder::create_in(&place);
     folder.map_err(|error| format!("cannot create a folder in {}: {}", shown(&place), error.kind()))
 }
 
@@ -251,7 +246,7 @@ fn assemble(
     Ok(())
 }
 
-fn assembled(chart: &Chart, disk: &Disk) -> Result<TempDir, String> {
+fn assembled(chart: &Chart, disk: &Disk) -> Result<PrivateFolder, String> {
     let mut files = Vec::new();
     assemble(chart, Path::new(""), disk, 0, &mut files)?;
     let temporary = private_folder(disk)?;

@@ -33,6 +33,7 @@ mod project;
 mod repository;
 mod schema;
 mod source_map;
+mod temporary;
 mod tool;
 mod walk;
 
@@ -48,6 +49,7 @@ pub use self::format::is_configuration;
 pub(crate) use self::format::is_nginx;
 use self::paths::{join, shown};
 use self::source_map::{Rendered, SourceMap};
+pub use self::temporary::remove_temporary_folders;
 use crate::{Draft, File, ImportError, Omission, Options, System, yaml};
 
 /// The most skipped files that the error for an empty import lists.
