@@ -79,8 +79,9 @@ pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exi
     } else if was_stopped && !interrupt::is_requested() {
         console.note(&format!("the budget ended after {}", told::counted(outcome.runs, "run")));
     }
-    let account = account.unwrap_or_default();
-    let mut told = SearchReport { subject: &subject, outcome: &outcome, scope: &scope, account, file: None };
+    let (is_analysed, account) = (account.is_some(), account.unwrap_or_default());
+    let (subject, outcome, scope) = (&subject, &outcome, &scope);
+    let mut told = SearchReport { subject, outcome, scope, account, is_analysed, was_stopped, file: None };
     let kept = keep(cells, &mut told, args);
     match args.format {
         Format::Json => console.result(&format!("{:#}\n", marked(told.data())))?,

@@ -100,6 +100,10 @@ pub(super) struct SearchReport<'a> {
     pub(super) outcome: &'a Outcome,
     pub(super) scope: &'a Scope,
     pub(super) account: Account,
+    /// Whether there was time to fill `account`.
+    pub(super) is_analysed: bool,
+    /// Whether the budget of time or Ctrl-C ended the search.
+    pub(super) was_stopped: bool,
     /// The finding's name in the folder.
     pub(super) file: Option<String>,
 }
@@ -260,6 +264,7 @@ impl SearchReport<'_> {
                 "with_faults": finding.with.each_ref().map(|one| one.value),
                 "without_faults": finding.without.each_ref().map(|one| one.value),
                 "unrecovered": finding.with[0].is_unrecovered(),
+                "analysed": self.is_analysed,
                 "why": account.why,
                 "timeline": account.timeline,
                 "request": account.testimony.steps.iter().map(step).collect::<Vec<_>>(),
@@ -275,6 +280,7 @@ impl SearchReport<'_> {
             "single_points_of_failure": self.subject.single_points(),
             "essential_components": self.subject.essential_components(),
             "runs": outcome.runs,
+            "stopped_early": self.was_stopped,
             "states": outcome.states,
             "tried": outcome.tried,
             "tried_from_before": outcome.known,
