@@ -119,6 +119,11 @@ impl LoadProfile {
         scenarios::schema::Calibration::sustained_rate(&self.steps, self.seconds)
     }
 
+    /// The highest rate of any step, if it lasts too briefly to be sustained.
+    pub(crate) fn spike(&self) -> Option<f64> {
+        self.steps.iter().map(|(_, rate)| *rate).reduce(f64::max).filter(|rate| *rate > 1.01 * self.sustained())
+    }
+
     pub(crate) fn scale(&mut self, factor: f64) {
         self.mean *= factor;
         self.steps.iter_mut().for_each(|(_, rate)| *rate *= factor);

@@ -358,7 +358,7 @@ strategies! {
         Disconnect(Disconnect),
         /// Process pause (SIGSTOP, long garbage collection): work stops, requests queue and probes time out.
         Pause(Pause),
-        /// Slowdown: service time increases by this factor.
+        /// Slowdown: CPU work (`Work` steps) takes longer by this factor.
         Slow(Slow),
         /// Error injection: a percentage of responses are errors.
         Errors(Errors),

@@ -11,7 +11,7 @@ use super::{Disrupt, Hits, Injection, Settings, check_factor};
 use crate::service::Effect;
 use crate::world::World;
 
-/// Slowdown: service time increases by this factor, as in `Slow(5.0)`.
+/// Slowdown: CPU work (`Work` steps) takes longer by this factor, as in `Slow(5.0)`. `DiskStress` slows `Sleep` steps.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Slow(pub f64);

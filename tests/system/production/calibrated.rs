@@ -102,13 +102,24 @@ fn every_command_warns_about_a_failed_calibration() {
 }
 
 #[test]
-fn a_short_spike_counts_by_its_mean_over_30_seconds() {
+fn a_spike_extrapolates_unless_the_recording_had_one() {
     let scratch = calibrated("calibrated-spike", "Matches");
     let steps = |end| format!(r#"workloads.users.rate=Steps([("0s", "12/s"), ("40s", "24/s"), ("{end}", "12/s")])"#);
-    let until = |end| output(&scratch, &["run", "s.ron", "--duration", "90s", "--set", &steps(end)]).1;
-    assert!(!until("42s").contains("extrapolates"));
-    assert!(until("55s").contains("extrapolates to 1.5 times the recorded load"));
-    assert!(until("80s").contains("extrapolates to 2 times the recorded load"));
+    let until = |end, peaks: &str| {
+        let peaks = format!("calibration.peaks={{{peaks}}}");
+        output(&scratch, &["run", "s.ron", "--no-report", "--duration", "90s", "--set", &steps(end), "--set", &peaks]).1
+    };
+    assert!(until("42s", "").contains("extrapolates to 2 times the recorded load"));
+    let spike = r#""users": "24/s""#;
+    assert!(!until("42s", spike).contains("extrapolates"));
+    assert!(until("55s", spike).contains("extrapolates to 1.5 times the recorded load"));
+    assert!(until("80s", spike).contains("extrapolates to 2 times the recorded load"));
+}
+
+#[test]
+fn the_verdict_says_that_a_scenario_was_not_validated() {
+    let (_, text) = output(&calibrated("calibrated-unvalidated", "Unvalidated"), &["run", "s.ron", "--no-report"]);
+    assert!(text.contains("PASSED (1 of 1 checks); unreliable: the scenario was not validated"), "{text}");
 }
 
 #[test]
@@ -122,6 +133,10 @@ fn a_slow_fault_that_leaves_out_waiting_is_a_warning() {
     };
     let (code, text) = with(fault("Slow"));
     assert!(code == 0 && text.contains("Slow stretches only CPU time"), "{text}");
+    for other in [r#"DiskStress(1.01), when: At("0s")"#, r#"DiskStress(4.0), when: At("19s")"#] {
+        let (_, text) = with(format!(r#"{}, (what: {other}, target: (service: "web"))"#, fault("Slow")));
+        assert!(text.contains("Slow stretches only CPU time"), "{text}");
+    }
     let (code, text) = with(format!("{}, {}", fault("Slow"), fault("DiskStress")));
     assert!(code != 0 && text.contains("FAILED") && !text.contains("stretches only"), "{text}");
 }

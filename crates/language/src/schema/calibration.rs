@@ -16,6 +16,8 @@ pub struct Calibration {
     pub summary: String,
     /// The highest request rate that lasted 30 s, by workload. A run warns if its own differs much. Default: none.
     pub rates: IndexMap<String, Rate>,
+    /// The highest rate of a shorter spike, by workload. A run warns if its own is much higher. Default: as `rates`.
+    pub peaks: IndexMap<String, Rate>,
     /// Limits that the recording never approached, and that are therefore assumed. Default: none.
     pub unknowns: Vec<CalibrationUnknown>,
 }
@@ -47,14 +49,14 @@ pub struct CalibrationUnknown {
 }
 
 impl Calibration {
-    /// A calibration with all its fields.
+    /// A calibration without `peaks`.
     pub fn new(
         verdict: CalibrationVerdict,
         summary: String,
         rates: IndexMap<String, Rate>,
         unknowns: Vec<CalibrationUnknown>,
     ) -> Calibration {
-        Calibration { verdict, summary, rates, unknowns }
+        Calibration { verdict, summary, rates, peaks: IndexMap::new(), unknowns }
     }
 
     /// The highest mean rate over 30 s of a stepped load, or over all `seconds` if they are fewer. A shorter spike does

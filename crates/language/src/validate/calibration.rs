@@ -39,27 +39,34 @@ pub fn failed_calibration(scenario: &Scenario) -> Option<Problem> {
     Some(Problem::new(Code::Unmeasured, "calibration.verdict", message).help(help))
 }
 
-/// The peak rate of a run as a multiple of the recorded peak: the highest of any workload, and of all together.
-/// `None` if no rate was recorded.
+/// How long a rate must last to count as a peak.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Peak {
+    /// See [`Calibration::sustained_rate`].
+    Sustained,
+    Instant,
+}
+
+/// The peak rate of a run as a multiple of the recorded peak: the highest of any workload, and of all together, whether
+/// it is sustained or a spike. `None` if no rate was recorded.
 pub fn load_factor(scenario: &Scenario) -> Option<f64> {
-    peaks(scenario).into_iter().map(|(_, peak, recorded)| peak / recorded).reduce(f64::max)
+    let all = [Peak::Sustained, Peak::Instant].into_iter().flat_map(|kind| peaks(scenario, kind));
+    all.map(|(_, peak, recorded)| peak / recorded).reduce(f64::max)
 }
 
 /// The peak rates of the run and of the recording, for each recorded workload and then, without a name, for all.
-fn peaks(scenario: &Scenario) -> Vec<(Option<&String>, f64, f64)> {
-    let Some(Calibration { rates, .. }) = &scenario.calibration else { return Vec::new() };
-    let peak = |workload| peak_rate(workload, scenario.duration);
-    let each = rates
-        .iter()
-        .filter_map(|(name, rate)| Some((Some(name), peak(scenario.workloads.get(name)?)?, rate.as_per_second())));
-    let total = scenario.workloads.values().filter_map(peak).sum();
-    let all = (None, total, rates.values().map(|rate| rate.as_per_second()).sum());
+fn peaks(scenario: &Scenario, kind: Peak) -> Vec<(Option<&String>, f64, f64)> {
+    let Some(Calibration { rates, peaks, .. }) = &scenario.calibration else { return Vec::new() };
+    let peak = |workload| peak_rate(workload, scenario.duration, kind);
+    let recorded =
+        |name: &String| peaks.get(name).filter(|_| kind == Peak::Instant).unwrap_or(&rates[name]).as_per_second();
+    let each = rates.keys().filter_map(|name| Some((Some(name), peak(scenario.workloads.get(name)?)?, recorded(name))));
+    let all = (None, scenario.workloads.values().filter_map(peak).sum(), rates.keys().map(recorded).sum());
     each.chain([all]).filter(|(.., recorded)| *recorded > 0.0).collect()
 }
 
 /// The highest request rate of a workload in a run, or the mean rate of its bursts. `None` if only a run can show it.
-/// Steps count by their [sustained rate](Calibration::sustained_rate), as those of the recording do.
-fn peak_rate(workload: &Workload, duration: SimDuration) -> Option<f64> {
+fn peak_rate(workload: &Workload, duration: SimDuration, kind: Peak) -> Option<f64> {
     let profile = workload.rate.as_ref()?;
     let highest = profile.rate_max();
     let reached = match profile {
@@ -67,9 +74,11 @@ fn peak_rate(workload: &Workload, duration: SimDuration) -> Option<f64> {
             let inside = points.iter().filter(|(at, _)| *at < duration);
             let points = inside.map(|(at, rate)| (at.as_secs_f64(), rate.as_per_second()));
             let points: Vec<(f64, f64)> = [(0.0, profile.rate_at(Time::ZERO))].into_iter().chain(points).collect();
-            match profile {
-                Profile::Steps(_) => Calibration::sustained_rate(&points, duration.as_secs_f64()),
-                _ => points.iter().map(|(_, rate)| *rate).fold(profile.rate_at(Time::ZERO + duration), f64::max),
+            let rates = points.iter().map(|(_, rate)| *rate);
+            match (profile, kind) {
+                (Profile::Steps(_), Peak::Sustained) => Calibration::sustained_rate(&points, duration.as_secs_f64()),
+                (Profile::Steps(_), Peak::Instant) => rates.fold(0.0, f64::max),
+                _ => rates.fold(profile.rate_at(Time::ZERO + duration), f64::max),
             }
         }
         _ => highest,
@@ -82,7 +91,7 @@ fn missing_load(scenario: &Scenario, is_total_known: bool) -> Option<String> {
     let is_low = |(name, peak, recorded): &(Option<&String>, f64, f64)| {
         *peak < LOAD_FACTOR_MIN * recorded && (name.is_some() || is_total_known)
     };
-    let (name, peak, recorded) = peaks(scenario).into_iter().find(is_low)?;
+    let (name, peak, recorded) = peaks(scenario, Peak::Sustained).into_iter().find(is_low)?;
     let whose = name.map(|name| format!(" for {name}")).unwrap_or_default();
     Some(format!("reaches only {} of the recorded {} req/s{whose}", rounded(peak), rounded(recorded)))
 }
@@ -93,7 +102,7 @@ fn validated_range(scenario: &Scenario, calibration: &Calibration) -> Problem {
     let load = if recorded > 0.0 { format!("{} req/s", rounded(recorded)) } else { "an unknown load".to_owned() };
     let validated = format!("the scenario matches its recording at {load}");
     let factor = load_factor(scenario).filter(|factor| *factor > LOAD_FACTOR_MAX);
-    let is_unknown = scenario.workloads.values().any(|workload| peak_rate(workload, scenario.duration).is_none());
+    let is_unknown = scenario.workloads.values().any(|workload| workload.rate.is_none());
     let differences = [
         factor.map(|factor| format!("{} times the recorded load", rounded(factor))),
         (is_unknown && factor.is_none()).then(|| "a workload without a `rate`".to_owned()),

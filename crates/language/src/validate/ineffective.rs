@@ -34,7 +34,7 @@ pub fn ineffective_faults(scenario: &Scenario) -> Vec<Problem> {
             problems.push(Problem::new(Code::Unmeasured, path, message).help(help));
         } else if judge.spares_calibrated_waits() {
             let message = "Slow stretches only CPU time, but the target also waits, in its `Sleep` steps";
-            let help = "to slow down the whole service, add a DiskStress fault with the same factor and target";
+            let help = "to slow down the whole service, add a DiskStress fault with the same factor, target and times";
             problems.push(Problem::new(Code::Unmeasured, path, message).help(help));
         } else if let Some(name) = judge.unaffected_pool() {
             let message = format!("{kind} does not affect calls on the open connections of {name:?}");
@@ -134,10 +134,12 @@ impl Judge<'_> {
 
     /// Whether a `Slow` fault leaves out the part of a service's time that calibration has written as waiting.
     fn spares_calibrated_waits(&self) -> bool {
-        let Fault { what, target, .. } = self.fault;
-        let slows_waits = |other: &Fault| matches!(other.what, Disruption::DiskStress(_)) && other.target == *target;
+        let Fault { what: Disruption::Slow(slow), target, when, lasts, until, .. } = self.fault else { return false };
+        let slows_waits = |other: &Fault| {
+            matches!(other.what, Disruption::DiskStress(disk) if disk.0 >= slow.0)
+                && (&other.target, &other.when, &other.lasts, &other.until) == (target, when, lasts, until)
+        };
         self.scenario.calibration.is_some()
-            && matches!(what, Disruption::Slow(_))
             && target.component.is_none()
             && self.has_step(|step| matches!(step, Step::Sleep(_)))
             && !self.scenario.faults.iter().any(slows_waits)

@@ -51,6 +51,10 @@ fn record(model: &Model, validation: &Validation) -> Item {
     let rate = |workload: &crate::model::Workload| {
         Some(text(&quoted(&workload.name), &rate_text(workload.profile.as_ref()?.sustained())))
     };
+    let peak = |workload: &crate::model::Workload| {
+        Some(text(&quoted(&workload.name), &rate_text(workload.profile.as_ref()?.spike()?)))
+    };
+    let peaks: Vec<Item> = model.workloads.iter().filter_map(peak).collect();
     let unknown = |one: &crate::Unknown| {
         Item::group("(", vec![text("about", &one.about), text("limit", &one.limit), text("measure", &one.measure)], ")")
     };
@@ -59,12 +63,13 @@ fn record(model: &Model, validation: &Validation) -> Item {
         Verdict::Mismatch => "Mismatch",
         Verdict::Unvalidated => "Unvalidated",
     };
-    let fields = vec![
+    let mut fields = vec![
         Item::new(verdict).named("verdict"),
         text("summary", &validation.summary),
         Item::group("{", model.workloads.iter().filter_map(rate).collect(), "}").named("rates"),
-        Item::group("[", model.unknowns.iter().map(unknown).collect(), "]").named("unknowns"),
     ];
+    fields.extend((!peaks.is_empty()).then(|| Item::group("{", peaks, "}").named("peaks")));
+    fields.push(Item::group("[", model.unknowns.iter().map(unknown).collect(), "]").named("unknowns"));
     Item::group("(", fields, ")")
 }
 
