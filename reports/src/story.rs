@@ -34,6 +34,9 @@ const LISTED_MAX: usize = 3;
 /// What the verdict adds if the scenario [contradicts its recording](contradicts_recording).
 pub(crate) const UNRELIABLE: &str = "unreliable: the scenario does not match its recording";
 
+/// What the verdict adds if the run [is incomplete](is_incomplete).
+pub(crate) const INCOMPLETE: &str = "incomplete: the run was stopped early";
+
 /// Describes `results` in sentences, the most serious finding first.
 pub(crate) fn story(results: &Results) -> Story {
     let mut sentences: Vec<String> = violations(results).chain(failed_checks(results)).collect();
@@ -54,14 +57,14 @@ pub(crate) fn story(results: &Results) -> Story {
     sentences.extend(delivery::sentences(results));
     sentences.extend(cluster::sentences(results));
     sentences.extend(warm_up(results));
-    let headline = match contradicts_recording(results) {
-        true => format!("{}. {}", words::capitalised(UNRELIABLE), sentences.remove(0)),
-        false => sentences.remove(0),
-    };
+    let doubts: Vec<&str> =
+        is_incomplete(results).then_some(INCOMPLETE).into_iter().chain(unreliable(results)).collect();
+    let headline =
+        doubts.iter().map(|doubt| words::capitalised(doubt) + ". ").collect::<String>() + &sentences.remove(0);
     let misses = checks::misses(results);
     let verdict = match verdict(results) {
         Verdict::Pass if !misses.is_empty() || results.checked(Verdict::Inconclusive) > 0 => Verdict::Inconclusive,
-        Verdict::Pass if contradicts_recording(results) => Verdict::Inconclusive,
+        Verdict::Pass if !doubts.is_empty() => Verdict::Inconclusive,
         verdict => verdict,
     };
     let warnings = misses.into_iter().chain(caveats(results)).chain(guesses(results));
@@ -94,10 +97,28 @@ pub(crate) fn first_causes(results: &Results) -> Option<String> {
     why::first_causes(results).filter(|_| is_notable && !is_explained)
 }
 
+fn calibration_verdict(results: &Results) -> Option<&str> {
+    Some(crate::cluster::log(results, "calibration")?.rows.first()?.first()?)
+}
+
 /// Whether calibration found that the scenario disagrees with its recording.
 pub(crate) fn contradicts_recording(results: &Results) -> bool {
-    let verdict = crate::cluster::log(results, "calibration").and_then(|table| table.rows.first()?.first());
-    verdict.is_some_and(|verdict| verdict == "mismatch")
+    calibration_verdict(results) == Some("mismatch")
+}
+
+/// What the verdict adds if a calibrated scenario is not known to match its recording.
+pub(crate) fn unreliable(results: &Results) -> Option<&'static str> {
+    match calibration_verdict(results)? {
+        "mismatch" => Some(UNRELIABLE),
+        "unvalidated" => Some("unreliable: the scenario was not validated"),
+        _ => None,
+    }
+}
+
+/// Whether the run was stopped before its end.
+pub(crate) fn is_incomplete(results: &Results) -> bool {
+    let mut caveats = crate::cluster::log(results, "caveats").into_iter().flat_map(|table| &table.rows);
+    caveats.any(|row| row.first().is_some_and(|path| path == "interrupted"))
 }
 
 /// One warning for each way in which the simulation may be more optimistic than the real system.

@@ -163,6 +163,7 @@ pub(crate) fn quantity(value: f64, unit: &str) -> String {
         "" => count(value),
         "1/s" => format!("{}/s", count(value)),
         "$" => format!("${}", grouped(value, 2)),
+        "incidents" | "times" if value == 1.0 => format!("1 {}", unit.trim_end_matches('s')),
         _ => format!("{} {}", count(value), unit_name(unit)),
     }
 }

@@ -59,7 +59,9 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     if loaded.scenario.scorecard && !run.interrupted {
         run.results.scorecard = score(&loaded, &run, args, console, stop)?;
     }
-    run.results.tables.extend([guesses(&loaded), caveats(&loaded), calibration(&loaded)].into_iter().flatten());
+    run.results
+        .tables
+        .extend([guesses(&loaded), caveats(&loaded, run.interrupted), calibration(&loaded)].into_iter().flatten());
     let finished = Finished { loaded: Arc::new(loaded), data, run: Arc::new(run), seconds };
     let Finished { loaded, run, .. } = &finished;
     // The summary is printed even if the files cannot be written.
@@ -144,9 +146,14 @@ fn guesses(loaded: &Loaded) -> Option<Table> {
 }
 
 /// The table of the warnings that qualify the result, if there are any.
-fn caveats(loaded: &Loaded) -> Option<Table> {
+fn caveats(loaded: &Loaded, is_interrupted: bool) -> Option<Table> {
     let found = scenarios::validate::caveats(&loaded.scenario, &loaded.inputs).into_iter();
-    let rows: Vec<_> = found.map(|one| vec![one.path, one.message, one.help.unwrap_or_default()]).collect();
+    let mut rows: Vec<_> = found.map(|one| vec![one.path, one.message, one.help.unwrap_or_default()]).collect();
+    if is_interrupted {
+        let row =
+            ["interrupted", "the checks cover only the completed part of the run", "run it to its end for a verdict"];
+        rows.insert(0, row.map(str::to_owned).into());
+    }
     (!rows.is_empty()).then(|| Table::new("caveats", "path,message,help", rows))
 }
 

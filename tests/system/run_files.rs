@@ -142,7 +142,7 @@ fn an_interrupted_run_has_its_report_and_counts_the_images_that_it_lacks() {
     let mut child = command.args(["--out", "x"]).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     // The unfinished folder shows that the run has begun. It then gets a moment to simulate something to draw.
     while fs::read_dir(&scratch.0).unwrap().count() == 1 && child.try_wait().unwrap().is_none() {
-        std::thread::yield_now();
+        std::thread::sleep(std::time::Duration::from_millis(5));
     }
     std::thread::sleep(std::time::Duration::from_millis(500));
     assert!(Command::new("kill").args(["-INT", &child.id().to_string()]).status().unwrap().success());
@@ -152,6 +152,9 @@ fn an_interrupted_run_has_its_report_and_counts_the_images_that_it_lacks() {
     let files = scratch.files("x");
     let count = |ending: &str| files.iter().filter(|(file, _)| file.extension() == Some(ending.as_ref())).count();
     assert_eq!(count("html"), 1);
+    let summary = String::from_utf8(output.stdout).unwrap();
+    assert!(summary.contains("the run was stopped early") && !summary.contains("PASSED"), "{summary}");
+    assert!(scratch.read("x/report.html").contains("Incomplete: the run was stopped early"));
     match count("svg") - count("png") {
         0 => assert!(!notes.contains("only as SVG"), "{notes}"),
         missing => assert!(notes.contains(&format!("has {missing} of the charts only as SVG")), "{notes}"),

@@ -13,8 +13,13 @@ const INDENT: usize = 10;
 /// The scenario's name and verdict, with the duration, seed and replications beside or below them.
 pub(super) fn title(results: &Results, width: usize, pen: Pen) -> Vec<String> {
     let (mut verdict, mut text) = verdict(results);
-    let mismatch = story::contradicts_recording(results).then(|| story::UNRELIABLE.to_owned());
-    for doubt in checks::miss_count(results).into_iter().chain(mismatch) {
+    if story::is_incomplete(results) {
+        (verdict, text) = match verdict {
+            Verdict::Fail => (verdict, format!("{text}; {}", story::INCOMPLETE)),
+            _ => (Verdict::Inconclusive, "INCOMPLETE (the run was stopped early)".to_owned()),
+        };
+    }
+    for doubt in checks::miss_count(results).into_iter().chain(story::unreliable(results).map(str::to_owned)) {
         text = format!("{text}; {doubt}");
         verdict = if verdict == Verdict::Fail { verdict } else { Verdict::Inconclusive };
     }
