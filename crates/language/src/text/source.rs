@@ -166,7 +166,7 @@ impl Source {
     /// Whether overrides have taken something away from a line of the file; `span` is what that line is now, its end included.
     pub(crate) fn is_replaced(&self, span: Range<usize>) -> bool {
         let (None, last) = self.origin(span.end - 1) else { return true };
-        let begin = self.file[..last].rfind('\n').map_or(0, |end| end + 1);
+        let begin = self.file.as_bytes()[..last].iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
         let left = self.cut(span).into_iter().filter(|(_, origin)| matches!(origin, Origin::File(_)));
         left.map(|(len, _)| len).sum::<usize>() < last + 1 - begin
     }
