@@ -6,33 +6,13 @@ Valgrind.
 
 import argparse
 import shutil
-import subprocess
 import sys
 import tempfile
 from pathlib import Path
 
+from builds import BASELINE, build, build_baseline
 from systems import ROOT
 from tables import TABLES, Setup
-
-BASELINE = "eb311306"
-
-
-def build(checkout: Path, *options: str) -> Path:
-    command = ["cargo", "build", "--locked", "--release", "--bin", "gameday", "--target-dir", "target", *options]
-    subprocess.run(command, cwd=checkout, check=True)
-    return checkout / "target/release/gameday"
-
-
-def build_baseline() -> Path:
-    """Builds the baseline once, outside this checkout, whose Cargo configuration would otherwise apply to it."""
-    binary = ROOT / "target" / f"gameday-{BASELINE}"
-    if not binary.exists():
-        with tempfile.TemporaryDirectory() as checkout:
-            archive = subprocess.run(["git", "archive", BASELINE], cwd=ROOT, check=True, stdout=subprocess.PIPE)
-            subprocess.run(["tar", "-x"], cwd=checkout, input=archive.stdout, check=True)
-            binary.parent.mkdir(exist_ok=True)
-            shutil.copy(build(Path(checkout)), binary)
-    return binary
 
 
 def main() -> None:
@@ -49,8 +29,8 @@ def main() -> None:
         parser.error("--rounds must be at least 1")
     if "instructions" in names and not shutil.which("valgrind"):
         sys.exit("the table `instructions` needs Valgrind: install it, or name the other tables")
-    binary = (arguments.build or build(ROOT, "--features", "full")).resolve()
-    baseline = (arguments.baseline or build_baseline()).resolve()
+    binary = (arguments.build or build(ROOT, "gameday", "--features", "full")).resolve()
+    baseline = (arguments.baseline or build_baseline(".", "gameday")).resolve()
     for name in names:
         print(f"\n## {name}\n")
         with tempfile.TemporaryDirectory() as scratch:

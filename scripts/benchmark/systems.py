@@ -83,3 +83,34 @@ def fleet(has_network: bool) -> str:
 def world_cup() -> str:
     text = (ROOT / "scenarios/worldcup98.ron").read_text()
     return text.replace('"data/', f'"{ROOT}/scenarios/data/').replace('sample_every: "1min"', 'sample_every: "2s"')
+
+
+def each(count: int, entry: str) -> str:
+    """`count` copies of `entry`, in which `#` is the number of the copy."""
+    return "".join(entry.replace("#", str(number)) + ",\n" for number in range(count))
+
+
+def teams(count: int) -> str:
+    """Independent pairs of services, each with a workload, a fault and a check in a window of its own."""
+    services = '"front#": (endpoints: {"get": [Call(to: "back#")]}), "back#": (endpoints: {"get": [Work("1ms")]})'
+    workload = '"users#": (to: "front#", rate: "10/s")'
+    fault = '(what: Errors("80%"), target: (service: "back#"), when: At("15s"), lasts: "10s")'
+    check = '(metric: "back#.p99", below: "1s", during: Between("#ms", "10s"))'
+    return (
+        f'Scenario(name: "teams", duration: "40s", sample_every: "1s", services: {{{each(count, services)}}}, '
+        f"workloads: {{{each(count, workload)}}}, faults: [{each(count, fault)}], expect: [{each(count, check)}])"
+    )
+
+
+def queues(count: int) -> str:
+    """Independent producers, each with a queue, a stream and their consumer."""
+    services = (
+        '"producer#": (endpoints: {"get": [Use(of: "queue#"), Use(of: "stream#")]}), '
+        '"consumer#": (endpoints: {"process": [Work("5ms")]})'
+    )
+    components = '"queue#": Queue(to: "consumer#"), "stream#": Stream(to: "consumer#")'
+    workload = '"users#": (to: "producer#", rate: "10/s")'
+    return (
+        f'Scenario(name: "queues", duration: "1min", services: {{{each(count, services)}}}, '
+        f"components: {{{each(count, components)}}}, workloads: {{{each(count, workload)}}})"
+    )

@@ -10,6 +10,7 @@ import configurations
 import manifests
 import recordings
 import systems
+from builds import build, build_baseline
 from process import Command, instructions, run, side_by_side
 from systems import System
 
@@ -127,6 +128,8 @@ def growth(setup: Setup) -> None:
         ("run", "100 services", lambda n: [of(System(services=100 * n))]),
         ("run", "100 services, 10 failing", lambda n: [failing(n)]),
         ("run", "300 pods with alerts", lambda n: [of(System(pods=30 * n, duration="10min", has_alerts=True))]),
+        ("run", "100 faults and windows", lambda n: [setup.write(f"teams{n}.ron", systems.teams(100 * n))]),
+        ("check", "100 queues and streams", lambda n: [setup.write(f"queues{n}.ron", systems.queues(100 * n))]),
         ("run", "10 min", lambda n: [of(System(duration=f"{10 * n}min"))]),
         ("sweep", "100 services", lambda n: [failing(n), "--param", workers, "--reps", "2"]),
         ("advise", "100 services", lambda n: [failing(n), "--runs", "20"]),
@@ -153,10 +156,13 @@ def traces(setup: Setup) -> None:
 
 
 def kernel(_: Setup) -> None:
-    manifest = systems.ROOT / "tests/peers/Cargo.toml"
-    command: Command = ["cargo", "run", "--quiet", "--locked", "--release", "--manifest-path", manifest]
-    printed = subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
-    print("\n".join(line for line in printed.splitlines() if line.startswith("|")))
+    programs = {
+        "This build": build(systems.ROOT / "tests/peers", "peers"),
+        "Baseline": build_baseline("tests/peers", "peers"),
+    }
+    for name, program in programs.items():
+        printed = subprocess.run([program], check=True, stdout=subprocess.PIPE, text=True).stdout
+        print(f"{name}:\n", *(line for line in printed.splitlines() if line.startswith("|")), "", sep="\n")
 
 
 TABLES: dict[str, Callable[[Setup], None]] = {
