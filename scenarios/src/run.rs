@@ -25,7 +25,7 @@ use crate::alerting::{self, Alerting, Control};
 use crate::assemble::assemble;
 use crate::figures::{self, Replication};
 use crate::measure::Measure;
-use crate::monitor::Monitor;
+use crate::monitor::{Monitor, run_watched};
 use crate::study::Cell;
 
 /// Events and facts between two looks at whether to stop: a millisecond's work at most.
@@ -167,7 +167,7 @@ pub fn assess(
     let one = setup.controlled(setup.replicate(observer, &|_, _| {}));
     let layout = Layout::of(scenario);
     one.whole.then(|| Assessment {
-        incidents: figures::troubles(&layout, &one.replication),
+        incidents: figures::troubles(&layout, &one.replication).to_vec(),
         checks: figures::checks(&layout, &[one.replication]),
         events: one.events,
     })
@@ -205,7 +205,7 @@ fn observe_dyn(scenario: &Scenario, inputs: &Inputs, observer: &mut dyn Observer
 
 /// Runs until `end`, and lets `report` say now and then how far it is; false if `stop` or the world itself
 /// ended the run before.
-fn run_until<O: Observer<World>>(
+pub(crate) fn run_until<O: Observer<World>>(
     sim: &mut Sim<World, O>,
     end: Time,
     stop: &AtomicBool,
@@ -245,24 +245,6 @@ fn monitor_with(layout: &Layout<'_>, inputs: &Inputs, seed: Seed, control: Optio
         (alerting::prompts(layout.scenario), control.iter().flat_map(|one| &one.false_alarms));
     watch.disregard(false_alarms.filter(|alert| prompts.contains(&&*alert.labels["alertname"])).cloned().collect());
     Some(Box::new(Monitor::new(layout, watch, settings, seed, measured_from(layout.scenario))))
-}
-
-/// As [`run_until`]; the monitoring looks at the world when it wants to, and tells it of alerts.
-pub(crate) fn run_watched<O: Observer<World>>(
-    sim: &mut Watched<O>,
-    end: Time,
-    stop: &AtomicBool,
-    report: &dyn Fn(&Watched<O>),
-) -> bool {
-    while let Some(at) = sim.observer().1.as_ref().map(|monitor| monitor.next()).filter(|at| *at <= end) {
-        if !run_until(sim, at, stop, report) {
-            return false;
-        }
-        let (world, (_, monitor, _)) = sim.look();
-        let begun = monitor.as_mut().map(|monitor| monitor.look(at, world)).unwrap_or_default();
-        sim.prime(|world, cx| begun.into_iter().for_each(|alert| world.ring(cx, alert)));
-    }
-    run_until(sim, end, stop, report)
 }
 
 /// A replication that has ended, and whether it reached its end.
@@ -313,7 +295,7 @@ impl Setup<'_> {
         let scenario = &alerting::undisturbed(self.scenario)?;
         let end = end.max(measured_from(scenario) + scenario.step()).min(Time::ZERO + scenario.duration);
         let replication = simulate(Setup { scenario, ..self }, end, None, (), &|_, _| {}).replication;
-        let incidents = figures::troubles(&Layout::of(scenario), &replication);
+        let incidents = figures::troubles(&Layout::of(scenario), &replication).to_vec();
         Some(replication.alerts?.into_control(incidents))
     }
 }
@@ -361,6 +343,7 @@ fn simulate<O: Observer<World>>(
         unplaced,
         alerts,
         left: left.unwrap_or_default(),
+        incidents: Default::default(),
     };
     Finished { replication, whole, overload, digest, events, requests }
 }
@@ -377,7 +360,7 @@ pub(crate) fn overload<O>(scenario: &Scenario, sim: &Watched<O>) -> String {
     });
     format!(
         "the simulation exceeded its size limit after {} of {}: {} calls in flight, {} events pending{}",
-        sim.now().since(Time::ZERO),
+        SimDuration::from_millis(sim.now().as_nanos().div_ceil(1_000_000)),
         scenario.duration,
         world.calls_in_flight(),
         sim.pending(),
@@ -417,7 +400,7 @@ fn results(scenario: &Scenario, finished: Vec<(u32, Finished)>) -> Results {
         Harm::ALL.iter().filter(|harm| harm.is_permanent() && found.iter().any(|one| one.harm() == **harm)).count()
     };
     let described = affected.into_iter().min_by_key(|(_, found)| Reverse(permanent(found))).map(|(one, found)| {
-        let incidents = figures::explain(&layout, one.1, found);
+        let incidents = figures::explain(&layout, one.1, found.to_vec());
         (figures::triggers::attributions(&layout, one, &incidents), incidents)
     });
     let (attributions, troubles) = described.unwrap_or_default();

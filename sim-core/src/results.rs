@@ -104,8 +104,8 @@ impl Mark {
 /// The counts are described here for requests. For other harm, they count its [unit](crate::harm::Harm::unit).
 #[derive(Clone, Debug, PartialEq)]
 pub struct DegradedPeriod {
-    /// For failed or slow requests, the kind of the affected subject: "workload" or "region". For other harm, its
-    /// [identifier](crate::harm::Harm::id).
+    /// For failed or slow requests, the kind of the affected subject: "workload", "region", or "run" for several
+    /// workloads together. For other harm, its [identifier](crate::harm::Harm::id).
     pub kind: String,
     /// The name of the affected workload, region, component, service or release.
     pub subject: String,

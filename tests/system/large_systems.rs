@@ -3,7 +3,8 @@
 use std::path::Path;
 
 use scenarios::text::Source;
-use sim_core::results::Results;
+use sim_core::harm::Harm;
+use sim_core::results::{Results, Verdict};
 use sim_core::why::Evidence;
 
 use crate::support::simulate;
@@ -89,4 +90,106 @@ fn the_capacity_of_a_throttled_service_does_not_fall_as_requests_pile_up() {
             evidence.find_map(|one| if let Evidence::Load { capacity, .. } = one { Some(*capacity) } else { None });
         assert!(capacity.is_some_and(|capacity| (95.0..105.0).contains(&capacity)), "{workers}: {capacity:?}");
     }
+}
+
+/// Thirty workloads of 0.2 req/s call `api` through `web`, and `api` fails for 15 s. `more` is another workload.
+fn spread_outage(call: &str, more: &str) -> Results {
+    let workloads = each(30, &|at| format!(r#""users{at}": (to: "web", rate: "0.2/s")"#));
+    run(&format!(
+        r#"duration: "2min", workloads: {{ {workloads}, {more} }},
+        services: {{
+            "web": (endpoints: {{ "get": [{call}] }}),
+            "api": (endpoints: {{ "get": [Work("1ms")] }}),
+            "static": (endpoints: {{ "get": [Work("10us")] }}),
+        }},
+        faults: [(name: "down", what: Errors("100%"), target: (service: "api"), when: At("40s"), lasts: "15s")],
+        expect: [(metric: "incidents", below: 1)]"#
+    ))
+}
+
+#[test]
+fn an_outage_that_is_spread_over_many_workloads_is_an_incident() {
+    let busy = r#""busy": (to: "static", rate: "2000/s")"#;
+    for (more, subject) in [("", "all workloads"), (busy, "low-traffic workloads")] {
+        let results = spread_outage(r#"Call(to: "api")"#, more);
+        let [incident] = &results.troubles[..] else { panic!("{:?}", results.troubles) };
+        assert_eq!((&*incident.kind, &*incident.subject), ("run", subject));
+        assert!(incident.share() > 0.9 && (incident.from_s.unwrap() - 40.0).abs() <= 2.0, "{incident:?}");
+        assert_eq!(incident.trigger.as_deref(), Some("fault down"));
+        assert_eq!(incident.why.chain.last().unwrap().at, "api");
+        assert_eq!(results.checks[0].verdict, Verdict::Fail);
+    }
+}
+
+#[test]
+fn degraded_responses_that_are_spread_over_many_workloads_are_an_incident() {
+    let results = spread_outage(r#"Fallback(of: [(to: "api")], or_default: true)"#, "");
+    let [incident] = &results.troubles[..] else { panic!("{:?}", results.troubles) };
+    assert!(incident.harm() == Harm::DegradedResponses && incident.size() > 60, "{incident:?}");
+}
+
+#[test]
+fn a_window_gives_each_check_the_requests_of_its_own_subject() {
+    let services = each(20, &|at| format!(r#""s.{at}": (endpoints: {{ "get": [Work("{}ms")] }})"#, at + 1));
+    let workloads = each(20, &|at| format!(r#""users{at}": (to: "s.{at}", rate: "10/s")"#));
+    let checks = each(20, &|at| {
+        let window = format!(r#"below: "1s", during: Between("{at}s", "{}s")"#, at + 10);
+        format!(r#"(metric: "services.s.{at}.p50", {window}), (metric: "users{at}.latency.mean", {window})"#)
+    });
+    let results = run(&format!(
+        r#"duration: "30s", services: {{ {services} }}, workloads: {{ {workloads} }}, expect: [{checks}]"#
+    ));
+    assert_eq!(results.checks.len(), 40);
+    for (at, check) in results.checks.iter().enumerate() {
+        assert!((check.value.unwrap() / (at / 2 + 1) as f64 - 1.0).abs() < 0.02, "{check:?}");
+    }
+}
+
+/// A rule file, as a RON string, in which each service has a recording rule of one name and an alert on its result.
+fn rules_by_service(count: usize) -> String {
+    let group = |at| {
+        let rate = |more| format!(r#"sum by (job) (rate(http_requests_total{{job="s{at}"{more}}}[1m]))"#);
+        let (errors, all) = (rate(r#",code=~"5..""#), rate(""));
+        format!(
+            "- name: g{at}\n  rules:\n  - record: job:errors:ratio\n    expr: {errors} / {all}\n  \
+             - alert: Errors{at}\n    expr: job:errors:ratio{{job=\"s{at}\"}} > 0.05\n"
+        )
+    };
+    format!("{:?}", "groups:\n".to_owned() + &(0..count).map(group).collect::<String>())
+}
+
+#[test]
+fn hundreds_of_recording_rules_with_one_name_are_all_evaluated() {
+    const SERVICES: usize = 400;
+    let services = each(SERVICES, &|at| format!(r#""s{at}": (endpoints: {{ "get": [Work("1ms")] }})"#));
+    let results = run(&format!(
+        r#"duration: "2min", sample_every: "10s", services: {{ {services} }}, monitoring: (rules: [{}]),
+        workloads: {{ "users": (to: "s399", rate: "10/s") }},
+        faults: [(what: Errors("50%"), target: (service: "s399"), when: At("20s"))]"#,
+        rules_by_service(SERVICES)
+    ));
+    let rules = results.alert_rules();
+    assert!(rules.len() == SERVICES && rules.iter().all(|rule| !rule.partial), "{:?}", rules.last());
+    let fired: Vec<&str> = rules.iter().filter(|rule| rule.fired_s.is_some()).map(|rule| &*rule.alert).collect();
+    assert_eq!(fired, ["Errors399"]);
+}
+
+#[test]
+fn rules_give_the_same_alerts_on_a_second_thread_and_when_a_fault_waits_for_them() {
+    let with = |threads, fault: &str| {
+        let fields = format!(
+            r#"duration: "3min", monitoring: (scrape_delay: "0s", rules: [{:?}]),
+            services: {{ "s0": (replicas: 2500, endpoints: {{ "get": [Work("1ms")] }}) }},
+            workloads: {{ "users": (to: "s0", rate: "10/s") }},
+            faults: [(what: Pause, target: (service: "s0", count: 3), when: At("50s"), lasts: "1min"), {fault}]"#,
+            "groups:\n- name: g\n  interval: 10s\n  rules:\n  - {alert: Down, expr: up == 0, for: 20s}\n  \
+             - {alert: Never, expr: up > 1}\n"
+        );
+        let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).build().unwrap();
+        pool.install(|| run(&fields)).tables.into_iter().find(|table| table.name == "alerts").unwrap().rows
+    };
+    let alone = with(1, "");
+    assert_eq!(alone.len(), 3);
+    assert_eq!(with(2, ""), alone);
+    assert_eq!(with(2, r#"(what: Crash, target: (service: "s0"), when: On(fact: Alert("Never")))"#), alone);
 }

@@ -98,11 +98,13 @@ impl<'a> Layout<'a> {
     /// # Panics
     ///
     /// Like all that ask for a number by a name: if nothing is called so, which validation finds out.
+    #[inline]
     pub fn service(&self, name: &str) -> ServiceId {
         ServiceId(self.scenario.services.get_index_of(name).expect("validated services exist") as u16)
     }
 
     /// The number of a workload.
+    #[inline]
     pub fn workload(&self, name: &str) -> WorkloadId {
         WorkloadId(self.scenario.workloads.get_index_of(name).expect("validated workloads exist") as u16)
     }
@@ -118,6 +120,7 @@ impl<'a> Layout<'a> {
     }
 
     /// The number of a component.
+    #[inline]
     pub fn component(&self, name: &str) -> ComponentId {
         ComponentId(self.scenario.components.get_index_of(name).expect("validated components exist") as u16)
     }

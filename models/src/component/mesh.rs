@@ -8,7 +8,7 @@
 //!
 //! Not modelled: the cost and the loss of gossip messages.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -59,15 +59,19 @@ impl Settings for Mesh {
     }
 
     fn build(&self, BuildContext { users, seed, .. }: BuildContext) -> Box<dyn ComponentModel> {
-        Box::new(Fleet { settings: self.clone(), users, servers: BTreeMap::new(), rng: seed.stream("gossip") })
+        let (users, (servers, well, failing)) = (users.into_iter().collect(), Default::default());
+        Box::new(Fleet { settings: self.clone(), users, servers, well, failing, rng: seed.stream("gossip") })
     }
 }
 
 #[derive(Clone)]
 struct Fleet {
     settings: Mesh,
-    users: Vec<ServiceId>,
+    users: BTreeSet<ServiceId>,
     servers: BTreeMap<ReplicaId, Server>,
+    /// The replicas that are `Well`, and the number of those that are `OutOfThreads`.
+    well: BTreeSet<ReplicaId>,
+    failing: u64,
     rng: Rng,
 }
 
@@ -88,22 +92,32 @@ impl Fleet {
         self.peers() > u64::from(self.settings.threads)
     }
 
+    /// Sets the state of a replica, or removes it. Returns its previous state.
+    fn set(&mut self, replica: ReplicaId, state: Option<Server>) -> Option<Server> {
+        let previous = self.servers.remove(&replica);
+        self.servers.extend(state.map(|state| (replica, state)));
+        self.well.remove(&replica);
+        self.well.extend(matches!(state, Some(Server::Well)).then_some(replica));
+        let fails = |state| u64::from(matches!(state, Some(Server::OutOfThreads)));
+        self.failing = self.failing + fails(state) - fails(previous);
+        previous
+    }
+
     fn join(&mut self, env: &mut Env<'_, '_>, new: ReplicaId) {
-        self.servers.insert(new, Server::Well);
+        self.set(new, Some(Server::Well));
         if !self.is_too_large() {
             return;
         }
-        self.servers.insert(new, Server::OutOfThreads);
-        for (replica, server) in self.servers.iter_mut().filter(|(_, server)| matches!(server, Server::Well)) {
+        self.set(new, Some(Server::OutOfThreads));
+        for replica in std::mem::take(&mut self.well) {
             let delay = self.settings.gossip.scale(self.rng.unit());
-            *server = Server::Unaware(env.after(delay, replica.number().into()));
+            self.set(replica, Some(Server::Unaware(env.after(delay, replica.number().into()))));
         }
     }
 
     fn tell(&self, env: &mut Env<'_, '_>) {
-        let failing = self.servers.values().filter(|server| matches!(server, Server::OutOfThreads));
         env.emit(PEERS, self.peers());
-        env.emit(OUT_OF_THREADS, failing.count() as u64);
+        env.emit(OUT_OF_THREADS, self.failing);
     }
 }
 
@@ -121,7 +135,7 @@ impl ComponentModel for Fleet {
         {
             return;
         }
-        if let Some(Server::Unaware(news)) = self.servers.remove(&replica) {
+        if let Some(Server::Unaware(news)) = self.set(replica, None) {
             env.cancel(news);
         }
         if program == ProcessEvent::Listens {
@@ -132,7 +146,7 @@ impl ComponentModel for Fleet {
 
     fn wake(&mut self, env: &mut Env<'_, '_>, number: u64) {
         let server = if self.is_too_large() { Server::OutOfThreads } else { Server::Well };
-        self.servers.insert(ReplicaId(number as u32), server);
+        self.set(ReplicaId(number as u32), Some(server));
         self.tell(env);
     }
 }

@@ -128,6 +128,7 @@ fn impact_on_requests(results: &Results, incident: &DegradedPeriod) -> String {
     let subject = &incident.subject;
     let scope = match incident.kind.as_str() {
         "region" => format!(" in region {subject}"),
+        "run" => format!(" across {subject}"),
         _ if results.of_kind("workload").any(|figure| figure.metric.subject != *subject) => {
             format!(" in workload {subject}")
         }

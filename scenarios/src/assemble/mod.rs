@@ -72,8 +72,9 @@ impl Assembly<'_> {
         }
         self.add_releases(&mut world, &probes);
         self.add_components(&mut world, components, &distances);
-        for ((name, workload), entries) in scenario.workloads.iter().zip(entries) {
-            world.add_workload(self.workload(name, workload, &entries));
+        let objectives = Objective::of_workloads(scenario);
+        for (((name, workload), entries), objective) in scenario.workloads.iter().zip(entries).zip(objectives) {
+            world.add_workload(self.workload(name, workload, &entries).with_limit(objective.threshold));
         }
         self.add_connections(&mut world);
         self.add_faults(&mut world, &distances);
@@ -174,7 +175,7 @@ impl Assembly<'_> {
         let origins = Shares::new(&origins).expect(weighted);
         let targets = Shares::new(entries).expect(weighted);
         let built = workload::Workload::new(source, requests, origins, targets);
-        let built = built.with_limit(Objective::of_workload(self.scenario, name).threshold);
+
         let (prompt, output) = (workload.prompt.unwrap_or(Tokens::PROMPT), workload.output.unwrap_or(Tokens::OUTPUT));
         let built = built.with_priority(workload.priority).with_works(works).with_lengths(Lengths::new(prompt, output));
         let built = match &workload.visit {

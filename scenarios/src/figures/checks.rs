@@ -30,8 +30,9 @@ use sim_core::{SimDuration, Time};
 
 use super::intervals::{self, Support, latency};
 use super::{Catalogue, Replication, alerts, derived, load, stream, troubles};
-use crate::measure::windows::{Covered, Windows};
-use crate::measure::{Measure, Meter, Readings, ServiceMeter, Tally};
+use crate::measure::subject::Subject;
+use crate::measure::windows::Covered;
+use crate::measure::{Measure, Readings, ServiceMeter, Tally};
 
 /// What became of everything that `scenario` expects.
 pub(crate) fn checks(layout: &Layout<'_>, replications: &[Replication]) -> Vec<Check> {
@@ -40,7 +41,10 @@ pub(crate) fn checks(layout: &Layout<'_>, replications: &[Replication]) -> Vec<C
     let mut checks = broken_promises(layout, replications);
     for expect in &layout.scenario.expect {
         let known = parts.iter().position(|(during, ..)| *during == expect.during).unwrap_or_else(|| {
-            let list = |replication| nameable(layout, replication, expect.during);
+            let list = |one: &Replication| match one.measure.windows.subjects(expect.during) {
+                Some(subjects) => nameable(layout, one, expect.during, subjects),
+                None => nameable(layout, one, expect.during, &Subject::all(layout.scenario)),
+            };
             parts.push((expect.during, replications.iter().map(list).collect(), OnceCell::new()));
             parts.len() - 1
         });
@@ -204,7 +208,7 @@ fn is_disrupted(layout: &Layout<'_>, replication: &Replication, during: During) 
         return windows.saw_fault() || !troubles(layout, replication).is_empty();
     }
     // No fault has been injected yet, so only an incident that starts within the window counts.
-    let end = windows.find(during).and_then(|(_, covered)| covered.ends.last()).map_or(0.0, |end| end.as_secs_f64());
+    let end = windows.covered(during).and_then(|covered| covered.ends.last()).map_or(0.0, |end| end.as_secs_f64());
     troubles(layout, replication).iter().any(|incident| incident.from_s.unwrap_or(0.0) < end)
 }
 
@@ -240,41 +244,36 @@ fn observed(list: &[MetricValue], at: usize) -> f64 {
 
 /// Whether that part of the run never came.
 fn is_empty(replication: &Replication, during: During) -> bool {
-    replication.measure.windows.find(during).is_some_and(|(_, covered)| covered.ends.is_empty())
+    replication.measure.windows.covered(during).is_some_and(|covered| covered.ends.is_empty())
 }
 
 /// The share of a workload's requests that ended well and in time, in percent; of the whole and of stretches.
 fn good(scenario: &Scenario, replication: &Replication, workload: &str, expect: &Expect) -> (f64, Vec<f64>) {
     let Some(index) = scenario.workloads.get_index_of(workload) else { return (f64::NAN, Vec::new()) };
-    let tallies = tallies(&replication.measure.workloads[index], &replication.measure.windows, expect.during);
+    let tallies = tallies(&replication.measure, Subject::Workload(index), expect.during);
     let share = |tally: &Tally| tally.served(expect.within).map(|share| 100.0 * share);
     (share(&Tally::total(tallies)).unwrap_or(f64::NAN), tallies.iter().filter_map(share).collect())
 }
 
-pub(super) fn tallies<'a>(meter: &'a Meter, windows: &Windows, during: During) -> &'a [Tally] {
-    match windows.find(during) {
-        None => &meter.sections,
-        Some((at, _)) => meter.windows.get(at).map_or(&[], |stretches| &stretches.tallies),
+/// The batches of a subject's requests in a part of the run. A window has them only if one of its checks names it.
+pub(super) fn tallies(measure: &Measure, subject: Subject, during: During) -> &[Tally] {
+    match during {
+        During::Whole => &subject.meter(measure).sections,
+        _ => measure.windows.requests(during, subject).map_or(&[], |requests| &requests.tallies),
     }
 }
 
-/// The figures of a part of the run: of streams of requests, and of what services were loaded with.
-fn figures_of_part(layout: &Layout<'_>, replication: &Replication, during: During) -> Vec<MetricValue> {
-    let (scenario, measure) = (layout.scenario, &replication.measure);
-    let Some((_, covered)) = measure.windows.find(during) else { return super::figures(layout, replication) };
-    let predicts = scenario.predicts();
-    let of =
-        |kind, name: &str, meter| stream(kind, name, tallies(meter, &measure.windows, during), covered.span, predicts);
-    let mut list = of("run", "", &measure.run);
-    for (name, meter) in scenario.workloads.keys().zip(&measure.workloads) {
-        list.extend(of("workload", name, meter));
-    }
-    for (name, meter) in scenario.regions.keys().zip(&measure.regions) {
-        list.extend(of("region", name, meter));
-    }
-    for ((name, service), meter) in scenario.services.iter().zip(&measure.services) {
-        list.extend(of("service", name, &meter.calls));
-        list.extend(gauges(name, service, meter, covered));
+/// The metrics of the whole run or, in a window, those of the requests and the load of `subjects`.
+fn figures_of_part(layout: &Layout<'_>, one: &Replication, during: During, subjects: &[Subject]) -> Vec<MetricValue> {
+    let (scenario, measure) = (layout.scenario, &one.measure);
+    let Some(covered) = measure.windows.covered(during) else { return super::figures(layout, one) };
+    let (mut list, predicts) = (Vec::new(), scenario.predicts());
+    for &subject in subjects {
+        let (kind, name) = subject.label(scenario);
+        list.extend(stream(kind, name, tallies(measure, subject, during), covered.span, predicts));
+        if let Subject::Service(index) = subject {
+            list.extend(gauges(name, &scenario.services[index], &measure.services[index], covered));
+        }
     }
     list
 }
@@ -289,12 +288,13 @@ fn gauges(name: &str, service: &Service, meter: &ServiceMeter, covered: &Covered
 ///
 /// They are those of a run of no time: the same in the same order, whatever happens.
 pub(crate) fn known(layout: &Layout<'_>, during: During) -> Vec<Metric> {
-    figures_of_part(layout, &empty_replication(layout), during).into_iter().map(|figure| figure.metric).collect()
+    let figures = figures_of_part(layout, &empty_replication(layout), during, &Subject::all(layout.scenario));
+    figures.into_iter().map(|figure| figure.metric).collect()
 }
 
 /// Every metric that a check or a study can name: the [`known`] ones, those of alerts, derived metrics and aliases.
 pub(crate) fn catalogue(layout: &Layout<'_>, inputs: &Inputs, during: During) -> Catalogue {
-    let mut metrics = nameable(layout, &empty_replication(layout), during);
+    let mut metrics = nameable(layout, &empty_replication(layout), during, &Subject::all(layout.scenario));
     if during == During::Whole {
         metrics.extend(alerts::unmeasured(inputs.watch.iter().flat_map(|watch| watch.names()).collect()));
     }
@@ -306,9 +306,9 @@ fn catalogue_of(scenario: &Scenario, values: &[MetricValue]) -> Catalogue {
 }
 
 /// The reported metrics of a window, followed by the derived ones.
-fn nameable(layout: &Layout<'_>, replication: &Replication, during: During) -> Vec<MetricValue> {
-    let mut list = figures_of_part(layout, replication, during);
-    list.extend(derived::figures(layout, replication, during));
+fn nameable(layout: &Layout<'_>, replication: &Replication, during: During, subjects: &[Subject]) -> Vec<MetricValue> {
+    let mut list = figures_of_part(layout, replication, during, subjects);
+    list.extend(derived::figures(layout, replication, during, subjects));
     list
 }
 
@@ -323,6 +323,7 @@ fn empty_replication(layout: &Layout<'_>) -> Replication {
         unplaced: Vec::new(),
         alerts: None,
         left: Default::default(),
+        incidents: Default::default(),
     }
 }
 

@@ -13,66 +13,91 @@ use sim_core::metric;
 use super::checks::tallies;
 use super::{Replication, chunk_means, harm, mean, troubles};
 use crate::derived::{ERROR_RATE, REPLICAS, THROUGHPUT};
+use crate::measure::subject::Subject;
 use crate::measure::windows::Covered;
-use crate::measure::{Meter, Tally};
+use crate::measure::{Measure, ServiceMeter, Tally};
 
-/// The derived metrics of the window `during`, always the same ones in the same order.
-pub(super) fn figures(layout: &Layout<'_>, replication: &Replication, during: During) -> Vec<MetricValue> {
-    let (scenario, measure) = (layout.scenario, &replication.measure);
-    let window = measure.windows.find(during).map(|(_, covered)| covered);
-    let seconds = window.map_or(measure.measured(replication.end), |window| window.span).as_secs_f64();
-    let is_inside = |end: &Time| window.is_none_or(|window| window.ends.binary_search(end).is_ok());
-    let requests = |kind: &str, subject: &str, meter: &Meter| {
-        let batches = tallies(meter, &measure.windows, during);
-        let total = Tally::total(batches);
-        // A request of a window may get its response long after the window has ended.
-        let in_window = measure.windows.find(during).and_then(|(at, _)| meter.windows.get(at));
-        let ok = in_window.map_or(total.ok(), |window| window.responses);
-        let percent = |tally: &Tally| tally.served(None).map(|share| 100.0 - 100.0 * share);
-        let error_rate = MetricValue {
-            sections: batches.iter().filter_map(percent).collect(),
-            ..MetricValue::new(kind, subject, ERROR_RATE, "%", percent(&total).unwrap_or(f64::NAN))
-        };
-        let steps = meter.steps.iter().filter(|step| is_inside(&step.end));
-        let rates: Vec<_> = steps.map(|step| (step.end, step.ok as f64 / step.length.as_secs_f64())).collect();
-        let throughput = MetricValue {
-            sections: chunk_means(&rates),
-            ..MetricValue::new(kind, subject, THROUGHPUT, "1/s", ok as f64 / seconds)
-        };
-        [error_rate.lower(), throughput.higher()]
-    };
-    let replicas = |kind: &str, subject: &str, count: f64, steps: &[(Time, f64)]| {
-        let value = MetricValue::new(kind, subject, REPLICAS, "replicas", count).lower();
-        MetricValue { sections: chunk_means(steps), ..value }
-    };
+/// The derived metrics of `subjects` in the window `during`, always the same ones in the same order.
+pub(super) fn figures(
+    layout: &Layout<'_>,
+    one: &Replication,
+    during: During,
+    subjects: &[Subject],
+) -> Vec<MetricValue> {
+    let (scenario, measure) = (layout.scenario, &one.measure);
+    let window = measure.windows.covered(during);
+    let seconds = window.map_or(measure.measured(one.end), |window| window.span).as_secs_f64();
+    let part = Part { measure, during, window, seconds };
     let hours = |kind: &str, subject: &str, count: f64| {
         MetricValue::new(kind, subject, metric::REPLICA_HOURS, "h", count * (seconds / 3_600.0)).lower()
     };
-    let mut list = Vec::from(requests("run", "", &measure.run));
-    for (name, meter) in scenario.workloads.keys().zip(&measure.workloads) {
-        list.extend(requests("workload", name, meter));
-    }
-    for (name, meter) in scenario.regions.keys().zip(&measure.regions) {
-        list.extend(requests("region", name, meter));
-    }
-    let (mut total, mut total_steps, has_cluster) = (0.0, Vec::new(), scenario.has_cluster());
-    for (name, meter) in scenario.services.keys().zip(&measure.services) {
-        let running = &meter.gauges[Gauge::Running as usize];
-        let steps: Vec<(Time, f64)> = running.steps.iter().copied().filter(|(end, _)| is_inside(end)).collect();
-        let count = if window.is_some() { mean(steps.iter().map(|(_, count)| *count)) } else { running.mean() };
-        list.extend(requests("service", name, &meter.calls));
-        list.push(replicas("service", name, count, &steps));
-        if window.is_none() && !has_cluster {
-            list.push(hours("service", name, count));
+    let (mut list, has_hours) = (Vec::new(), window.is_none() && !scenario.has_cluster());
+    for &subject in subjects {
+        let (kind, name) = subject.label(scenario);
+        list.extend(part.requests(subject, (kind, name)));
+        if let Subject::Service(index) = subject {
+            let (count, steps) = part.replicas(&measure.services[index]);
+            list.push(replicas((kind, name), count, &steps));
+            list.extend(has_hours.then(|| hours(kind, name, count)));
         }
+    }
+    let (mut total, mut total_steps) = (0.0, Vec::new());
+    for (count, steps) in measure.services.iter().map(|meter| part.replicas(meter)) {
         total += count;
         total_steps.resize(steps.len(), (Time::ZERO, 0.0));
         total_steps.iter_mut().zip(steps).for_each(|(sum, (end, count))| *sum = (end, sum.1 + count));
     }
-    list.push(replicas("run", "", total, &total_steps));
+    list.push(replicas(("run", ""), total, &total_steps));
     list.extend(window.is_none().then(|| hours("run", "", total)));
-    list.extend(window.map(|window| incidents(layout, replication, window)).unwrap_or_default());
+    list.extend(window.map(|window| incidents(layout, one, window)).unwrap_or_default());
     list
+}
+
+/// A window, or the whole run.
+struct Part<'a> {
+    measure: &'a Measure,
+    during: During,
+    window: Option<&'a Covered>,
+    seconds: f64,
+}
+
+impl Part<'_> {
+    fn has_step(&self, end: Time) -> bool {
+        self.window.is_none_or(|window| window.ends.binary_search(&end).is_ok())
+    }
+
+    /// The error rate and the throughput.
+    fn requests(&self, subject: Subject, (kind, name): (&str, &str)) -> [MetricValue; 2] {
+        let batches = tallies(self.measure, subject, self.during);
+        let total = Tally::total(batches);
+        // A request of a window may get its response long after the window has ended.
+        let ok = self.measure.windows.requests(self.during, subject).map_or(total.ok(), |window| window.responses);
+        let percent = |tally: &Tally| tally.served(None).map(|share| 100.0 - 100.0 * share);
+        let error_rate = MetricValue {
+            sections: batches.iter().filter_map(percent).collect(),
+            ..MetricValue::new(kind, name, ERROR_RATE, "%", percent(&total).unwrap_or(f64::NAN))
+        };
+        let steps = subject.meter(self.measure).steps.iter().filter(|step| self.has_step(step.end));
+        let rates: Vec<_> = steps.map(|step| (step.end, step.ok as f64 / step.length.as_secs_f64())).collect();
+        let throughput = MetricValue {
+            sections: chunk_means(&rates),
+            ..MetricValue::new(kind, name, THROUGHPUT, "1/s", ok as f64 / self.seconds)
+        };
+        [error_rate.lower(), throughput.higher()]
+    }
+
+    /// The mean number of running replicas of a service, and that of each step.
+    fn replicas(&self, service: &ServiceMeter) -> (f64, Vec<(Time, f64)>) {
+        let running = &service.gauges[Gauge::Running as usize];
+        let Some(window) = self.window else { return (running.mean(), running.steps.clone()) };
+        let step = |end: &Time| running.steps.binary_search_by_key(end, |(end, _)| *end).ok();
+        let steps: Vec<(Time, f64)> = window.ends.iter().filter_map(step).map(|at| running.steps[at]).collect();
+        (mean(steps.iter().map(|(_, count)| *count)), steps)
+    }
+}
+
+fn replicas((kind, name): (&str, &str), count: f64, steps: &[(Time, f64)]) -> MetricValue {
+    MetricValue { sections: chunk_means(steps), ..MetricValue::new(kind, name, REPLICAS, "replicas", count).lower() }
 }
 
 /// The metrics of the incidents that are in progress during any step of a window. Each counts with its whole size.
@@ -80,10 +105,9 @@ fn incidents(layout: &Layout<'_>, replication: &Replication, window: &Covered) -
     let step = layout.scenario.step().as_secs_f64();
     // Rounding must not let an incident that only touches the window overlap it.
     let margin = 1e-6 * step;
-    let mut incidents = troubles(layout, replication);
-    incidents.retain(|incident| {
+    let overlapping = troubles(layout, replication).iter().filter(|incident| {
         let (from, to) = (incident.from_s.unwrap_or(0.0), incident.to_s.unwrap_or(f64::INFINITY));
         window.ends.iter().map(|end| end.as_secs_f64()).any(|end| from < end - margin && to > end - step + margin)
     });
-    harm::figures(&incidents)
+    harm::figures(&overlapping.cloned().collect::<Vec<_>>())
 }

@@ -97,6 +97,8 @@ pub(crate) struct Replication {
     pub(crate) alerts: Option<Alerting>,
     /// What traces and logs have kept of its requests.
     pub(crate) left: Left,
+    /// The result of [`troubles()`], once it is known. The other fields must not change after that.
+    pub(crate) incidents: std::sync::OnceLock<Vec<sim_core::results::DegradedPeriod>>,
 }
 
 /// The metrics of a run, each estimated from the replications in which it is defined.
@@ -177,13 +179,13 @@ pub(crate) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
     list.extend(pipeline::figures(layout, replication));
     list.extend(cluster::whole(scenario, replication));
     let incidents = troubles(layout, replication);
-    list.extend(chaos::figures(layout, replication, &incidents));
+    list.extend(chaos::figures(layout, replication, incidents));
     if let Some(monitoring) = &scenario.monitoring {
-        list.extend(alerts::figures(monitoring, replication, &incidents));
+        list.extend(alerts::figures(monitoring, replication, incidents));
     }
     list.extend(telemetry::figures(layout, replication));
-    list.extend(harm::figures(&incidents));
-    list.extend(harm::by_subject(scenario, &incidents));
+    list.extend(harm::figures(incidents));
+    list.extend(harm::by_subject(scenario, incidents));
     list
 }
 
@@ -283,7 +285,7 @@ pub(crate) fn tables(layout: &Layout<'_>, replication: &Replication) -> Vec<Tabl
     tables.extend(graph::table(layout, replication));
     tables.extend(graph::component_uses(layout.scenario));
     if let Some(alerts) = &replication.alerts {
-        tables.extend(alerts::tables(alerts, &troubles(layout, replication)));
+        tables.extend(alerts::tables(alerts, troubles(layout, replication)));
     }
     tables.push(health::table(layout, replication));
     tables.push(why::table(layout, &replication.measure));

@@ -16,6 +16,7 @@ use sim_core::figure::{Attention, Metric};
 use sim_core::metric;
 
 use crate::derived::{AVAILABILITY, is_derived};
+use crate::measure::subject::possible_names;
 
 /// The most metrics that a message lists.
 const LISTED_MAX: usize = 32;
@@ -69,9 +70,7 @@ impl Catalogue {
 
     /// The names of every subject that `text` could mean, in order, each with the index of its metric.
     fn candidates(&self, text: &str) -> impl Iterator<Item = (&Metric, usize)> {
-        // A subject may contain dots, and may follow its kind.
-        let texts = [Some(text), text.split_once('.').map(|(_, rest)| rest)].into_iter().flatten();
-        let subjects = texts.flat_map(|text| text.match_indices('.').map(|(dot, _)| &text[..dot])).chain([""]);
+        let subjects = possible_names(text).chain([""]);
         let positions: BTreeSet<usize> =
             subjects.filter_map(|one| self.by_subject.get(one)).flatten().copied().collect();
         positions.into_iter().map(|position| match position.checked_sub(self.metrics.len()) {

@@ -33,7 +33,7 @@ pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
 
 /// Each incident whose inferred trigger is a release, after the name of that release.
 fn blamed(layout: &Layout<'_>, replication: &Replication) -> Vec<(String, DegradedPeriod)> {
-    let incidents = explain(layout, replication, troubles(layout, replication));
+    let incidents = explain(layout, replication, troubles(layout, replication).to_vec());
     let suspects = triggers::suspects(layout, replication, &incidents).into_iter().zip(incidents);
     suspects.filter_map(|(event, incident)| Some((event?.release?, incident))).collect()
 }

@@ -25,9 +25,10 @@ use self::context::Context;
 use self::scope::Scope;
 pub(crate) use self::scope::reached;
 use super::Replication;
-use super::troubles::requests::PAUSE;
-use crate::measure::Meter;
+use super::troubles::requests::pools::Pool;
+use super::troubles::requests::{PAUSE, Served, served};
 use crate::measure::chaos::InjectionRecord;
+use crate::measure::subject::Subject;
 
 /// A fault that was injected this often without an incident is not the trigger of one.
 const HARMLESS: usize = 5;
@@ -84,13 +85,12 @@ fn harmless(injections: &[InjectionRecord], incidents: &[DegradedPeriod]) -> Vec
     without.into_iter().filter(|(_, times)| *times >= HARMLESS).map(|(fault, _)| fault).collect()
 }
 
-/// The meter of the workload or region whose requests an incident affected.
-fn meter<'a>(layout: &Layout<'_>, replication: &'a Replication, incident: &DegradedPeriod) -> Option<&'a Meter> {
-    let (scenario, measure) = (layout.scenario, &replication.measure);
-    match incident.kind.as_str() {
-        "workload" => measure.workloads.get(scenario.workloads.get_index_of(&incident.subject)?),
-        "region" => measure.regions.get(scenario.regions.get_index_of(&incident.subject)?),
-        _ => None,
+/// The requests of each step of the workloads or the region that an incident affected.
+fn requests(layout: &Layout<'_>, replication: &Replication, incident: &DegradedPeriod) -> Option<Vec<Served>> {
+    let measure = &replication.measure;
+    match Pool::of(incident, measure) {
+        Some(pool) => Some(served(&pool.meter(measure))),
+        None => Subject::find(layout.scenario, &incident.kind, &incident.subject).map(|one| served(one.meter(measure))),
     }
 }
 

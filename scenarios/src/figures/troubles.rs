@@ -22,7 +22,11 @@ const MAJOR: f64 = 0.05;
 const MAJOR_MAX: usize = 2;
 
 /// The incidents of a replication, worst first, before they are [explained](super::explain).
-pub(crate) fn troubles(layout: &Layout<'_>, replication: &Replication) -> Vec<DegradedPeriod> {
+pub(crate) fn troubles<'a>(layout: &Layout<'_>, replication: &'a Replication) -> &'a [DegradedPeriod] {
+    replication.incidents.get_or_init(|| detect(layout, replication))
+}
+
+fn detect(layout: &Layout<'_>, replication: &Replication) -> Vec<DegradedPeriod> {
     let mut incidents = requests::incidents(layout, replication);
     let major = incidents.iter().take(MAJOR_MAX).rposition(|one| one.share() >= MAJOR).map_or(0, |last| last + 1);
     let minor = incidents.split_off(major);

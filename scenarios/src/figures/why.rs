@@ -59,6 +59,7 @@ use self::graph::SitePlace;
 pub(super) use self::graph::lease_store;
 pub(super) use self::summary::{series, table};
 use super::{Replication, triggers};
+use crate::figures::troubles::requests::pools::Pool;
 use crate::measure::Measure;
 use crate::measure::setbacks::{Bad, SetbackStep};
 use crate::topology::Topology;
@@ -191,9 +192,13 @@ impl<'a> Inquiry<'a> {
         let until_s = self.leave_out_throttling();
         let scenario = self.layout.scenario;
         let workload = (trouble.kind == "workload").then(|| self.layout.workload(&trouble.subject));
-        let region = scenario.regions.get_index_of(&trouble.subject).filter(|_| workload.is_none());
+        let region = scenario.regions.get_index_of(&trouble.subject).filter(|_| trouble.kind == "region");
+        let pooled = Pool::of(trouble, self.measure).map(|pool| pool.workloads).unwrap_or_default();
         let bad = self.steps().iter().flat_map(|step| &step.bad);
-        let theirs = bad.filter(|((_, (of, from)), _)| Some(*of) == workload || Some(usize::from(from.0)) == region);
+        let theirs = bad.filter(|((_, (of, from)), _)| {
+            let is_pooled = pooled.binary_search(&usize::from(of.0)).is_ok();
+            is_pooled || Some(*of) == workload || Some(usize::from(from.0)) == region
+        });
         // Slow responses count only if they are part of the incident.
         let count = |bad: &Bad| if trouble.late == 0 { bad.failed as f64 } else { bad.all() };
         let met = links(theirs.map(|((setback, _), bad)| (Some(*setback), count(bad))));

@@ -13,6 +13,7 @@
 //! after an injection. Nothing is counted in a scenario without faults and checks.
 
 use language::schema::{LIMIT_DEFAULT, Scenario};
+use language::validate::RECORDED_INJECTIONS_MAX;
 use models::chaos::{CheckId, FaultId, InjectionId};
 use models::cluster::Command;
 use models::incident::Affected;
@@ -24,9 +25,6 @@ use super::cluster::Log;
 /// How long after its end an injection is still what a broken check is put down to, and how much time
 /// before and after it is compared with it.
 pub(crate) const AROUND: SimDuration = SimDuration::from_secs(60);
-
-/// Injections of which a record is kept; what comes after is only counted.
-const STRIKES_MAX: usize = 10_000;
 
 /// Victims that are remembered by name, of each injection.
 const NAMED_MAX: usize = 100;
@@ -167,7 +165,7 @@ impl ChaosMeter {
 
     /// Whether there were more injections or actions than are recorded.
     pub(crate) fn is_truncated(&self) -> bool {
-        self.injections.len().max(self.deeds.len()) >= STRIKES_MAX
+        self.injections.len().max(self.deeds.len()) >= RECORDED_INJECTIONS_MAX
     }
 
     /// Records a fact about faults, actions or their detection.
@@ -182,7 +180,7 @@ impl ChaosMeter {
             }
             Fact::Injected { fault, injection, victims, at_once } => {
                 self.struck += 1;
-                if self.injections.len() < STRIKES_MAX {
+                if self.injections.len() < RECORDED_INJECTIONS_MAX {
                     let ended = at_once.then_some(now);
                     let (hit, detected, recovered) = (Vec::new(), None, None);
                     let record =
@@ -217,7 +215,7 @@ impl ChaosMeter {
     }
 
     fn act(&mut self, deed: DeedRecord) {
-        if self.deeds.len() < STRIKES_MAX {
+        if self.deeds.len() < RECORDED_INJECTIONS_MAX {
             self.deeds.push(deed);
         }
     }

@@ -7,7 +7,7 @@ use models::world::World;
 use sim_core::{SimDuration, Time};
 
 use super::slow::{self, Ending, Placed, Slow, SlowLog};
-use super::windows::Request;
+use super::windows::{Request, Stream};
 use super::{Measure, Meter};
 
 impl Measure {
@@ -79,7 +79,7 @@ impl Measure {
             for meter in [&mut self.run, &mut self.workloads[workload], &mut self.regions[usize::from(origin.0)]] {
                 meter.sections.get_mut(section).into_iter().for_each(|tally| tally.wait(waited, limit));
             }
-            self.windows.end(self.cell_index(id, origin), Request { began, until: now, outcome: None, limit });
+            self.windows.end(Stream::clients(id, origin), Request { began, until: now, outcome: None, limit });
             if waited > limit {
                 self.chaos.never_answered(began + limit);
             }
@@ -100,26 +100,10 @@ impl Measure {
             let meter = &mut self.services[service];
             let limit = meter.slow.objective.threshold;
             meter.calls.sections.get_mut(section).into_iter().for_each(|tally| tally.wait(waited, limit));
-            self.windows.end(self.cells.len() + service, Request { began, until: now, outcome: None, limit });
+            self.windows.end(Stream::Service(service), Request { began, until: now, outcome: None, limit });
             if waited > limit {
                 self.slow_call(service, now, waited, open_ending(waited, slowest[service]));
             }
-        }
-    }
-
-    /// Gives each meter its share of the windows.
-    pub(super) fn finish_windows(&mut self) {
-        self.windows.finish(&self.run.steps);
-        let (cells, regions) = (self.cells.len(), self.regions.len());
-        self.run.windows = self.windows.sum(0..cells, 1);
-        for (index, meter) in self.workloads.iter_mut().enumerate() {
-            meter.windows = self.windows.sum(index * regions..(index + 1) * regions, 1);
-        }
-        for (index, meter) in self.regions.iter_mut().enumerate() {
-            meter.windows = self.windows.sum(index..cells, regions);
-        }
-        for (index, service) in self.services.iter_mut().enumerate() {
-            service.calls.windows = self.windows.sum(cells + index..cells + index + 1, 1);
         }
     }
 

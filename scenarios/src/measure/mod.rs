@@ -21,6 +21,7 @@ pub(crate) mod reading;
 pub(crate) mod release;
 pub(crate) mod setbacks;
 pub(crate) mod slow;
+pub(crate) mod subject;
 pub(crate) mod windows;
 
 use std::borrow::Cow;
@@ -49,7 +50,7 @@ use self::reading::{PolicyMeter, ReadingMeter};
 use self::release::ReleasesMeter;
 use self::setbacks::{Attempts, SetbackStep};
 use self::slow::{Ending, Outcomes, SlowLog};
-use self::windows::{Request, Stretches, Windows};
+use self::windows::{Request, Stream, Windows};
 
 /// Sections of a replication.
 const SECTIONS: u64 = 20;
@@ -108,9 +109,7 @@ pub struct Measure {
 pub(crate) struct Meter {
     pub(crate) steps: Vec<StepFigures>,
     pub(crate) sections: Vec<Tally>,
-    /// By window of a check. This and the following are set when the run has ended.
-    pub(crate) windows: Vec<Stretches>,
-    /// By step.
+    /// By step. This and the following are set when the run has ended.
     pub(crate) outcomes: Vec<Outcomes>,
     /// The latency threshold of `outcomes`; the longest one if the stream mixes workloads.
     pub(crate) threshold: SimDuration,
@@ -402,7 +401,7 @@ impl Measure {
         let scenario = layout.scenario;
         let Scenario { warm_up, duration, .. } = *scenario;
         let (workloads, regions) = (scenario.workloads.len(), scenario.regions.len().max(1));
-        let objectives: Vec<_> = scenario.workloads.keys().map(|name| Objective::of_workload(scenario, name)).collect();
+        let objectives = Objective::of_workloads(scenario);
         Measure {
             slow: objectives.iter().copied().map(SlowLog::new).collect(),
             step: scenario.step(),
@@ -419,7 +418,7 @@ impl Measure {
             services: Objective::of_services(layout, &objectives).into_iter().map(ServiceMeter::new).collect(),
             sites: vec![Calls::default(); layout.sites.len()],
             cluster: ClusterMeter { members: MemberLog::new(duration / 100), ..ClusterMeter::default() },
-            windows: Windows::of(scenario, workloads * regions + scenario.services.len()),
+            windows: Windows::of(scenario),
             releases: ReleasesMeter::default(),
             pushes: Pushes::default(),
             chaos: ChaosMeter::of(scenario),
@@ -470,7 +469,7 @@ impl Measure {
         }
         self.count_open_requests(world, now);
         self.count_open_calls(world, now);
-        self.finish_windows();
+        self.windows.finish(&self.run.steps);
         self.finish_outcomes();
     }
 
@@ -563,15 +562,9 @@ impl Measure {
         now >= self.counted_from + latency
     }
 
-    /// The index of a cell, which is also its stream in the windows. The streams of services follow.
-    #[inline]
-    fn cell_index(&self, workload: WorkloadId, region: RegionId) -> usize {
-        usize::from(workload.0) * self.regions.len() + usize::from(region.0)
-    }
-
     #[inline]
     fn cell(&mut self, workload: WorkloadId, region: RegionId) -> &mut Tally {
-        let index = self.cell_index(workload, region);
+        let index = usize::from(workload.0) * self.regions.len() + usize::from(region.0);
         &mut self.cells[index]
     }
 
@@ -613,9 +606,9 @@ impl Measure {
     #[inline(never)]
     fn begin_in_windows(&mut self, now: Time, service: ServiceId, customer: Option<(WorkloadId, RegionId)>) {
         if let Some((workload, region)) = customer {
-            self.windows.begin(now, self.cell_index(workload, region));
+            self.windows.begin(now, Stream::clients(workload, region));
         }
-        self.windows.begin(now, self.cells.len() + usize::from(service.0));
+        self.windows.begin(now, Stream::Service(usize::from(service.0)));
     }
 
     #[inline(never)]
@@ -629,9 +622,9 @@ impl Measure {
         let (service, began) = (usize::from(service.0), Time::from_nanos(now.as_nanos() - latency.as_nanos()));
         let request = |limit| Request { began, until: now, outcome: Some(outcome), limit };
         if let Some((workload, region)) = customer {
-            self.windows.end(self.cell_index(workload, region), request(self.limits[usize::from(workload.0)]));
+            self.windows.end(Stream::clients(workload, region), request(self.limits[usize::from(workload.0)]));
         }
-        self.windows.end(self.cells.len() + service, request(self.services[service].slow.objective.threshold));
+        self.windows.end(Stream::Service(service), request(self.services[service].slow.objective.threshold));
     }
 }
 

@@ -4,10 +4,13 @@
 //! service has the loosest objective of the workloads that wait for it. The `slos` of the monitoring are not read, so
 //! that alerts can be compared with incidents that were detected independently.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use language::layout::{Caller, Layout};
-use language::schema::{Bound, Expect, LIMIT_DEFAULT, Scenario, split_reference};
+use language::schema::{Bound, Expect, LIMIT_DEFAULT, Scenario, Workload, split_reference};
 use sim_core::{SimDuration, metric};
 
+use super::subject::possible_names;
 use crate::derived::{AVAILABILITY, ERROR_RATE};
 
 /// The latency percentiles whose checks set a threshold, each with the fraction of requests that may exceed it.
@@ -38,13 +41,36 @@ pub(crate) enum SlowBudget {
 }
 
 impl Objective {
-    /// The objective of a workload.
-    pub(crate) fn of_workload(scenario: &Scenario, name: &str) -> Objective {
-        let slos = scenario.expect.iter().filter(|expect| expect.slo.as_deref() == Some(name));
+    /// The objective of each workload.
+    pub(crate) fn of_workloads(scenario: &Scenario) -> Vec<Objective> {
+        // The indices of the checks that may be about each name. Those about the whole run have no name.
+        let mut by_name: BTreeMap<Option<&str>, Vec<usize>> = BTreeMap::new();
+        for (index, expect) in scenario.expect.iter().enumerate() {
+            let text = expect.metric.as_deref().unwrap_or_default();
+            let own = text.strip_prefix("run.").unwrap_or(text);
+            let is_of_run = failure_budget(own, expect).is_some() || latency_threshold(own, expect).is_some();
+            let names = possible_names(text).chain(expect.slo.as_deref()).map(Some);
+            names.chain(is_of_run.then_some(None)).for_each(|name| by_name.entry(name).or_default().push(index));
+        }
+        let of_workload = |(name, workload): (&String, &Workload)| {
+            let targets = workload.targets();
+            let mut services = targets.iter().map(|(_, target)| split_reference(target).0);
+            let entry = services.next().filter(|first| services.all(|other| other == *first));
+            let lists = [Some(name.as_str()), entry, None].into_iter().filter_map(|name| by_name.get(&name));
+            let indices: BTreeSet<usize> = lists.flatten().copied().collect();
+            let checks: Vec<&Expect> = indices.into_iter().map(|index| &scenario.expect[index]).collect();
+            Objective::of_workload(scenario, name, entry, &checks)
+        };
+        scenario.workloads.iter().map(of_workload).collect()
+    }
+
+    /// `entry` is the service that receives all of the workload's requests, and `checks` are those that may concern it.
+    fn of_workload(scenario: &Scenario, name: &str, entry: Option<&str>, checks: &[&Expect]) -> Objective {
+        let slos = checks.iter().filter(|expect| expect.slo.as_deref() == Some(name));
         let steady = scenario.steady_state.values().filter(|check| check.workload.as_deref() == Some(name));
         let slos = slos.map(|slo| (slo.good, slo.within)).chain(steady.map(|check| (check.good, check.within)));
         let slos: Vec<_> = slos.filter_map(|(good, within)| Some((1.0 - good?.fraction(), within))).collect();
-        let checks = || scenario.expect.iter().filter_map(|expect| Some((metric_of(scenario, name, expect)?, expect)));
+        let checks = || checks.iter().filter_map(|expect| Some((metric_of(name, entry, expect)?, *expect)));
         let budgets = checks().filter_map(|(metric, expect)| failure_budget(metric, expect));
         let failure_budget = slos.iter().map(|(budget, _)| *budget).chain(budgets).reduce(f64::min);
         let (threshold, slow_budget) = if let Some(limit) = scenario.limit(name) {
@@ -101,11 +127,8 @@ impl Objective {
 
 /// The metric of a check without its subject, if that is the workload, the whole run, or the service that receives
 /// all of the workload's requests. The name of any other subject's metric is returned whole, and matches nothing.
-fn metric_of<'a>(scenario: &Scenario, workload: &str, expect: &'a Expect) -> Option<&'a str> {
+fn metric_of<'a>(workload: &str, entry: Option<&str>, expect: &'a Expect) -> Option<&'a str> {
     let text = expect.metric.as_deref()?;
-    let targets = scenario.workloads[workload].targets();
-    let mut services = targets.iter().map(|(_, target)| split_reference(target).0);
-    let entry = services.next().filter(|first| services.all(|other| other == *first));
     let below = |text: &'a str, name: &str| text.strip_prefix(name)?.strip_prefix('.');
     let of = |kinds: [&str; 2], subject: &str| {
         below(kinds.into_iter().find_map(|kind| below(text, kind)).unwrap_or(text), subject)

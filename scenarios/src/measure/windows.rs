@@ -8,26 +8,30 @@
 //!   time between two faults belongs to no window.
 //! - `Between` has the requests that ended, or passed their latency threshold, in it.
 //!
-//! Gauges are only known for whole sampling steps.
+//! A window measures only the run and the subjects that its checks name. Gauges are only known for whole sampling steps.
 
-use std::ops::Range;
+use std::collections::BTreeSet;
 
 use language::schema::{During, Scenario};
 use models::outcome::Outcome;
+use models::place::RegionId;
+use models::requests::workload::WorkloadId;
 use models::world::Fact;
 use sim_core::{SimDuration, Time};
 
+use super::subject::Subject;
 use super::{StepFigures, Tally};
 
 /// The most batches of a window. When they are full, they are joined in pairs.
 const BATCHES_MAX: usize = 20;
 
 /// Measures the windows that a scenario's checks refer to.
-///
-/// Streams are numbered by the caller.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Windows {
     windows: Vec<Window>,
+    /// By service: each window that measures it, with its position among that window's subjects.
+    of_service: Vec<Vec<(usize, usize)>>,
+    regions: usize,
     /// The end of the warm-up.
     start: Time,
     step: SimDuration,
@@ -47,7 +51,22 @@ pub(crate) struct Covered {
     pub(crate) span: SimDuration,
 }
 
-/// The requests of one stream in a window.
+/// Where a request is counted.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Stream {
+    /// The client requests of a workload from a region.
+    Clients { workload: usize, region: usize },
+    /// The calls to a service.
+    Service(usize),
+}
+
+impl Stream {
+    pub(super) fn clients(workload: WorkloadId, region: RegionId) -> Stream {
+        Stream::Clients { workload: usize::from(workload.0), region: usize::from(region.0) }
+    }
+}
+
+/// The requests of one subject in a window.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Stretches {
     /// Batches of equal length, whose variance gives the confidence interval.
@@ -81,24 +100,44 @@ struct Window {
     during: During,
     spans: Vec<Span>,
     batch_length: SimDuration,
-    /// By stream.
-    streams: Vec<Stretches>,
-    /// By stream: the longest latency of a successful request that did not outlast a span.
+    /// In order, so the run is first.
+    subjects: Vec<Subject>,
+    /// By subject.
+    requests: Vec<Stretches>,
+    /// The longest latency of a successful request that did not outlast a span: by subject, which only services use,
+    /// and then by workload and region.
     slowest: Vec<SimDuration>,
     covered: Covered,
 }
 
+/// Where a window counts a stream: its index in [`Window::slowest`], and the positions of its subjects.
+type Places = (usize, [Option<usize>; 3]);
+
 impl Windows {
-    /// The windows of the checks of `scenario`, for this number of streams.
-    pub(super) fn of(scenario: &Scenario, streams: usize) -> Windows {
+    /// The windows of the checks of `scenario`.
+    pub(super) fn of(scenario: &Scenario) -> Windows {
         let (start, step) = (crate::run::measured_from(scenario), scenario.step());
-        let mut windows: Vec<Window> = Vec::new();
-        for expect in &scenario.expect {
-            if expect.during != During::Whole && windows.iter().all(|window| window.during != expect.during) {
-                windows.push(Window::new(expect.during, start, step, streams));
-            }
+        let mut named: Vec<(During, BTreeSet<Subject>)> = Vec::new();
+        for check in scenario.expect.iter().filter(|check| check.during != During::Whole) {
+            let at = named.iter().position(|(during, _)| *during == check.during).unwrap_or_else(|| {
+                named.push((check.during, BTreeSet::from([Subject::Run])));
+                named.len() - 1
+            });
+            named[at].1.extend(Subject::named_by(scenario, check));
         }
-        Windows { windows, start, step, active: vec![0; scenario.faults.len()], ..Windows::default() }
+        let regions = scenario.regions.len().max(1);
+        let (mut windows, mut of_service) = (Vec::new(), vec![Vec::new(); scenario.services.len()]);
+        for (during, subjects) in named {
+            for (position, subject) in subjects.iter().enumerate() {
+                if let Subject::Service(service) = subject {
+                    of_service[*service].push((windows.len(), position));
+                }
+            }
+            let subjects = subjects.into_iter().collect();
+            windows.push(Window::new(during, (start, step), subjects, scenario.workloads.len() * regions));
+        }
+        let active = vec![0; scenario.faults.len()];
+        Windows { windows, of_service, regions, start, step, active, ..Windows::default() }
     }
 
     /// Whether any check has a window.
@@ -112,10 +151,24 @@ impl Windows {
         self.saw_fault
     }
 
-    /// The index of the window `during`, and its extent.
-    pub(crate) fn find(&self, during: During) -> Option<(usize, &Covered)> {
-        let at = self.windows.iter().position(|window| window.during == during)?;
-        Some((at, &self.windows[at].covered))
+    fn find(&self, during: During) -> Option<&Window> {
+        self.windows.iter().find(|window| window.during == during)
+    }
+
+    /// The extent of the window `during`. `None` for the whole run.
+    pub(crate) fn covered(&self, during: During) -> Option<&Covered> {
+        self.find(during).map(|window| &window.covered)
+    }
+
+    /// The subjects that the window `during` measures. `None` for the whole run.
+    pub(crate) fn subjects(&self, during: During) -> Option<&[Subject]> {
+        self.find(during).map(|window| &window.subjects[..])
+    }
+
+    /// The requests of a subject in the window `during`, if that measures it.
+    pub(crate) fn requests(&self, during: During, subject: Subject) -> Option<&Stretches> {
+        let window = self.find(during)?;
+        Some(&window.requests[window.position(subject)?])
     }
 
     /// Moves the bounds of the windows when a fault is injected or ends.
@@ -144,20 +197,39 @@ impl Windows {
         }
     }
 
-    /// Counts a request of `stream` that starts now.
-    #[inline(never)]
-    pub(super) fn begin(&mut self, now: Time, stream: usize) {
-        for window in &mut self.windows {
-            if let Some(span) = window.overlapping(now, now) {
-                window.batch(stream, span, now).begun += 1;
+    /// Calls `count` with each window that measures `stream`.
+    #[inline]
+    fn each(&mut self, stream: Stream, count: impl Fn(&mut Window, Places)) {
+        match stream {
+            Stream::Clients { workload, region } => {
+                for window in &mut self.windows {
+                    let own = [Subject::Workload(workload), Subject::Region(region)].map(|one| window.position(one));
+                    let slowest = window.subjects.len() + workload * self.regions + region;
+                    count(window, (slowest, [Some(0), own[0], own[1]]));
+                }
+            }
+            Stream::Service(service) => {
+                for &(window, position) in &self.of_service[service] {
+                    count(&mut self.windows[window], (position, [Some(position), None, None]));
+                }
             }
         }
     }
 
+    /// Counts a request of `stream` that starts now.
+    #[inline(never)]
+    pub(super) fn begin(&mut self, now: Time, stream: Stream) {
+        self.each(stream, |window, (_, subjects)| {
+            if let Some(span) = window.overlapping(now, now) {
+                subjects.into_iter().flatten().for_each(|subject| window.batch(subject, span, now).begun += 1);
+            }
+        });
+    }
+
     /// Counts the outcome of a request of `stream`.
     #[inline(never)]
-    pub(super) fn end(&mut self, stream: usize, request: Request) {
-        self.windows.iter_mut().for_each(|window| window.end(stream, request));
+    pub(super) fn end(&mut self, stream: Stream, request: Request) {
+        self.each(stream, |window, places| window.end(places, request));
     }
 
     /// Determines the extent of each window, when the run has ended after these steps.
@@ -177,30 +249,23 @@ impl Windows {
             window.covered = Covered { ends, span };
         }
     }
-
-    /// The sum of every `every`th of `streams`, in each window.
-    pub(super) fn sum(&self, streams: Range<usize>, every: usize) -> Vec<Stretches> {
-        let sum = |window: &Window| {
-            let mut sum = Stretches::default();
-            for stream in streams.clone().step_by(every).map(|index| &window.streams[index]) {
-                sum.tallies.resize_with(sum.tallies.len().max(stream.tallies.len()), Tally::default);
-                sum.tallies.iter_mut().zip(&stream.tallies).for_each(|(sum, batch)| sum.merge(batch));
-                sum.responses += stream.responses;
-            }
-            sum
-        };
-        self.windows.iter().map(sum).collect()
-    }
 }
 
 impl Window {
-    fn new(during: During, start: Time, step: SimDuration, streams: usize) -> Window {
+    /// `client_streams` is the number of workloads times that of regions.
+    fn new(
+        during: During,
+        (start, step): (Time, SimDuration),
+        subjects: Vec<Subject>,
+        client_streams: usize,
+    ) -> Window {
         let mut window = Window {
             during,
             spans: Vec::new(),
             batch_length: step,
-            streams: vec![Stretches::default(); streams],
-            slowest: vec![SimDuration::ZERO; streams],
+            requests: vec![Stretches::default(); subjects.len()],
+            slowest: vec![SimDuration::ZERO; subjects.len() + client_streams],
+            subjects,
             covered: Covered::default(),
         };
         match during {
@@ -209,6 +274,11 @@ impl Window {
             During::Faults | During::AfterFaults | During::Recovered(_) => {}
         }
         window
+    }
+
+    #[inline]
+    fn position(&self, subject: Subject) -> Option<usize> {
+        self.subjects.binary_search(&subject).ok()
     }
 
     /// Sets the end of the span that reaches `from`, or starts a new one.
@@ -224,7 +294,7 @@ impl Window {
 
     /// Discards what was counted, and starts again at `from` if that is known.
     fn restart(&mut self, from: Option<Time>, step: SimDuration) {
-        self.streams.fill_with(Stretches::default);
+        self.requests.fill_with(Stretches::default);
         self.spans.clear();
         self.batch_length = step;
         from.into_iter().for_each(|from| self.extend(from, Time::MAX));
@@ -237,10 +307,10 @@ impl Window {
         (span.from <= to && span.from < span.to).then_some(*span)
     }
 
-    fn end(&mut self, stream: usize, Request { began, until, outcome, limit }: Request) {
+    fn end(&mut self, (stream, subjects): Places, Request { began, until, outcome, limit }: Request) {
         let (latency, is_served) = (until.since(began), outcome.is_some_and(Outcome::is_served));
         if is_served && self.overlapping(until, until).is_some() {
-            self.streams[stream].responses += 1;
+            subjects.into_iter().flatten().for_each(|subject| self.requests[subject].responses += 1);
         }
         let (from, to) = match self.during {
             During::Faults => (began, until),
@@ -254,25 +324,28 @@ impl Window {
         }
         let Some(span) = span else { return };
         let (patience, is_cut_off) = (self.slowest[stream].max(limit), self.during == During::BeforeFaults);
-        let batch = self.batch(stream, span, from.max(span.from));
-        match (outcome, outlasted) {
-            (_, Some(waited)) if is_cut_off => batch.wait(waited, limit),
-            (None, _) => batch.wait(latency, limit),
-            (Some(outcome), _) => {
-                batch.end(outcome, latency);
-                batch.late += u64::from(is_served && latency > limit);
-                batch.hung += u64::from(is_served && outlasted.is_some_and(|waited| waited > patience));
+        for subject in subjects.into_iter().flatten() {
+            let batch = self.batch(subject, span, from.max(span.from));
+            match (outcome, outlasted) {
+                (_, Some(waited)) if is_cut_off => batch.wait(waited, limit),
+                (None, _) => batch.wait(latency, limit),
+                (Some(outcome), _) => {
+                    batch.end(outcome, latency);
+                    batch.late += u64::from(is_served && latency > limit);
+                    batch.hung += u64::from(is_served && outlasted.is_some_and(|waited| waited > patience));
+                }
             }
         }
     }
 
-    /// The batch of `stream` that contains `time`, which lies in `span`.
-    fn batch(&mut self, stream: usize, span: Span, time: Time) -> &mut Tally {
+    /// The batch of a subject that contains `time`, which lies in `span`.
+    fn batch(&mut self, subject: usize, span: Span, time: Time) -> &mut Tally {
         let position = (span.offset + time.since(span.from)).as_nanos();
         while position / self.batch_length.as_nanos() >= BATCHES_MAX as u64 {
             self.join();
         }
-        let (index, tallies) = ((position / self.batch_length.as_nanos()) as usize, &mut self.streams[stream].tallies);
+        let (index, tallies) =
+            ((position / self.batch_length.as_nanos()) as usize, &mut self.requests[subject].tallies);
         if tallies.len() <= index {
             tallies.resize_with(index + 1, Tally::default);
         }
@@ -282,8 +355,8 @@ impl Window {
     #[cold]
     fn join(&mut self) {
         self.batch_length = self.batch_length * 2;
-        for stream in &mut self.streams {
-            stream.tallies = stream.tallies.chunks(2).map(Tally::total).collect();
+        for requests in &mut self.requests {
+            requests.tallies = requests.tallies.chunks(2).map(Tally::total).collect();
         }
     }
 }
@@ -301,7 +374,7 @@ mod tests {
     }
 
     fn windows(during: During) -> Windows {
-        let windows = vec![Window::new(during, Time::ZERO, STEP, 1)];
+        let windows = vec![Window::new(during, (Time::ZERO, STEP), vec![Subject::Run], 1)];
         Windows { windows, step: STEP, active: vec![0], ..Windows::default() }
     }
 
@@ -338,10 +411,10 @@ mod tests {
     fn batches_join_and_lose_nothing() {
         let mut windows = windows(During::BeforeFaults);
         for step in 0..100 {
-            (0..=step).for_each(|_| windows.begin(time(10 * step), 0));
-            assert!(windows.sum(0..1, 1)[0].tallies.len() <= BATCHES_MAX);
+            (0..=step).for_each(|_| windows.begin(time(10 * step), Stream::Clients { workload: 0, region: 0 }));
+            assert!(windows.windows[0].requests[0].tallies.len() <= BATCHES_MAX);
         }
-        let tallies = &windows.sum(0..1, 1)[0].tallies;
+        let tallies = &windows.windows[0].requests[0].tallies;
         assert_eq!(tallies.iter().map(|tally| tally.begun).sum::<u64>(), 5_050);
         assert_eq!(tallies[0].begun, (1..=8).sum::<u64>(), "100 steps in batches of 8");
     }

@@ -36,8 +36,9 @@ impl Session {
             unplaced: Vec::new(),
             alerts: None,
             left: Default::default(),
+            incidents: Default::default(),
         };
-        let incidents = figures::explain(&layout, &replication, figures::troubles(&layout, &replication));
+        let incidents = figures::explain(&layout, &replication, figures::troubles(&layout, &replication).to_vec());
         let warm_up_s = self.future().loaded.scenario.warm_up.as_secs_f64();
         let is_reported = |incident: &&DegradedPeriod| incident.to_s.unwrap_or(end.as_secs_f64()) > warm_up_s;
         incidents.iter().filter(is_reported).map(|incident| describe(&layout, incident)).collect()

@@ -5,6 +5,7 @@
 //! Lentz's continued fraction (Press et al., Numerical Recipes, 6.4). The relative error is about 1e-12. These
 //! functions are too slow for inner loops.
 
+use std::cell::RefCell;
 use std::f64::consts::{FRAC_1_SQRT_2, PI};
 
 /// The x that a standard normal number stays below with probability `p`.
@@ -36,6 +37,18 @@ fn lower_normal_quantile(p: f64) -> f64 {
 pub fn student(df: f64, level: f64) -> f64 {
     assert!(df > 0.0, "degrees of freedom must be positive: {df}");
     assert!(level > 0.0 && level < 1.0, "the confidence level must be between 0 and 1: {level}");
+    // The thousands of metrics of a large system ask for the same few quantiles.
+    thread_local!(static KNOWN: RefCell<[(f64, f64, f64); 64]> = const { RefCell::new([(0.0, 0.0, 0.0); 64]) });
+    KNOWN.with_borrow_mut(|known| {
+        let entry = &mut known[(crate::rng::mix(df.to_bits() ^ crate::rng::mix(level.to_bits())) % 64) as usize];
+        if (entry.0, entry.1) != (df, level) {
+            *entry = (df, level, solve_student(df, level));
+        }
+        entry.2
+    })
+}
+
+fn solve_student(df: f64, level: f64) -> f64 {
     let tail = |t: f64| 0.5 * incomplete_beta(df / 2.0, 0.5, df / (df + t * t), t * t / (df + t * t));
     let log_peak = libm::lgamma((df + 1.0) / 2.0) - libm::lgamma(df / 2.0) - 0.5 * libm::log(df * PI);
     let density = |t: f64| libm::exp(log_peak - (df + 1.0) / 2.0 * libm::log1p(t * t / df));

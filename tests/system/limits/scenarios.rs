@@ -100,3 +100,30 @@ fn a_thousand_services_with_ten_routes_each_are_accepted() {
         + &format!("\n// {}", "x".repeat(5 << 20));
     expect(&Scratch::new("limits-accepted", "big.ron", &text), 0, "check big.ron", &[]);
 }
+
+/// Services that each have a check with a window of its own.
+fn with_windows(count: usize) -> String {
+    format!(
+        r#"Scenario(name: "windows", duration: "{count}s", sample_every: "5s", services: {{ {} }},
+            workloads: {{ "users": (mix: {{ {} }}, rate: "100/s") }}, expect: [{}])"#,
+        repeated(r#""s#": (endpoints: { "get": [Work(Exponential(mean: "1ms"))] }),"#, count),
+        repeated(r#""s#": 1,"#, count),
+        repeated(r#"(metric: "s#.p99", below: "1s", during: Between("0s", "@s")),"#, count)
+    )
+}
+
+#[test]
+fn memory_does_not_grow_with_windows_times_services() {
+    let scratch = Scratch::new("limits-windows", "many.ron", &with_windows(300));
+    expect(&scratch, 0, "snapshot many.ron --update", &[]);
+    scratch.write("more.ron", &with_windows(2_001));
+    expect(&scratch, 3, "check more.ron", &["more.ron", "different values of `during`", "2000"]);
+}
+
+#[test]
+fn injections_beyond_those_that_are_recorded_are_a_warning() {
+    let fault = r#"faults=[(what:Errors("1%"),target:(service:"web"),when:Every(interval:"1ms"),lasts:"500us")]"#;
+    let scratch = Scratch::new("limits-injections", "small.ron", SMALL);
+    let arguments = format!("run small.ron --no-report --no-fail --duration 11s --set {fault}");
+    expect(&scratch, 0, &arguments, &["faults are injected up to 11000 times"]);
+}

@@ -173,12 +173,12 @@ impl<'a> Traffic<'a> {
             }
         }
         let mut needed = vec![(0.0, Visit::default()); self.share.len()];
-        let mut polling = vec![0.0; self.share.len()];
+        let (mut polling, consumers) = (vec![0.0; self.share.len()], poll_loops::consumers(self.scenario));
         for at in self.order.iter().rev() {
             let Some(&rate) = asked.get(at) else { continue };
             let (visit, (requests, all)) = (&visits[at], &mut needed[at.0]);
             *requests += rate;
-            if poll_loops::consumes(self.scenario, *at) {
+            if consumers.contains(at) {
                 polling[at.0] += rate * visit.time;
             }
             all.work += rate * visit.work;

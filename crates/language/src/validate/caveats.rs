@@ -8,10 +8,13 @@ use crate::inputs::Inputs;
 use crate::schema::{Fault, Group, Scenario, Service};
 use crate::text::{Code, Problem, key};
 
+/// The number of injections of which a run keeps a record. Later ones are only counted.
+pub const RECORDED_INJECTIONS_MAX: usize = 10_000;
+
 /// Returns the warnings that a run shows beside its verdict: [`calibration_caveats`], faults whose effect is not
 /// simulated, stream consumers that rely on parallel partitions, the [`connection_hazards`] that a run cannot show,
-/// [`assumed_holds`], [`held_releases`], [`undeclared_egress`], services that a zone loss spares by chance, and
-/// [`not_modelled`]. The scenario must be valid.
+/// [`assumed_holds`], [`held_releases`], [`undeclared_egress`], services that a zone loss spares by chance, injections
+/// that are not recorded, and [`not_modelled`]. The scenario must be valid.
 pub fn caveats(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     let mut found = calibration_caveats(scenario);
     found.extend(ineffective_faults(scenario));
@@ -23,6 +26,7 @@ pub fn caveats(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     found.extend(held_releases(scenario));
     found.extend(undeclared_egress(scenario));
     found.extend(spared_by_zone_loss(scenario));
+    found.extend(unrecorded_injections(scenario));
     found.extend(not_modelled(scenario));
     found
 }
@@ -71,6 +75,21 @@ fn largest_group_in(scenario: &Scenario, service: &Service, region: &str) -> u32
         Some(group.replicas.saturating_sub(turn as u32).div_ceil(regions.len() as u32))
     };
     service.all_groups().iter().filter_map(replicas).max().unwrap_or(0)
+}
+
+/// Returns a warning if faults are scheduled more often than a run records them.
+fn unrecorded_injections(scenario: &Scenario) -> Option<Problem> {
+    let times = |fault: &Fault| {
+        fault.when.interval().and_then(|each| scenario.duration.as_nanos().checked_div(each.as_nanos())).unwrap_or(1)
+    };
+    let count: u64 = scenario.faults.iter().map(times).sum();
+    (count > RECORDED_INJECTIONS_MAX as u64).then(|| {
+        let message = format!(
+            "faults are injected up to {count} times, and only the first {RECORDED_INJECTIONS_MAX} can be named as the \
+             trigger of an incident or appear in charts"
+        );
+        Problem::new(Code::Unmeasured, "faults", message).help("inject them less often, or shorten the run")
+    })
 }
 
 /// Returns a warning if the scenario lists settings of the real system that it lacks.

@@ -8,6 +8,9 @@ use std::collections::BTreeSet;
 use crate::schema::{Scenario, Step, walk};
 use crate::text::{Code, Problem, key};
 
+/// The number of endpoints that a message names at each end of a long cycle.
+const CYCLE_ENDS: usize = 5;
+
 /// A service's index and its endpoint's.
 pub(super) type Endpoint = (usize, usize);
 
@@ -95,7 +98,10 @@ impl Search<'_> {
             }
             if !entered.insert(target) {
                 let cycle = trail.iter().map(|(at, _)| *at).skip_while(|at| *at != target).chain([target]);
-                let names: Vec<String> = cycle.map(|at| name(self.scenario, at)).collect();
+                let mut names: Vec<String> = cycle.map(|at| name(self.scenario, at)).collect();
+                if let Some(more @ 2..) = names.len().checked_sub(2 * CYCLE_ENDS) {
+                    names.splice(CYCLE_ENDS..CYCLE_ENDS + more, [format!("({more} more)")]);
+                }
                 let message = format!("calls form a cycle: {}", names.join(" -> "));
                 return Some(Problem::new(Code::Cycle, format!("{path}.to"), message));
             }

@@ -11,11 +11,16 @@ use crate::text::{Code, did_you_mean};
 
 /// A backstop against typing errors.
 const EXPECTATIONS_MAX: usize = 20_000;
+/// Every client request is counted in each window.
+const WINDOWS_MAX: usize = 2_000;
 
 impl Check<'_> {
     pub(super) fn expectations(&mut self) {
         let scenario = self.scenario;
         self.at_most("expect", "expectations", scenario.expect.len(), EXPECTATIONS_MAX);
+        let windows: std::collections::BTreeSet<String> =
+            scenario.expect.iter().map(|check| check.during.to_string()).collect();
+        self.at_most("expect", "different values of `during`", windows.len(), WINDOWS_MAX);
         for (index, expect) in scenario.expect.iter().enumerate() {
             let path = format!("expect[{index}]");
             self.during(&path, expect.during);

@@ -60,7 +60,7 @@ pub use alerts::unmeasured;
 pub use budgets::strict_budgets;
 pub use calibration::{calibration_caveats, failed_calibration, load_factor};
 pub use capacity::overloads;
-pub use caveats::{assumed_holds, caveats, not_modelled};
+pub use caveats::{RECORDED_INJECTIONS_MAX, assumed_holds, caveats, not_modelled};
 pub use connections::connection_hazards;
 pub use containers::undeclared_egress;
 pub use cycles::deadlocks;

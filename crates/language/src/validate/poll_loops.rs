@@ -3,6 +3,8 @@
 //! A service has several workers by default, but a Kafka poll loop has one thread. The difference is reported only if
 //! one thread per replica would be saturated.
 
+use std::collections::BTreeSet;
+
 use models::component::{Component, Stream};
 
 use super::analyses::rounded;
@@ -11,19 +13,21 @@ use super::targets::replicas_max;
 use crate::schema::{Scenario, Service};
 use crate::text::{Code, Problem, key};
 
-/// Whether an endpoint consumes a stream.
-pub(super) fn consumes(scenario: &Scenario, endpoint: Endpoint) -> bool {
-    streams(scenario).any(|(_, consumer)| consumer == endpoint)
+/// The endpoints that consume a stream.
+pub(super) fn consumers(scenario: &Scenario) -> BTreeSet<Endpoint> {
+    streams(scenario).map(|(_, consumer)| consumer).collect()
 }
 
 /// Returns the warnings, given the peak number of records in progress in each service.
 pub(super) fn warnings(scenario: &Scenario, in_progress: &[f64]) -> Vec<Problem> {
+    let mut partitions = vec![Vec::new(); scenario.services.len()];
+    streams(scenario).for_each(|(stream, (service, _))| partitions[service].push(stream.partitions));
     let warning = |(index, (name, service)): (usize, (&String, &Service))| {
-        let own = || streams(scenario).filter(|(_, consumer)| consumer.0 == index);
+        let own = || partitions[index].iter().copied();
         let replicas = replicas_max(service);
         // Each stream has its own poll loop in every replica.
-        let loops: u32 = own().map(|(stream, _)| stream.partitions.min(replicas)).sum();
-        let is_parallel = service.workers != Some(1) && own().any(|(stream, _)| stream.partitions > replicas);
+        let loops: u32 = own().map(|partitions: u32| partitions.min(replicas)).sum();
+        let is_parallel = service.workers != Some(1) && own().any(|partitions| partitions > replicas);
         (is_parallel && in_progress[index] > f64::from(loops)).then(|| {
             let message = format!(
                 "{name} relies on processing partitions in parallel: its load needs {} threads, and Kafka's poll loops \

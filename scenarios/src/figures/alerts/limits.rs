@@ -13,7 +13,7 @@ use crate::alerting::Alerting;
 use crate::figures::{Replication, troubles};
 
 /// The alerts and incidents of one replication.
-pub(super) type Run<'a> = (&'a Alerting, Vec<DegradedPeriod>);
+pub(super) type Run<'a> = (&'a Alerting, &'a [DegradedPeriod]);
 
 /// Why the `values` of `metric`, one for each replication that has one, cannot pass a check with these limits.
 pub(in crate::figures) fn objection(

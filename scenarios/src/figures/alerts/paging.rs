@@ -23,7 +23,7 @@ pub(super) fn objection(layout: &Layout<'_>, runs: &[Run<'_>], limit_s: f64) -> 
     let judge = Judge { layout, graph: Graph::of(layout), exports: Exports::of(layout.scenario), limit_s };
     let mut doubt = None;
     for run in runs {
-        for incident in &run.1 {
+        for incident in run.1 {
             let Some((verdict, what)) = judge.incident(run, incident) else { continue };
             let start = SimDuration::from_secs(incident.from_s.unwrap_or(0.0) as u64);
             let found = (verdict, format!("the incident of {} at {start} {what}", incident.subject));
@@ -90,9 +90,9 @@ impl Judge<'_> {
     /// Why none of the alerts in `new` is certain to page for `incident` within the limit.
     fn doubt(&self, alerts: &Alerting, incident: &DegradedPeriod, new: &[&Alert]) -> Option<String> {
         let deadline = incident.from_s.unwrap_or(0.0) + self.limit_s;
-        let mut first = None;
+        let (mut first, new) = (None, new.iter().map(|alert| std::ptr::from_ref(*alert)).collect::<BTreeSet<_>>());
         for status in &alerts.seen.statuses {
-            for alert in alerts.of_rule(status).filter(|alert| new.iter().any(|one| std::ptr::eq(*one, *alert))) {
+            for alert in alerts.of_rule(status).filter(|alert| new.contains(&std::ptr::from_ref(*alert))) {
                 let paged = first_page(alerts, &[alert]).map(|sent| sent.at.as_secs_f64());
                 let Some(paged) = paged.filter(|paged| *paged < deadline) else { continue };
                 let timing = match doubts::confirmed(alerts, status, alert) {

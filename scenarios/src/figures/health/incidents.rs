@@ -18,7 +18,7 @@ use crate::measure::slow::Outcomes;
 /// The incidents of a replication, worst first.
 pub(super) struct Incidents<'a> {
     run: &'a Meter,
-    all: Vec<DegradedPeriod>,
+    all: &'a [DegradedPeriod],
     /// The indices of the incidents, by the kind and name of the part that they concern.
     by_part: BTreeMap<(&'static str, String), Vec<usize>>,
 }

@@ -18,7 +18,8 @@ use sim_core::stats::Histogram;
 use super::{Error, Estimate, Support};
 use crate::figures::checks::tallies;
 use crate::figures::{PERCENTILES, PERCENTILES_OF_ALL, Replication};
-use crate::measure::{Meter, Tally};
+use crate::measure::Tally;
+use crate::measure::subject::Subject;
 
 /// The fewest independent observations for an interval. Strongly correlated requests need twice as many.
 const OBSERVATIONS_MIN: f64 = 100.0;
@@ -50,8 +51,8 @@ pub(super) fn estimate(
 ) -> Option<Estimate> {
     let Metric { kind, subject, name, .. } = metric;
     let of_requests = |with_failures| {
-        let row = |one| Some(batches(one, meter(layout, one, kind, subject)?, during, with_failures));
-        Sample::of(replications.iter().map(row).collect::<Option<_>>()?)
+        let subject = Subject::find(layout.scenario, kind, subject)?;
+        Sample::of(replications.iter().map(|one| batches(one, subject, during, with_failures)).collect())
     };
     let find = |known: &[(&str, f64)]| known.iter().find(|(known, _)| known == name).map(|(_, q)| *q);
     if name == metric::LATENCY_MEAN {
@@ -76,21 +77,10 @@ pub(in crate::figures) fn may_exceed(
     good: f64,
     limit_ms: f64,
 ) -> bool {
-    let rows = replications.iter().map(|one| batches(one, &one.measure.workloads[workload], during, false));
+    let rows = replications.iter().map(|one| batches(one, Subject::Workload(workload), during, false));
     let sample = Sample::of(rows.collect()).filter(|_| good > 0.0 && good < 1.0);
     let estimate = sample.map(|sample| sample.percentile(good));
     estimate.is_some_and(|estimate| estimate.support == Support::FewBusyPeriods && estimate.range.1 > limit_ms)
-}
-
-fn meter<'a>(layout: &Layout<'_>, replication: &'a Replication, kind: &str, subject: &str) -> Option<&'a Meter> {
-    let (scenario, measure) = (layout.scenario, &replication.measure);
-    match kind {
-        "run" => Some(&measure.run),
-        "workload" => measure.workloads.get(scenario.workloads.get_index_of(subject)?),
-        "region" => measure.regions.get(scenario.regions.get_index_of(subject)?),
-        "service" => Some(&measure.services.get(scenario.services.get_index_of(subject)?)?.calls),
-        _ => None,
-    }
 }
 
 /// The histogram of a duration that is not kept by batch: the queueing time of a service, or a reading.
@@ -105,12 +95,12 @@ fn whole_run<'a>(layout: &Layout<'_>, one: &'a Replication, metric: &Metric, nam
     readings.iter().find(|meter| meter.reading.name == name).map(|meter| &meter.spans)
 }
 
-fn batches<'a>(replication: &Replication, meter: &'a Meter, during: During, with_failures: bool) -> Vec<Batch<'a>> {
+fn batches<'a>(replication: &'a Replication, subject: Subject, during: During, with_failures: bool) -> Vec<Batch<'a>> {
     let batch = |tally: &'a Tally| Batch {
         latency: &tally.latency,
         failed: if with_failures { tally.failed() + tally.overdue } else { 0 },
     };
-    tallies(meter, &replication.measure.windows, during).iter().map(batch).collect()
+    tallies(&replication.measure, subject, during).iter().map(batch).collect()
 }
 
 /// The requests of one part of a replication.

@@ -6,6 +6,7 @@ use language::text::key;
 use models::chaos::{FaultId, Hits, Named};
 use models::incident::Affected;
 use models::requests::setback::{Kind, Part};
+use models::requests::workload::WorkloadId;
 use models::rollout::Phase;
 use models::service::ServiceId;
 use sim_core::harm::Harm;
@@ -66,7 +67,7 @@ pub(super) fn in_force(scope: &Scope<'_>) -> Vec<String> {
     let active = scope.replication.measure.chaos.deeds.iter().filter(|deed| deed.ended.is_none());
     let involved = active.filter_map(|deed| {
         let index = usize::from(deed.action.0);
-        let is_involved = affected(scope, &specs[index], None, deed.done).0 > Place::Elsewhere;
+        let is_involved = affected(scope, index, None, deed.done).0 > Place::Elsewhere;
         is_involved.then(|| injection_event(scope.layout, index, &specs[index], deed.done).description)
     });
     involved.collect()
@@ -124,7 +125,10 @@ impl Ranking<'_> {
             return;
         }
         let spec = &scope.context.specs[index];
-        let (place, services) = affected(scope, spec, record, at);
+        let (place, services) = affected(scope, index, record, at);
+        if place == Place::Elsewhere && scope.incident.harm() != Harm::BlockedDrain {
+            return;
+        }
         let mechanisms = mechanism::of_injection(scope.layout.scenario, index);
         let mut fit = mechanisms.iter().map(|one| one.fit(scope, place, &services, begun)).max().unwrap_or_default();
         let component = spec.target.component.as_deref().map(|name| scope.layout.component(name));
@@ -250,7 +254,8 @@ impl Ranking<'_> {
             return;
         }
         let is_root = scope.incident.why.chain.last().is_some_and(|root| root.at == *name);
-        let place = if is_root { Place::Root } else { scope.place_of_workload(name).min(Place::Chain) };
+        let place =
+            if is_root { Place::Root } else { scope.place_of_workload(WorkloadId(index as u16)).min(Place::Chain) };
         if place < Place::Chain && !scope.involves(name) {
             return;
         }
@@ -274,13 +279,8 @@ impl Ranking<'_> {
 }
 
 /// The services that a fault or action affected, and the closest involvement of anything that it affected.
-fn affected(
-    scope: &Scope<'_>,
-    spec: &InjectionSpec<'_>,
-    record: Option<&InjectionRecord>,
-    at: Time,
-) -> (Place, Vec<ServiceId>) {
-    let (layout, nothing) = (scope.layout, (Place::Elsewhere, Vec::new()));
+fn affected(scope: &Scope<'_>, index: usize, record: Option<&InjectionRecord>, at: Time) -> (Place, Vec<ServiceId>) {
+    let (layout, spec, nothing) = (scope.layout, &scope.context.specs[index], (Place::Elsewhere, Vec::new()));
     let of_services = |services: Vec<ServiceId>| {
         (services.iter().map(|id| scope.place(Part::Service(*id))).max().unwrap_or(Place::Elsewhere), services)
     };
@@ -293,7 +293,7 @@ fn affected(
         Named::Emptied(name) | Named::Divided(name) | Named::Restored(name) => return of_component(name),
         Named::Workload(name) if scope.involves(name) => return (Place::Chain, Vec::new()),
         Named::Workload(_) => return nothing,
-        Named::Arrivals(name) => return (scope.place_of_workload(name), Vec::new()),
+        Named::Arrivals(name) => return (scope.place_of_workload(layout.workload(name)), Vec::new()),
         Named::Scaled(name, _) => return of_services(vec![layout.service(name)]),
         Named::Values(set) => {
             return (set.values.iter().map(|value| setting(scope, value)).fold(nothing.0, Ord::max), nothing.1);
@@ -303,8 +303,7 @@ fn affected(
     if let Some(component) = &spec.target.component {
         return of_component(component);
     }
-    let named: Vec<ServiceId> =
-        sides.iter().filter_map(|side| side.service.as_deref()).map(|name| layout.service(name)).collect();
+    let named = &scope.context.named[index];
     match (spec.what.hits(), record) {
         // The control plane serves no client requests.
         (Hits::Members | Hits::Seats, _) if scope.incident.harm() == Harm::BlockedRollout => (Place::Chain, Vec::new()),
@@ -329,7 +328,7 @@ fn affected(
         }
         // A route with an end that the affected clients do not depend on carries none of their calls.
         _ if named.len() > 1 && !named.iter().all(|id| scope.reached[usize::from(id.0)]) => nothing,
-        _ => of_services(named),
+        _ => of_services(named.clone()),
     }
 }
 

@@ -23,6 +23,8 @@ pub(super) struct Context<'a> {
     pub(super) topology: Topology,
     /// The faults, followed by the operator actions.
     pub(super) specs: Vec<InjectionSpec<'a>>,
+    /// The services that each of them names in `target` and `from`.
+    pub(super) named: Vec<Vec<ServiceId>>,
     /// By workload, the services that its clients depend on.
     dependencies: Vec<OnceCell<Vec<ServiceId>>>,
     /// By service, its bad calls and all its calls before each step, and at the end.
@@ -49,9 +51,13 @@ impl<'a> Context<'a> {
                 holders.entry(part).or_default().push((at, holder, *count as f64));
             }
         }
+        let named = |spec: InjectionSpec<'_>| {
+            [spec.target, spec.from].iter().filter_map(|side| Some(layout.service(side.service.as_ref()?))).collect()
+        };
         Context {
             layout,
             replication,
+            named: scenario.strikes().map(named).collect(),
             topology: Topology::of(layout),
             specs: scenario.strikes().collect(),
             dependencies: vec![OnceCell::new(); scenario.workloads.len()],

@@ -1,11 +1,10 @@
 //! Measures how much of an incident also occurs in another run, for counterfactual comparisons.
 
 use language::layout::Layout;
-use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;
 
-use super::meter;
-use crate::figures::troubles::requests::{Served, served};
+use super::requests;
+use crate::figures::troubles::requests::Served;
 use crate::figures::{Replication, troubles};
 
 /// The harm of one kind to one subject during the period of an incident.
@@ -57,12 +56,12 @@ pub(crate) fn of(
         let alike = || detected.iter().filter(|other| other.harm() == incident.harm());
         let own = || alike().filter(|other| other.subject == incident.subject);
         let moved = own().filter(is_new).map(DegradedPeriod::size).sum::<u64>() as f64;
-        let Some(meter) = meter(layout, replication, incident).filter(|_| incident.harm() == Harm::Requests) else {
+        let Some(steps) = requests(layout, replication, incident) else {
             let size: u64 = own().filter(|other| overlap(incident, other)).map(DegradedPeriod::size).sum();
             return Extent { size: size as f64 + moved, sent: None };
         };
         // The detector reports the same requests under either their workload or their region, so they are counted here.
-        let steps = served(meter);
+
         let is_in = |step: &Served, of: &DegradedPeriod| step.to > period(of).0 && step.from < period(of).1;
         let totals = |keep: &dyn Fn(&Served) -> bool| {
             steps.iter().filter(|step| keep(step)).fold((0.0, 0.0, 0.0), |(bad, ended, begun), step| {

@@ -3,10 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use language::layout::{Caller, Layout};
-
 use models::component::ComponentId;
-
 use models::requests::setback::{Held, Kind, Part};
+use models::requests::workload::WorkloadId;
 use models::service::ServiceId;
 use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;
@@ -101,8 +100,8 @@ impl<'a> Scope<'a> {
     }
 
     /// The closest involvement of the services that the clients of a workload depend on.
-    pub(super) fn place_of_workload(&self, name: &str) -> Place {
-        let called = self.context.dependencies(self.layout.workload(name));
+    pub(super) fn place_of_workload(&self, workload: WorkloadId) -> Place {
+        let called = self.context.dependencies(workload);
         called.iter().copied().map(|id| self.place(Part::Service(id))).max().unwrap_or(Place::Elsewhere)
     }
 

@@ -7,6 +7,7 @@
 //!
 //! Each replication is analysed separately.
 
+pub(in crate::figures) mod pools;
 pub(in crate::figures) mod rates;
 
 use std::ops::Range;
@@ -15,6 +16,7 @@ use language::layout::Layout;
 use sim_core::order::Order;
 use sim_core::results::{DegradedPeriod, Notice};
 
+use self::pools::Pool;
 use self::rates::{Count, Tolerance};
 use crate::figures::Replication;
 use crate::measure::objective::{Objective, SlowBudget};
@@ -100,10 +102,19 @@ pub(super) fn incidents(layout: &Layout<'_>, replication: &Replication) -> Vec<D
             reported.push(incident);
         }
     }
+    for pool in Pool::all(measure) {
+        let (meter, Some(objective)) = (pool.meter(measure), pool.objective(measure)) else { continue };
+        let stream = Stream::new(&meter, objective, 0.0);
+        for incident in stream.periods().into_iter().map(|steps| stream.incident(pools::KIND, pool.name, steps)) {
+            if !reported.iter().any(|known| overlap(known, &incident)) {
+                reported.push(incident);
+            }
+        }
+    }
     reported
 }
 
-fn overlap(a: &DegradedPeriod, b: &DegradedPeriod) -> bool {
+pub(super) fn overlap(a: &DegradedPeriod, b: &DegradedPeriod) -> bool {
     let begins_before_end =
         |a: &DegradedPeriod, b: &DegradedPeriod| a.from_s.unwrap_or(0.0) < b.to_s.unwrap_or(f64::INFINITY);
     begins_before_end(a, b) && begins_before_end(b, a)

@@ -13,7 +13,10 @@ use sim_core::results::DegradedPeriod;
 use super::counts::Counts;
 use super::paths::{Graph, Node};
 use super::queues::History;
+use super::requests::overlap;
+use super::requests::pools::Pool;
 use crate::measure::reading::ReadingMeter;
+use crate::measure::subject::Subject;
 use crate::measure::{Measure, Meter, StepFigures};
 
 /// The readings of one component.
@@ -132,6 +135,16 @@ fn degraded_responses(
     let has_any = |meter: &Meter| meter.steps.iter().any(|step| step.degraded > 0);
     let workloads = layout.scenario.workloads.keys().zip(&measure.workloads).filter(|(_, meter)| has_any(meter));
     let mut found: Vec<DegradedPeriod> = workloads.flat_map(|(name, meter)| detect(name, meter)).collect();
+    // Responses that are an incident only in a pool count for the workload that has the most.
+    for pool in Pool::all(measure) {
+        let degraded = |index: &usize| measure.workloads[*index].steps.iter().map(|step| step.degraded).sum::<u64>();
+        let Some(most) = pool.workloads.iter().copied().max_by_key(degraded).filter(|at| degraded(at) > 0) else {
+            continue;
+        };
+        let mut own = detect(Subject::Workload(most).label(layout.scenario).1, &pool.meter(measure));
+        own.retain(|new| !found.iter().any(|old| overlap(old, new)));
+        found.extend(own);
+    }
     // No client sees the fallback of a consumer. It counts for the busiest workload whose messages it processes.
     for site in &layout.sites {
         let (Caller::Component(id), meter) = (site.caller, &measure.services[usize::from(site.callee.0)].calls) else {
@@ -146,13 +159,7 @@ fn degraded_responses(
             |id: &WorkloadId| -> u64 { measure.workloads[usize::from(id.0)].steps.iter().map(|step| step.begun).sum() };
         let Some(workload) = publishers.max_by_key(requests) else { continue };
         let mut own = detect(layout.caller(Caller::Workload(workload)), meter);
-        let starts_before_end =
-            |a: &DegradedPeriod, b: &DegradedPeriod| a.from_s.unwrap_or(0.0) < b.to_s.unwrap_or(f64::INFINITY);
-        own.retain(|new| {
-            !found
-                .iter()
-                .any(|old| old.subject == new.subject && starts_before_end(old, new) && starts_before_end(new, old))
-        });
+        own.retain(|new| !found.iter().any(|old| old.subject == new.subject && overlap(old, new)));
         found.extend(own);
     }
     found

@@ -23,8 +23,8 @@ use crate::study::{Factor, Level, Plan, Request, Study};
 
 /// The number of values that are tested from a range without steps.
 const SPREAD: u32 = 5;
-/// Up to this product of candidates and services, loading them all takes a fraction of a second. It is then done first,
-/// so that the number of candidates is exact and every invalid one is reported.
+/// Up to this product of candidates and parts of the scenario, loading them all takes a fraction of a second. It is
+/// then done first, so that the number of candidates is exact and every invalid one is reported.
 const SMALL: usize = 10_000;
 
 /// The baseline and the candidate changes, ready to be tested.
@@ -119,7 +119,8 @@ impl Request {
         let mut added: Vec<Metric> = services.map(|name| ranking::replica_hours(name)).collect();
         added.extend(Some(goal::success_rate()).filter(|metric| !roster.plan.metrics.contains(metric)));
         roster.plan.metrics.extend(added);
-        if offers.all.len() * roster.base().services.len() <= SMALL {
+        let Scenario { services, workloads, components, .. } = roster.base();
+        if offers.all.len() * (services.len() + workloads.len() + components.len()) <= SMALL {
             candidates.load_all(stop);
         }
         Ok(candidates)
