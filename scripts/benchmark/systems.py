@@ -108,7 +108,7 @@ def queues(count: int) -> str:
         '"producer#": (endpoints: {"get": [Use(of: "queue#"), Use(of: "stream#")]}), '
         '"consumer#": (endpoints: {"process": [Work("5ms")]})'
     )
-    components = '"queue#": Queue(to: "consumer#"), "stream#": Stream(to: "consumer#")'
+    components = '"queue#": Queue(to: "consumer#"), "stream#": Stream(to: "consumer#", partitions: 4)'
     workload = '"users#": (to: "producer#", rate: "10/s")'
     return (
         f'Scenario(name: "queues", duration: "1min", services: {{{each(count, services)}}}, '

@@ -193,3 +193,18 @@ fn rules_give_the_same_alerts_on_a_second_thread_and_when_a_fault_waits_for_them
     assert_eq!(with(2, ""), alone);
     assert_eq!(with(2, r#"(what: Crash, target: (service: "s0"), when: On(fact: Alert("Never")))"#), alone);
 }
+
+#[test]
+fn a_service_with_the_name_of_a_metric_does_not_hide_that_of_the_run() {
+    let results = run(r#"duration: "10s", workloads: { "users": (to: "web", rate: "10/s") },
+        services: {
+            "web": (error_rate: "50%", endpoints: { "get": [Work("20ms")] }),
+            "latency": (endpoints: { "get": [] }),
+            "failed": (endpoints: { "get": [] }),
+        },
+        expect: [
+            (metric: "latency.mean", below: "10ms", during: Between("1s", "9s")),
+            (metric: "failed.error", below: 1, during: Between("2s", "9s")),
+        ]"#);
+    assert_eq!(results.checked(Verdict::Fail), 2, "{:?}", results.checks);
+}

@@ -4,6 +4,9 @@ use language::schema::{Expect, Scenario};
 
 use super::{Measure, Meter};
 
+/// How the names of the run's request metrics begin, if they contain a dot. A subject can have such a name too.
+const RUN_PREFIXES: [&str; 4] = ["run.", "latency.", "latency_all.", "failed."];
+
 /// Each index is that in the scenario. The order is the one in which metrics are listed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Subject {
@@ -32,11 +35,16 @@ impl Subject {
         }
     }
 
-    /// Every subject that a check could mean, apart from the run.
+    /// Every subject that a check could mean.
     pub(super) fn named_by(scenario: &Scenario, check: &Expect) -> Vec<Subject> {
         let names = check.metric.iter().flat_map(|metric| possible_names(metric)).chain(check.slo.as_deref());
         let of_name = |name| ["workload", "region", "service"].map(|kind| Subject::find(scenario, kind, name));
-        names.flat_map(of_name).flatten().collect()
+        let mut subjects: Vec<Subject> = names.flat_map(of_name).flatten().collect();
+        let is_of_run = |metric: &String| RUN_PREFIXES.iter().any(|prefix| metric.starts_with(prefix));
+        if subjects.is_empty() || check.metric.as_ref().is_some_and(is_of_run) {
+            subjects.push(Subject::Run);
+        }
+        subjects
     }
 
     /// Its kind and its name, as in its metrics.

@@ -8,9 +8,9 @@
 //!   time between two faults belongs to no window.
 //! - `Between` has the requests that ended, or passed their latency threshold, in it.
 //!
-//! A window measures only the run and the subjects that its checks name. Gauges are only known for whole sampling steps.
+//! A window measures only the subjects that its checks name. Gauges are only known for whole sampling steps.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use language::schema::{During, Scenario};
 use models::outcome::Outcome;
@@ -29,8 +29,8 @@ const BATCHES_MAX: usize = 20;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Windows {
     windows: Vec<Window>,
-    /// By service: each window that measures it, with its position among that window's subjects.
-    of_service: Vec<Vec<(usize, usize)>>,
+    /// The windows that measure each subject, each with the subject's position in it.
+    by_subject: BTreeMap<Subject, Vec<(usize, usize)>>,
     regions: usize,
     /// The end of the warm-up.
     start: Time,
@@ -100,7 +100,7 @@ struct Window {
     during: During,
     spans: Vec<Span>,
     batch_length: SimDuration,
-    /// In order, so the run is first.
+    /// In order.
     subjects: Vec<Subject>,
     /// By subject.
     requests: Vec<Stretches>,
@@ -110,9 +110,6 @@ struct Window {
     covered: Covered,
 }
 
-/// Where a window counts a stream: its index in [`Window::slowest`], and the positions of its subjects.
-type Places = (usize, [Option<usize>; 3]);
-
 impl Windows {
     /// The windows of the checks of `scenario`.
     pub(super) fn of(scenario: &Scenario) -> Windows {
@@ -120,24 +117,22 @@ impl Windows {
         let mut named: Vec<(During, BTreeSet<Subject>)> = Vec::new();
         for check in scenario.expect.iter().filter(|check| check.during != During::Whole) {
             let at = named.iter().position(|(during, _)| *during == check.during).unwrap_or_else(|| {
-                named.push((check.during, BTreeSet::from([Subject::Run])));
+                named.push((check.during, BTreeSet::new()));
                 named.len() - 1
             });
             named[at].1.extend(Subject::named_by(scenario, check));
         }
         let regions = scenario.regions.len().max(1);
-        let (mut windows, mut of_service) = (Vec::new(), vec![Vec::new(); scenario.services.len()]);
+        let (mut windows, mut by_subject) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
         for (during, subjects) in named {
             for (position, subject) in subjects.iter().enumerate() {
-                if let Subject::Service(service) = subject {
-                    of_service[*service].push((windows.len(), position));
-                }
+                by_subject.entry(*subject).or_default().push((windows.len(), position));
             }
             let subjects = subjects.into_iter().collect();
             windows.push(Window::new(during, (start, step), subjects, scenario.workloads.len() * regions));
         }
         let active = vec![0; scenario.faults.len()];
-        Windows { windows, of_service, regions, start, step, active, ..Windows::default() }
+        Windows { windows, by_subject, regions, start, step, active, ..Windows::default() }
     }
 
     /// Whether any check has a window.
@@ -197,31 +192,30 @@ impl Windows {
         }
     }
 
-    /// Calls `count` with each window that measures `stream`.
+    /// Calls `count` for each subject of `stream` in each window: with the window, the position of the subject, and the
+    /// index of the stream in [`Window::slowest`].
     #[inline]
-    fn each(&mut self, stream: Stream, count: impl Fn(&mut Window, Places)) {
-        match stream {
-            Stream::Clients { workload, region } => {
-                for window in &mut self.windows {
-                    let own = [Subject::Workload(workload), Subject::Region(region)].map(|one| window.position(one));
-                    let slowest = window.subjects.len() + workload * self.regions + region;
-                    count(window, (slowest, [Some(0), own[0], own[1]]));
-                }
-            }
-            Stream::Service(service) => {
-                for &(window, position) in &self.of_service[service] {
-                    count(&mut self.windows[window], (position, [Some(position), None, None]));
-                }
-            }
+    fn each(&mut self, stream: Stream, count: impl Fn(&mut Window, usize, usize)) {
+        let (subjects, clients): (&[Subject], _) = match stream {
+            Stream::Clients { workload, region } => (
+                &[Subject::Run, Subject::Workload(workload), Subject::Region(region)],
+                Some(workload * self.regions + region),
+            ),
+            Stream::Service(service) => (&[Subject::Service(service)], None),
+        };
+        for &(window, position) in subjects.iter().filter_map(|subject| self.by_subject.get(subject)).flatten() {
+            let window = &mut self.windows[window];
+            let slowest = clients.map_or(position, |clients| window.subjects.len() + clients);
+            count(window, position, slowest);
         }
     }
 
     /// Counts a request of `stream` that starts now.
     #[inline(never)]
     pub(super) fn begin(&mut self, now: Time, stream: Stream) {
-        self.each(stream, |window, (_, subjects)| {
+        self.each(stream, |window, subject, _| {
             if let Some(span) = window.overlapping(now, now) {
-                subjects.into_iter().flatten().for_each(|subject| window.batch(subject, span, now).begun += 1);
+                window.batch(subject, span, now).begun += 1;
             }
         });
     }
@@ -229,7 +223,7 @@ impl Windows {
     /// Counts the outcome of a request of `stream`.
     #[inline(never)]
     pub(super) fn end(&mut self, stream: Stream, request: Request) {
-        self.each(stream, |window, places| window.end(places, request));
+        self.each(stream, |window, subject, slowest| window.end(subject, slowest, request));
     }
 
     /// Determines the extent of each window, when the run has ended after these steps.
@@ -245,8 +239,12 @@ impl Windows {
             };
             let whole = ends(&|from, to, span| span.from <= from && to <= span.to);
             let ends = if whole.is_empty() && window.during.follows_faults() { ends(&|_, _, _| true) } else { whole };
-            let span = window.spans.iter().map(|span| span.to.min(end).since(span.from.min(end))).sum();
+            let span: SimDuration = window.spans.iter().map(|span| span.to.min(end).since(span.from.min(end))).sum();
             window.covered = Covered { ends, span };
+            // The batches of a subject must not depend on which others had requests.
+            while span > window.batch_length * BATCHES_MAX as u64 {
+                window.join();
+            }
         }
     }
 }
@@ -276,7 +274,6 @@ impl Window {
         window
     }
 
-    #[inline]
     fn position(&self, subject: Subject) -> Option<usize> {
         self.subjects.binary_search(&subject).ok()
     }
@@ -307,10 +304,10 @@ impl Window {
         (span.from <= to && span.from < span.to).then_some(*span)
     }
 
-    fn end(&mut self, (stream, subjects): Places, Request { began, until, outcome, limit }: Request) {
+    fn end(&mut self, subject: usize, stream: usize, Request { began, until, outcome, limit }: Request) {
         let (latency, is_served) = (until.since(began), outcome.is_some_and(Outcome::is_served));
         if is_served && self.overlapping(until, until).is_some() {
-            subjects.into_iter().flatten().for_each(|subject| self.requests[subject].responses += 1);
+            self.requests[subject].responses += 1;
         }
         let (from, to) = match self.during {
             During::Faults => (began, until),
@@ -324,16 +321,14 @@ impl Window {
         }
         let Some(span) = span else { return };
         let (patience, is_cut_off) = (self.slowest[stream].max(limit), self.during == During::BeforeFaults);
-        for subject in subjects.into_iter().flatten() {
-            let batch = self.batch(subject, span, from.max(span.from));
-            match (outcome, outlasted) {
-                (_, Some(waited)) if is_cut_off => batch.wait(waited, limit),
-                (None, _) => batch.wait(latency, limit),
-                (Some(outcome), _) => {
-                    batch.end(outcome, latency);
-                    batch.late += u64::from(is_served && latency > limit);
-                    batch.hung += u64::from(is_served && outlasted.is_some_and(|waited| waited > patience));
-                }
+        let batch = self.batch(subject, span, from.max(span.from));
+        match (outcome, outlasted) {
+            (_, Some(waited)) if is_cut_off => batch.wait(waited, limit),
+            (None, _) => batch.wait(latency, limit),
+            (Some(outcome), _) => {
+                batch.end(outcome, latency);
+                batch.late += u64::from(is_served && latency > limit);
+                batch.hung += u64::from(is_served && outlasted.is_some_and(|waited| waited > patience));
             }
         }
     }
@@ -375,7 +370,8 @@ mod tests {
 
     fn windows(during: During) -> Windows {
         let windows = vec![Window::new(during, (Time::ZERO, STEP), vec![Subject::Run], 1)];
-        Windows { windows, step: STEP, active: vec![0], ..Windows::default() }
+        let by_subject = BTreeMap::from([(Subject::Run, vec![(0, 0)])]);
+        Windows { windows, by_subject, step: STEP, active: vec![0], ..Windows::default() }
     }
 
     /// The spans of a window in a run of 100 s with these facts, in seconds.

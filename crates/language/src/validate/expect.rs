@@ -11,7 +11,7 @@ use crate::text::{Code, did_you_mean};
 
 /// A backstop against typing errors.
 const EXPECTATIONS_MAX: usize = 20_000;
-/// Every client request is counted in each window.
+/// Each window keeps its own histograms.
 const WINDOWS_MAX: usize = 2_000;
 
 impl Check<'_> {
