@@ -3,6 +3,7 @@
 //! The doc comments here are the source of `--help`, the man pages, docs/reference/cli.md and the MCP tool
 //! descriptions.
 
+mod capacity;
 mod examples;
 mod study;
 
@@ -14,6 +15,7 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 use sim_core::{Ratio, SimDuration};
 
+pub(crate) use capacity::{CapacityArgs, Lost};
 pub(crate) use study::{
     AdviseArgs, CompareArgs, MergeArgs, Repetitions, SearchArgs, Shard, StudyArgs, SweepArgs, TuneArgs,
 };
@@ -81,6 +83,9 @@ pub(crate) enum Verb {
     /// Rank fixes for an incident by simulating candidate changes, singly and in pairs
     #[command(after_help = examples::ADVISE)]
     Advise(AdviseArgs),
+    /// Find the highest load at which the checks pass, or the cheapest sizes for a target load
+    #[command(after_help = examples::CAPACITY)]
+    Capacity(CapacityArgs),
     /// Search for faults that violate a goal, and shrink them to a minimal failing scenario
     #[command(after_help = examples::SEARCH)]
     Search(SearchArgs),

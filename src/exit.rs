@@ -13,7 +13,7 @@ pub(crate) enum Exit {
     Invalid = 3,
     /// A metric regressed against the baseline, or differs from its snapshot, by more than the allowed amount.
     Regression = 4,
-    /// A check failed, a search found a violated goal, or a task is not solved.
+    /// A check failed, a search found a violated goal, a load is above the capacity, or a task is not solved.
     CheckFailed = 99,
     /// The command was interrupted with Ctrl-C. Completed work is kept.
     Interrupted = 130,

@@ -38,6 +38,7 @@ fn main() -> ExitCode {
         Verb::Merge(args) => verbs::merge::merge(args, &console),
         Verb::Compare(args) => verbs::compare::compare(args, &console),
         Verb::Advise(args) => verbs::advise::advise(args, &console),
+        Verb::Capacity(args) => verbs::capacity::capacity(args, &console),
         Verb::Search(args) => verbs::search::search(args, &console),
         Verb::Tune(args) => verbs::tune::tune(args, &console),
         Verb::Check(args) => interrupt::exit_at_once().and_then(|()| verbs::check::check(args, &console)),

@@ -9,6 +9,7 @@
 //! `chart.js` draws them, and `explore.js` gives them a shared cursor, zoom and filters.
 
 mod alerts;
+mod capacity;
 mod causes;
 mod checks;
 mod cluster;
@@ -30,6 +31,7 @@ use crate::plot::RunCharts;
 use crate::story::{margins, story};
 use crate::{placeholder, words};
 
+pub use self::capacity::capacity;
 pub use study::{study, study_with_findings};
 
 /// The script and style sheet that draw interactive time series charts, for use in other pages.

@@ -58,6 +58,7 @@
 //! ```
 
 pub mod access_log;
+pub mod capacity;
 mod checks;
 mod cluster;
 pub mod csv;

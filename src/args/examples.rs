@@ -27,6 +27,12 @@ Examples:
   gameday advise retry-storm --budget 2min
   gameday advise balancers --vary services.web.workers=6,8 --goal 'min latency.p99'";
 
+pub(super) const CAPACITY: &str = "\
+Examples:
+  gameday capacity balancers
+  gameday capacity balancers --survive pod
+  gameday capacity balancers --for 3x";
+
 pub(super) const SEARCH: &str = "\
 Examples:
   gameday search resilience-stack --expect 'ok_share > 99%' --budget 2min
@@ -47,4 +53,4 @@ Examples:
   gameday import access.log jaeger.json prometheus.json --into shop.ron --out measured.ron";
 
 #[cfg(test)]
-pub(super) const ALL: [&str; 8] = [GAMEDAY, RUN, SWEEP, COMPARE, ADVISE, SEARCH, DURABILITY, IMPORT];
+pub(super) const ALL: [&str; 9] = [GAMEDAY, RUN, SWEEP, COMPARE, ADVISE, CAPACITY, SEARCH, DURABILITY, IMPORT];

@@ -11,7 +11,7 @@ use sim_core::{Ratio, SimDuration};
 use super::{CHECKS, Format, Overrides, ProgressStyle, RESULTS, RUNS, WORK, threads};
 
 const GOALS: &str = "Metrics and goals";
-const SURE: &str = "Statistics";
+pub(super) const SURE: &str = "Statistics";
 
 /// Options that `sweep`, `compare` and `tune` share.
 #[derive(Debug, Args)]
@@ -204,7 +204,7 @@ pub(crate) struct SearchArgs {
     pub(crate) threads: Option<NonZeroUsize>,
 }
 
-fn budget(text: &str) -> Result<SimDuration, String> {
+pub(super) fn budget(text: &str) -> Result<SimDuration, String> {
     match text.parse()? {
         SimDuration::ZERO => Err("must be greater than 0s".to_owned()),
         span => Ok(span),

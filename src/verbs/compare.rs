@@ -38,6 +38,9 @@ pub(crate) fn compare(args: &CompareArgs, console: &Console) -> anyhow::Result<E
     if let Some(search) = places.iter().find(|path| folder::kind(path) == Some(Kind::Search)) {
         bail!("{} contains a search; compare its finding-N.ron files instead", search.display());
     }
+    if let Some(plan) = places.iter().find(|path| folder::kind(path) == Some(Kind::Capacity)) {
+        bail!("{} contains a capacity plan; compare scenarios, runs or sweeps instead", plan.display());
+    }
     let folders = args.files.iter().filter(|file| is_folder(file) && folder::kind(Path::new(file)).is_none());
     let manifests = Diagnostics(folders.filter_map(|folder| importable::hint(folder)).collect());
     if !manifests.0.is_empty() {

@@ -418,6 +418,7 @@ fn importable_files_point_to_import() {
         ("run k8s", "a folder of configuration files", "k8s --out k8s.ron"),
         ("run compose.yml --seed 2", "a Compose file", "compose.yml --out compose.ron"),
         ("advise nginx.conf", "an nginx configuration", "nginx.conf --out nginx.ron"),
+        ("capacity base.yaml", "a Kubernetes manifest", "base.yaml --out base.ron"),
         ("sweep access.log", "an access log", "access.log --out access.ron"),
         ("search base.yaml", "a Kubernetes manifest", "base.yaml --out base.ron"),
         ("explain base.yaml", "a Kubernetes manifest", "base.yaml --out base.ron"),

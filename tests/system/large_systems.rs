@@ -203,8 +203,8 @@ fn a_service_with_the_name_of_a_metric_does_not_hide_that_of_the_run() {
             "failed": (endpoints: { "get": [] }),
         },
         expect: [
-            (metric: "latency.mean", below: "10ms", during: Between("1s", "9s")),
-            (metric: "failed.error", below: 1, during: Between("2s", "9s")),
+            (metric: "run.latency.mean", below: "10ms", during: Between("1s", "9s")),
+            (metric: "run.failed.error", below: 1, during: Between("2s", "9s")),
         ]"#);
     assert_eq!(results.checked(Verdict::Fail), 2, "{:?}", results.checks);
 }

@@ -7,6 +7,7 @@ mod advise;
 mod browser;
 mod built_in;
 mod calibration;
+mod capacity;
 mod ci;
 mod cli;
 mod determinism;

@@ -13,6 +13,7 @@
 mod axis;
 mod bars;
 mod board;
+mod capacity;
 mod chart;
 mod choose;
 mod data;
@@ -113,6 +114,12 @@ pub fn study_plots(results: &StudyResults, variants: Option<&Series>) -> Vec<Plo
 /// The charts of a study, for its page.
 pub(crate) fn study_plots_for_page(results: &StudyResults, variants: Option<&Series>) -> Vec<PagePlot> {
     let charts = study::charts(results, variants);
+    for_page(&charts, drawn(&charts, &WIDE))
+}
+
+/// The chart of a capacity, if it has one.
+pub(crate) fn capacity_for_page(curve: &crate::capacity::Curve) -> Vec<PagePlot> {
+    let charts = Vec::from_iter(capacity::chart(curve));
     for_page(&charts, drawn(&charts, &WIDE))
 }
 

@@ -102,8 +102,10 @@ impl Catalogue {
             [(_, index)] => Ok(index),
             [] => Err(unknown(text, &names.map(|(name, _)| name).collect::<Vec<_>>())),
             _ => {
-                let full =
-                    |(Metric { kind, subject, name, .. }, _): &(&Metric, usize)| format!("{kind}s.{subject}.{name}");
+                let full = |(Metric { kind, subject, name, .. }, _): &(&Metric, usize)| match subject.as_str() {
+                    "" => format!("{kind}.{name}"),
+                    _ => format!("{kind}s.{subject}.{name}"),
+                };
                 let full: Vec<String> = meant.iter().map(full).collect();
                 let message = format!("{text:?} matches {} metrics", meant.len());
                 Err(Unclear { message, help: format!("write {}", full.join(" or ")) })

@@ -24,8 +24,8 @@ fn strings(list: &Value) -> impl Iterator<Item = &str> {
     list.as_array().into_iter().flatten().map(|item| item.as_str().unwrap())
 }
 
-fn import(folder: &Path, system: &Value, recordings: &Value) -> Source {
-    let scratch = Scratch::new("calibration-systems", "notes.txt", "");
+fn import(test: &str, folder: &Path, system: &Value, recordings: &Value) -> Source {
+    let scratch = Scratch::new(&format!("calibration-systems-{test}"), "notes.txt", "");
     let mut command = scratch.command(&["import", "--out", scratch.0.join("x.ron").to_str().unwrap()]);
     command.current_dir(folder).args(strings(&system["configuration"])).args(strings(recordings));
     let output = command.output().unwrap();
@@ -104,7 +104,7 @@ fn calm_recordings_predict_the_measured_bad_days() {
         let variants = variants.map(|(name, recordings)| (format!("{name}: "), recordings));
         let mut found = BTreeMap::new();
         for (prefix, recordings) in std::iter::once((String::new(), &system["recordings"])).chain(variants) {
-            let misses = misses(&import(&folder, &system, recordings), &system, &measured);
+            let misses = misses(&import("bad-days", &folder, &system, recordings), &system, &measured);
             found.extend(misses.into_iter().map(|(key, values)| (format!("{prefix}{key}"), values)));
         }
         let met: Vec<&str> = strings(&system["known_misses"]).filter(|known| found.remove(*known).is_none()).collect();
@@ -115,4 +115,26 @@ fn calm_recordings_predict_the_measured_bad_days() {
     }
     assert!(replayed >= 2, "the recordings are missing");
     assert!(differences.is_empty(), "{}", differences.join("\n"));
+}
+
+#[test]
+fn the_capacity_is_within_ten_percent_of_the_measured_one() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/reality/systems");
+    // The measured capacity is the load that saturates a system, so no latency is required.
+    let checks = r#"expect=[(metric: "error_rate", below: "5%"), (metric: "harm.backlog", below: 1)]"#;
+    for (name, bottleneck) in [
+        ("shop", "web"),
+        ("hotrod", "mysql-lock"),
+        ("quotes", "pricing"),
+        ("bookings", "api-db-pool"),
+        ("orders", "worker"),
+    ] {
+        let system = read(root.join(name).join("system.json")).unwrap();
+        let text = import("capacity", &root.join(name), &system, &system["recordings"]).text().replace("// guess", "");
+        let scratch = Scratch::new("calibration-capacity", "x.ron", &text);
+        let output = scratch.run(&["capacity", "x.ron", "--reps", "2", "--set", checks, "--format", "json"]);
+        let found: Value = serde_json::from_slice(&output.stdout).unwrap();
+        let error = found["max_rate"].as_f64().unwrap() / system["capacity"].as_f64().unwrap() - 1.0;
+        assert!(error.abs() <= 0.1 && found["bottleneck"] == bottleneck, "{name}: {found}");
+    }
 }

@@ -1,0 +1,63 @@
+//! Names the part that sets a limit, by giving each suspect more capacity.
+//!
+//! The suspects are the causes of the incident above the limit, and the busiest services. A caller whose workers wait
+//! for a dependency looks as busy as that dependency, but relieving it raises the limit less.
+
+use crate::lab::Halt;
+use crate::limit::Limit;
+use crate::results::Bottleneck;
+use crate::sizing::knobs::Knobs;
+use crate::system::{FEW, Point, System};
+
+/// The multiple of the limit at which the incident is analysed.
+const OVERLOAD: f64 = 1.25;
+/// The factor by which a suspect's capacity grows.
+pub(crate) const RELIEF: f64 = 4.0;
+/// The multiples of the limit at which relieved suspects compete.
+const ROUNDS: [f64; 4] = [1.1, 1.3, 1.7, 2.5];
+const SUSPECTS_MAX: usize = 4;
+
+/// Finds the bottleneck of a system with the overrides `set`. The parts in `relieved` have more capacity already.
+/// `rate` is that of today's load.
+pub(crate) fn find(
+    (system, knobs): (&System<'_>, &Knobs),
+    limit: &Limit,
+    relieved: &[String],
+    rate: f64,
+) -> Result<Option<Bottleneck>, Halt> {
+    let (factor, scenario) = (limit.factor(), system.scenario());
+    let beyond = system.test(&Point::new(OVERLOAD * factor, &knobs.relieve(relieved)), FEW)?.trial;
+    let causes = || beyond.causes.iter().chain(&limit.above.trial.causes);
+    let mut suspects: Vec<&str> = Vec::new();
+    for name in causes().map(|(at, _)| at.as_str()).take(2).chain(beyond.busiest().into_iter().map(|(name, _)| name)) {
+        let is_part = scenario.services.contains_key(name) || scenario.components.contains_key(name);
+        if is_part && !suspects.contains(&name) && suspects.len() < SUSPECTS_MAX {
+            suspects.push(name);
+        }
+    }
+    let mut rivals: Vec<&str> = suspects.iter().copied().filter(|name| knobs.has(name)).collect();
+    let mut is_confirmed = false;
+    for round in ROUNDS {
+        let point =
+            |name: &&str| Point::new(round * factor, &knobs.relieve(&[relieved, &[(*name).to_owned()]].concat()));
+        let outcomes = system.test_all(&rivals.iter().map(point).collect::<Vec<_>>(), 2 * FEW)?;
+        let passing = rivals.iter().zip(&outcomes).filter(|(_, outcome)| outcome.trial.passes());
+        let passing: Vec<&str> = passing.map(|(name, _)| *name).collect();
+        if passing.is_empty() {
+            break;
+        }
+        (rivals, is_confirmed) = (passing, true);
+        // More replicas of a pool's user also have more connections, but the pool is the more exact answer.
+        if rivals.len() == 1 || scenario.components.contains_key(rivals[0]) {
+            break;
+        }
+    }
+    let name = if is_confirmed { rivals.first() } else { suspects.first() };
+    Ok(name.map(|name| Bottleneck {
+        name: (*name).to_owned(),
+        rate: crate::load::rounded(factor * rate),
+        cause: causes().find(|(at, _)| at == name).map(|(_, claim)| claim.clone()),
+        utilisation: limit.below.trial.utilisation(name),
+        is_confirmed: knobs.has(name).then_some(is_confirmed),
+    }))
+}

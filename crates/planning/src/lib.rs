@@ -1,0 +1,43 @@
+//! Capacity planning: the highest load at which a scenario's checks pass, and the cheapest sizes for a target load.
+//!
+//! ```text
+//! question ──▶ system (load, loss) ──▶ limit ──▶ bottleneck, recovery, sizing, guesses ──▶ capacity
+//!                 └─ lab ──▶ trial
+//! ```
+//!
+//! A trial is the scenario with some overrides, run and judged as `gameday run --reps N` would. All trials have the same
+//! seed, so they see the same requests. They are kept in the [store](scenarios::study::Store) of a study, so the work can
+//! be resumed and shared between processes.
+//!
+//! # Example
+//!
+//! ```
+//! use std::sync::atomic::AtomicBool;
+//!
+//! use planning::{Question, Runner};
+//!
+//! let mut question = Question::read("hello", &[]).unwrap();
+//! question.replications = Some(2);
+//! let capacity = question.answer(&Runner::new(&(), &(), &AtomicBool::new(false))).unwrap();
+//! assert!(capacity.max_rate.is_some());
+//! ```
+
+mod bottleneck;
+mod capacity;
+mod guesses;
+mod lab;
+mod limit;
+mod load;
+mod loss;
+mod question;
+mod recovery;
+mod results;
+mod sizing;
+mod system;
+mod trial;
+
+pub use lab::{Error, Runner};
+pub use question::{Question, Survive, Target};
+pub use results::{
+    Bottleneck, Capacity, Change, CheckValue, Cost, CurvePoint, GuessEffect, Guesses, Recovery, Sizing, Status,
+};

@@ -1,0 +1,215 @@
+//! Finds the load at which the checks begin to fail.
+//!
+//! Loads lie on a geometric grid. Steps of growing size bracket the limit, and bisection narrows it to two neighbours.
+//! That is repeated with more replications, starting from the previous result, until a load just below certainly passes
+//! and one just above certainly fails. The checks are assumed to fail at every load above one at which they fail.
+
+use std::ops::RangeInclusive;
+
+use crate::lab::Halt;
+use crate::load::rounded;
+use crate::system::{FEW, Outcome, Point, System};
+
+/// The lowest and the highest multiple of today's load that are tried.
+const FACTORS: RangeInclusive<f64> = 1.0 / 1_024.0..=65_536.0;
+/// The load is not lowered to fewer requests in a run than this.
+const REQUESTS_MIN: f64 = 50.0;
+/// It is not raised beyond this number of requests in a run, or beyond `FACTOR_MIN` times today's load if that is more.
+const REQUESTS_MAX: f64 = 4e6;
+const FACTOR_MIN: f64 = 16.0;
+/// The farthest step from the limit at which the ends of its interval are looked for.
+const INTERVAL_STEPS_MAX: i32 = 32;
+
+/// Loads in equal ratios. Index 0 is today's.
+#[derive(Clone)]
+pub(crate) struct Grid {
+    log_ratio: f64,
+    pub(crate) range: RangeInclusive<i32>,
+}
+
+impl Grid {
+    /// A grid on which three steps are twice `precision`, for a scenario with this many `requests` in a run today.
+    pub(crate) fn new(precision: f64, requests: f64) -> Grid {
+        let mut grid = Grid { log_ratio: libm::log1p(precision * 2.0 / 3.0), range: 0..=0 };
+        let lowest = (REQUESTS_MIN / requests).clamp(*FACTORS.start(), 0.5);
+        grid.range = grid.index(lowest)..=grid.index((REQUESTS_MAX / requests).clamp(FACTOR_MIN, *FACTORS.end()));
+        grid
+    }
+
+    pub(crate) fn factor(&self, index: i32) -> f64 {
+        rounded(libm::exp(self.log_ratio * f64::from(index)))
+    }
+
+    pub(crate) fn index(&self, factor: f64) -> i32 {
+        (libm::log(factor) / self.log_ratio).round() as i32
+    }
+
+    /// Searches from the index `start`, with a first step of `stride`, for the highest index that `passes`.
+    pub(crate) fn locate(
+        &self,
+        (start, mut stride): (i32, i32),
+        passes: &mut dyn FnMut(i32) -> Result<bool, Halt>,
+    ) -> Result<Located, Halt> {
+        let clamp = |index: i32| index.clamp(*self.range.start(), *self.range.end());
+        let (mut near, rises) = (clamp(start), passes(clamp(start))?);
+        let far = loop {
+            let next = clamp(if rises { near + stride } else { near - stride });
+            if next == near {
+                return Ok(if rises { Located::All } else { Located::None });
+            }
+            if passes(next)? != rises {
+                break next;
+            }
+            (near, stride) = (next, (2 * stride).min(self.index(2.0)).max(1));
+        };
+        let (mut low, mut high) = (near.min(far), near.max(far));
+        while high - low > 1 {
+            let middle = low.midpoint(high);
+            *(if passes(middle)? { &mut low } else { &mut high }) = middle;
+        }
+        Ok(Located::UpTo(low))
+    }
+}
+
+/// Which loads of a grid pass.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Located {
+    None,
+    UpTo(i32),
+    All,
+}
+
+/// The result of a search.
+#[derive(Clone)]
+pub(crate) enum Found {
+    Limit(Limit),
+    /// The outcome at the lowest load.
+    Fails(Outcome),
+    /// The outcome at the highest load, and why a higher one could not be simulated.
+    Passes(Outcome, Option<String>),
+}
+
+#[derive(Clone)]
+pub(crate) struct Limit {
+    /// The highest load that passes, and the next on the grid.
+    pub(crate) below: Outcome,
+    pub(crate) above: Outcome,
+    /// The multiples of today's load that certainly pass and certainly fail.
+    pub(crate) low: Option<f64>,
+    pub(crate) high: Option<f64>,
+    pub(crate) replications: u32,
+}
+
+impl Limit {
+    /// The multiple of today's load at which the margin is zero.
+    pub(crate) fn factor(&self) -> f64 {
+        let (left, beyond) = (self.below.trial.margin(), self.above.trial.margin());
+        let share = if left > beyond { left / (left - beyond) } else { 0.0 };
+        self.below.factor + share.clamp(0.0, 1.0) * (self.above.factor - self.below.factor)
+    }
+}
+
+/// A search with fixed overrides.
+pub(crate) struct Search<'a> {
+    pub(crate) system: &'a System<'a>,
+    pub(crate) grid: &'a Grid,
+    pub(crate) set: &'a [String],
+}
+
+impl Search<'_> {
+    fn point(&self, index: i32) -> Point {
+        Point::new(self.grid.factor(index), self.set)
+    }
+
+    /// Finds the limit with a fixed number of replications, starting from a multiple of today's load.
+    pub(crate) fn roughly(&self, from: f64, stride: i32, replications: u32) -> Result<Found, Halt> {
+        let test = |index| self.system.test(&self.point(index), replications);
+        let mut start = self.grid.index(from);
+        loop {
+            start = match self.grid.locate((start, stride), &mut |index| Ok(test(index)?.trial.passes()))? {
+                Located::None => return Ok(Found::Fails(test(*self.grid.range.start())?)),
+                Located::UpTo(index) => index,
+                Located::All => *self.grid.range.end(),
+            };
+            if !self.system.add_worst_loss(&self.point(start), replications)? {
+                break;
+            }
+        }
+        let below = test(start)?;
+        let above =
+            if start < *self.grid.range.end() { test(start + 1)? } else { return Ok(Found::Passes(below, None)) };
+        Ok(match above.trial.error.clone() {
+            Some(error) => Found::Passes(below, Some(error)),
+            None => Found::Limit(Limit { below, above, low: None, high: None, replications }),
+        })
+    }
+
+    /// Finds the limit and its interval. `best` always has the latest result, in case the work is stopped.
+    pub(crate) fn precisely(&self, best: &mut Option<Found>) -> Result<(), Halt> {
+        let fixed = self.system.question.replications;
+        let (mut from, mut stride, mut replications) = (1.0, self.grid.index(2.0), fixed.unwrap_or(FEW));
+        loop {
+            let found = best.insert(self.roughly(from, stride, replications)?);
+            let (Found::Limit(Limit { below: last, .. }) | Found::Fails(last) | Found::Passes(last, _)) = found;
+            let (most, is_certain) = (self.system.replications_max(&last.trial), last.trial.is_certain());
+            from = last.factor;
+            if let Found::Limit(limit) = found {
+                // Two replications can agree by chance.
+                let steps = if replications >= most {
+                    INTERVAL_STEPS_MAX
+                } else if replications > FEW {
+                    1
+                } else {
+                    -1
+                };
+                limit.low = self.certain(self.grid.index(from), -1, steps, replications)?;
+                if limit.low.is_some() || replications >= most {
+                    limit.high = self.certain(self.grid.index(from) + 1, 1, steps, replications)?;
+                }
+                if limit.high.is_some() {
+                    return Ok(());
+                }
+            } else if is_certain {
+                return Ok(());
+            }
+            if replications >= most {
+                return Ok(());
+            }
+            (stride, replications) = (1, most.min(4 * replications));
+        }
+    }
+
+    /// The first load, at most `steps` from the index `start` in a `direction`, that certainly passes if the direction
+    /// is downwards and otherwise certainly fails.
+    fn certain(&self, start: i32, direction: i32, steps: i32, replications: u32) -> Result<Option<f64>, Halt> {
+        for offset in [0, 1, 2, 4, 8, 16, 32].into_iter().filter(|offset| *offset <= steps) {
+            let Outcome { factor, trial, .. } =
+                self.system.test(&self.point(start + direction * offset), replications)?;
+            if trial.is_certain() && trial.passes() == (direction < 0) {
+                return Ok(Some(factor));
+            }
+        }
+        Ok(None)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_limit_is_located_from_every_start() {
+        let grid = Grid::new(0.15, 1_000.0);
+        let (first, last) = (*grid.range.start(), *grid.range.end());
+        for limit in first - 1..=last {
+            for start in [(first, 1), (0, 7), (last + 3, 1)] {
+                let expected = match limit {
+                    _ if limit < first => Located::None,
+                    _ if limit == last => Located::All,
+                    _ => Located::UpTo(limit),
+                };
+                assert!(grid.locate(start, &mut |index| Ok(index <= limit)).is_ok_and(|found| found == expected));
+            }
+        }
+    }
+}

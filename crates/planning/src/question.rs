@@ -1,0 +1,125 @@
+//! What is asked about a scenario.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::str::FromStr;
+use std::sync::Arc;
+
+use models::component::Component;
+use scenarios::schema::Scenario;
+use scenarios::text::{Diagnostics, Outline, key};
+use scenarios::{Loaded, Template};
+use sim_core::{Rate, Ratio};
+
+/// A scenario, and the settings of the search for its capacity.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Question {
+    /// The only workload whose load changes. By default all scale together.
+    pub workload: Option<String>,
+    /// What is lost while the checks must pass.
+    pub survive: Option<Survive>,
+    /// The load for which to size the system.
+    pub target: Option<Target>,
+    /// The half-width of the limit's interval at which the search ends, relative to the limit.
+    pub precision: Ratio,
+    /// A fixed number of replications for each load. By default they are added until `precision` is reached.
+    pub replications: Option<u32>,
+    /// The most replications for each load.
+    pub cap: u32,
+    pub(crate) template: Arc<Template>,
+    /// The folder of the scenario's data files.
+    pub(crate) folder: PathBuf,
+    pub(crate) loaded: Loaded,
+    pub(crate) has_default_checks: bool,
+    /// The services whose CPU request the file states. The others have one only by default.
+    pub(crate) with_requests: BTreeSet<String>,
+}
+
+/// What the system must survive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Survive {
+    /// Any one replica.
+    Pod,
+    /// One node of any service.
+    Node,
+    /// Any one availability zone.
+    Zone,
+}
+
+/// A load for which to size a system.
+#[derive(Clone, Copy, Debug, PartialEq)]
+#[non_exhaustive]
+pub enum Target {
+    /// A multiple of today's load: `3x`.
+    Times(f64),
+    /// A peak rate: `500/s`.
+    Rate(Rate),
+}
+
+impl FromStr for Target {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Target, String> {
+        let target = match text.strip_suffix(['x', '×']) {
+            Some(factor) => {
+                factor.trim().parse().ok().filter(|factor| (1e-3..=1e6).contains(factor)).map(Target::Times)
+            }
+            None => text.parse().ok().filter(|rate: &Rate| rate.as_per_second() > 0.0).map(Target::Rate),
+        };
+        target.ok_or_else(|| "must be a multiple of today's load, such as 3x, or a rate, such as 500/s".to_owned())
+    }
+}
+
+impl Question {
+    /// Reads a scenario file or a built-in scenario with `overrides`. One without checks gets a default SLO.
+    ///
+    /// # Errors
+    ///
+    /// If the scenario is invalid.
+    pub fn read(path: &str, overrides: &[String]) -> Result<Question, Diagnostics> {
+        let folder = Path::new(path).parent().unwrap_or(Path::new("")).to_owned();
+        let mut template = Template::read(path, overrides)?;
+        let mut loaded = template.load(&[])?;
+        let has_default_checks = loaded.scenario.expect.is_empty();
+        if has_default_checks {
+            template = Template::new(template.source().clone().set(&default_checks(&loaded.scenario))?, &folder)?;
+            loaded = template.load(&[])?;
+        }
+        Ok(Question {
+            with_requests: with_requests(&loaded),
+            workload: None,
+            survive: None,
+            target: None,
+            precision: Ratio::new(0.03),
+            replications: None,
+            cap: 200,
+            template: Arc::new(template),
+            folder,
+            loaded,
+            has_default_checks,
+        })
+    }
+
+    /// The scenario, with the default checks if it has none of its own.
+    pub fn loaded(&self) -> &Loaded {
+        &self.loaded
+    }
+}
+
+fn with_requests(loaded: &Loaded) -> BTreeSet<String> {
+    let Ok(outline) = Outline::parse(&loaded.text) else { return BTreeSet::new() };
+    let has_request = |name: &&String| outline.span(&format!("services.{}.pod.cpu", key(name))).is_some();
+    loaded.scenario.services.keys().filter(has_request).cloned().collect()
+}
+
+/// The override that gives each workload an SLO, and requires the consumers of messages to keep up.
+fn default_checks(scenario: &Scenario) -> String {
+    let slo = |name: &String| format!("(slo: {name:?}, good: \"99%\", within: \"1s\")");
+    let mut checks: Vec<String> = scenario.workloads.keys().map(slo).collect();
+    if scenario.components.values().any(|one| matches!(one, Component::Queue(_) | Component::Stream(_))) {
+        checks.extend(["backlog", "dead_letters"].map(|harm| format!("(metric: \"run.harm.{harm}\", below: 1)")));
+    }
+    format!("expect=[{}]", checks.join(", "))
+}

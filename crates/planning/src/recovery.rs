@@ -1,0 +1,100 @@
+//! Finds the highest constant load at which a system recovers by itself from a short overload.
+//!
+//! A minute before the overload is compared with a minute well after it, in the same run. Failures and latency are
+//! compared, not the scenario's checks, which fail by chance in half of all minutes near the limit. A long queue
+//! that is still draining counts as recovering.
+
+use std::rc::Rc;
+
+use sim_core::SimDuration;
+
+use crate::lab::Halt;
+use crate::limit::{Grid, Limit, Located};
+use crate::load::rounded;
+use crate::loss::SETTLING;
+use crate::results::Recovery;
+use crate::system::System;
+use crate::trial::Trial;
+
+const WINDOW: SimDuration = SimDuration::from_secs(60);
+const OVERLOAD: SimDuration = SimDuration::from_secs(10);
+/// The time from the end of the overload to the second window.
+const WITHIN: SimDuration = SimDuration::from_secs(300);
+/// The overload as a multiple of the load that saturates the busiest service.
+const OVERLOAD_FACTOR: f64 = 2.0;
+/// A system has recovered unless its error rate is this many points higher, or its mean latency this many times.
+const ERROR_POINTS_MAX: f64 = 5.0;
+const LATENCY_FACTOR_MAX: f64 = 4.0;
+/// It is also recovering if the latency has fallen to this part of that in a window halfway.
+const DRAINING: f64 = 0.95;
+/// Close to its limit, a stable system can fail these tests by chance. One is metastable if it recovers only below this
+/// part of its limit.
+const METASTABLE: f64 = 0.9;
+const REPLICATIONS: u32 = 3;
+
+/// Returns the recovery limit, or why it cannot be measured. `rate` is that of today's load.
+pub(crate) fn find(
+    system: &System<'_>,
+    grid: &Grid,
+    limit: &Limit,
+    rate: f64,
+) -> Result<Result<Recovery, String>, Halt> {
+    let (scenario, loss) = (system.scenario(), &limit.below.loss);
+    let busiest = limit.below.trial.busiest().first().map_or(1.0, |(_, percent)| percent / 100.0);
+    let overload = OVERLOAD_FACTOR * limit.factor() / busiest.clamp(0.25, 1.0);
+    let start = scenario.warm_up.max(if loss.is_fault() { SETTLING } else { WINDOW / 2 });
+    let test = |index: i32| -> Result<Rc<Trial>, Halt> {
+        let held = system.load.held(grid.factor(index), Some((overload, start + WINDOW, OVERLOAD)));
+        let Some(held) = held else {
+            return Ok(Rc::new(Trial::failed("it needs a `rate` in every workload".to_owned())));
+        };
+        let mut calm = scenario.clone();
+        calm.faults.clear();
+        let overrides = [held, drill(start), loss.overrides(&calm)].concat();
+        Ok(system.lab.run(system.template, &[overrides], REPLICATIONS)?.remove(0))
+    };
+    let top = grid.index(limit.below.factor);
+    if let Some(error) = &test(top)?.error {
+        return Ok(Err(error.clone()));
+    }
+    let mut below = grid.clone();
+    below.range = grid.index(limit.factor() / 32.0)..=top;
+    let (factor, failing) =
+        match below.locate((top, grid.index(1.2).max(1)), &mut |at| Ok(has_recovered(&*test(at)?)))? {
+            Located::All => (limit.factor(), None),
+            Located::UpTo(index) => (grid.factor(index), Some(index + 1)),
+            Located::None => (0.0, Some(*below.range.start())),
+        };
+    // The overload itself is no news.
+    let sustaining =
+        |trial: Rc<Trial>| trial.causes.iter().find(|(at, _)| !scenario.workloads.contains_key(at)).cloned();
+    let cause = failing.map(test).transpose()?.and_then(sustaining).map(|(_, claim)| claim);
+    Ok(Ok(Recovery {
+        max_rate: rounded(factor * rate),
+        is_metastable: factor < METASTABLE * limit.factor(),
+        overload_rate: rounded(overload * rate),
+        overload_s: OVERLOAD.as_secs_f64(),
+        within_s: WITHIN.as_secs_f64(),
+        cause,
+    }))
+}
+
+/// The overrides that leave the overload as the only event, and measure the three windows. The first begins at `start`.
+fn drill(start: SimDuration) -> Vec<String> {
+    let later = start + WINDOW + OVERLOAD + WITHIN;
+    let checks = [start, later - WITHIN / 2, later].map(|from| {
+        let during = format!("during: Between(\"{from}\", \"{}\")", from + WINDOW);
+        format!("(metric: \"run.error_rate\", below: \"100%\", {during}), (metric: \"run.latency.mean\", below: \"1h\", {during})")
+    });
+    let mut overrides =
+        ["faults=[]", "actions=[]", "releases=[]", "pipelines={}", "sample_every=5s"].map(String::from).to_vec();
+    overrides.extend([format!("duration={}", later + WINDOW), format!("expect=[{}]", checks.join(", "))]);
+    overrides
+}
+
+fn has_recovered(trial: &Trial) -> bool {
+    let values: Vec<Option<f64>> = trial.checks.iter().map(|check| check.value).collect();
+    let [.., Some(errors), Some(latency), _, halfway, Some(last_errors), Some(last)] = values[..] else { return false };
+    let is_draining = halfway.is_some_and(|halfway| last < DRAINING * halfway);
+    last_errors <= errors + ERROR_POINTS_MAX && (last <= LATENCY_FACTOR_MAX * latency || is_draining)
+}

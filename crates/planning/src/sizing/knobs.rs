@@ -1,0 +1,198 @@
+//! The settings that size a system: replicas, the bounds and targets of autoscalers, pools, partitions and nodes.
+
+use models::component::Component;
+use models::scale::{Autoscaler, hpa};
+use scenarios::schema::{Scenario, Service};
+use scenarios::text::key;
+
+use crate::bottleneck::RELIEF;
+use crate::results::Change;
+use crate::trial::Trial;
+
+/// The highest CPU target of an HPA that is proposed, unless today's is higher, and the lowest. In percent.
+pub(super) const TARGET_MAX: u32 = 80;
+const TARGET_MIN: u32 = 40;
+/// The points by which a CPU target changes.
+const TARGET_STEP: u32 = 10;
+
+/// A setting whose higher values give more capacity.
+#[derive(Clone, Debug)]
+pub(crate) struct Knob {
+    /// The service, component or node pool that it belongs to.
+    pub(super) part: String,
+    pub(super) path: String,
+    pub(super) kind: Kind,
+    pub(super) today: u32,
+    /// The lowest value that is proposed.
+    pub(super) floor: u32,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Kind {
+    Replicas,
+    /// The minimum of an autoscaler. The replicas at these paths start there, each with today's number.
+    Minimum {
+        starts: Vec<(String, u32)>,
+    },
+    /// The maximum of an autoscaler, which is at least the value of the knob before it.
+    Maximum,
+    /// The CPU target of an HPA. The value is the number of steps below `highest`, which is in percent.
+    Target {
+        highest: u32,
+    },
+    /// Connections or partitions, which cost next to nothing.
+    Slots,
+    Nodes,
+}
+
+/// The knobs of a scenario. A list of values has one for each.
+pub(crate) struct Knobs(pub(super) Vec<Knob>);
+
+impl Knobs {
+    /// `today` shows which services get requests. The others, and those that keep data, are not resized.
+    pub(crate) fn of(scenario: &Scenario, today: &Trial) -> Knobs {
+        let mut knobs = Knobs(Vec::new());
+        for (name, service) in &scenario.services {
+            if today.metric("service", name, "attempts") != Some(0.0) && !scenario.keeps_data(service) {
+                knobs.add_service(name, service);
+            }
+        }
+        for (name, component) in &scenario.components {
+            let (field, size) = match component {
+                Component::Pool(pool) => ("max", pool.max),
+                Component::PgBouncer(pool) => ("max", pool.max),
+                Component::Stream(stream) => ("partitions", stream.partitions),
+                _ => continue,
+            };
+            knobs.add(name, format!("components.{}.{field}", key(name)), Kind::Slots, size, size);
+        }
+        for (name, pool) in &scenario.nodes {
+            let path = format!("nodes.{}", key(name));
+            let floor = pool.scale.map_or(1, |scale| scale.min).min(pool.count);
+            knobs.add(name, format!("{path}.count"), Kind::Nodes, pool.count, floor);
+            if let Some(scale) = pool.scale {
+                knobs.add(name, format!("{path}.scale.max"), Kind::Maximum, scale.max, scale.max);
+            }
+        }
+        knobs
+    }
+
+    fn add(&mut self, part: &str, path: String, kind: Kind, today: u32, floor: u32) {
+        self.0.push(Knob { part: part.to_owned(), path, kind, today, floor });
+    }
+
+    fn add_service(&mut self, name: &str, service: &Service) {
+        let path = format!("services.{}", key(name));
+        let mut shared = Vec::from_iter(service.groups.is_empty().then(|| (path.clone(), service.replica_count())));
+        for (index, group) in service.groups.iter().enumerate() {
+            let own = (format!("{path}.groups[{index}]"), group.replicas);
+            match &group.autoscaler {
+                Some(autoscaler) => self.add_replicas(name, &own.0.clone(), autoscaler, vec![own]),
+                None => shared.push(own),
+            }
+        }
+        self.add_replicas(name, &path, &service.autoscaler, shared);
+    }
+
+    /// Adds the knobs of `groups`, each a path with its replicas, whose autoscaler is below `path`.
+    fn add_replicas(&mut self, name: &str, path: &str, autoscaler: &Autoscaler, groups: Vec<(String, u32)>) {
+        let starts: Vec<_> = groups.into_iter().map(|(path, count)| (format!("{path}.replicas"), count)).collect();
+        let Some(limits) = autoscaler.limits().filter(|_| !starts.is_empty()) else {
+            return starts
+                .into_iter()
+                .for_each(|(path, count)| self.add(name, path, Kind::Replicas, count, count.min(1)));
+        };
+        self.add(name, format!("{path}.autoscaler.min"), Kind::Minimum { starts }, limits.min, limits.min.min(1));
+        self.add(name, format!("{path}.autoscaler.max"), Kind::Maximum, limits.max, limits.max);
+        if let Autoscaler::Hpa(hpa) = autoscaler {
+            let listed = hpa.metrics.iter().enumerate().find_map(|(index, metric)| match metric {
+                hpa::Metric::Cpu { utilization, .. } => {
+                    Some((format!("metrics[{index}].utilization"), (*utilization)?))
+                }
+                _ => None,
+            });
+            if let Some((field, target)) = hpa.cpu.map(|target| ("cpu".to_owned(), target)).or(listed) {
+                let percent = (100.0 * target.fraction()).round() as u32;
+                let today = TARGET_MAX.saturating_sub(percent) / TARGET_STEP;
+                let kind = Kind::Target { highest: percent + today * TARGET_STEP };
+                self.add(name, format!("{path}.autoscaler.{field}"), kind, today, 0);
+            }
+        }
+    }
+
+    /// Whether a service or component has knobs.
+    pub(crate) fn has(&self, part: &str) -> bool {
+        self.0.iter().any(|knob| knob.part == part)
+    }
+
+    /// Whether the knob at `index` sizes a node pool.
+    pub(super) fn is_of_nodes(&self, index: usize) -> bool {
+        self.0[index].path.starts_with("nodes.")
+    }
+
+    /// Today's values with the sizes multiplied by `factor`, where `is_chosen` holds for the index of their knob.
+    pub(super) fn multiplied(&self, factor: f64, is_chosen: &dyn Fn(usize) -> bool) -> Vec<u32> {
+        let times = |count: u32| (f64::from(count.max(1)) * factor).ceil() as u32;
+        let value = |(index, knob): (usize, &Knob)| match &knob.kind {
+            _ if !is_chosen(index) => knob.today,
+            Kind::Target { .. } => knob.today,
+            Kind::Minimum { starts } => times(starts.iter().map(|(_, count)| *count).fold(knob.today, u32::max)),
+            _ => times(knob.today),
+        };
+        self.0.iter().enumerate().map(value).collect()
+    }
+
+    /// The overrides that give `parts` more capacity, and the nodes room for it.
+    pub(crate) fn relieve(&self, parts: &[String]) -> Vec<String> {
+        let is_chosen =
+            |at: usize| if self.is_of_nodes(at) { !parts.is_empty() } else { parts.contains(&self.0[at].part) };
+        self.overrides(&self.multiplied(RELIEF, &is_chosen))
+    }
+
+    /// The settings that `values` change.
+    pub(super) fn changes(&self, values: &[u32]) -> Vec<Change> {
+        let mut changes = Vec::new();
+        for (index, (knob, &value)) in self.0.iter().zip(values).enumerate() {
+            let value = if knob.kind == Kind::Maximum { value.max(values[index - 1]) } else { value };
+            let text = |value| knob.percent(value).map_or_else(|| value.to_string(), |percent| format!("{percent}%"));
+            changes.push(Change { path: knob.path.clone(), from: text(knob.today), to: text(value) });
+            if let Kind::Minimum { starts } = &knob.kind
+                && value != knob.today
+            {
+                let start = |(path, count): &(String, u32)| Change {
+                    path: path.clone(),
+                    from: count.to_string(),
+                    to: text(value),
+                };
+                changes.extend(starts.iter().map(start));
+            }
+        }
+        changes.retain(|change| change.from != change.to);
+        changes
+    }
+
+    pub(super) fn overrides(&self, values: &[u32]) -> Vec<String> {
+        self.changes(values).iter().map(Change::as_override).collect()
+    }
+}
+
+impl Knob {
+    /// The CPU target that `value` stands for, if the knob is one.
+    pub(super) fn percent(&self, value: u32) -> Option<u32> {
+        if let Kind::Target { highest } = self.kind { Some(highest - value * TARGET_STEP) } else { None }
+    }
+
+    /// The highest value that may be proposed, given the `generous` one that is known to be enough.
+    pub(super) fn ceiling(&self, generous: u32) -> u32 {
+        match self.kind {
+            Kind::Target { highest } => (highest.saturating_sub(TARGET_MIN) / TARGET_STEP).max(generous),
+            _ => generous,
+        }
+    }
+}
+
+impl Change {
+    pub(super) fn as_override(&self) -> String {
+        format!("{}={}", self.path, self.to)
+    }
+}

@@ -1,0 +1,151 @@
+//! Finds the cheapest sizes at which the checks pass under a target load.
+//!
+//! Pods are sized first, on ample nodes. Their CPU requests are then fitted, and the nodes are sized for those. The result
+//! is confirmed on a fresh seed, and raised if it fails there.
+
+mod cost;
+pub(crate) mod knobs;
+mod optimise;
+mod requests;
+
+use self::knobs::Knobs;
+use self::optimise::{Optimiser, REPLICATIONS_MAX, Tried};
+use crate::lab::Halt;
+use crate::load::rounded;
+use crate::results::{Change, Cost, Sizing};
+use crate::system::{FEW, Outcome, Point, System};
+use crate::trial::Trial;
+
+/// The multiples of the proportional size that are tried as generous ones.
+const GENEROUS: [f64; 6] = [1.0, 2.0, 4.0, 8.0, 16.0, 32.0];
+/// The most fresh seeds on which a result is tested.
+const CONFIRMATIONS_MAX: u64 = 3;
+
+/// Sizes a system for `factor` times today's load, which is `rate`. `today` is its trial without any loss.
+pub(crate) fn size(
+    system: &System<'_>,
+    knobs: &Knobs,
+    factor: f64,
+    (rate, today): (f64, &Trial),
+) -> Result<Sizing, Halt> {
+    let question = system.question;
+    let indices = |of_nodes: bool| (0..knobs.0.len()).filter(|at| knobs.is_of_nodes(*at) == of_nodes).collect();
+    let pods = Optimiser {
+        system,
+        knobs,
+        free: indices(false),
+        point: Point::new(factor, &[]),
+        cost: &|values, outcome| cost::of_pods(question, knobs, values, &outcome.trial),
+        is_acceptable: &|_| true,
+    };
+    let mut sizing = Sizing {
+        rate: rounded(factor * rate),
+        is_confirmed: false,
+        changes: Vec::new(),
+        set: Vec::new(),
+        load: system.load.scaled(factor),
+        cost: None,
+        checks: Vec::new(),
+        obstacle: None,
+    };
+    let (generous, sized) = match size_pods(&pods)? {
+        Ok(found) => found,
+        Err(Outcome { trial, .. }) => {
+            let obstacle = trial.error.clone().or_else(|| trial.causes.first().map(|(_, claim)| claim.clone()));
+            return Ok(Sizing { checks: trial.checks.clone(), obstacle, ..sizing });
+        }
+    };
+    let mut requests = requests::fit(system, knobs, &sized.values, &pods.point(&sized.values))?;
+    let mut nodes = Optimiser {
+        free: indices(true),
+        point: Point::new(factor, &requests.iter().map(Change::as_override).collect::<Vec<_>>()),
+        cost: &|values, outcome| cost::of_nodes(question, knobs, values, &outcome.trial),
+        is_acceptable: &has_room,
+        ..pods
+    };
+    let mut fitted = nodes.decide(sized.values.clone())?;
+    if !nodes.passes(&fitted) {
+        (requests, nodes.point.set, fitted) = (Vec::new(), Vec::new(), sized);
+    }
+    let smallest = nodes.minimise(&fitted)?;
+    let whole = |values: &[u32], outcome: &Outcome| (pods.cost)(values, outcome) + (nodes.cost)(values, outcome);
+    let all = Optimiser { free: (0..knobs.0.len()).collect(), point: nodes.point.clone(), cost: &whole, ..nodes };
+    let (confirmed, is_confirmed) = confirm(all, smallest.values, &generous)?;
+
+    sizing.changes = knobs.changes(&confirmed.values);
+    sizing.changes.retain(|change| requests.iter().all(|request| request.path != change.path));
+    sizing.changes.extend(requests.into_iter().filter(|change| change.from != change.to));
+    sizing.set = sizing.changes.iter().map(Change::as_override).collect();
+    sizing.cost = cost(system, factor, &sizing, today)?;
+    Ok(Sizing { is_confirmed, checks: confirmed.outcome.trial.checks.clone(), ..sizing })
+}
+
+/// Whether the nodes have room for all pods. After a loss, it is enough that the checks pass.
+fn has_room(outcome: &Outcome) -> bool {
+    outcome.loss.is_fault() || outcome.trial.metric("cluster", "", "pods.pending").is_none_or(|pending| pending < 0.5)
+}
+
+/// Generous values and the cheapest ones, under every loss. If no size passes, the outcome of the largest valid one.
+fn size_pods(pods: &Optimiser<'_>) -> Result<Result<(Vec<u32>, Tried), Outcome>, Halt> {
+    loop {
+        let generous = generous(pods)?;
+        if !pods.passes(&generous) {
+            return Ok(Err(generous.outcome));
+        }
+        let sized = pods.minimise(&generous)?;
+        if !pods.system.add_worst_loss(&pods.point(&sized.values), 4 * FEW)? {
+            return Ok(Ok((generous.values, sized)));
+        }
+    }
+}
+
+/// Grows all sizes until the checks pass, and once more if that passes too. Too many replicas can also fail them, for
+/// example by exhausting the connections of a database.
+fn generous(pods: &Optimiser<'_>) -> Result<Tried, Halt> {
+    let mut best: Option<Tried> = None;
+    for multiple in GENEROUS {
+        let factor = multiple * pods.point.factor.max(1.0);
+        let [own, ample] = [factor, 2.0 * factor].map(|factor| pods.knobs.multiplied(factor, &|_| true));
+        let value = |at: usize| if pods.knobs.is_of_nodes(at) { ample[at] } else { own[at] };
+        let tried = pods.decide((0..own.len()).map(value).collect())?;
+        match best {
+            Some(passing) if pods.passes(&passing) => return Ok(if pods.passes(&tried) { tried } else { passing }),
+            Some(valid) if tried.outcome.trial.error.is_some() && valid.outcome.trial.error.is_none() => {
+                return Ok(valid);
+            }
+            _ => best = Some(tried),
+        }
+    }
+    Ok(best.expect("at least one size was tried"))
+}
+
+/// Tests `values` on fresh seeds and under every loss, and raises them after a failure. Returns the last test, and
+/// whether it passed.
+fn confirm(mut all: Optimiser<'_>, mut values: Vec<u32>, generous: &[u32]) -> Result<(Tried, bool), Halt> {
+    let mut round = 0;
+    loop {
+        round += 1;
+        all.point.set.retain(|set| !set.starts_with("seed="));
+        all.point.set.push(format!("seed={}", all.system.scenario().seed.wrapping_add(round)));
+        all.system.add_worst_loss(&all.point(&values), 4 * FEW)?;
+        let mut fresh = all.decide(values)?;
+        fresh.outcome = all
+            .system
+            .test(&all.point(&fresh.values), REPLICATIONS_MAX.min(all.system.replications_max(&fresh.outcome.trial)))?;
+        if all.passes(&fresh) || round == CONFIRMATIONS_MAX {
+            let is_confirmed = all.passes(&fresh);
+            return Ok((fresh, is_confirmed));
+        }
+        values = all.raise(fresh, generous)?.values;
+    }
+}
+
+/// The cost today, and that of `sizing` at the target load without any loss.
+fn cost(system: &System<'_>, factor: f64, sizing: &Sizing, today: &Trial) -> Result<Option<Cost>, Halt> {
+    let Ok(sized) = system.template.load(&sizing.set) else { return Ok(None) };
+    let overrides = [system.load.scaled(factor), sizing.set.clone()].concat();
+    let trial = system.lab.run(system.template, &[overrides], FEW)?.remove(0);
+    let (unit, before) = cost::total(system.question, system.scenario(), today);
+    let (_, after) = cost::total(system.question, &sized.scenario, &trial);
+    Ok(Some(Cost { unit, today: rounded(before), sized: rounded(after) }))
+}

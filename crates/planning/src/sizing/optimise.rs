@@ -1,0 +1,141 @@
+//! Finds the cheapest values of some knobs at which the checks pass.
+//!
+//! Each knob is first lowered alone, while the others stay generous, which gives a lower bound for it. From these bounds,
+//! the knob that gains the most margin for its cost is raised until the checks pass (marginal allocation; Fox, Management
+//! Science 13, 1966). Last, single steps down and exchanges between two knobs are tried.
+
+use super::knobs::Knobs;
+use crate::lab::Halt;
+use crate::system::{FEW, Outcome, Point, System};
+
+/// The most replications that decide whether a size passes.
+pub(super) const REPLICATIONS_MAX: u32 = 32;
+/// The most knobs between which exchanges are tried.
+const EXCHANGED_MAX: usize = 6;
+
+pub(super) struct Optimiser<'a> {
+    pub(super) system: &'a System<'a>,
+    pub(super) knobs: &'a Knobs,
+    /// The indices of the knobs that may change.
+    pub(super) free: Vec<usize>,
+    /// The load, and overrides that follow those of the knobs.
+    pub(super) point: Point,
+    pub(super) cost: &'a dyn Fn(&[u32], &Outcome) -> f64,
+    /// What must hold besides the checks.
+    pub(super) is_acceptable: &'a dyn Fn(&Outcome) -> bool,
+}
+
+/// The value of each knob, and its outcome.
+#[derive(Clone)]
+pub(super) struct Tried {
+    pub(super) values: Vec<u32>,
+    pub(super) outcome: Outcome,
+}
+
+impl Optimiser<'_> {
+    pub(super) fn point(&self, values: &[u32]) -> Point {
+        Point::new(self.point.factor, &[self.knobs.overrides(values), self.point.set.clone()].concat())
+    }
+
+    pub(super) fn decide(&self, values: Vec<u32>) -> Result<Tried, Halt> {
+        Ok(Tried { outcome: self.system.decide(&self.point(&values), REPLICATIONS_MAX)?, values })
+    }
+
+    pub(super) fn passes(&self, tried: &Tried) -> bool {
+        tried.outcome.trial.passes() && (self.is_acceptable)(&tried.outcome)
+    }
+
+    fn cost(&self, tried: &Tried) -> f64 {
+        (self.cost)(&tried.values, &tried.outcome)
+    }
+
+    /// The cheapest passing values, given `generous` ones that pass.
+    pub(super) fn minimise(&self, generous: &Tried) -> Result<Tried, Halt> {
+        let mut bounds = generous.values.clone();
+        for &index in &self.free {
+            // `high` passes, and everything below `low` fails.
+            let (mut low, mut high) = (self.knobs.0[index].floor, generous.values[index]);
+            let mut next = low;
+            while low < high {
+                if self.passes(&self.decide(with(&generous.values, index, next))?) {
+                    high = next
+                } else {
+                    low = next + 1
+                }
+                next = low.midpoint(high);
+            }
+            bounds[index] = high;
+        }
+        let raised = self.raise(self.decide(bounds)?, &generous.values)?;
+        self.improve(if self.passes(&raised) { raised } else { generous.clone() }, &generous.values)
+    }
+
+    /// Raises the knobs until the checks pass, or all have reached their `generous` values.
+    pub(super) fn raise(&self, mut current: Tried, generous: &[u32]) -> Result<Tried, Halt> {
+        while !self.passes(&current) {
+            let steps: Vec<(usize, u32)> =
+                self.free.iter().filter_map(|at| self.step_up(&current.values, *at, generous)).collect();
+            if steps.is_empty() {
+                break;
+            }
+            let candidates: Vec<Vec<u32>> =
+                steps.iter().map(|(at, value)| with(&current.values, *at, *value)).collect();
+            let points: Vec<Point> =
+                [&current.values].into_iter().chain(&candidates).map(|one| self.point(one)).collect();
+            let outcomes = self.system.test_all(&points, 4 * FEW)?;
+            let (score, cost) = (score_of(&outcomes[0]), (self.cost)(&current.values, &outcomes[0]));
+            let gains = candidates.into_iter().zip(&outcomes[1..]).map(|(values, outcome)| {
+                ((score_of(outcome) - score) / ((self.cost)(&values, outcome) - cost).max(0.01 * cost), values)
+            });
+            let all = || steps.iter().fold(current.values.clone(), |values, (at, value)| with(&values, *at, *value));
+            let best = gains.filter(|(gain, _)| *gain > 0.0).max_by(|a, b| a.0.total_cmp(&b.0));
+            current = self.decide(best.map_or_else(all, |(_, values)| values))?;
+        }
+        Ok(current)
+    }
+
+    fn step_up(&self, values: &[u32], index: usize, generous: &[u32]) -> Option<(usize, u32)> {
+        let (value, ceiling) = (values[index], self.knobs.0[index].ceiling(generous[index]));
+        (value < ceiling).then(|| (index, ceiling.min(value + (value / 25).max(1))))
+    }
+
+    /// Moves to cheaper neighbours as long as they pass.
+    fn improve(&self, mut best: Tried, generous: &[u32]) -> Result<Tried, Halt> {
+        let others = if self.free.len() <= EXCHANGED_MAX { &self.free[..] } else { &[] };
+        let mut is_improved = true;
+        while std::mem::take(&mut is_improved) {
+            for &down in &self.free {
+                for up in [None].into_iter().chain(others.iter().filter(|up| **up != down).map(Some)) {
+                    let Some(lower) = best.values[down].checked_sub(1).filter(|one| *one >= self.knobs.0[down].floor)
+                    else {
+                        break;
+                    };
+                    let mut values = with(&best.values, down, lower);
+                    if let Some((at, value)) = up.and_then(|up| self.step_up(&values, *up, generous)) {
+                        values[at] = value;
+                    }
+                    // Sizes that are no cheaper by themselves need no run.
+                    if up.is_some() && (self.cost)(&values, &best.outcome) >= self.cost(&best) {
+                        continue;
+                    }
+                    let tried = self.decide(values)?;
+                    if self.passes(&tried) && self.cost(&tried) < self.cost(&best) {
+                        (best, is_improved) = (tried, true);
+                    }
+                }
+            }
+        }
+        Ok(best)
+    }
+}
+
+fn with(values: &[u32], index: usize, value: u32) -> Vec<u32> {
+    let mut values = values.to_vec();
+    values[index] = value;
+    values
+}
+
+/// The margin on a logarithmic scale, so that halving the use of a limit always gains the same.
+fn score_of(outcome: &Outcome) -> f64 {
+    -libm::log(1.0 - outcome.trial.margin().min(0.5))
+}

@@ -1,0 +1,144 @@
+//! Tests a scenario at a load and with some settings, under the worst of the losses that it must survive.
+//!
+//! A search uses only the losses that have proved to matter, and [tests the others](System::add_worst_loss) at its result.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use scenarios::Template;
+use scenarios::schema::Scenario;
+
+use crate::lab::{Halt, Lab};
+use crate::load::Load;
+use crate::loss::{self, Loss};
+use crate::question::Question;
+use crate::trial::Trial;
+
+/// The replications of a first look.
+pub(crate) const FEW: u32 = 2;
+/// The replications of one trial are in memory together. This bounds their number times the services and workloads.
+const SIZE_MAX: usize = 2_000;
+/// The number of requests beyond which a trial gets no more replications.
+const REQUESTS_MAX: f64 = 3e6;
+
+/// A multiple of today's load, and overrides.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Point {
+    pub(crate) factor: f64,
+    pub(crate) set: Vec<String>,
+}
+
+impl Point {
+    pub(crate) fn new(factor: f64, set: &[String]) -> Point {
+        Point { factor, set: set.to_vec() }
+    }
+}
+
+/// The trial of a point under its worst loss.
+#[derive(Clone)]
+pub(crate) struct Outcome {
+    pub(crate) factor: f64,
+    pub(crate) trial: Rc<Trial>,
+    pub(crate) loss: Loss,
+}
+
+#[derive(Clone)]
+pub(crate) struct System<'a> {
+    pub(crate) question: &'a Question,
+    pub(crate) template: &'a Template,
+    pub(crate) lab: &'a Lab<'a>,
+    pub(crate) load: &'a Load<'a>,
+    pub(crate) losses: Vec<Loss>,
+    /// The losses that searches use.
+    pub(crate) active: RefCell<Vec<Loss>>,
+}
+
+impl<'a> System<'a> {
+    pub(crate) fn scenario(&self) -> &'a Scenario {
+        &self.question.loaded.scenario
+    }
+
+    /// Whether the detection of a lost node or zone is left out, with every workload held at its peak rate.
+    pub(crate) fn settles(&self) -> bool {
+        self.losses.iter().any(Loss::is_fault)
+            && loss::can_settle(self.scenario())
+            && self.load.held(1.0, None).is_some()
+    }
+
+    /// The replications that a trial like `trial` can have at most.
+    pub(crate) fn replications_max(&self, trial: &Trial) -> u32 {
+        let Scenario { services, workloads, replications, .. } = self.scenario();
+        let by_size = (SIZE_MAX / (services.len() + workloads.len())) as u32;
+        let by_requests = (REQUESTS_MAX / trial.metric("run", "", "requests").unwrap_or(1.0)) as u32;
+        self.question
+            .replications
+            .unwrap_or(by_size.min(by_requests).max(*replications).min(self.question.cap).max(FEW))
+    }
+
+    /// The overrides of a point under a loss.
+    pub(crate) fn overrides(&self, point: &Point, loss: &Loss) -> Vec<String> {
+        let mut all = match self.load.held(point.factor, None).filter(|_| self.settles()) {
+            Some(held) => [held, loss::settling(self.scenario())].concat(),
+            None => self.load.scaled(point.factor),
+        };
+        all.extend(point.set.iter().cloned());
+        // The point may change the number of replicas, of which one is lost.
+        let resized = matches!(loss, Loss::Pod(..)).then(|| self.template.load(&point.set).ok()).flatten();
+        all.extend(loss.overrides(resized.as_ref().map_or(self.scenario(), |loaded| &loaded.scenario)));
+        all
+    }
+
+    /// The outcome of each point under each of `losses`, point by point.
+    pub(crate) fn test_each(&self, points: &[Point], losses: &[Loss], replications: u32) -> Result<Vec<Outcome>, Halt> {
+        let cases = || points.iter().flat_map(|point| losses.iter().map(move |loss| (point, loss)));
+        let variants: Vec<Vec<String>> = cases().map(|(point, loss)| self.overrides(point, loss)).collect();
+        let trials = self.lab.run(self.template, &variants, self.question.replications.unwrap_or(replications))?;
+        let outcome =
+            |((point, loss), trial): ((&Point, &Loss), _)| Outcome { factor: point.factor, trial, loss: loss.clone() };
+        Ok(cases().zip(trials).map(outcome).collect())
+    }
+
+    /// The outcome of each point under the worst of the active losses.
+    pub(crate) fn test_all(&self, points: &[Point], replications: u32) -> Result<Vec<Outcome>, Halt> {
+        let active = self.active.borrow();
+        Ok(self.test_each(points, &active, replications)?.chunks(active.len()).map(worst).collect())
+    }
+
+    pub(crate) fn test(&self, point: &Point, replications: u32) -> Result<Outcome, Halt> {
+        Ok(self.test_all(std::slice::from_ref(point), replications)?.remove(0))
+    }
+
+    /// Tests a point with more and more replications, up to `most`, until its verdict is certain.
+    pub(crate) fn decide(&self, point: &Point, most: u32) -> Result<Outcome, Halt> {
+        let mut replications = FEW;
+        loop {
+            let outcome = self.test(point, replications)?;
+            let most = most.min(self.replications_max(&outcome.trial));
+            if outcome.trial.is_certain() || replications >= most {
+                return Ok(outcome);
+            }
+            replications = most.min(4 * replications);
+        }
+    }
+
+    /// Tests `point` under the losses that are not active. If the worst of them fails, or if none is active yet, it
+    /// becomes active. Returns whether it did.
+    pub(crate) fn add_worst_loss(&self, point: &Point, replications: u32) -> Result<bool, Halt> {
+        let others: Vec<Loss> =
+            self.losses.iter().filter(|loss| !self.active.borrow().contains(loss)).cloned().collect();
+        if others.is_empty() {
+            return Ok(false);
+        }
+        let outcome = worst(&self.test_each(std::slice::from_ref(point), &others, replications)?);
+        let matters = !outcome.trial.passes() || self.active.borrow().is_empty();
+        self.active.borrow_mut().extend(matters.then_some(outcome.loss));
+        Ok(matters)
+    }
+}
+
+/// A certain failure is worst, then any failure, then an uncertain pass. The margin decides between equals.
+fn worst(outcomes: &[Outcome]) -> Outcome {
+    let rank = |Outcome { trial, .. }: &Outcome| (trial.passes(), trial.passes() == trial.is_certain());
+    let order = |a: &&Outcome, b: &&Outcome| rank(a).cmp(&rank(b)).then(a.trial.margin().total_cmp(&b.trial.margin()));
+    outcomes.iter().min_by(order).expect("there is at least one loss").clone()
+}

@@ -1,0 +1,262 @@
+//! `gameday capacity`, against queueing theory, exhaustive search and `gameday run`.
+
+use serde_json::Value;
+
+use crate::support::scratch::Scratch;
+
+/// One service with `workers` and a mean service time of 10 ms.
+fn queue(workers: u32, rate: u32, checks: &str) -> String {
+    format!(
+        r#"Scenario(
+            name: "queue", duration: "40s", warm_up: "2s",
+            services: {{ "web": (workers: {workers}, queue: 100000, endpoints: {{ "get": [Work(Exponential(mean: "10ms"))] }}) }},
+            workloads: {{ "users": (to: "web", rate: "{rate}/s") }},
+            expect: [{checks}],
+        )"#
+    )
+}
+
+/// `web` can serve 100 req/s, and `db` 50.
+const CHAIN: &str = r#"Scenario(
+    name: "chain", duration: "30s",
+    services: {
+        "web": (replicas: 2, workers: 32, cores: 1, endpoints: { "get": [Work("20ms"), Call(to: "db")] }),
+        "db": (replicas: 2, workers: 1, endpoints: { "get": [Work("40ms")] }),
+    },
+    workloads: { "users": (to: "web", rate: "15/s") },
+    expect: [(slo: "users", good: "95%", within: "400ms")],
+)"#;
+
+/// The exit code and the JSON of the command for `s.ron`, with space-separated `options`.
+fn capacity(scratch: &Scratch, options: &str) -> (i32, Value) {
+    let arguments: Vec<&str> =
+        ["capacity", "s.ron", "--format", "json"].into_iter().chain(options.split_whitespace()).collect();
+    let output = scratch.run(&arguments);
+    let said = String::from_utf8_lossy(&output.stderr);
+    (output.status.code().unwrap(), serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{said}")))
+}
+
+fn number(value: &Value) -> f64 {
+    value.as_f64().unwrap_or_else(|| panic!("{value} is no number"))
+}
+
+fn strings(list: &Value) -> Vec<&str> {
+    list.as_array().unwrap().iter().map(|item| item.as_str().unwrap()).collect()
+}
+
+/// Whether `gameday run` finds no failed check with these overrides.
+fn passes(scratch: &Scratch, overrides: &[&str]) -> bool {
+    let options = overrides.iter().flat_map(|set| ["--set", set]);
+    let arguments: Vec<&str> =
+        ["run", "s.ron", "--no-report", "--reps", "32", "--seed", "77"].into_iter().chain(options).collect();
+    let (code, said) = scratch.say(&arguments);
+    assert!([0, 99].contains(&code), "{said}");
+    code == 0
+}
+
+/// The mean time in an M/M/c queue with a service rate of 100 per second, in seconds (Erlang C).
+fn mean_response(servers: u32, rate: f64) -> f64 {
+    let (load, servers) = (rate / 100.0, f64::from(servers));
+    let blocking = (1..=servers as u32).fold(1.0, |before, count| load * before / (f64::from(count) + load * before));
+    let waits = blocking / (1.0 - load / servers * (1.0 - blocking));
+    0.01 + waits / (100.0 * servers - rate)
+}
+
+#[test]
+fn the_limits_of_markovian_queues_are_within_five_percent() {
+    let of_mean =
+        |servers| (1..100 * servers).map(f64::from).rfind(|rate| mean_response(servers, *rate) < 0.02).unwrap();
+    let mean = r#"(metric: "latency.mean", below: "20ms")"#;
+    for (workers, today, check, exact) in [
+        (1, 20, r#"(metric: "users.p99", below: "100ms")"#, 100.0 - 46.05),
+        (1, 80, r#"(slo: "users", good: "90%", within: "100ms")"#, 100.0 - 23.03),
+        (1, 5, mean, 50.0),
+        (4, 100, mean, of_mean(4)),
+    ] {
+        let (code, found) = capacity(&Scratch::new("capacity-theory", "s.ron", &queue(workers, today, check)), "");
+        let [limit, low, high] = ["max_rate", "max_rate_low", "max_rate_high"].map(|key| number(&found[key]));
+        assert!((limit / exact - 1.0).abs() < 0.05 && (low..=high).contains(&limit), "{exact}: {found}");
+        assert_eq!((code, &found["bottleneck"]), (if exact > f64::from(today) { 0 } else { 99 }, &"web".into()));
+        assert!((number(&found["headroom"]) + 1.0 - limit / f64::from(today)).abs() < 0.01);
+        assert_eq!(found["recovery"]["is_metastable"], false);
+        // A grid over a range of only a factor of two, in the steps of the search.
+        let grid = 35.0 * number(&found["replications"]);
+        assert!(number(&found["limit_runs"]) <= grid / 3.0, "{found}");
+    }
+}
+
+#[test]
+fn a_backlog_that_no_check_sees_ends_the_capacity() {
+    let scratch = Scratch::new("capacity-backlog", "s.ron", &queue(1, 50, r#"(metric: "error_rate", below: "20%")"#));
+    let (_, found) = capacity(&scratch, "");
+    assert!((number(&found["max_rate"]) / 100.0 - 1.0).abs() < 0.05, "{found}");
+    assert_eq!(found["recovery"]["is_metastable"], false, "a long queue drains");
+    // No service looks busy if the requests wait for a lock.
+    scratch.replace("s.ron", "workers: 1", "workers: None");
+    scratch.replace("s.ron", r#"[Work(Exponential(mean: "10ms"))]"#, r#"[Use(of: "lock", steps: [Sleep("10ms")])]"#);
+    let (_, found) = capacity(&scratch, r#"--set components={"lock":Lock()}"#);
+    assert!((number(&found["max_rate"]) / 100.0 - 1.0).abs() < 0.05 && found["bottleneck"] == "lock", "{found}");
+}
+
+#[test]
+fn a_saturated_dependency_is_the_bottleneck_and_its_caller_the_next() {
+    let scratch = Scratch::new("capacity-chain", "s.ron", CHAIN);
+    let (_, found) = capacity(&scratch, "--reps 4");
+    let [first, next] = &found["bottlenecks"].as_array().unwrap()[..] else { panic!("{found}") };
+    assert!(first["name"] == "db" && (40.0..50.0).contains(&number(&first["rate"])), "{first}");
+    assert!(next["name"] == "web" && (85.0..100.0).contains(&number(&next["rate"])), "{next}");
+    let page = scratch.read("results/s-capacity/report.html");
+    assert!(["Latency and goodput against load", "both limits", "SLO", "today"].iter().all(|part| page.contains(part)));
+}
+
+#[test]
+fn a_small_pool_is_the_bottleneck_and_is_enlarged() {
+    let text = CHAIN
+        .replace(r#"Call(to: "db")"#, r#"Use(of: "pool", steps: [Call(to: "db")])"#)
+        .replace("replicas: 2, workers: 1", "replicas: 1, workers: 50")
+        .replace("services: {", r#"components: { "pool": Pool(to: "db", max: 1) }, services: {"#);
+    let scratch = Scratch::new("capacity-pool", "s.ron", &text);
+    let (_, found) = capacity(&scratch, "--reps 4 --for 60/s");
+    assert_eq!(found["bottleneck"], "pool");
+    assert_eq!(strings(&found["sizing"]["set"]), ["components.pool.max=2"]);
+}
+
+#[test]
+fn retries_make_a_system_metastable_below_its_limit() {
+    let retried =
+        CHAIN.replace(r#"Call(to: "db")"#, r#"Call(to: "db", policies: [Retry(attempts: 3), Timeout("300ms")])"#);
+    let scratch = Scratch::new(
+        "capacity-metastable",
+        "s.ron",
+        &retried.replace("workers: 32", "workers: None").replace("15/s", "25/s"),
+    );
+    let (_, found) = capacity(&scratch, "--reps 4");
+    // In a retry storm each request makes three attempts, so it ends only below a third of the 50 req/s.
+    let recovery = &found["recovery"];
+    assert!(recovery["is_metastable"] == true && (10.0..17.5).contains(&number(&recovery["max_rate"])), "{found}");
+    assert!(scratch.expect(0, "capacity s.ron --reps 4").contains("does not recover"));
+}
+
+#[test]
+fn a_lost_pod_node_or_zone_lowers_the_limit() {
+    let zoned =
+        CHAIN.replace("replicas: 2", "replicas: 3").replace("services:", r#"regions: { "eu": (zones: 3) }, services:"#);
+    let scratch = Scratch::new("capacity-survive", "s.ron", &zoned.replace("workers: 32", "workers: None"));
+    for (lost, worst) in [("pod", "a replica of db"), ("node", "a node of db"), ("zone", "of eu")] {
+        let (code, found) = capacity(&scratch, &format!("--reps 2 --survive {lost}"));
+        assert!(code == 0 && (38.0..50.0).contains(&number(&found["max_rate"])), "{found}");
+        assert!(strings(&found["worst_losses"])[0].ends_with(worst), "{found}");
+    }
+    let (code, found) = capacity(&scratch, "--survive pod --set services.db.replicas=1");
+    assert_eq!((code, &found["status"]), (99, &"fails_at_any_load".into()));
+    assert_eq!(strings(&found["worst_losses"]), ["a replica of db"]);
+    let said = Scratch::new("capacity-one-zone", "s.ron", CHAIN).expect(3, "capacity s.ron --survive zone");
+    assert!(said.contains("only one zone"), "{said}");
+}
+
+#[test]
+fn sizes_are_as_cheap_as_an_exhaustive_search_finds() {
+    let scratch = Scratch::new("capacity-sizes", "s.ron", CHAIN);
+    for (target, rate) in [("1x", 15), ("8x", 120)] {
+        let (code, found) = capacity(&scratch, &format!("--for {target}"));
+        let sizing = &found["sizing"];
+        assert!(code == 0 && sizing["is_confirmed"] == true && number(&sizing["rate"]) == f64::from(rate), "{found}");
+        assert!(passes(&scratch, &[strings(&sizing["load"]), strings(&sizing["set"])].concat()));
+        // No way to share one replica fewer between the services passes.
+        let total = number(&sizing["cost"]["sized"]) as u32;
+        for web in 1..total - 1 {
+            let sizes = [format!("services.web.replicas={web}"), format!("services.db.replicas={}", total - 1 - web)];
+            assert!(!passes(&scratch, &[&format!("workloads.users.rate={rate}/s"), &sizes[0], &sizes[1]]), "{sizes:?}");
+        }
+    }
+}
+
+#[test]
+fn requests_hpa_and_nodes_are_sized_together() {
+    let text = r#"Scenario(
+        name: "cluster", duration: "1min",
+        nodes: { "pool": (count: 6, cpu: "2", memory: "8GiB", price: 0.5) },
+        services: { "web": (
+            replicas: 4, workers: 1, pod: (cpu: "2"), autoscaler: Hpa(min: 4, max: 5, cpu: "50%"),
+            endpoints: { "get": [Work("10ms"), Sleep("30ms")] },
+        ) },
+        workloads: { "users": (to: "web", rate: "50/s") },
+        expect: [(slo: "users", good: "95%", within: "200ms")],
+    )"#;
+    let scratch = Scratch::new("capacity-cluster", "s.ron", text);
+    let (code, found) = capacity(&scratch, "--reps 4 --for 3x");
+    let (sizing, set) = (&found["sizing"], strings(&found["sizing"]["set"]));
+    // Seven pods serve 175 req/s. Each then uses 0.21 cores, and they fit on two nodes.
+    let expected = ["services.web.autoscaler.min=7", "services.web.autoscaler.max=7", "nodes.pool.count=2"];
+    assert!(code == 0 && expected.iter().all(|one| set.contains(one)), "{sizing}");
+    assert!(
+        set.iter().any(|one| one.starts_with("services.web.pod.cpu=3"))
+            && set.contains(&"services.web.autoscaler.cpu=80%")
+    );
+    assert_eq!((number(&sizing["cost"]["today"]), number(&sizing["cost"]["sized"])), (3.0, 1.0));
+    assert!(passes(&scratch, &[strings(&sizing["load"]), set].concat()));
+}
+
+#[test]
+fn no_limit_and_no_capacity_are_said_in_words() {
+    let scratch = Scratch::new("capacity-ends", "s.ron", &queue(1, 2, ""));
+    let said = scratch.expect(99, "capacity s.ron --set services.web.error_rate=20%");
+    assert!(said.contains("checks fail at any load") && said.contains("default SLO"), "{said}");
+    let said = scratch.expect(
+        0,
+        "capacity s.ron --set services.web.workers=None --set duration=10s --set workloads.users.rate=0.5/s",
+    );
+    assert!(said.contains("checks pass at every load tried"), "{said}");
+    assert!(
+        scratch
+            .expect(99, "capacity s.ron --set services.web.error_rate=20% --for 2x")
+            .contains("No number of replicas")
+    );
+    assert!(scratch.expect(3, "capacity s.ron --workload user").contains("unknown workload"));
+    assert!(scratch.expect(2, "capacity s.ron --for lots").contains("such as 3x"));
+}
+
+#[test]
+fn one_workload_can_scale_alone_and_every_kind_scales() {
+    let with = |other: &str| {
+        CHAIN.replace(r#"rate: "15/s") }"#, &format!(r#"rate: "15/s"), "other": (to: "db", {other}) }}"#))
+    };
+    let scratch = Scratch::new("capacity-workloads", "s.ron", &with(r#"rate: "20/s""#));
+    let (_, found) = capacity(&scratch, "--reps 2 --workload users");
+    assert!(found["rate"] == 15.0 && (18.0..30.0).contains(&number(&found["max_rate"])), "{found}");
+    for (other, today) in [
+        (r#"rate: Sum([Constant("1/s"), Ramp([("0s", "0/s"), ("10s", "4/s")])])"#, 20.0),
+        (r#"users: (count: 10, think: "2s")"#, 20.0),
+    ] {
+        scratch.write("s.ron", &with(other));
+        let (_, found) = capacity(&scratch, "--reps 2");
+        assert!(
+            (number(&found["rate"]) - today).abs() < 1.0 && (35.0..52.0).contains(&number(&found["max_rate"])),
+            "{found}"
+        );
+    }
+}
+
+#[test]
+fn only_the_guesses_that_move_the_limit_are_named() {
+    let guessed = CHAIN.replace("[Work(\"40ms\")] }),", "[Work(\"40ms\")] }), // guess");
+    let guessed =
+        guessed.replace("services: {", "services: {\n\"idle\": (endpoints: { \"get\": [Work(\"1ms\")] }), // guess");
+    let (_, found) = capacity(&Scratch::new("capacity-guesses", "s.ron", &guessed), "--reps 4");
+    let [decisive] = &found["guesses"]["decisive"].as_array().unwrap()[..] else { panic!("{found}") };
+    assert!(found["guesses"]["varied"] == 2 && decisive["text"].as_str().unwrap().contains("\"db\""), "{found}");
+}
+
+#[test]
+fn the_answer_is_the_same_on_any_threads_in_shards_and_from_stored_runs() {
+    let scratch = Scratch::new("capacity-same", "s.ron", CHAIN);
+    let (_, alone) = capacity(&scratch, "--reps 2 --threads 1 --out one");
+    let shared = || capacity(&scratch, "--reps 2 --shard auto --out two").1;
+    let shards = std::thread::scope(|scope| [scope.spawn(shared), scope.spawn(shared)].map(|one| one.join().unwrap()));
+    assert!(shards.iter().all(|one| *one == alone) && shared() == alone);
+    assert_eq!(scratch.read("one/capacity.json"), scratch.read("two/capacity.json"));
+    let said = scratch.expect(1, "capacity s.ron --reps 2 --budget 1ms --out one");
+    assert!(said.contains("No limit was found") && said.contains("the budget ended"), "{said}");
+    assert_eq!(scratch.read("one/capacity.json"), scratch.read("two/capacity.json"));
+    assert!(scratch.expect(1, "run s.ron --out one").contains("contains a capacity plan"));
+}
