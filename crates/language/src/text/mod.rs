@@ -29,7 +29,7 @@ pub use codes::Code;
 pub use diagnostic::{Diagnostic, Diagnostics, Problem};
 pub(crate) use document::Document;
 pub use guess::{GUESS, Guess};
-pub use outline::Outline;
+pub use outline::{Member, Outline};
 pub use parse::{deserialize, parse};
 pub use path::key;
 pub(crate) use path::{Path, Segment};

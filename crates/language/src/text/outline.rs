@@ -17,6 +17,18 @@ pub struct Outline<'a> {
     pub(crate) root: Node,
 }
 
+/// A field, map entry or element of a value in brackets.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Member {
+    /// Its key without quotes. Empty for an element.
+    pub name: String,
+    /// The bytes of its key. For an element, the empty range at its start.
+    pub key: Range<usize>,
+    /// The bytes of its value.
+    pub value: Range<usize>,
+}
+
 /// A value: its bytes and what it is made of.
 #[derive(Clone, Debug)]
 pub(crate) struct Node {
@@ -104,6 +116,25 @@ impl<'a> Outline<'a> {
             Body::Map(all) => Some(all.iter().map(|one| (Some(one.name.clone()), text(&one.value))).collect()),
             _ => None,
         }
+    }
+
+    /// The offset of the whole's opening bracket, and the fields, entries or elements in it. `None` without brackets.
+    pub fn members(&self) -> Option<(usize, Vec<Member>)> {
+        let Kind::Group(group) = &self.root.kind else { return None };
+        let named =
+            |one: &Entry| Member { name: one.name.clone(), key: one.key.clone(), value: one.value.span.clone() };
+        let unnamed =
+            |Node { span, .. }: &Node| Member { name: String::new(), key: span.start..span.start, value: span.clone() };
+        let members = match &group.body {
+            Body::Struct(entries) | Body::Map(entries) => entries.iter().map(named).collect(),
+            Body::Tuple(items) | Body::List(items) => items.iter().map(unnamed).collect(),
+        };
+        Some((group.open, members))
+    }
+
+    /// The bytes of the whole, without the comments around it.
+    pub fn whole(&self) -> Range<usize> {
+        self.root.span.clone()
     }
 
     /// The name before the bracket of the whole, such as `Scenario`; empty if there is none.
