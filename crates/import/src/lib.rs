@@ -28,6 +28,7 @@ mod applications;
 mod build_variables;
 mod builds;
 mod calls;
+pub mod changes;
 mod compose;
 mod connections;
 mod draft;
@@ -130,7 +131,7 @@ pub fn read(files: &[File]) -> Result<System, ImportError> {
 ///
 /// If no input can be read.
 pub fn read_with(inputs: &[File], files: &dyn FileSystem, options: &Options) -> Result<System, ImportError> {
-    reading::read(inputs, files, options)
+    reading::read(inputs, files, options, &|file| yaml::documents(&file.name, &file.text))
 }
 
 #[doc(hidden)]

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::files::{FileSystem, file_name};
 use crate::ledger::Omission;
 use crate::system::System;
-use crate::yaml::{self, Node, Wrong};
+use crate::yaml::{Node, Wrong};
 use crate::{File, ImportError, Options, builds, calls, compose, haproxy, kubernetes, misspelt, nginx, rules};
 
 /// The state of the readers.
@@ -41,7 +41,13 @@ struct Documents<'a> {
     unknown: Vec<(&'a str, &'a Node)>,
 }
 
-pub(crate) fn read(inputs: &[File], files: &dyn FileSystem, options: &Options) -> Result<System, ImportError> {
+/// Reads `inputs`. `parse` gives the documents of those that are YAML.
+pub(crate) fn read(
+    inputs: &[File],
+    files: &dyn FileSystem,
+    options: &Options,
+    parse: &dyn Fn(&File) -> Result<Vec<Node>, Wrong>,
+) -> Result<System, ImportError> {
     let mut reading = Reading {
         system: System::default(),
         files,
@@ -52,11 +58,10 @@ pub(crate) fn read(inputs: &[File], files: &dyn FileSystem, options: &Options) -
     };
     let (variables, others): (Vec<&File>, Vec<&File>) = inputs.iter().partition(|file| is_env_file(&file.name));
     let (balancers, others): (Vec<&File>, Vec<&File>) = others.into_iter().partition(|file| haproxy::is_input(file));
-    let (configurations, others): (Vec<&File>, Vec<&File>) =
-        others.into_iter().partition(|file| is_nginx(&file.name) || crate::layout::is_nginx(file));
+    let (configurations, others): (Vec<&File>, Vec<&File>) = others.into_iter().partition(|file| is_nginx(file));
     let mut parsed = Vec::new();
     for file in others {
-        let result = yaml::documents(&file.name, &file.text).map(|documents| parsed.push((file, documents)));
+        let result = parse(file).map(|documents| parsed.push((file, documents)));
         reading.check(&file.name, result);
     }
     let documents = sort(&parsed);
@@ -157,6 +162,14 @@ fn is_env_file(path: &str) -> bool {
     name == "env" || name.starts_with(".env") || name.ends_with(".env")
 }
 
-fn is_nginx(path: &str) -> bool {
-    path.ends_with(".conf") || path.ends_with(".conf.template") || file_name(path).contains("nginx.conf")
+fn is_nginx(file: &File) -> bool {
+    let path = &file.name;
+    let is_named =
+        path.ends_with(".conf") || path.ends_with(".conf.template") || file_name(path).contains("nginx.conf");
+    is_named || crate::layout::is_nginx(file)
+}
+
+/// Whether an input is read as YAML.
+pub(crate) fn is_yaml(file: &File) -> bool {
+    !is_env_file(&file.name) && !haproxy::is_input(file) && !is_nginx(file)
 }

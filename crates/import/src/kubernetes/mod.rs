@@ -7,6 +7,7 @@ mod access;
 mod analysis;
 mod argo;
 mod budget;
+mod chaos_mesh;
 mod containers;
 mod flagger;
 mod gateway;
@@ -106,9 +107,10 @@ const SCALING: &[Kinds] = &[
     (&["keda.sh"], &["ScaledObject"], keda::scaled_object),
 ];
 
-/// The kinds that protect and monitor workloads.
+/// The kinds that protect, monitor and test workloads.
 const OPERATION: &[Kinds] = &[
     (&["policy"], &["PodDisruptionBudget"], budget::budget),
+    (&["chaos-mesh.org"], &["PodChaos", "NetworkChaos", "StressChaos", "Schedule", "Workflow"], chaos_mesh::experiment),
     (&["monitoring.coreos.com"], &["PrometheusRule"], |object, reading| {
         crate::rules::groups(object.node.at("spec.groups"), &mut reading.system)
     }),
@@ -170,7 +172,9 @@ fn close(object: &Object<'_>, reading: &mut Reading<'_>) {
         analysis::close(object, reading);
     }
     let mut own = [WORKLOADS, SCALING, OPERATION].into_iter().flatten();
-    unmodelled::report(object, own.any(|(_, kinds, _)| kinds.contains(&object.kind())), reading);
+    // Other products have a Workflow or a Schedule too.
+    let is_namesake = own.any(|(groups, kinds, _)| kinds.contains(&object.kind()) && *groups != ["chaos-mesh.org"]);
+    unmodelled::report(object, is_namesake, reading);
 }
 
 fn is_among(object: &Object<'_>, (groups, kinds, _): &Kinds) -> bool {

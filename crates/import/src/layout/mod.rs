@@ -32,6 +32,7 @@ mod paths;
 mod project;
 mod repository;
 mod schema;
+mod snapshot;
 mod source_map;
 mod temporary;
 mod tool;
@@ -48,9 +49,10 @@ pub use self::disk::{Disk, read_to_end};
 pub use self::format::is_configuration;
 pub(crate) use self::format::is_nginx;
 use self::paths::{join, shown};
+pub use self::snapshot::Snapshot;
 use self::source_map::{Rendered, SourceMap};
 pub use self::temporary::remove_temporary_folders;
-use crate::{Draft, File, ImportError, Omission, Options, System, yaml};
+use crate::{Draft, File, FileSystem, ImportError, Omission, Options, System, yaml};
 
 /// The most skipped files that the error for an empty import lists.
 const MAX_REASONS: usize = 10;
@@ -303,6 +305,13 @@ fn failure(message: String) -> ImportError {
 /// If a named file cannot be read, a folder has no clearly best project or that cannot be rendered, or the inputs have
 /// neither a workload nor an alert rule. The message gives the commands to run instead.
 pub fn import(mut request: Request) -> Result<Imported, ImportError> {
+    let (inputs, files) = gather(&mut request)?;
+    let options = inputs.options(&request);
+    interpret(inputs, &files, &request.disk, &options)
+}
+
+/// Finds and renders the files for the readers.
+fn gather(request: &mut Request) -> Result<(Inputs, Vec<File>), ImportError> {
     let mut inputs = Inputs::default();
     let unreadable = |path: &Path, why: String| failure(format!("cannot read {}: {why}", shown(path)));
     for path in request.values.iter().map(PathBuf::as_path).chain(request.options.env_files.iter().map(Path::new)) {
@@ -312,24 +321,33 @@ pub fn import(mut request: Request) -> Result<Imported, ImportError> {
         let file = match &mut request.inputs[index] {
             Input::Text(file) => File { name: file.name.clone(), text: std::mem::take(&mut file.text) },
             Input::Path(path) if path.is_dir() => {
-                choose::folder(&join(path, "."), &request, &mut inputs).map_err(failure)?;
+                choose::folder(&join(path, "."), request, &mut inputs).map_err(failure)?;
                 continue;
             }
             Input::Path(path) => {
                 File { name: shown(path), text: request.disk.text(path).map_err(|why| unreadable(path, why))? }
             }
         };
-        named::file(file, &request, &mut inputs).map_err(failure)?;
+        named::file(file, request, &mut inputs).map_err(failure)?;
     }
     inputs.skipped.order_by_key(|skipped| skipped.kind);
     if inputs.files.is_empty() {
         return Err(inputs.nothing(Vec::new()));
     }
-    inputs.check_options(&request).map_err(failure)?;
+    inputs.check_options(request).map_err(failure)?;
     let mut names = BTreeSet::new();
     let mut files = std::mem::take(&mut inputs.files);
     files.retain(|file| names.insert(file.name.clone()));
-    let mut system = crate::read_with(&files, &request.disk, &inputs.options(&request))?;
+    Ok((inputs, files))
+}
+
+fn interpret(
+    mut inputs: Inputs,
+    files: &[File],
+    disk: &dyn FileSystem,
+    options: &Options,
+) -> Result<Imported, ImportError> {
+    let mut system = crate::read_with(files, disk, options)?;
     let errors: BTreeMap<&str, &ImportError> =
         system.errors.iter().rev().map(|error| (error.file.as_str(), error)).collect();
     for (file, error) in files.iter().filter_map(|file| Some((file, errors.get(file.name.as_str())?))) {

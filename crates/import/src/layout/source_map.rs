@@ -63,6 +63,11 @@ pub(crate) struct SourceMap {
 }
 
 impl SourceMap {
+    /// The templates, resources and patches.
+    pub(super) fn files(&self) -> &[String] {
+        &self.files
+    }
+
     /// The source file of a rendered line, and the line in that file if it is known.
     pub(crate) fn locate(&self, line: u64) -> Option<(&str, Option<u64>)> {
         if let Some((file, line)) = self.lines.get(&line) {

@@ -31,7 +31,7 @@ const KEYWORDS: &str = "true false on off yes no none auto always never enabled 
     stop-first SIGTERM SIGINT SIGQUIT SIGKILL SIGHUP SIGWINCH SIGUSR1 SIGUSR2 noeviction gevent eventlet gthread sync";
 
 /// The value at `path` in flow style; `None` if nothing of it can be shown.
-pub(super) fn node(node: &Node, path: &str) -> Option<String> {
+pub(crate) fn node(node: &Node, path: &str) -> Option<String> {
     let (mut text, mut shown, mut left) = (String::new(), false, VALUES_MAX);
     write(node, path, &mut text, &mut shown, &mut left)?;
     shown.then_some(text)

@@ -12,7 +12,7 @@ use std::fmt;
 use serde::Serialize;
 
 use self::classes::{Class, Classes};
-pub(crate) use self::display::key as shown_key;
+pub(crate) use self::display::{key as shown_key, node as shown_value};
 use crate::origin::{Location, Origin};
 use crate::yaml::{Node, Use, Value};
 
@@ -45,6 +45,11 @@ impl Omission {
     pub(crate) fn new(location: Location, kind: &str, name: &str, field: &str) -> Omission {
         let (kind, name, field) = (kind.to_owned(), name.to_owned(), field.to_owned());
         Omission { location, kind, name, field, value: None, reason: None, affects_traffic: true, is_mistake: false }
+    }
+
+    /// Whether it is a mistake that is likely to cause an outage, and not only beyond the model.
+    pub fn is_mistake(&self) -> bool {
+        self.is_mistake
     }
 
     /// Adds the value of a format other than YAML, if it is safe to show.

@@ -14,6 +14,7 @@ mod cluster;
 mod containers;
 mod customers;
 mod endpoints;
+mod faults;
 mod header;
 mod monitoring;
 mod pod;
@@ -70,11 +71,12 @@ impl System {
         services.extend(self.other_services(&plan));
         services.extend(self.external_services());
         let (customers, objectives) = self.customers(&plan);
-        let mut entries = vec![field("name", text(name)), field("duration", text("10min"))];
+        let (duration, faults) = self.timeline();
+        let mut entries = vec![field("name", text(name)), duration];
         entries.extend(self.cluster_entries(!zonal.is_empty()));
         let components = [plan.stores.component_entries(), self.proxy_components()].concat();
         entries.push(field("components", map(components)).optional());
-        entries.extend([field("services", map(services)), field("workloads", map(customers))]);
+        entries.extend([field("services", map(services)), field("workloads", map(customers)), faults]);
         entries.extend(self.monitoring());
         entries.push(field("expect", list(objectives)));
         entries

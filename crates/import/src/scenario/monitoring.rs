@@ -64,10 +64,16 @@ impl<'a> Metadata<'a> {
             let own = own.map(|own| self.own_name(own)).filter(|own| *own != name);
             entries.extend(own.map(|own| field(setting, text(own))));
         }
-        // Every pod has `app` set to its service's name. Other labels are long, and matter only to rules.
+        // Every pod has `app` set to its service's name. Other labels are long, and matter only to rules, and to select
+        // pods without `app` in an exported experiment.
         let has_rules = !self.system.rule_files.is_empty() || !self.system.embedded_rules.is_empty();
-        let is_needed =
-            |(key, value): &(&String, &String)| if *key == "app" { **value != workload.name } else { has_rules };
+        let is_needed = |(key, value): &(&String, &String)| match key.as_str() {
+            "app" => **value != workload.name,
+            "app.kubernetes.io/name" | "app.kubernetes.io/component" => {
+                has_rules || !workload.labels.contains_key("app")
+            }
+            _ => has_rules,
+        };
         let labels: Vec<Entry> =
             workload.labels.iter().filter(is_needed).map(|(key, value)| entry(key, text(value))).collect();
         if !labels.is_empty() && is_real {

@@ -25,7 +25,7 @@ pub struct Position {
 }
 
 impl Position {
-    fn new(file: &str, line: u64, renderings: &[Rendering]) -> Position {
+    pub(crate) fn new(file: &str, line: u64, renderings: &[Rendering]) -> Position {
         let line = Some(line).filter(|line| *line > 0);
         match renderings.iter().find(|rendering| rendering.name == file).zip(line) {
             Some((rendering, rendered)) => {

@@ -7,6 +7,7 @@ mod application;
 mod calls;
 mod clients;
 mod cluster;
+mod experiments;
 mod process;
 mod proxy;
 mod release;
@@ -23,6 +24,7 @@ pub(crate) use self::application::*;
 pub use self::calls::*;
 pub(crate) use self::clients::*;
 pub(crate) use self::cluster::*;
+pub(crate) use self::experiments::*;
 pub(crate) use self::process::*;
 pub use self::proxy::*;
 pub(crate) use self::release::*;
@@ -99,6 +101,8 @@ pub struct System {
     pub(crate) cluster: Infrastructure,
     #[serde(skip)]
     pub(crate) proxies: Proxies,
+    #[serde(skip)]
+    pub(crate) experiments: Vec<Experiment>,
     /// The ports in the addresses that a workload has of a service, by their names.
     #[serde(skip)]
     pub(crate) called_ports: BTreeMap<(String, String), Vec<String>>,

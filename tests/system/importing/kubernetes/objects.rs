@@ -45,7 +45,7 @@ fn other_kinds_are_reported_by_name_and_get_no_traffic() {
     let others = [
         (object("batch/v1", "Job", "migrate", &job), "one-shot", false),
         (object("v1", "Pod", "test", "spec: { restartPolicy: Never, containers: [{ name: t }] }"), "one-shot", false),
-        (object("chaos-mesh.org/v1alpha1", "PodChaos", "kill", "spec: { action: pod-kill }"), "Chaos Mesh", true),
+        (object("chaos-mesh.org/v1alpha1", "DNSChaos", "kill", "spec: { action: error }"), "Chaos Mesh", true),
         (object("litmuschaos.io/v1alpha1", "ChaosEngine", "kill", "spec: { engineState: active }"), "Litmus", true),
         (object("v1", "ResourceQuota", "team", "spec: { hard: { pods: 4 } }"), "beyond the quota", true),
         (deployment("other", "", "", "").replace("apps/v1", "example.com/v1"), "API group", true),

@@ -1,0 +1,155 @@
+//! Finds the smallest parts in which two YAML trees differ, and puts an old part back.
+
+use std::collections::BTreeMap;
+
+use crate::ledger::shown_key;
+use crate::yaml::{Node, Value};
+
+/// A step from a node to one of its children.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Step {
+    Key(String),
+    /// The element with this `name`, and its position in the list.
+    Named(String, usize),
+    Index(usize),
+}
+
+/// A value that was added, removed or replaced.
+pub(super) struct Difference<'a> {
+    pub(super) path: Vec<Step>,
+    pub(super) old: Option<&'a Node>,
+    pub(super) new: Option<&'a Node>,
+}
+
+impl Difference<'_> {
+    /// The path, as the ledger writes it.
+    pub(super) fn field(&self) -> String {
+        let step = |step: &Step| match step {
+            Step::Key(key) => format!(".{}", shown_key(key)),
+            Step::Named(name, _) => format!("[{}]", shown_key(name)),
+            Step::Index(index) => format!("[{index}]"),
+        };
+        self.path.iter().map(step).collect::<String>().trim_start_matches('.').to_owned()
+    }
+
+    /// The first and the last line of the new value, or else of the old one. In a list or a block of text, the first
+    /// line is the first that differs.
+    pub(super) fn lines(&self) -> (u64, u64) {
+        let Some(node) = self.new.or(self.old) else { return (0, 0) };
+        let first = match (self.old.map(|old| &old.value), self.new.map(|new| &new.value)) {
+            (Some(Value::Plain(old)), Some(Value::Plain(new))) if old.contains('\n') && new.contains('\n') => {
+                node.line() + 1 + old.lines().zip(new.lines()).take_while(|(one, other)| one == other).count() as u64
+            }
+            (Some(Value::List(old)), Some(Value::List(new))) => {
+                let equal = old.iter().zip(new).take_while(|(one, other)| is_same(one, other)).count();
+                new.get(equal).unwrap_or(node).line()
+            }
+            _ => node.line(),
+        };
+        (first, last_line(node).max(first))
+    }
+}
+
+fn last_line(node: &Node) -> u64 {
+    let inner = match &node.value {
+        Value::List(items) => items.last(),
+        Value::Map(entries) => entries.last().map(|(_, inner)| inner),
+        Value::Null | Value::Plain(_) => None,
+    };
+    inner.map_or(0, last_line).max(node.line())
+}
+
+fn is_same(old: &Node, new: &Node) -> bool {
+    differences(Some(old), Some(new)).is_empty()
+}
+
+/// The differences between two values, each of which may be missing.
+pub(super) fn differences<'a>(old: Option<&'a Node>, new: Option<&'a Node>) -> Vec<Difference<'a>> {
+    let mut found = Vec::new();
+    compare(old, new, &mut Vec::new(), &mut found);
+    found
+}
+
+fn compare<'a>(old: Option<&'a Node>, new: Option<&'a Node>, path: &mut Vec<Step>, found: &mut Vec<Difference<'a>>) {
+    let children = match (old, new) {
+        (Some(old), Some(new)) if old.tag != new.tag => None,
+        (Some(old), Some(new)) if old.peek().is_some() && old.peek() == new.peek() => return,
+        _ if old.is_none_or(Node::is_null) && new.is_none_or(Node::is_null) => return,
+        (Some(old), Some(new)) => paired_children(&old.value, &new.value),
+        _ => None,
+    };
+    let Some(children) = children else { return found.push(Difference { path: path.clone(), old, new }) };
+    for (step, old, new) in children {
+        path.push(step);
+        compare(old, new, path, found);
+        path.pop();
+    }
+}
+
+type Pairs<'a> = Vec<(Step, Option<&'a Node>, Option<&'a Node>)>;
+type Members<'a> = Vec<(&'a str, &'a Node)>;
+
+/// The children that correspond, or `None` if the values can only be compared as a whole.
+fn paired_children<'a>(old: &'a Value, new: &'a Value) -> Option<Pairs<'a>> {
+    match (old, new) {
+        (Value::Map(old), Value::Map(new)) => {
+            let [old, new] = [old, new].map(|entries| entries.iter().map(|(key, node)| (key.as_str(), node)).collect());
+            Some(by_name(&old, &new, |name, _| Step::Key(name.to_owned())))
+        }
+        (Value::List(old), Value::List(new)) => match (named(old), named(new)) {
+            (Some(old), Some(new)) => Some(by_name(&old, &new, |name, at| Step::Named(name.to_owned(), at)))
+                .filter(|pairs| is_in_order(pairs, &old)),
+            _ => (old.len() == new.len()).then(|| {
+                old.iter().zip(new).enumerate().map(|(at, (a, b))| (Step::Index(at), Some(a), Some(b))).collect()
+            }),
+        },
+        _ => None,
+    }
+}
+
+/// The elements with their names, if each has one of its own.
+fn named(items: &[Node]) -> Option<Members<'_>> {
+    let members: Members<'_> =
+        items.iter().map(|item| Some((item.key("name").peek()?, item))).collect::<Option<_>>()?;
+    (BTreeMap::from_iter(members.iter().copied()).len() == items.len()).then_some(members)
+}
+
+fn by_name<'a>(old: &Members<'a>, new: &Members<'a>, step: fn(&str, usize) -> Step) -> Pairs<'a> {
+    let [before, after] = [old, new].map(|members| BTreeMap::from_iter(members.iter().copied()));
+    let kept =
+        new.iter().enumerate().map(|(at, (name, node))| (step(name, at), before.get(name).copied(), Some(*node)));
+    let removed = old.iter().enumerate().filter(|(_, (name, _))| !after.contains_key(name));
+    kept.chain(removed.map(|(at, (name, node))| (step(name, at), Some(*node), None))).collect()
+}
+
+/// Whether the elements of both versions have kept their order, which decides between routes.
+fn is_in_order(pairs: &Pairs<'_>, old: &Members<'_>) -> bool {
+    let mut remaining = old.iter();
+    let mut kept = pairs.iter().filter_map(|(_, old, new)| old.filter(|_| new.is_some()));
+    kept.all(|node| remaining.any(|(_, other)| std::ptr::eq(*other, node)))
+}
+
+/// Gives the value at `path` its `old` value, or removes it if it had none.
+pub(super) fn restore(node: &mut Node, path: &[Step], old: Option<&Node>) {
+    let Some((step, rest)) = path.split_first() else {
+        *node = old.cloned().unwrap_or_else(|| Node::new(node.location.clone(), Value::Null));
+        return;
+    };
+    let is_removed = rest.is_empty() && old.is_none();
+    match (step, &mut node.value) {
+        (Step::Key(key), Value::Map(entries)) => match entries.iter().position(|(own, _)| own == key) {
+            Some(at) if is_removed => drop(entries.remove(at)),
+            Some(at) => restore(&mut entries[at].1, rest, old),
+            None => entries.extend(old.map(|old| (key.clone(), old.clone()))),
+        },
+        (Step::Named(name, before), Value::List(items)) => {
+            match items.iter().position(|item| item.key("name").peek() == Some(name)) {
+                Some(at) if is_removed => drop(items.remove(at)),
+                Some(at) => restore(&mut items[at], rest, old),
+                None => old.into_iter().for_each(|old| items.insert((*before).min(items.len()), old.clone())),
+            }
+        }
+        (Step::Index(at), Value::List(items)) => restore(&mut items[*at], rest, old),
+        _ => unreachable!("differences do not overlap, so the path still exists"),
+    }
+}

@@ -1,0 +1,79 @@
+//! Compares two versions of a text file line by line.
+
+use std::ops::Range;
+
+use similar::{Algorithm, DiffTag, capture_diff_slices};
+
+use super::revert::Edit;
+use super::{Action, Change};
+use crate::ledger::Omission;
+
+/// The longest word that is shown as the name of a setting.
+const NAME_MAX: usize = 40;
+
+/// The changes from the file `old` to `new`, each given by its name and text.
+pub(super) fn changes(old: (&str, &str), new: (&str, &str)) -> Vec<(Change, Edit)> {
+    if old.1 == new.1 {
+        return Vec::new();
+    }
+    let [before, after] = [old.1, new.1].map(|text| text.lines().map(str::trim_end).collect::<Vec<_>>());
+    let operations = capture_diff_slices(Algorithm::Patience, &before, &after);
+    let hunks = operations.iter().map(|one| one.as_tag_tuple()).filter(|(tag, ..)| *tag != DiffTag::Equal);
+    let mut found = Vec::new();
+    for (from, to) in hunks.flat_map(|(_, from, to)| split(&before, &after, from, to)) {
+        let (was, is) = (first_setting(&before, &from), first_setting(&after, &to));
+        let Some((name, at, last)) = is.map(|at| (new.0, at, to.end)).or(was.map(|at| (old.0, at, from.end))) else {
+            continue;
+        };
+        let [was, is] = [was.map(|at| before[at]), is.map(|at| after[at])].map(|line| line.map(words));
+        let field = is.or(was).map_or("", |(name, _)| name).to_owned();
+        let shown = |(name, value): (&str, &str)| {
+            Omission::new(crate::Location::default(), "", "", name).value(value).value.filter(|_| name == field)
+        };
+        let change = Change {
+            end_line: (last > at + 1).then_some(last as u64),
+            before: was.and_then(shown),
+            after: is.and_then(shown),
+            field: field.clone(),
+            ..Change::new(name, at as u64 + 1, Action::of(was.is_some(), is.is_some()))
+        };
+        let old = before[from].iter().map(|line| (*line).to_owned()).collect();
+        found.push((change, Edit::Lines { file: new.0.to_owned(), range: to, old }));
+    }
+    found
+}
+
+/// The single lines of a hunk, unless they open or close a block.
+fn split(old: &[&str], new: &[&str], from: Range<usize>, to: Range<usize>) -> Vec<(Range<usize>, Range<usize>)> {
+    let is_balanced = |line: &&str| line.matches('{').count() == line.matches('}').count();
+    if !old[from.clone()].iter().chain(&new[to.clone()]).all(is_balanced) {
+        return vec![(from, to)];
+    }
+    let (mut pieces, mut next_old, mut next_new) = (Vec::new(), from.start, to.start);
+    while next_old < from.end || next_new < to.end {
+        let name = |lines: &[&str], at: usize| words(lines[at]).0.to_owned();
+        let (has_old, has_new) = (next_old < from.end, next_new < to.end);
+        // A line replaces one for the same setting. Otherwise the side that has more lines left advances.
+        let (left_old, left_new) = (from.end - next_old, to.end - next_new);
+        let is_pair = has_old && has_new && (left_old == left_new || name(old, next_old) == name(new, next_new));
+        let [of_old, of_new] =
+            [left_old > left_new, left_new > left_old].map(|is_more| usize::from(is_pair || is_more));
+        pieces.push((next_old..next_old + of_old, next_new..next_new + of_new));
+        (next_old, next_new) = (next_old + of_old, next_new + of_new);
+    }
+    pieces
+}
+
+/// The first of some lines that is neither blank nor a comment.
+fn first_setting(lines: &[&str], range: &Range<usize>) -> Option<usize> {
+    range.clone().find(|at| !lines[*at].trim_start().starts_with('#') && !lines[*at].trim().is_empty())
+}
+
+/// The name of a line's setting, if it starts with one, and the rest.
+fn words(line: &str) -> (&str, &str) {
+    let line = line.trim().trim_end_matches(';');
+    let (name, rest) = line.split_once([' ', '\t', '=', ':']).unwrap_or(("", line));
+    let is_name =
+        name.len() <= NAME_MAX && name.bytes().all(|byte| byte.is_ascii_alphabetic() || b"_-.".contains(&byte));
+    if is_name { (name, rest) } else { ("", line) }
+}

@@ -1,0 +1,201 @@
+//! The differences between two versions of a system's configuration, each of which can be reverted alone.
+//!
+//! YAML is compared field by field, so formatting, comments and the file that holds an object do not count. Other
+//! files are compared line by line. Charts and overlays are compared as they are rendered.
+
+mod fields;
+mod lines;
+mod objects;
+mod revert;
+mod settings;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use serde::Serialize;
+
+use self::objects::Documents;
+use self::revert::Edit;
+use crate::layout::Snapshot;
+use crate::summary::Position;
+use crate::{File, ImportError, Location, Omission, System, reading};
+
+/// A field or a line that differs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Change {
+    /// Where it is in the new version or, if it was removed, in the old one.
+    #[serde(flatten)]
+    pub position: Position,
+    /// Its last line, if it has several and they are known.
+    pub end_line: Option<u64>,
+    /// What happened to it.
+    pub action: Action,
+    /// Its object, such as `Deployment web`. Empty in a file without objects.
+    pub object: String,
+    /// Its path in the object, or the first word of its line. Empty for a whole object or file.
+    pub field: String,
+    /// The old value, as far as it cannot be a secret.
+    pub before: Option<String>,
+    /// The new value, likewise.
+    pub after: Option<String>,
+    /// For rendered text whose template is unchanged: the changed value or patch that most likely causes it.
+    pub set_by: Option<Position>,
+    /// Why the import leaves out all or a part of it, if that can affect traffic.
+    pub omitted: Option<String>,
+}
+
+/// What happened to a field or a line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Action {
+    /// Only the new version has it.
+    Added,
+    /// Only the old version has it.
+    Removed,
+    /// It has another value.
+    Changed,
+}
+
+impl Change {
+    /// A change without values, at `line` of `file`. Line 0 stands for the whole file.
+    pub fn new(file: &str, line: u64, action: Action) -> Change {
+        Change {
+            position: Position::new(file, line, &[]),
+            end_line: None,
+            action,
+            object: String::new(),
+            field: String::new(),
+            before: None,
+            after: None,
+            set_by: None,
+            omitted: None,
+        }
+    }
+}
+
+impl Action {
+    /// The action of something that is in the old version, the new one, or both.
+    pub fn of(is_old: bool, is_new: bool) -> Action {
+        match (is_old, is_new) {
+            (true, true) => Action::Changed,
+            (true, false) => Action::Removed,
+            (false, _) => Action::Added,
+        }
+    }
+}
+
+/// Two versions of a configuration, and what differs between them.
+#[derive(Debug)]
+pub struct Comparison<'a> {
+    base: &'a Snapshot,
+    head: &'a Snapshot,
+    documents: Documents,
+    changes: Vec<Change>,
+    edits: Vec<Edit>,
+}
+
+impl<'a> Comparison<'a> {
+    /// Compares the new version `head` with the old one, `base`.
+    pub fn new(base: &'a Snapshot, head: &'a Snapshot) -> Comparison<'a> {
+        let documents = Documents::of(&head.files);
+        let mut found = objects::changes(&Documents::of(&base.files), &documents);
+        found.extend(text_changes(base, head));
+        let (mut changes, edits): (Vec<Change>, _) = found.into_iter().unzip();
+        let drafts = [base, head].map(|side| side.imported.system.draft("", &[]));
+        for change in &mut changes {
+            let is_old = change.action == Action::Removed;
+            change.omitted = omitted(change, drafts[usize::from(!is_old)].omissions());
+            let renderings = &if is_old { base } else { head }.imported.inputs.renderings;
+            change.position = Position::new(&change.position.file, change.position.line.unwrap_or(0), renderings);
+            change.end_line = change.end_line.filter(|_| change.position.rendered_line.is_none());
+        }
+        settings::attribute(&mut changes, base, head);
+        Comparison { base, head, documents, changes, edits }
+    }
+
+    /// The differences, by object and file.
+    pub fn changes(&self) -> &[Change] {
+        &self.changes
+    }
+
+    /// The new version without the changes at these indices.
+    ///
+    /// # Errors
+    ///
+    /// If nothing can be read then.
+    pub fn reverted(&self, indices: &[usize]) -> Result<System, ImportError> {
+        revert::read(self, &indices.iter().map(|index| &self.edits[*index]).collect::<Vec<_>>())
+    }
+}
+
+impl Snapshot {
+    /// Where a location of the imported text is in the user's files.
+    pub fn position(&self, location: &Location) -> Position {
+        Position::new(location.file(), location.line().into(), &self.imported.inputs.renderings)
+    }
+
+    /// The files that could describe traffic, but could not be read.
+    pub fn unread(&self) -> &[ImportError] {
+        &self.imported.system.unread
+    }
+}
+
+/// The name and the text of files, by their path from the root of their snapshot.
+type Texts<'a> = BTreeMap<PathBuf, (&'a str, &'a str)>;
+
+fn by_key<'a>(side: &'a Snapshot, texts: &'a BTreeMap<String, String>) -> Texts<'a> {
+    texts.iter().map(|(name, text)| (side.key(name), (name.as_str(), text.as_str()))).collect()
+}
+
+/// The changes in the files that are not compared as YAML.
+fn text_changes(base: &Snapshot, head: &Snapshot) -> Vec<(Change, Edit)> {
+    let [mut old, new] = [base, head].map(|side| {
+        let inputs = side.files.iter().filter(|file| !reading::is_yaml(file));
+        let inputs: Texts<'_> = inputs.map(|file| (side.key(&file.name), (&*file.name, &*file.text))).collect();
+        [inputs, by_key(side, &side.skipped), by_key(side, &side.opened)]
+    });
+    // Two single files correspond whatever their names.
+    if let ([(_, file)], [key]) = (&Vec::from_iter(old[0].clone())[..], &Vec::from_iter(new[0].keys())[..]) {
+        old[0] = Texts::from([((*key).clone(), *file)]);
+    }
+    let mut found = Vec::new();
+    for (class, (old, new)) in old.iter().zip(&new).enumerate() {
+        let (is_input, is_opened) = (class == 0, class == 2);
+        for (key, file) in new {
+            match old.get(key) {
+                Some(before) => found.extend(lines::changes(*before, *file)),
+                // The line that refers to an opened file is a change of its own.
+                None if is_opened => {}
+                None => found.push((Change::new(file.0, 0, Action::Added), Edit::RemoveFile(file.0.to_owned()))),
+            }
+        }
+        for (_, (name, text)) in old.iter().filter(|(key, _)| !is_opened && !new.contains_key(*key)) {
+            let file = is_input.then(|| File { name: (*name).to_owned(), text: (*text).to_owned() });
+            found.push((Change::new(name, 0, Action::Removed), Edit::RestoreFile(file)));
+        }
+    }
+    found
+}
+
+/// The reason of the first omission that overlaps a change and can affect traffic.
+fn omitted(change: &Change, omissions: &[Omission]) -> Option<String> {
+    let first = change.position.line.unwrap_or(0);
+    let overlaps = |one: &&Omission| {
+        let line = u64::from(one.location.line());
+        let is_inside = |outer: &str, inner: &str| {
+            inner
+                .strip_prefix(outer)
+                .is_some_and(|rest| outer.is_empty() || rest.is_empty() || rest.starts_with(['.', '[']))
+        };
+        let is_same_object =
+            change.object.strip_prefix(&one.kind).is_some_and(|name| one.name.starts_with(name.trim()));
+        match change.object.is_empty() {
+            true => first == 0 || line == 0 || (first..=change.end_line.unwrap_or(first)).contains(&line),
+            false => is_same_object && (is_inside(&one.field, &change.field) || is_inside(&change.field, &one.field)),
+        }
+    };
+    let mut in_file = omissions.iter().filter(|one| one.affects_traffic && one.location.file() == change.position.file);
+    in_file.find(overlaps).map(|one| one.reason.clone().unwrap_or_else(|| "gameday has no such setting".to_owned()))
+}

@@ -1,0 +1,97 @@
+//! Pairs the YAML documents of two versions, and lists the fields that differ.
+
+use std::collections::BTreeMap;
+
+use super::fields::{self, Difference};
+use super::revert::Edit;
+use super::{Action, Change};
+use crate::yaml::{self, Node, Value};
+use crate::{File, kubernetes, ledger, reading};
+
+/// The documents of all YAML files, each with the index of its file. Lists of objects are replaced by their items.
+#[derive(Debug)]
+pub(super) struct Documents(pub(super) Vec<(usize, Node)>);
+
+impl Documents {
+    pub(super) fn of(files: &[File]) -> Documents {
+        let mut all = Vec::new();
+        for (index, file) in files.iter().enumerate().filter(|(_, file)| reading::is_yaml(file)) {
+            for document in yaml::documents(&file.name, &file.text).unwrap_or_default() {
+                let is_list = document.key("kind").peek().is_some_and(|kind| kind.ends_with("List"));
+                match &document.key("items").value {
+                    Value::List(items) if is_list => all.extend(items.iter().map(|item| (index, item.clone()))),
+                    _ => all.push((index, document)),
+                }
+            }
+        }
+        Documents(all)
+    }
+}
+
+/// The kind, name and namespace of a Kubernetes object. Other documents are known by the name of their file.
+type Identity<'a> = [&'a str; 3];
+
+fn identity(node: &Node) -> Identity<'_> {
+    match kubernetes::is_object(node) {
+        true => ["kind", "metadata.name", "metadata.namespace"].map(|path| node.at(path).peek().unwrap_or_default()),
+        false => ["", crate::files::file_name(node.location.file()), ""],
+    }
+}
+
+/// For each document of `head`, the index of that in `base`.
+fn pair(base: &Documents, head: &Documents) -> Vec<Option<usize>> {
+    // Stricter keys come first. Kustomize appends a hash of the content to the names of generated objects.
+    let keys: [fn(Identity<'_>) -> Identity<'_>; 4] = [
+        |all| all,
+        |[kind, name, _]| [kind, name, ""],
+        |[kind, name, _]| match kind {
+            "ConfigMap" | "Secret" => [kind, name.rsplit_once('-').map_or(name, |(stem, _)| stem), ""],
+            _ => [kind, name, ""],
+        },
+        |[kind, name, _]| [kind, if kind.is_empty() { "" } else { name }, ""],
+    ];
+    let (mut pairs, mut is_taken) = (vec![None; head.0.len()], vec![false; base.0.len()]);
+    for key in keys {
+        let mut open: BTreeMap<[&str; 3], Vec<usize>> = BTreeMap::new();
+        for (index, (_, node)) in base.0.iter().enumerate().rev().filter(|(index, _)| !is_taken[*index]) {
+            open.entry(key(identity(node))).or_default().push(index);
+        }
+        for ((_, node), pair) in head.0.iter().zip(&mut pairs).filter(|(_, pair)| pair.is_none()) {
+            *pair = open.get_mut(&key(identity(node))).and_then(Vec::pop);
+            pair.iter().for_each(|index| is_taken[*index] = true);
+        }
+    }
+    pairs
+}
+
+pub(super) fn changes(base: &Documents, head: &Documents) -> Vec<(Change, Edit)> {
+    let (mut found, mut is_paired) = (Vec::new(), vec![false; base.0.len()]);
+    for (document, ((_, new), pair)) in head.0.iter().zip(pair(base, head)).enumerate() {
+        pair.iter().for_each(|index| is_paired[*index] = true);
+        for difference in fields::differences(pair.map(|index| &base.0[index].1), Some(new)) {
+            let change = describe(new, &difference);
+            found.push((change, Edit::Field { document, path: difference.path, old: difference.old.cloned() }));
+        }
+    }
+    for ((_, old), _) in base.0.iter().zip(is_paired).filter(|(_, is_paired)| !is_paired) {
+        let whole = Difference { path: Vec::new(), old: Some(old), new: None };
+        found.push((describe(old, &whole), Edit::RestoreDocument(old.clone())));
+    }
+    found
+}
+
+pub(super) fn describe(document: &Node, difference: &Difference<'_>) -> Change {
+    let Difference { old, new, .. } = difference;
+    let ([kind, name, _], field, (first, last)) = (identity(document), difference.field(), difference.lines());
+    let file = new.or(*old).unwrap_or(document).location.file();
+    let shown =
+        |node: &Option<&Node>| ledger::shown_value(node.filter(|_| kind != "Secret" && !field.is_empty())?, &field);
+    Change {
+        end_line: (last > first).then_some(last),
+        object: if kind.is_empty() { String::new() } else { format!("{kind} {name}") },
+        before: shown(old),
+        after: shown(new),
+        field: field.clone(),
+        ..Change::new(file, first, Action::of(old.is_some(), new.is_some()))
+    }
+}

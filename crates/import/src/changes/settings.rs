@@ -1,0 +1,53 @@
+//! Traces a change in the output of Helm or Kustomize back to the value or the patch that causes it.
+//!
+//! That is done only if the template or resource itself is unchanged. Neither tool reports which values it has used, so
+//! the changed setting is taken whose name and value are most like those of the rendered field.
+
+use super::{Change, Texts, by_key, fields, objects};
+use crate::layout::Snapshot;
+use crate::yaml;
+
+pub(super) fn attribute(changes: &mut [Change], base: &Snapshot, head: &Snapshot) {
+    let [old, new] = [base, head].map(|side| by_key(side, &side.sources));
+    let settings = changed_settings(&old, &new);
+    let is_edited = |name: &str| {
+        let own = old.iter().chain(&new).find(|(_, (own, _))| *own == name);
+        own.is_some_and(|(key, _)| old.get(key).map(|file| file.1) != new.get(key).map(|file| file.1))
+    };
+    for change in changes.iter_mut().filter(|one| one.position.rendered_line.is_some()) {
+        let scores: Vec<usize> = settings.iter().map(|setting| likeness(change, setting)).collect();
+        let best = scores.iter().max().filter(|score| **score > 0);
+        let mut candidates = settings.iter().zip(&scores).filter(|(_, score)| Some(*score) == best);
+        if let (Some((setting, _)), None, false) =
+            (candidates.next(), candidates.next(), is_edited(&change.position.file))
+        {
+            change.set_by = Some(setting.position.clone());
+        }
+    }
+}
+
+/// The changes in the sources that are plain YAML.
+fn changed_settings(old: &Texts<'_>, new: &Texts<'_>) -> Vec<Change> {
+    let mut found = Vec::new();
+    for (key, after) in new.iter().filter(|(_, (_, text))| !text.contains("{{-") && !text.contains("{{ .Values")) {
+        let Some(before) = old.get(key).filter(|before| before.1 != after.1) else { continue };
+        let [before, after] = [before, after].map(|(name, text)| yaml::documents(name, text).unwrap_or_default());
+        for (before, after) in before.iter().zip(&after) {
+            let differences = fields::differences(Some(before), Some(after));
+            found.extend(differences.iter().map(|difference| objects::describe(after, difference)));
+        }
+    }
+    found
+}
+
+/// The number of words that two changes share in their names, and of equal values.
+fn likeness(change: &Change, setting: &Change) -> usize {
+    let rendered = format!("{} {}", change.object, change.field).to_ascii_lowercase();
+    let words = setting.field.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(|word| word.len() > 2);
+    // The first word of `replicaCount` is in `replicas`.
+    let stem = |word: &str| word[..word[1..].find(char::is_uppercase).map_or(word.len(), |at| at + 1)].to_lowercase();
+    let is_equal = |(one, other): (&Option<String>, &Option<String>)| one.is_some() && one == other;
+    let values = [(&change.before, &setting.before), (&change.after, &setting.after)];
+    words.filter(|word| rendered.contains(&stem(word))).count()
+        + values.into_iter().filter(|pair| is_equal(*pair)).count()
+}

@@ -1,0 +1,65 @@
+//! Chaos experiments.
+
+use crate::origin::Origin;
+
+/// An experiment, with one injection for each workload and each step.
+#[derive(Clone, Debug)]
+pub(crate) struct Experiment {
+    pub(crate) name: String,
+    pub(crate) origin: Origin,
+    /// The interval at which it repeats.
+    pub(crate) every_seconds: Option<f64>,
+    pub(crate) injections: Vec<Injection>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Injection {
+    pub(crate) what: Disruption,
+    /// The affected pods, or the receivers of the affected messages. `None` stands for all.
+    pub(crate) target: Option<Selection>,
+    pub(crate) container: Option<String>,
+    /// The workload that sends the affected messages. `None` stands for all.
+    pub(crate) from: Option<String>,
+    pub(crate) is_both_ways: bool,
+    /// From the start of the experiment.
+    pub(crate) start_seconds: f64,
+    pub(crate) lasts_seconds: Option<f64>,
+}
+
+/// The pods of a workload, or a number or a percentage of them.
+#[derive(Clone, Debug)]
+pub(crate) struct Selection {
+    pub(crate) workload: String,
+    pub(crate) count: Option<u32>,
+    pub(crate) percent: Option<u32>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) enum Disruption {
+    #[default]
+    Kill,
+    Delete,
+    Pause,
+    /// Busy loops, each of which wants this fraction of a core.
+    Cpu {
+        workers: u32,
+        load: f64,
+    },
+    /// So many bytes, and this fraction of the memory limit.
+    Memory {
+        bytes: f64,
+        of_limit: f64,
+    },
+    Delay {
+        seconds: f64,
+        jitter: f64,
+    },
+    /// The fraction of the packets that is lost.
+    Loss(f64),
+    Partition,
+    /// Bytes per second, and the bytes that can wait.
+    Bandwidth {
+        rate: f64,
+        queue: Option<u32>,
+    },
+}
