@@ -58,7 +58,7 @@ pub(crate) fn vary(
 }
 
 /// A line of a scenario in which durations and sizes are multiplied by `factor`.
-fn scaled(line: &str, factor: f64) -> String {
+pub(crate) fn scaled(line: &str, factor: f64) -> String {
     if OF_RUN.iter().any(|field| line.contains(field)) {
         return line.to_owned();
     }

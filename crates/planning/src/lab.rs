@@ -8,6 +8,7 @@ use std::sync::{Mutex, PoisonError};
 use std::{fmt, io};
 
 use scenarios::study::{CellName, ClaimResult, Fingerprint, Progress, Store, gather, once};
+use scenarios::text::Diagnostics;
 use scenarios::{Loaded, Template, run};
 use sim_core::rng::{hash_name, mix};
 
@@ -36,12 +37,21 @@ pub enum Error {
     Unsuitable(String),
     /// The store cannot be written.
     Store(io::Error),
+    /// A scenario is invalid.
+    Invalid(Diagnostics),
+}
+
+impl From<Diagnostics> for Error {
+    fn from(errors: Diagnostics) -> Error {
+        Error::Invalid(errors)
+    }
 }
 
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Error::Unsuitable(reason) => f.write_str(reason),
+            Error::Invalid(errors) => f.write_str(&errors.render(false)),
             Error::Store(error) => write!(f, "cannot save a completed run: {error}"),
         }
     }
@@ -71,6 +81,11 @@ impl<'a> Lab<'a> {
         self.runs.get()
     }
 
+    /// Fails if the work has been stopped.
+    pub(crate) fn go_on(&self) -> Result<(), Halt> {
+        if self.runner.stop.load(Ordering::Relaxed) { Err(Halt::Stopped) } else { Ok(()) }
+    }
+
     /// The trial of each list of overrides. An invalid variant gives a failed one.
     pub(crate) fn run(
         &self,
@@ -83,9 +98,7 @@ impl<'a> Lab<'a> {
         for batch in variants.chunks(32) {
             let (mut names, mut new) = (Vec::new(), BTreeMap::new());
             for overrides in batch {
-                if self.runner.stop.load(Ordering::Relaxed) {
-                    return Err(Halt::Stopped);
-                }
+                self.go_on()?;
                 names.push(template.load(overrides).map(|mut loaded| {
                     let point = Fingerprint(mix(template.fingerprint(&loaded, overrides).0 ^ hash_name("capacity")));
                     let name = CellName { point, replication: replications };

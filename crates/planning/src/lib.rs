@@ -1,4 +1,5 @@
 //! Capacity planning: the highest load at which a scenario's checks pass, and the cheapest sizes for a target load.
+//! [`review`] compares two versions of a system, and [`Assumptions`] carry measurements from one import to the next.
 //!
 //! ```text
 //! question ──▶ system (load, loss) ──▶ limit ──▶ bottleneck, recovery, sizing, guesses ──▶ capacity
@@ -22,6 +23,7 @@
 //! assert!(capacity.max_rate.is_some());
 //! ```
 
+mod assumptions;
 mod bottleneck;
 mod capacity;
 mod guesses;
@@ -32,10 +34,13 @@ mod loss;
 mod question;
 mod recovery;
 mod results;
+pub mod review;
 mod sizing;
 mod system;
+mod tree;
 mod trial;
 
+pub use assumptions::{Assumed, Assumptions};
 pub use lab::{Error, Runner};
 pub use question::{Question, Survive, Target};
 pub use results::{

@@ -4,17 +4,18 @@ use scenarios::run::Run;
 use scenarios::schema::{Bound, During, Expect, Scenario};
 use scenarios::study::Piece;
 use serde::{Deserialize, Serialize};
+use sim_core::figure::{Metric, MetricValue};
 use sim_core::results::{Check, Results, Verdict};
 
 use crate::load;
 use crate::results::CheckValue;
 
-/// The metrics that are kept, by the kind of their subject.
+/// The metrics that are kept, by the kind of their subject, besides the harm of the run.
 const KEPT: [(&str, &[&str]); 4] = [
     ("run", &["requests", "rate", "unfinished", "good_share", "latency.mean", "latency.p50", "latency.p99"]),
-    ("workload", &["rate", "good_share", "latency.p50", "latency.p99"]),
-    ("service", &["attempts", "utilisation", "cpu", "replicas.mean"]),
-    ("cluster", &["nodes", "cost", "pods.pending"]),
+    ("workload", &["requests", "unfinished", "rate", "good_share", "latency.p50", "latency.p99"]),
+    ("service", &["rate", "attempts", "utilisation", "cpu", "replicas.mean"]),
+    ("cluster", &["nodes", "node_hours", "cost", "pods.pending"]),
 ];
 /// A backlog can be growing if a service is this busy, in percent, or if the last quarter of the run has this many times
 /// the requests in flight of the second.
@@ -165,7 +166,9 @@ fn margin(expect: &Expect, unit: &str, value: f64) -> Option<f64> {
 
 fn metrics(results: &Results) -> Vec<(String, String, String, f64)> {
     let is_kept = |kind: &str, name: &str| KEPT.iter().any(|(own, names)| *own == kind && names.contains(&name));
-    let kept = results.figures.iter().filter(|one| is_kept(&one.metric.kind, &one.metric.name));
+    let kept = results.figures.iter().filter(|MetricValue { metric: Metric { kind, name, .. }, .. }| {
+        is_kept(kind, name) || kind == "run" && name.starts_with("harm.")
+    });
     let mut all: Vec<_> = kept
         .map(|one| (one.metric.kind.clone(), one.metric.subject.clone(), one.metric.name.clone(), one.value))
         .collect();

@@ -1,0 +1,61 @@
+//! Keeps the timeouts and retries of the configuration when assumed endpoints replace the imported ones.
+
+use std::collections::BTreeMap;
+
+use scenarios::schema::split_reference;
+
+use crate::tree::Item;
+
+/// The service that a call goes to, if `item` is one.
+fn callee(item: &Item) -> Option<&str> {
+    item.get("to")?.as_str().map(|to| split_reference(to).0)
+}
+
+/// The policies of the first call to each service in the endpoint `name` or else in any of `endpoints`.
+fn policies<'a>(endpoints: &'a Item, name: &str) -> BTreeMap<&'a str, &'a [Item]> {
+    let mut found = BTreeMap::new();
+    for steps in endpoints.get(name).into_iter().chain(endpoints.members()) {
+        steps.walk(&mut |item| {
+            callee(item).into_iter().for_each(|to| _ = found.entry(to).or_insert(item.all("policies")))
+        });
+    }
+    found.retain(|_, policies| !policies.is_empty());
+    found
+}
+
+/// Lets `change` edit the policies of each call in `item` that has some in `configured`.
+fn edit(item: &mut Item, configured: &BTreeMap<&str, &[Item]>, change: fn(&mut Vec<Item>, &[Item])) {
+    let mut is_affected = false;
+    item.walk(&mut |inner| is_affected |= callee(inner).is_some_and(|to| configured.contains_key(to)));
+    if let Some(policies) = callee(item).and_then(|to| configured.get(to)) {
+        change(item.entry("policies", "[]").members_mut(), policies);
+        if item.all("policies").is_empty() {
+            item.remove("policies");
+        }
+    } else if is_affected {
+        item.members_mut().iter_mut().for_each(|member| edit(member, configured, change));
+    }
+}
+
+/// Puts the `assumed` endpoints into `endpoints`. Their own policies go around those of the configuration.
+pub(super) fn replace_endpoints(endpoints: &mut Item, assumed: &Item) {
+    let imported = endpoints.clone();
+    for steps in assumed.members() {
+        let mut steps = steps.clone();
+        let name = steps.name.clone();
+        edit(&mut steps, &policies(&imported, &name), |own, configured| {
+            own.retain(|one| configured.iter().all(|other| other.compact() != one.compact()));
+            own.extend(configured.iter().cloned());
+        });
+        endpoints.set(&name, steps);
+    }
+}
+
+/// The `steps` of an endpoint without the policies that the `imported` endpoints have.
+pub(super) fn without_configured(steps: &Item, imported: &Item) -> Item {
+    let mut own = steps.clone();
+    edit(&mut own, &policies(imported, &steps.name), |own, configured| {
+        own.retain(|one| configured.iter().all(|other| other.compact() != one.compact()));
+    });
+    own
+}

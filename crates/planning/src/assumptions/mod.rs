@@ -1,0 +1,164 @@
+//! Assumptions: what is known about a system beyond its configuration, in a file that outlives each import.
+//!
+//! The file has the fields of a scenario, all optional. Its traffic, endpoints and checks always apply. Any other value
+//! applies only where the scenario has a guess or nothing, so that a change to the configuration still has its effect.
+
+mod apply;
+mod calls;
+mod extract;
+
+use scenarios::text::{Code, Diagnostic, Diagnostics, Source, did_you_mean};
+
+use crate::tree::Item;
+
+/// The fields that the file can have.
+const SECTIONS: [&str; 12] = [
+    "workloads",
+    "services",
+    "components",
+    "expect",
+    "nodes",
+    "regions",
+    "network",
+    "cluster",
+    "bundles",
+    "duration",
+    "warm_up",
+    "calibration",
+];
+/// The fields of a workload that describe its traffic.
+pub(crate) const TRAFFIC: [&str; 8] = ["rate", "arrivals", "users", "clients", "visit", "keys", "from", "origins"];
+
+/// A file of rates, service times, calls and SLOs.
+#[derive(Clone, Debug)]
+pub struct Assumptions {
+    name: String,
+    root: Item,
+}
+
+/// A scenario with assumptions.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Assumed {
+    /// The text of the scenario.
+    pub text: String,
+    /// The services that only the assumptions define.
+    pub added: Vec<String>,
+    /// Each assumption that has no effect, and why, in a sentence without its full stop.
+    pub unused: Vec<String>,
+}
+
+impl Assumptions {
+    /// Reads the file at `path`.
+    ///
+    /// # Errors
+    ///
+    /// If it cannot be read, is not RON, or has an unknown section. Its values are checked with the scenario.
+    pub fn read(path: &str) -> Result<Assumptions, Diagnostics> {
+        Assumptions::parse(&Source::read_or_built_in(path, &[])?)
+    }
+
+    /// As [`read`](Assumptions::read), from a text.
+    ///
+    /// # Errors
+    ///
+    /// As [`read`](Assumptions::read).
+    pub fn parse(source: &Source) -> Result<Assumptions, Diagnostics> {
+        let root = Item::parse(source)?;
+        let error = |item: &Item, message: String, help: String| {
+            let mut error = Diagnostic::new(Code::Override, source.name(), message).help(help);
+            error.line = Some(item.line as u32);
+            Err(error.into())
+        };
+        if root.opening() != "Assumptions(" || !root.has_keys() {
+            let help = "`gameday import CONFIGURATION RECORDINGS --write-assumptions FILE` creates one".to_owned();
+            return error(&root, "a file of assumptions must start with `Assumptions(`".to_owned(), help);
+        }
+        for section in root.members() {
+            let (name, bracket) = (&section.name, if section.name == "expect" { "[" } else { "{" });
+            if !SECTIONS.contains(&name.as_str()) {
+                return error(
+                    section,
+                    format!("unknown field `{name}` in the assumptions"),
+                    did_you_mean(name, SECTIONS),
+                );
+            } else if SECTIONS[..6].contains(&name.as_str()) && section.opening() != bracket {
+                return error(
+                    section,
+                    format!("`{name}` must start with `{bracket}`"),
+                    "write it as in a scenario".to_owned(),
+                );
+            }
+        }
+        Ok(Assumptions { name: source.name().to_owned(), root })
+    }
+
+    /// Applies the assumptions to a scenario.
+    ///
+    /// # Errors
+    ///
+    /// If `scenario` is not RON.
+    pub fn apply(&self, scenario: &Source) -> Result<Assumed, Diagnostics> {
+        Ok(apply::apply(self, Item::parse(scenario)?))
+    }
+
+    /// The text of the assumptions that turn the scenario `imported` into `calibrated`.
+    ///
+    /// # Errors
+    ///
+    /// If either is not RON.
+    pub fn extract(imported: &Source, calibrated: &Source) -> Result<String, Diagnostics> {
+        Ok(extract::extract(&Item::parse(imported)?, &Item::parse(calibrated)?))
+    }
+}
+
+/// The services to which a workload sends its requests.
+pub(crate) fn entry_services(workload: &Item) -> std::collections::BTreeSet<&str> {
+    let mix = workload.all("mix").iter().map(|target| target.name.as_str());
+    mix.chain(workload.get("to").and_then(Item::as_str)).map(|to| scenarios::schema::split_reference(to).0).collect()
+}
+
+/// Renames a workload, also in the checks.
+pub(crate) fn rename_workloads(scenario: &mut Item, names: &[(String, String)]) {
+    let renamed = |old: &str| names.iter().find(|(from, to)| from == old && from != to).map(|(_, to)| to);
+    for workload in scenario.entry("workloads", "{}").members_mut() {
+        renamed(&workload.name).into_iter().for_each(|name| workload.rename(name));
+    }
+    for check in scenario.at_mut(&["expect"]).into_iter().flat_map(Item::members_mut) {
+        if let Some(name) = check.get("slo").and_then(Item::as_str).and_then(renamed) {
+            let is_guess = check.is_guess();
+            check.set("slo", if is_guess { Item::string(name).guessed() } else { Item::string(name) });
+        }
+    }
+}
+
+/// Whether two workloads correspond.
+type Rule<'a> = &'a dyn Fn(&Item, &Item) -> bool;
+
+/// For the workloads in `own` that correspond to one in `other`, both names. An import calls its only workload
+/// `customers`, and names each after its service once there are two.
+pub(crate) fn match_workloads(own: &[Item], other: &[Item]) -> Vec<(String, String)> {
+    let is_alias = |short: &Item, long: &Item| short.name == "customers" && long.name.ends_with("-customers");
+    let rules: [Rule<'_>; 4] = [
+        &|one, other| one.name == other.name && entry_services(one) == entry_services(other),
+        &|one, other| {
+            entry_services(one) == entry_services(other) && (one.name == "customers" || other.name == "customers")
+        },
+        &|one, other| one.name == other.name,
+        &|one, other| {
+            entry_services(one) == entry_services(other) && one.has_guess()
+                || is_alias(one, other)
+                || is_alias(other, one)
+        },
+    ];
+    let (mut own, mut other): (Vec<&Item>, Vec<&Item>) = (own.iter().collect(), other.iter().collect());
+    let mut pairs = Vec::new();
+    for rule in rules {
+        own.retain(|one| {
+            let found = other.iter().position(|other| rule(one, other)).map(|at| other.remove(at));
+            pairs.extend(found.map(|other| (one.name.clone(), other.name.clone())));
+            found.is_none()
+        });
+    }
+    pairs
+}

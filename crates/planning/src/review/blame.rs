@@ -1,0 +1,128 @@
+//! Finds out which changes are modelled, and which are responsible for a difference.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::rc::Rc;
+
+use sim_core::stats::{Interval, mean};
+
+use super::conditions::{Candidate, Conditions};
+use super::contest::{Contest, Difference};
+use super::results::Confirmation;
+use super::scope::Scope;
+use super::versions::{Versions, new_flaws};
+use crate::lab::{Halt, Lab};
+
+/// The part of a difference that reverting a change must remove, and that applying it alone must give.
+const SHARES: (f64, f64) = (0.25, 0.5);
+const LEVEL: f64 = 0.9;
+/// The most seeds with which a change is tested.
+const SEEDS_MAX: usize = 30;
+
+/// The versions between the old and the new one.
+pub(super) struct Lineup<'a> {
+    pub(super) versions: &'a Versions<'a>,
+    conditions: &'a Conditions<'a>,
+    folder: &'a Path,
+    pub(super) head: Rc<Candidate>,
+    known: RefCell<BTreeMap<Vec<usize>, Option<Rc<Candidate>>>>,
+}
+
+impl<'a> Lineup<'a> {
+    pub(super) fn new(
+        versions: &'a Versions<'a>,
+        conditions: &'a Conditions<'a>,
+        folder: &'a Path,
+        head: Candidate,
+    ) -> Lineup<'a> {
+        Lineup { versions, conditions, folder, head: Rc::new(head), known: RefCell::default() }
+    }
+
+    fn build(&self, indices: &[usize]) -> Option<Candidate> {
+        self.conditions.prepare(&self.versions.without(indices)?, "", self.folder).ok()
+    }
+
+    /// The new version without the changes at `indices`.
+    pub(super) fn without(&self, indices: &[usize]) -> Option<Rc<Candidate>> {
+        self.known.borrow_mut().entry(indices.to_vec()).or_insert_with(|| self.build(indices).map(Rc::new)).clone()
+    }
+
+    /// Those of the changes at `indices` that the simulated system or its mistakes depend on. Changes are reverted in
+    /// groups, because most of a large set are labels and versions.
+    pub(super) fn modelled(&self, lab: &Lab<'_>, indices: &[usize]) -> Result<Vec<usize>, Halt> {
+        lab.go_on()?;
+        let is_like_head = |one: Candidate| {
+            let (own, head) = (&one.mistakes, &self.head.mistakes);
+            one.is_like(&self.head) && new_flaws(own, head).is_empty() && new_flaws(head, own).is_empty()
+        };
+        if indices.is_empty() || self.build(indices).is_some_and(is_like_head) {
+            return Ok(Vec::new());
+        }
+        let (first, second) = indices.split_at(indices.len() / 2);
+        if first.is_empty() {
+            return Ok(second.to_vec());
+        }
+        Ok([self.modelled(lab, first)?, self.modelled(lab, second)?].concat())
+    }
+
+    /// A version in between, unless it is broken in a way that neither the old nor the new one is.
+    pub(super) fn sound(&self, indices: &[usize]) -> Option<Rc<Candidate>> {
+        let known = [&self.versions.base.mistakes[..], &self.head.mistakes].concat();
+        self.without(indices).filter(|one| one.loaded.is_ok() && new_flaws(&one.mistakes, &known).is_empty())
+    }
+
+    /// Those of the `modelled` changes that are responsible for a difference, and how that was confirmed.
+    pub(super) fn blame(
+        &self,
+        contest: &Contest<'_>,
+        modelled: &[usize],
+        difference: &Difference,
+    ) -> Result<(Vec<usize>, Option<Confirmation>), Halt> {
+        let is_near = |index: &usize| {
+            let Some((subject, other)) = difference.drill.subject.as_ref().zip(self.without(&[*index])) else {
+                return true;
+            };
+            other
+                .scenario()
+                .zip(self.head.scenario())
+                .is_some_and(|(old, new)| Scope::of(old, new).includes(subject.name()))
+        };
+        let (near, far): (Vec<usize>, Vec<usize>) = modelled.iter().copied().partition(is_near);
+        let ways = [Confirmation::Reverting, Confirmation::Applying];
+        for (suspects, way) in [&near, &far].into_iter().flat_map(|suspects| ways.map(|way| (suspects, way))) {
+            let mut found = Vec::new();
+            for index in suspects {
+                let others: Vec<usize> = modelled.iter().copied().filter(|other| other != index).collect();
+                let version = if way == Confirmation::Reverting { self.sound(&[*index]) } else { self.sound(&others) };
+                found.extend(
+                    version.map(|one| share(contest, &one, difference, way)).transpose()?.flatten().map(|_| *index),
+                );
+            }
+            if !found.is_empty() {
+                return Ok((found, Some(way)));
+            }
+        }
+        Ok((Vec::new(), None))
+    }
+}
+
+/// The part of `difference` that `version` removes from the new version or adds to the old one, if that is enough.
+fn share(
+    contest: &Contest<'_>,
+    version: &Candidate,
+    difference: &Difference,
+    way: Confirmation,
+) -> Result<Option<f64>, Halt> {
+    let (seeds, size) = (difference.base.len().min(SEEDS_MAX), difference.size());
+    let runs = contest.run(version, &difference.drill, seeds as u32)?;
+    let own = contest.values(&runs, &difference.measure);
+    let (more, less, least) = match way {
+        Confirmation::Reverting => (&difference.head, &own, SHARES.0),
+        Confirmation::Applying => (&own, &difference.base, SHARES.1),
+    };
+    let shares: Vec<f64> = more.iter().zip(less).map(|(more, less)| (more - less) / size).collect();
+    let (share, interval) = (mean(shares.iter().copied()), Interval::of(&shares, LEVEL));
+    let is_certain = share >= 1.0 - least || interval.is_some_and(|interval| interval.low > 0.0);
+    Ok((runs.error().is_none() && share >= least && is_certain).then_some(share))
+}

@@ -1,0 +1,207 @@
+//! Gives every version the same traffic, checks and guesses, so that only the configuration differs.
+//!
+//! An import fits its guesses to the configuration: it lowers the rate to pass a rate limit, and the start-up time to
+//! pass a probe. That would hide a harmful change, so the guesses of the old version hold for all.
+
+use std::path::Path;
+
+use scenarios::schema::{Expect, Scenario};
+use scenarios::study::gate;
+use scenarios::text::{self, Diagnostics, Source};
+use scenarios::{Loaded, Template};
+use sim_core::Bytes;
+
+use super::Proposal;
+use super::versions::{Flaw, Version};
+use crate::assumptions::{TRAFFIC, match_workloads, rename_workloads};
+use crate::tree::Item;
+
+/// The guessed memory usage of a pod, as a fraction of its request in the old version.
+const MEMORY_USED: f64 = 0.6;
+/// The most nodes of a guessed pool that is enlarged.
+const NODES_MAX: u32 = 3_000;
+
+/// A version that is ready for drills.
+pub(super) struct Candidate {
+    pub(super) template: Template,
+    /// The scenario, or why it is invalid.
+    pub(super) loaded: Result<Loaded, Diagnostics>,
+    pub(super) mistakes: Vec<Flaw>,
+    /// The services that only the assumptions define, and the assumptions without effect.
+    pub(super) added: Vec<String>,
+    pub(super) unused: Vec<String>,
+}
+
+impl Candidate {
+    pub(super) fn new(name: &str, text: String, folder: &Path) -> Result<Candidate, Diagnostics> {
+        let template = Template::new(Source::new(name, text), folder)?;
+        Ok(Candidate {
+            loaded: template.load(&[]),
+            template,
+            mistakes: Vec::new(),
+            added: Vec::new(),
+            unused: Vec::new(),
+        })
+    }
+
+    pub(super) fn scenario(&self) -> Option<&Scenario> {
+        self.loaded.as_ref().ok().map(|loaded| &loaded.scenario)
+    }
+
+    /// Whether both simulate the same system. Names in metrics do not count.
+    pub(super) fn is_like(&self, other: &Candidate) -> bool {
+        let plain = |scenario: &Scenario| {
+            let mut scenario = scenario.clone();
+            scenario.services.values_mut().for_each(|service| service.metadata = None);
+            scenario
+        };
+        match (&self.loaded, &other.loaded) {
+            (Ok(one), Ok(other)) => plain(&one.scenario) == plain(&other.scenario),
+            (Err(_), Err(_)) => self.template.source().text() == other.template.source().text(),
+            _ => false,
+        }
+    }
+}
+
+pub(super) struct Conditions<'a> {
+    proposal: &'a Proposal,
+    /// Whether the assumptions apply.
+    is_assumed: bool,
+    base: Item,
+    /// The guessed zones of the version that has some.
+    regions: Option<Item>,
+    /// The checks of the old version, and then those that only the new one has.
+    checks: Vec<Expect>,
+    nodes: u32,
+}
+
+impl<'a> Conditions<'a> {
+    /// The conditions, and the old version under them.
+    ///
+    /// # Errors
+    ///
+    /// If either version is invalid on its own.
+    pub(super) fn new(
+        proposal: &'a Proposal,
+        [base, head]: [&Version; 2],
+        is_assumed: bool,
+    ) -> Result<Conditions<'a>, Diagnostics> {
+        let mut conditions =
+            Conditions { proposal, is_assumed, base: Item::default(), regions: None, checks: Vec::new(), nodes: 0 };
+        conditions.base = conditions.assumed(base, "the old version")?.0;
+        let mut new = conditions.assumed(head, "the new version")?.0;
+        let names = match_workloads(new.all("workloads"), conditions.base.all("workloads"));
+        rename_workloads(&mut new, &names);
+        let sides = [("the old version", &conditions.base, &proposal.base), ("the new version", &new, &proposal.head)];
+        let mut regions = Vec::new();
+        for (name, tree, side) in sides {
+            let scenario = Candidate::new(name, tree.file(), side.folder())?.loaded?.scenario;
+            let is_known = |check: &Expect| {
+                // An import derives its SLO from the timeouts, so a second guess adds nothing.
+                let is_alike = |own: &Expect| side.snapshot().is_some() && own.slo.is_some() && own.slo == check.slo;
+                conditions.checks.iter().any(|own| own == check || is_alike(own))
+            };
+            let added: Vec<Expect> = scenario.expect.iter().filter(|check| !is_known(check)).cloned().collect();
+            conditions.checks.extend(added);
+            let pods: u32 = scenario.services.values().map(|service| service.replica_count()).sum();
+            let zones = scenario.regions.values().map(|region| u32::from(region.zones)).sum::<u32>().max(1);
+            conditions.nodes = conditions.nodes.max((2 * pods + 6).min(NODES_MAX).next_multiple_of(zones));
+            regions.extend(
+                tree.get("regions").filter(|regions| regions.has_guess()).map(|regions| (zones, regions.clone())),
+            );
+        }
+        conditions.regions = regions.into_iter().max_by_key(|(zones, _)| *zones).map(|(_, regions)| regions);
+        Ok(conditions)
+    }
+
+    /// The scenario of a version with the assumptions and the overrides, the added services and the unused assumptions.
+    fn assumed(&self, version: &Version, name: &str) -> Result<(Item, Vec<String>, Vec<String>), Diagnostics> {
+        let mut scenario = version.scenario.clone();
+        ["description", "not_modelled", "task", "search", "scorecard"].iter().for_each(|name| scenario.remove(name));
+        scenario.set("name", Item::string("review"));
+        let (mut source, mut added, mut unused) = (Source::new(name, scenario.file()), Vec::new(), Vec::new());
+        if let Some(assumptions) = self.proposal.assumptions.as_ref().filter(|_| self.is_assumed) {
+            let assumed = assumptions.apply(&source)?;
+            (source, added, unused) = (Source::new(name, assumed.text), assumed.added, assumed.unused);
+        }
+        if !self.proposal.overrides.is_empty() {
+            source = source.set_all(&self.proposal.overrides)?;
+            let kept: Vec<usize> = source.guesses().iter().map(|guess| guess.line).collect();
+            let line = |(number, line): (usize, &'_ str)| match kept.binary_search(&number) {
+                Ok(_) => format!("{line}\n"),
+                Err(_) => format!("{}\n", line.strip_suffix(text::GUESS).unwrap_or(line)),
+            };
+            source = Source::new(name, (1..).zip(source.text().lines()).map(line).collect::<String>());
+        }
+        Ok((Item::parse(&source)?, added, unused))
+    }
+
+    /// `version` under the conditions. Its data files are in `folder`.
+    pub(super) fn prepare(&self, version: &Version, name: &str, folder: &Path) -> Result<Candidate, Diagnostics> {
+        let (mut scenario, added, unused) = self.assumed(version, name)?;
+        self.same_traffic(&mut scenario);
+        self.same_guesses(&mut scenario);
+        self.spacious_cluster(&mut scenario);
+        scenario.set("expect", Item::new("[]"));
+        let own = scenario.clone();
+        ["duration", "warm_up", "seed", "faults"].iter().for_each(|name| scenario.copy(name, &self.base));
+        let mut candidate = Candidate::new(name, scenario.file(), folder)?;
+        // The old faults can name a service that is gone.
+        if candidate.loaded.is_err() {
+            candidate = Candidate::new(name, own.file(), folder)?;
+            scenario = own;
+        }
+        if let Ok(Loaded { scenario: typed, inputs, .. }) = &candidate.loaded {
+            let checks = text::write("", &gate::applicable_with(typed, inputs, &self.checks));
+            scenario.set("expect", Item::new(&Item::new(checks.trim()).compact()));
+            candidate = Candidate::new(name, scenario.file(), folder)?;
+        }
+        Ok(Candidate { mistakes: version.mistakes.clone(), added, unused, ..candidate })
+    }
+
+    fn same_traffic(&self, scenario: &mut Item) {
+        let names = match_workloads(scenario.all("workloads"), self.base.all("workloads"));
+        rename_workloads(scenario, &names);
+        for old in self.base.all("workloads") {
+            let Some(workload) = scenario.at_mut(&["workloads", &old.name]) else { continue };
+            // A new cache or hash needs keys, which do not change the traffic otherwise.
+            let shared = TRAFFIC.iter().filter(|name| **name != "keys" || old.get(name).is_some());
+            shared.for_each(|name| workload.copy(name, old));
+        }
+    }
+
+    fn same_guesses(&self, scenario: &mut Item) {
+        for old in self.base.all("services") {
+            let is_guess = |scenario: &Item, path: [&str; 2]| {
+                scenario.at(&["services", &old.name, path[0], path[1]]).is_some_and(Item::is_guess)
+            };
+            let mut set = |path: [&str; 2], value: Option<Item>| {
+                let value = value.filter(|_| is_guess(scenario, path));
+                value.into_iter().for_each(|value| {
+                    scenario.entry("services", "{}").entry(&old.name, "()").entry(path[0], "()").set(path[1], value)
+                });
+            };
+            set(["pod", "startup"], old.at(&["pod", "startup"]).filter(|startup| startup.is_guess()).cloned());
+            let size = |path: [&str; 2]| old.at(&path)?.as_str()?.parse::<Bytes>().ok().map(Bytes::count);
+            let request = size(["pod", "memory"]).filter(|size| *size > 0).or(size(["memory", "limit"]));
+            let used = size(["memory", "base"])
+                .filter(|size| *size > 0)
+                .or(request.map(|size| (size as f64 * MEMORY_USED / 1_048_576.0).max(1.0) as u64 * 1_048_576));
+            set(["memory", "base"], used.map(|size| Item::string(&Bytes::new(size).to_string()).guessed()));
+        }
+    }
+
+    /// Gives each pod a guessed node of its own, so that a fault hits only the service under test.
+    fn spacious_cluster(&self, scenario: &mut Item) {
+        if let Some(regions) = self.regions.as_ref().filter(|_| scenario.get("regions").is_none_or(Item::has_guess)) {
+            scenario.set("regions", regions.clone());
+        }
+        for pool in scenario.at_mut(&["nodes"]).into_iter().flat_map(Item::members_mut) {
+            let count = pool.get("count").filter(|count| count.is_guess() && pool.get("scale").is_none());
+            if let Some(count) = count.and_then(|count| count.compact().parse::<u32>().ok()).filter(|count| *count > 1)
+            {
+                pool.set("count", Item::new(&count.max(self.nodes).to_string()).guessed());
+            }
+        }
+    }
+}

@@ -1,0 +1,272 @@
+//! The standard drills, as overrides of a scenario.
+
+use std::collections::BTreeSet;
+
+use models::traffic::Profile;
+use scenarios::Loaded;
+use scenarios::schema::{During, Expect, LIMIT_DEFAULT, Scenario};
+use scenarios::text::{self, key};
+use sim_core::{SimDuration, Time};
+
+use super::results::DrillName;
+use super::scope::{Part, Scope};
+use super::surge::Surge;
+use crate::tree::Item;
+
+/// When a drill starts. With a surplus of replicas it waits until the autoscaler has removed them.
+const START: SimDuration = SimDuration::from_secs(20);
+const SETTLED: SimDuration = SimDuration::from_secs(420);
+/// How long a fault of a dependency lasts.
+pub(super) const FAULT: SimDuration = SimDuration::from_secs(60);
+/// The delay of a slow dependency, as a fraction of the shortest latency threshold.
+const DELAY: f64 = 0.3;
+/// The zones of a scenario that has none.
+const ZONES: u16 = 3;
+/// The most zones that are lost in turn.
+const ZONES_MAX: usize = 6;
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Kind {
+    /// The scenario's own load, faults and checks.
+    AsWritten,
+    NoFault,
+    PodKill,
+    PodHang,
+    Drain,
+    Zone,
+    Rollout,
+    NeverStarts,
+    Crashes,
+    Fails,
+    Surge(Surge),
+    /// These have the parts whose calls are affected.
+    SlowDependency(BTreeSet<Part>),
+    FailingDependency,
+    LostDependency,
+    RestoredDependency,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Drill {
+    pub(super) kind: Kind,
+    pub(super) subject: Option<Part>,
+    /// Whether its subject is only a caller of a changed service.
+    pub(super) is_of_caller: bool,
+    start: SimDuration,
+    delay: SimDuration,
+    /// The region and the number of each zone.
+    zones: Vec<(String, u16)>,
+}
+
+impl Drill {
+    pub(super) fn of_system(kind: Kind) -> Drill {
+        Drill { kind, subject: None, is_of_caller: false, start: START, delay: SimDuration::ZERO, zones: Vec::new() }
+    }
+
+    /// The drills of the services in `scope`, the most telling first. `surge` sizes the surge of a service.
+    pub(super) fn all(scope: &Scope, sides: [&Scenario; 2], has_cluster: bool, surges: &[Surge]) -> Vec<Drill> {
+        let [base, head] = sides;
+        let zones =
+            head.regions.iter().flat_map(|(name, region)| (0..region.zones).map(move |zone| (name.clone(), zone)));
+        let zones: Vec<_> = match head.regions.is_empty() {
+            true => (0..ZONES).map(|zone| ("main".to_owned(), zone)).collect(),
+            false => zones.take(ZONES_MAX).collect(),
+        };
+        let threshold = base.expect.iter().filter_map(|check| check.within).min().unwrap_or(LIMIT_DEFAULT);
+        let drill = |kind, subject: Part, is_of_caller| {
+            let start = if sides.iter().any(|side| has_surplus(side, subject.name())) { SETTLED } else { START };
+            Drill {
+                kind,
+                subject: Some(subject),
+                is_of_caller,
+                start,
+                delay: threshold.scale(DELAY),
+                zones: zones.clone(),
+            }
+        };
+        let of_service = |name: &String, is_of_caller: bool| {
+            let mut kinds = vec![Kind::PodKill, Kind::Rollout, Kind::NeverStarts];
+            kinds.extend(has_cluster.then_some(Kind::Drain));
+            kinds.extend((has_cluster && zones.len() > 1).then_some(Kind::Zone));
+            kinds.extend([Kind::PodHang, Kind::Crashes, Kind::Fails].into_iter().filter(|_| !is_of_caller));
+            kinds.into_iter().map(|kind| drill(kind, Part::Service(name.clone()), is_of_caller)).collect::<Vec<_>>()
+        };
+        let mut all: Vec<Drill> = scope.changed.iter().flat_map(|name| of_service(name, false)).collect();
+        all.extend(
+            surges.iter().map(|surge| drill(Kind::Surge(surge.clone()), Part::Service(surge.service.clone()), false)),
+        );
+        for (dependency, callers) in &scope.dependencies {
+            let kinds = match dependency {
+                Part::Service(_) => vec![Kind::SlowDependency(callers.clone()), Kind::FailingDependency],
+                _ if is_remote(head, dependency.name()) => vec![Kind::SlowDependency(BTreeSet::new())],
+                _ => continue,
+            };
+            // A killed pod refuses calls, which a caller can treat differently from errors and timeouts.
+            let is_killed = |name: &String| scope.changed.contains(name) || scope.callers.contains(name);
+            let kill = matches!(dependency, Part::Service(name) if !is_killed(name)).then_some(Kind::PodKill);
+            let kinds = kinds.into_iter().chain(kill).chain([Kind::LostDependency, Kind::RestoredDependency]);
+            all.extend(kinds.map(|kind| drill(kind, dependency.clone(), false)));
+        }
+        all.extend(scope.callers.iter().flat_map(|name| of_service(name, true)));
+        all
+    }
+
+    pub(super) fn name(&self) -> DrillName {
+        let drill = match self.kind {
+            Kind::AsWritten => "scenario as written",
+            Kind::NoFault => "no fault",
+            Kind::PodKill => "pod kill",
+            Kind::PodHang => "hung pod",
+            Kind::Drain => "node drain",
+            Kind::Zone => "zone loss",
+            Kind::Rollout => "rollout",
+            Kind::NeverStarts => "release that never starts",
+            Kind::Crashes => "release that crashes",
+            Kind::Fails => "release with errors",
+            Kind::Surge(_) => "traffic surge",
+            Kind::SlowDependency(_) => "slow dependency",
+            Kind::FailingDependency => "failing dependency",
+            Kind::LostDependency => "lost dependency",
+            Kind::RestoredDependency => "restored dependency",
+        };
+        DrillName { drill, subject: self.subject.as_ref().map(|subject| subject.name().to_owned()) }
+    }
+
+    pub(super) fn describe(&self) -> String {
+        let name = self.subject.as_ref().map_or("", Part::name);
+        match &self.kind {
+            Kind::AsWritten => "the scenario runs with the load and the faults of the old version".to_owned(),
+            Kind::NoFault => "the system runs at its usual load".to_owned(),
+            Kind::PodKill => format!("one pod of {name} is killed"),
+            Kind::PodHang => format!("one pod of {name} stops responding"),
+            Kind::Drain => format!("all nodes of {name} are drained at once"),
+            Kind::Zone => format!("the nodes of {name} in one zone fail, for each zone in turn"),
+            Kind::Rollout => format!("a healthy version of {name} is released"),
+            Kind::NeverStarts => format!("a version of {name} is released that never starts"),
+            Kind::Crashes => format!("a version of {name} is released that crashes after 20s"),
+            Kind::Fails => format!("a version of {name} is released that fails half of its requests"),
+            Kind::Surge(surge) => surge.describe(),
+            Kind::SlowDependency(_) => format!("calls to {name} take {} longer for {FAULT}", self.delay),
+            Kind::FailingDependency => format!("{name} fails 20% of its requests for {FAULT}"),
+            Kind::LostDependency => format!("{name} is unreachable for {FAULT}"),
+            Kind::RestoredDependency => format!("{name} returns after being unreachable for {FAULT}"),
+        }
+    }
+
+    pub(super) fn is_bad_release(&self) -> bool {
+        matches!(self.kind, Kind::NeverStarts | Kind::Crashes | Kind::Fails)
+    }
+
+    /// The overrides of each of its parts. A version that lacks the subject runs without the fault.
+    pub(super) fn overrides(&self, loaded: &Loaded, is_imported: bool) -> Vec<Vec<String>> {
+        let scenario = &loaded.scenario;
+        if self.kind == Kind::AsWritten {
+            return vec![Vec::new()];
+        }
+        let mut common = calm(scenario, is_imported && self.kind == Kind::NoFault);
+        if let Kind::Surge(surge) = &self.kind {
+            return vec![[common, surge.overrides(loaded)].concat()];
+        }
+        let warm_up = if self.kind == Kind::NoFault { scenario.warm_up.min(SETTLED) } else { self.start - START };
+        let duration = self.start.max(warm_up) + SimDuration::from_secs(self.seconds());
+        common.extend([format!("duration={duration}"), format!("warm_up={warm_up}")]);
+        if self.kind == Kind::Zone && scenario.regions.is_empty() {
+            common.push(format!("regions={{\"main\": (zones: {ZONES})}}"));
+        }
+        let parts = if self.kind == Kind::Zone { self.zones.len() } else { 1 };
+        let subject = self.subject.as_ref().filter(|subject| exists(scenario, subject));
+        let events = |part| subject.map(|subject| self.events(scenario, subject, part));
+        (0..parts).map(|part| common.iter().cloned().chain(events(part)).collect()).collect()
+    }
+
+    /// How long it is watched. A drain or a rollout counts as blocked after two minutes.
+    fn seconds(&self) -> u64 {
+        match self.kind {
+            Kind::NoFault => 460,
+            Kind::Rollout | Kind::Fails => 300,
+            Kind::Drain | Kind::Zone => 240,
+            Kind::NeverStarts | Kind::Crashes | Kind::RestoredDependency => 180,
+            Kind::PodHang | Kind::SlowDependency(_) => 120,
+            _ => FAULT.as_secs_f64() as u64,
+        }
+    }
+
+    /// The override with its faults or its release.
+    fn events(&self, scenario: &Scenario, subject: &Part, part: usize) -> String {
+        let (target, when) = (subject.selector(), format!("when: At(\"{}\")", self.start));
+        let fault = |what: &str, narrowed: &str, more: &str| {
+            format!("(what: {what}, target: ({target}{narrowed}), {when}{more})")
+        };
+        let release = |version: &str| format!("releases=[({target}, {when}, version: (name: \"review\"{version}))]");
+        let lasts = format!(", lasts: \"{FAULT}\"");
+        let faults = match &self.kind {
+            Kind::Rollout => return release(""),
+            Kind::NeverStarts => return release(", startup: \"1h\""),
+            Kind::Crashes => return release(", crash_after: \"20s\""),
+            Kind::Fails => return release(", error_rate: \"50%\""),
+            Kind::PodKill => fault("Crash", ", count: 1", ""),
+            Kind::PodHang => fault("Pause", ", count: 1", ""),
+            Kind::Drain => fault("Drain", "", ""),
+            Kind::Zone => {
+                fault("LoseNodes", &format!(", region: {:?}, zone: {}", self.zones[part].0, self.zones[part].1), "")
+            }
+            Kind::SlowDependency(callers) => {
+                let from = |caller: &Part| format!(", from: ({}){lasts}", caller.selector());
+                let mut senders: Vec<String> = callers.iter().filter(|one| exists(scenario, one)).map(from).collect();
+                senders.extend(callers.is_empty().then(|| lasts.clone()));
+                let what = format!("Latency(delay: \"{}\")", self.delay);
+                senders.iter().map(|from| fault(&what, "", from)).collect::<Vec<_>>().join(", ")
+            }
+            Kind::FailingDependency => fault("Errors(\"20%\")", "", ""),
+            Kind::LostDependency => fault("Partition", "", ""),
+            Kind::RestoredDependency => fault("Partition", "", &lasts),
+            Kind::AsWritten | Kind::NoFault | Kind::Surge(_) => String::new(),
+        };
+        format!("faults=[{faults}]")
+    }
+}
+
+fn exists(scenario: &Scenario, part: &Part) -> bool {
+    match part {
+        Part::Service(name) => scenario.services.contains_key(name),
+        Part::Workload(name) => scenario.workloads.contains_key(name),
+        Part::Component(name) => scenario.components.contains_key(name),
+    }
+}
+
+fn is_remote(scenario: &Scenario, component: &str) -> bool {
+    scenario.components.get(component).is_some_and(|own| own.location().is_some())
+}
+
+/// Whether a service starts with more replicas than its autoscaler's minimum.
+fn has_surplus(scenario: &Scenario, name: &str) -> bool {
+    let service = scenario.services.get(name);
+    service.is_some_and(|own| own.autoscaler.limits().is_some_and(|limits| limits.min < own.replica_count()))
+}
+
+/// The mean of each rate that a workload of `scenario` has, by the workload's path.
+pub(super) fn mean_rates(scenario: &Scenario) -> impl Iterator<Item = (String, f64)> {
+    let mean = |profile: &Profile| profile.rate_mean(Time::ZERO, Time::ZERO + scenario.duration);
+    scenario
+        .workloads
+        .iter()
+        .filter_map(move |(name, own)| Some((format!("workloads.{}", key(name)), mean(own.rate.as_ref()?))))
+}
+
+/// The overrides that remove all events, and hold the load at its mean. Only SLOs stay, unless it `keeps_checks`.
+pub(super) fn calm(scenario: &Scenario, keeps_checks: bool) -> Vec<String> {
+    let cleared =
+        ["faults=[]", "actions=[]", "releases=[]", "pipelines={}", "guard=false", "monitoring=None", "sample_every=5s"];
+    let mut overrides = cleared.map(String::from).to_vec();
+    overrides.extend(mean_rates(scenario).map(|(path, rate)| format!("{path}.rate={}/s", crate::load::rounded(rate))));
+    let whole = |check: &Expect| {
+        let mut check = check.clone();
+        check.during = During::Whole;
+        check
+    };
+    let checks =
+        scenario.expect.iter().filter(|check| check.slo.is_some() || keeps_checks && check.during == During::Whole);
+    let checks = text::write("", &checks.map(whole).collect::<Vec<_>>());
+    overrides.push(format!("expect={}", Item::new(checks.trim()).compact()));
+    overrides
+}

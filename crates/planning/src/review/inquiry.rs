@@ -1,0 +1,266 @@
+//! Runs the drills of a review part by part, the most important first, so that a stop keeps what is known.
+
+use std::collections::BTreeMap;
+
+use scenarios::schema::Scenario;
+use sim_core::order::Order;
+
+use super::Proposal;
+use super::blame::Lineup;
+use super::conditions::Candidate;
+use super::contest::{Contest, Difference};
+use super::drill::{Drill, Kind};
+use super::measure::Measure;
+use super::results::{Confirmation, Effect, GuessReport, Resources, Review};
+use super::scope::Scope;
+use super::sensitivity::{self, BROKEN, Stakes};
+use super::surge::Surge;
+use crate::lab::{Halt, Lab};
+use crate::load::rounded;
+use crate::tree::Item;
+use crate::trial::Trial;
+
+/// The seeds of the first look at a drill of a changed service, and at one of a caller.
+const FIRST_SEEDS: (u32, u32) = (3, 2);
+/// The drills that are started together.
+const BATCH: usize = 8;
+/// A loss is a trade-off if the same change saves this many times the requests in other drills.
+const TRADE: f64 = 3.0;
+
+pub(super) struct Inquiry<'a> {
+    proposal: &'a Proposal,
+    lineup: &'a Lineup<'a>,
+    modelled: &'a [usize],
+    sides: [&'a Candidate; 2],
+    scenarios: [&'a Scenario; 2],
+    contest: Contest<'a>,
+}
+
+impl<'a> Inquiry<'a> {
+    /// `None` if there is nothing to simulate, because the versions are alike or the new one is invalid.
+    pub(super) fn new(
+        proposal: &'a Proposal,
+        lab: &'a Lab<'a>,
+        base: &'a Candidate,
+        lineup: &'a Lineup<'a>,
+        modelled: &'a [usize],
+    ) -> Option<Inquiry<'a>> {
+        let [old, new] = [base.scenario()?, lineup.head.scenario().filter(|_| !lineup.head.is_like(base))?];
+        let contest = Contest {
+            lab,
+            seed: proposal.seed.unwrap_or(old.seed),
+            cap: proposal.cap,
+            is_imported: proposal.base.snapshot().is_some(),
+            workloads: old.workloads.keys().filter(|name| new.workloads.contains_key(*name)).cloned().collect(),
+            background: 0.0,
+        };
+        Some(Inquiry { proposal, lineup, modelled, sides: [base, &lineup.head], scenarios: [old, new], contest })
+    }
+
+    pub(super) fn fill(mut self, review: &mut Review) -> Result<(), Halt> {
+        let drills = self.plan(review)?;
+        let mut differences = Vec::new();
+        let searched = self.search(&drills, &mut differences, review);
+        let mut found: Vec<_> = differences.into_iter().zip(std::mem::take(&mut review.findings)).collect();
+        found.order_by(|(one, _), (other, _)| {
+            one.effect.cmp(&other.effect).then(other.size().abs().total_cmp(&one.size().abs()))
+        });
+        let mut differences: Vec<Difference>;
+        (differences, review.findings) = found.into_iter().unzip();
+        searched?;
+        for (difference, finding) in differences.iter().zip(&mut review.findings) {
+            (finding.changes, finding.confirmed_by) = self.lineup.blame(&self.contest, self.modelled, difference)?;
+        }
+        self.masked(&mut differences, review)?;
+        excuse_trade_offs(&differences, review);
+        self.guesses(&drills, &differences, review)
+    }
+
+    /// Applies each change that has not been blamed to the old version alone, since a larger regression can mask it.
+    fn masked(&self, differences: &mut Vec<Difference>, review: &mut Review) -> Result<(), Halt> {
+        let mut drills: Vec<Drill> = Vec::new();
+        for difference in differences.iter().filter(|one| one.effect == Effect::Worse) {
+            drills.extend((!drills.contains(&difference.drill)).then(|| difference.drill.clone()));
+        }
+        let is_blamed = |index: &usize| review.findings.iter().any(|one| one.changes.contains(index));
+        let suspects: Vec<usize> =
+            self.modelled.iter().copied().filter(|index| !drills.is_empty() && !is_blamed(index)).collect();
+        for index in suspects {
+            let others: Vec<usize> = self.modelled.iter().copied().filter(|other| *other != index).collect();
+            let Some(alone) = self.lineup.sound(&others) else { continue };
+            let (sides, scope) =
+                ([self.sides[0], &alone], alone.scenario().map(|own| Scope::of(self.scenarios[0], own)));
+            let is_near = |drill: &&Drill| {
+                drill.subject.iter().zip(&scope).all(|(subject, scope)| scope.includes(subject.name()))
+            };
+            for drill in drills.iter().filter(is_near) {
+                let found = self.contest.compare(sides, drill, FIRST_SEEDS.0)?.unwrap_or_default();
+                for difference in found.into_iter().filter(|one| one.effect == Effect::Worse) {
+                    let mut finding = self.contest.finding(sides, &difference)?;
+                    (finding.changes, finding.confirmed_by) = (vec![index], Some(Confirmation::Applying));
+                    review.findings.push(finding);
+                    differences.push(difference);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs both versions without a fault, and returns the drills.
+    fn plan(&mut self, review: &mut Review) -> Result<Vec<Drill>, Halt> {
+        let ([old, new], calm) = (self.scenarios, Drill::of_system(Kind::NoFault));
+        let idle = [
+            self.contest.run(self.sides[0], &calm, FIRST_SEEDS.0)?,
+            self.contest.run(self.sides[1], &calm, FIRST_SEEDS.0)?,
+        ];
+        let (requests, bad) = self.contest.traffic(&idle[0]);
+        self.contest.background = bad / requests.max(1.0);
+        if requests == 0.0 {
+            review.doubts.push("The versions have no traffic in common, so no request was compared.".to_owned());
+        } else if self.contest.background > BROKEN {
+            let cause = idle[0].first().causes.first().map(|(_, claim)| format!(" ({claim})")).unwrap_or_default();
+            let percent = 100.0 * self.contest.background;
+            review.doubts.push(format!("The old version fails {percent:.0}% of its requests without any fault{cause}, which can hide a regression."));
+        }
+        review.cost = Some([0, 1].map(|side| resources(self.sides[side], self.scenarios[side], idle[side].first())));
+        let gone: Vec<&str> =
+            old.services.keys().filter(|name| !new.services.contains_key(*name)).map(String::as_str).collect();
+        review.notes.extend((!gone.is_empty()).then(|| {
+            format!("The new version has no {}. Requests that go only there are not compared.", gone.join(", "))
+        }));
+        let (scope, mut surges) = (Scope::of(old, new), Vec::<Surge>::new());
+        for name in &scope.changed {
+            let is_scaled =
+                self.scenarios.iter().any(|side| side.services.get(name).is_some_and(|own| side.is_scaled(own)));
+            surges.extend(Surge::size(self.contest.lab, self.sides[0], idle[0].first(), name, is_scaled)?);
+            if idle[1].first().metric("service", name, "rate").is_none_or(|rate| rate == 0.0) {
+                review.doubts.push(format!("No request reaches {name}, so its changes were not tested."));
+            }
+        }
+        let own = (!self.contest.is_imported).then(|| Drill::of_system(Kind::AsWritten));
+        let has_cluster = self.proposal.base.has_cluster() && self.proposal.head.has_cluster();
+        Ok([calm].into_iter().chain(own).chain(Drill::all(&scope, self.scenarios, has_cluster, &surges)).collect())
+    }
+
+    /// Adds each difference to `differences`, and its description to the findings.
+    fn search(&self, drills: &[Drill], differences: &mut Vec<Difference>, review: &mut Review) -> Result<(), Halt> {
+        let seeds = |drill: &Drill| if drill.is_of_caller { FIRST_SEEDS.1 } else { FIRST_SEEDS.0 };
+        for batch in drills.chunks(BATCH) {
+            let batch: Vec<(&Drill, u32)> = batch.iter().map(|drill| (drill, seeds(drill))).collect();
+            self.sides.iter().try_for_each(|side| self.contest.warm(side, &batch))?;
+            for (drill, seeds) in batch {
+                let found = match self.contest.compare(self.sides, drill, seeds)? {
+                    Ok(found) => found,
+                    Err(reason) => {
+                        review
+                            .doubts
+                            .push(format!("The drill in which {} could not be run: {reason}.", drill.describe()));
+                        continue;
+                    }
+                };
+                review.drills.push(drill.name());
+                let is_broken = drill.kind == Kind::NoFault && found.iter().any(|one| self.is_outage(one));
+                for difference in found {
+                    review.findings.push(self.contest.finding(self.sides, &difference)?);
+                    differences.push(difference);
+                }
+                if is_broken {
+                    review
+                        .notes
+                        .push("The new version fails without any fault, so the other drills were not run.".to_owned());
+                    return Ok(());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a difference without a fault is so large that every drill would repeat it.
+    fn is_outage(&self, difference: &Difference) -> bool {
+        let runs = self.contest.run(self.sides[0], &difference.drill, 1).ok();
+        let requests = runs.map_or(f64::MAX, |runs| self.contest.traffic(&runs).0);
+        difference.effect == Effect::Worse
+            && difference.measure == Measure::Requests
+            && difference.size() > BROKEN * requests
+    }
+
+    fn guesses(&self, drills: &[Drill], differences: &[Difference], review: &mut Review) -> Result<(), Halt> {
+        let count =
+            self.sides.iter().flat_map(|side| &side.loaded).map(|loaded| loaded.guesses.len()).max().unwrap_or(0);
+        if count == 0 {
+            return Ok(());
+        }
+        let mut regressions: BTreeMap<Option<usize>, Vec<Drill>> = BTreeMap::new();
+        for (difference, finding) in
+            differences.iter().zip(&review.findings).filter(|(_, one)| one.effect == Effect::Worse)
+        {
+            let changes =
+                finding.changes.iter().map(|index| Some(*index)).chain(finding.changes.is_empty().then_some(None));
+            changes.for_each(|change| regressions.entry(change).or_default().push(difference.drill.clone()));
+        }
+        // A trade-off would be found again with every guess.
+        let is_open = |drill: &&Drill| !drill.is_of_caller && differences.iter().all(|one| one.drill != **drill);
+        let open: Vec<Drill> = drills.iter().filter(is_open).cloned().collect();
+        let stakes = match regressions.is_empty() && review.mistakes.is_empty() {
+            true => Stakes::Passed(&open),
+            false => Stakes::Failed(regressions.into_iter().collect()),
+        };
+        let sides = [(self.sides[0], self.proposal.base.folder()), (self.sides[1], self.proposal.head.folder())];
+        sensitivity::vary(
+            &self.contest,
+            sides,
+            &stakes,
+            review.guesses.insert(GuessReport { count, ..GuessReport::default() }),
+        )
+    }
+}
+
+/// Marks the losses of each change that gains far more elsewhere. A readiness probe, for example, delays a restart by
+/// a few seconds. A slow rollout limits the harm of a release with errors, so that gain does not count.
+fn excuse_trade_offs(differences: &[Difference], review: &mut Review) {
+    let mut balance: BTreeMap<usize, f64> = BTreeMap::new();
+    for (difference, finding) in differences.iter().zip(&review.findings) {
+        let weight = match (difference.effect, &difference.measure, &difference.drill.kind) {
+            (Effect::Worse, Measure::Requests, Kind::NoFault | Kind::AsWritten | Kind::Surge(_)) => f64::INFINITY,
+            (Effect::Worse, Measure::Requests, _) => TRADE,
+            (Effect::Worse, ..) => f64::INFINITY,
+            (Effect::Better, Measure::Requests, kind) if !matches!(kind, Kind::Fails | Kind::Crashes) => 1.0,
+            _ => continue,
+        };
+        finding.changes.iter().for_each(|index| *balance.entry(*index).or_default() += weight * difference.size());
+    }
+    for finding in review.findings.iter_mut().filter(|one| one.effect == Effect::Worse && !one.changes.is_empty()) {
+        if finding.changes.iter().all(|index| balance[index] < 0.0) {
+            finding.effect = Effect::TradeOff;
+        }
+    }
+}
+
+/// What the `scenario` of a version takes in `trial`. A CPU request counts only if the file gives it or a limit.
+fn resources(version: &Candidate, scenario: &Scenario, trial: &Trial) -> Resources {
+    let (mut total, written) = (Resources::default(), Item::parse(version.template.source()).unwrap_or_default());
+    for (name, service) in &scenario.services {
+        let measured = trial.metric("service", name, "replicas.mean").filter(|_| scenario.is_scaled(service));
+        let (replicas, pod) = (measured.unwrap_or(service.replica_count().into()), &service.pod);
+        total.replicas += replicas;
+        let has_request = pod.cpu_limit.is_some() || written.at(&["services", name, "pod", "cpu"]).is_some();
+        total.cores +=
+            replicas * pod.effective_cpu().filter(|_| has_request).map_or(0.0, |cores| cores.as_milli() as f64 / 1e3);
+        total.memory_bytes += replicas * pod.memory.map_or(0.0, |size| size.count() as f64);
+    }
+    let hours = trial
+        .metric("cluster", "", "node_hours")
+        .zip(trial.metric("cluster", "", "nodes"))
+        .map(|(all, nodes)| all / nodes);
+    let cost = trial
+        .metric("cluster", "", "cost")
+        .filter(|cost| *cost > 0.0)
+        .zip(hours)
+        .map(|(cost, hours)| rounded(cost / hours));
+    Resources {
+        replicas: rounded(total.replicas),
+        cores: rounded(total.cores),
+        memory_bytes: total.memory_bytes.round(),
+        dollars_per_hour: cost,
+    }
+}

@@ -1,0 +1,149 @@
+//! The measures of harm in a drill, and the rule by which two versions differ in one.
+
+use sim_core::harm::Harm;
+use sim_core::stats::{Interval, mean};
+
+use super::drill::{Drill, FAULT, Kind};
+use super::results::Effect;
+use crate::trial::Trial;
+
+/// The kinds of harm that count, besides requests.
+const HARMS: [Harm; 7] = [
+    Harm::Backlog,
+    Harm::DeadLetters,
+    Harm::RepeatedOperations,
+    Harm::LostWrites,
+    Harm::StaleReads,
+    Harm::BlockedDrain,
+    Harm::BlockedRollout,
+];
+/// The increase that makes a difference. A third replica, for example, takes a third less from a crash.
+const MARGIN: f64 = 0.25;
+/// The least increase of bad requests: in each run, and as a fraction of those that reach the subject of the drill.
+const REQUESTS_MIN: (f64, f64) = (0.25, 2e-4);
+/// That fraction in a zone loss. Until it is detected, a balancer that avoids busy pods loses some calls to each lost
+/// one, so more replicas would count as worse.
+const ZONE_MIN: f64 = 0.03;
+/// The least increase of the time that requests hang, in seconds.
+const HANGING_MIN: f64 = 5.0;
+const BACKLOG_MIN: f64 = 10.0;
+/// The confidence with which a difference must exceed the margin, and that with which it is ruled out.
+const LEVELS: (f64, f64) = (0.99, 0.8);
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Measure {
+    /// Requests that fail, miss their latency threshold or get no response.
+    Requests,
+    /// Requests that still wait for a response at the end.
+    Hanging,
+    Harm(Harm),
+    /// Whether this check fails.
+    Check(String),
+}
+
+/// What a comparison on some seeds shows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Judgement {
+    Same,
+    Differs(Effect),
+    /// More seeds are needed. It has whether the means differ by more than the margin, for the worse.
+    Open(bool),
+}
+
+impl Measure {
+    /// Those of a drill, of which `trial` is a run of the old version.
+    pub(super) fn all(drill: &Drill, trial: &Trial) -> Vec<Measure> {
+        let mut all = vec![Measure::Requests];
+        all.extend((drill.kind == Kind::LostDependency).then_some(Measure::Hanging));
+        // It is right for a bad release to stall.
+        let counts = |harm: &Harm| *harm != Harm::BlockedRollout || !drill.is_bad_release();
+        all.extend(HARMS.into_iter().filter(counts).map(Measure::Harm));
+        let has_checks = matches!(drill.kind, Kind::AsWritten | Kind::NoFault);
+        all.extend(trial.checks.iter().filter(|_| has_checks).map(|check| Measure::Check(check.check.clone())));
+        all
+    }
+
+    pub(super) fn label(&self) -> String {
+        match self {
+            Measure::Requests => Harm::Requests.label(),
+            Measure::Hanging => "requests that hang".to_owned(),
+            Measure::Harm(Harm::Backlog) => "delayed messages".to_owned(),
+            Measure::Harm(Harm::BlockedDrain) => "the drain is blocked".to_owned(),
+            Measure::Harm(Harm::BlockedRollout) => "the rollout is blocked".to_owned(),
+            Measure::Harm(harm) => harm.label(),
+            Measure::Check(check) => format!("the check {check} fails"),
+        }
+    }
+
+    /// Whether its value in a run is 0 or 1.
+    pub(super) fn is_share(&self) -> bool {
+        matches!(self, Measure::Check(_) | Measure::Harm(Harm::BlockedDrain | Harm::BlockedRollout))
+    }
+
+    /// Its value in a run. Only the requests of `workloads` count.
+    pub(super) fn of(&self, trial: &Trial, workloads: &[String]) -> f64 {
+        let of = |name: &str, metric| trial.metric("workload", name, metric).unwrap_or(0.0);
+        let value = match self {
+            Measure::Requests => {
+                workloads.iter().map(|name| of(name, "requests") * (1.0 - of(name, "good_share") / 100.0)).sum()
+            }
+            Measure::Hanging => workloads.iter().map(|name| of(name, "unfinished")).sum(),
+            Measure::Harm(harm) => trial.metric("run", "", harm.metric()).unwrap_or(0.0),
+            Measure::Check(name) => f64::from(trial.checks.iter().any(|check| check.check == *name && !check.passes)),
+        };
+        if self.is_share() { value.min(1.0) } else { value }
+    }
+
+    /// The least increase that counts in a drill. In a run of the old version, `reached` requests reach its subject and
+    /// `bad` ones are bad, `background` of them without a fault too.
+    pub(super) fn floor(&self, drill: &Drill, (reached, bad): (f64, f64), background: f64) -> f64 {
+        let share = if drill.kind == Kind::Zone { ZONE_MIN } else { REQUESTS_MIN.1 };
+        match self {
+            Measure::Requests => REQUESTS_MIN.0.max(share * reached) - MARGIN * background.min(bad),
+            Measure::Hanging => (bad * HANGING_MIN / FAULT.as_secs_f64()).max(1.0),
+            Measure::Harm(Harm::Backlog) => BACKLOG_MIN,
+            Measure::Harm(_) | Measure::Check(_) => 0.25,
+        }
+    }
+}
+
+/// Compares the values of a measure on the same seeds. With `is_first`, only a large difference is certain.
+pub(super) fn judge(base: &[f64], head: &[f64], floor: f64, is_first: bool) -> Judgement {
+    if base == head {
+        return Judgement::Same;
+    }
+    let excess = |more: &[f64], less: &[f64]| -> Vec<f64> {
+        more.iter().zip(less).map(|(more, less)| more - (1.0 + MARGIN) * less - floor).collect()
+    };
+    let (worse, better) = (excess(head, base), excess(base, head));
+    let [old, new] = [base, head].map(|values| mean(values.iter().copied()));
+    let is_clear = |excess: &[f64], more: f64, less: f64| {
+        (!is_first || more > 3.0 * less) && Interval::of(excess, LEVELS.0).is_some_and(|interval| interval.low > 0.0)
+    };
+    let is_possible = |excess: &[f64]| Interval::of(excess, LEVELS.1).map_or(excess[0], |interval| interval.high) > 0.0;
+    if is_clear(&worse, new, old) {
+        Judgement::Differs(Effect::Worse)
+    } else if is_clear(&better, old, new) {
+        Judgement::Differs(Effect::Better)
+    } else if is_possible(&worse) || is_first && mean(better.iter().copied()) > 0.0 {
+        Judgement::Open(mean(worse.iter().copied()) > 0.0)
+    } else {
+        Judgement::Same
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_difference_must_be_both_large_and_certain() {
+        let base = [10.0, 12.0, 9.0, 11.0];
+        let times = |factor: f64| base.map(|value| value * factor);
+        assert_eq!(judge(&base, &times(1.1), 0.25, true), Judgement::Same);
+        assert_eq!(judge(&base, &times(2.0), 0.25, true), Judgement::Open(true));
+        assert_eq!(judge(&base, &times(2.0), 0.25, false), Judgement::Differs(Effect::Worse));
+        assert_eq!(judge(&base, &times(0.1), 0.25, true), Judgement::Differs(Effect::Better));
+        assert_eq!(judge(&base, &[0.0, 90.0, 0.0, 0.0], 0.25, false), Judgement::Open(true));
+    }
+}

@@ -1,0 +1,167 @@
+//! Reviews a change to a system: runs the same drills on the old and the new version, and names the responsible lines.
+//!
+//! ```text
+//! versions ──▶ conditions ──▶ scope ──▶ drill, surge ──▶ contest (measure) ──▶ blame ──▶ sensitivity ──▶ results
+//! ```
+
+mod blame;
+mod conditions;
+mod contest;
+mod drill;
+mod inquiry;
+mod measure;
+mod results;
+mod scope;
+mod sensitivity;
+mod surge;
+mod versions;
+
+use scenarios::text::Diagnostics;
+
+use self::blame::Lineup;
+use self::conditions::{Candidate, Conditions};
+use self::inquiry::Inquiry;
+pub use self::results::{
+    Confirmation, DecisiveGuess, DrillName, Effect, Finding, GuessReport, Mistake, Resources, Review, ReviewedChange,
+    Verdict,
+};
+pub use self::versions::Side;
+use self::versions::{Flaw, Versions, new_flaws};
+use crate::assumptions::Assumptions;
+use crate::lab::{Error, Halt, Lab, Runner};
+
+/// The old and the new version of a system, and the settings of their review.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Proposal {
+    /// The old version.
+    pub base: Side,
+    /// The new version.
+    pub head: Side,
+    /// What is known about both.
+    pub assumptions: Option<Assumptions>,
+    /// Overrides of both, each written "path=value".
+    pub overrides: Vec<String>,
+    /// The seed from which those of the runs are derived. By default it is that of the old version.
+    pub seed: Option<u64>,
+    /// The most seeds on which a drill is run.
+    pub cap: u32,
+}
+
+impl Proposal {
+    /// A review with the default settings.
+    pub fn new(base: Side, head: Side) -> Proposal {
+        Proposal { base, head, assumptions: None, overrides: Vec::new(), seed: None, cap: 90 }
+    }
+
+    /// Compares the versions. If the runner is stopped, the review has the parts that were known by then.
+    ///
+    /// # Errors
+    ///
+    /// If either version is invalid, or if the store cannot be written.
+    pub fn review(&self, runner: &Runner<'_>) -> Result<Review, Error> {
+        let versions = Versions::of(&self.base, &self.head)?;
+        let conditions = Conditions::new(self, [&versions.base, &versions.head], true)?;
+        let base = conditions.prepare(&versions.base, "the old version", self.base.folder())?;
+        base.loaded.as_ref().map_err(Diagnostics::clone)?;
+        let head = conditions.prepare(&versions.head, "the new version", self.head.folder())?;
+        let (lab, lineup) = (Lab::new(*runner), Lineup::new(&versions, &conditions, self.head.folder(), head));
+        let mut review = Review::default();
+        let work = self.sort_changes(&lab, &lineup, &mut review).and_then(|modelled| {
+            review.mistakes = self.mistakes(&base, &lineup, &modelled);
+            Inquiry::new(self, &lab, &base, &lineup, &modelled).map_or(Ok(()), |inquiry| inquiry.fill(&mut review))
+        });
+        match work {
+            Err(Halt::Store(error)) => return Err(Error::Store(error)),
+            Err(Halt::Stopped) => review.stopped_early = true,
+            Ok(()) => {}
+        }
+        let unused = lineup.head.unused.iter().filter(|text| base.unused.contains(text));
+        review.notes.extend(unused.map(|text| format!("{text}.")));
+        Ok(conclude(Review { runs: lab.runs(), ..review }))
+    }
+
+    /// Lists the changes in `review`, and returns the indices of those that are modelled.
+    fn sort_changes(&self, lab: &Lab<'_>, lineup: &Lineup<'_>, review: &mut Review) -> Result<Vec<usize>, Halt> {
+        let (versions, all) = (lineup.versions, Vec::from_iter(0..lineup.versions.changes.len()));
+        let modelled = lineup.modelled(lab, &all)?;
+        let others: Vec<usize> = all.into_iter().filter(|index| modelled.binary_search(index).is_err()).collect();
+        let plain =
+            self.assumptions.as_ref().and_then(|_| Conditions::new(self, [&versions.base, &versions.head], false).ok());
+        let head =
+            plain.as_ref().and_then(|plain| Some((plain, plain.prepare(&versions.head, "", self.head.folder()).ok()?)));
+        let hidden =
+            head.map(|(plain, head)| Lineup::new(versions, plain, self.head.folder(), head).modelled(lab, &others));
+        let hidden = hidden.transpose()?.unwrap_or_default();
+        for (index, change) in versions.changes.iter().enumerate() {
+            let reason = match hidden.contains(&index) {
+                true => Some("the assumptions replace what it sets".to_owned()),
+                false => change.omitted.clone(),
+            };
+            review.changes.push(ReviewedChange {
+                change: change.clone(),
+                is_modelled: modelled.contains(&index),
+                reason,
+            });
+        }
+        Ok(modelled)
+    }
+
+    fn mistakes(&self, base: &Candidate, lineup: &Lineup<'_>, modelled: &[usize]) -> Vec<Mistake> {
+        let head = &lineup.head;
+        let mistake = |position, message: String, is_gone: &dyn Fn(&Candidate) -> bool| {
+            let is_cause = |index: &usize| lineup.without(&[*index]).is_some_and(|one| is_gone(&one));
+            Mistake { position, message, changes: modelled.iter().copied().filter(is_cause).collect() }
+        };
+        let of_flaw = |flaw: &Flaw| {
+            let is_gone = |one: &Candidate| {
+                head.mistakes.len() > one.mistakes.len() && one.mistakes.iter().all(|own| own.message != flaw.message)
+            };
+            mistake(self.head.position(flaw), flaw.message.clone(), &is_gone)
+        };
+        let mut all: Vec<Mistake> = new_flaws(&head.mistakes, &base.mistakes).into_iter().map(of_flaw).collect();
+        let unread = self.head.unread();
+        let of_file = |flaw: &Flaw| Mistake {
+            position: self.head.position(flaw),
+            message: flaw.message.clone(),
+            changes: Vec::new(),
+        };
+        all.extend(new_flaws(&unread, &self.base.unread()).into_iter().map(of_file));
+        for name in head.added.iter().filter(|name| !base.added.contains(name)) {
+            let message = format!("{name} is gone, but the assumptions have calls to it");
+            all.push(mistake(None, message, &|one| !one.added.contains(name)));
+        }
+        for error in head.loaded.as_ref().err().iter().flat_map(|errors| errors.0.first()) {
+            let path = error.path.as_deref().unwrap_or_default();
+            let message = match path.strip_prefix("services.").and_then(|rest| rest.strip_suffix(".memory.limit")) {
+                Some(name) => format!(
+                    "the memory limit of {name} is below the usage of the old version, so its pods are OOM-killed"
+                ),
+                None => format!(
+                    "the new version cannot run with the load and the guesses of the old one: {path}: {}",
+                    error.message
+                ),
+            };
+            all.push(mistake(None, message, &|one| one.loaded.is_ok()));
+        }
+        all
+    }
+}
+
+fn conclude(mut review: Review) -> Review {
+    let count = |effect: Effect| review.findings.iter().filter(|one| one.effect == effect).count();
+    let (worse, undecided) = (count(Effect::Worse), count(Effect::Undecided));
+    let unmodelled = review.changes.iter().any(|one| one.reason.is_some());
+    let doubts = [
+        (review.stopped_early, "The work was stopped early, so the review is incomplete."),
+        (undecided > 0, "A drill seems worse, but varies too much to tell. Raise --cap to decide it."),
+        (unmodelled, "A change that can affect traffic is not modelled."),
+    ];
+    review.doubts.extend(doubts.iter().filter(|(applies, _)| *applies).map(|(_, text)| (*text).to_owned()));
+    review.verdict = match (worse + review.mistakes.len(), review.doubts.len()) {
+        (0, 0) => Verdict::NoRegression,
+        (0, _) => Verdict::Inconclusive,
+        _ => Verdict::Regression,
+    };
+    review
+}

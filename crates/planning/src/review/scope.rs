@@ -1,0 +1,142 @@
+//! Decides which services a review tests: those that have changed, their callers and their dependencies.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use scenarios::layout::{Caller, each_call};
+use scenarios::schema::{Scenario, Service, Step, split_reference, walk};
+use scenarios::text;
+
+/// A service, a workload or a component.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Part {
+    Service(String),
+    Workload(String),
+    Component(String),
+}
+
+impl Part {
+    pub(super) fn name(&self) -> &str {
+        let (Part::Service(name) | Part::Workload(name) | Part::Component(name)) = self;
+        name
+    }
+
+    /// As the field of a fault's target.
+    pub(super) fn selector(&self) -> String {
+        match self {
+            Part::Service(name) => format!("service: {name:?}"),
+            Part::Workload(name) => format!("workload: {name:?}"),
+            Part::Component(name) => format!("component: {name:?}"),
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Scope {
+    /// The services of the new version whose settings differ, or those of the calls to them.
+    pub(super) changed: Vec<String>,
+    /// The other services that call these directly.
+    pub(super) callers: Vec<String>,
+    /// The changed services and what they depend on, each with the parts whose calls to it are tested.
+    pub(super) dependencies: BTreeMap<Part, BTreeSet<Part>>,
+}
+
+/// The policies of the calls from one part to another.
+type Edges = BTreeMap<(Part, Part), BTreeSet<String>>;
+
+fn edges(scenario: &Scenario) -> Edges {
+    let mut edges = Edges::new();
+    each_call(scenario, &mut |caller, to, policies| {
+        let caller = match caller {
+            Caller::Service(id) => {
+                scenario.services.get_index(id.0.into()).map(|(name, _)| Part::Service(name.clone()))
+            }
+            Caller::Workload(id) => {
+                scenario.workloads.get_index(id.0.into()).map(|(name, _)| Part::Workload(name.clone()))
+            }
+            Caller::Probes | Caller::Component(_) => None,
+        };
+        if let Some(caller) = caller {
+            let callee = Part::Service(split_reference(to).0.to_owned());
+            edges.entry((caller, callee)).or_default().insert(text::write("", &policies));
+        }
+    });
+    for (name, service) in &scenario.services {
+        for steps in service.endpoints.values() {
+            walk("", steps, &mut |_, step| {
+                if let Step::Use(usage) = step {
+                    edges.entry((Part::Service(name.clone()), Part::Component(usage.of.clone()))).or_default();
+                }
+            });
+        }
+    }
+    edges
+}
+
+fn is_same(one: &Service, other: &Service) -> bool {
+    let plain = |service: &Service| {
+        let mut service = service.clone();
+        service.metadata = None;
+        service
+    };
+    plain(one) == plain(other)
+}
+
+impl Scope {
+    pub(super) fn of(base: &Scenario, head: &Scenario) -> Scope {
+        let (old, new) = (edges(base), edges(head));
+        let changed = changed(base, head, [&old, &new]);
+        let is_changed = |part: &Part| matches!(part, Part::Service(name) if changed.contains(name));
+        let mut scope = Scope::default();
+        for (edge @ (caller, callee), policies) in new.iter().filter(|((caller, callee), _)| caller != callee) {
+            if let (Part::Service(name), false, true) = (caller, is_changed(caller), is_changed(callee)) {
+                scope.callers.push(name.clone());
+            }
+            let is_tested = match caller {
+                Part::Workload(name) => base.workloads.contains_key(name) && old.get(edge) != Some(policies),
+                _ => is_changed(caller) || is_changed(callee),
+            };
+            if is_tested {
+                scope.dependencies.entry(callee.clone()).or_default().insert(caller.clone());
+            }
+        }
+        scope.callers.dedup();
+        Scope { changed: head.services.keys().filter(|name| changed.contains(*name)).cloned().collect(), ..scope }
+    }
+
+    /// Whether a drill of `subject` tests any of the changed services.
+    pub(super) fn includes(&self, subject: &str) -> bool {
+        self.changed.iter().chain(&self.callers).any(|name| name == subject)
+            || self.dependencies.keys().any(|part| part.name() == subject)
+    }
+}
+
+fn changed(base: &Scenario, head: &Scenario, [old, new]: [&Edges; 2]) -> BTreeSet<String> {
+    // Guessed nodes follow from the pods, so pools count only if no service differs.
+    let is_new =
+        |(name, service): &(&String, &Service)| base.services.get(*name).is_none_or(|old| !is_same(old, service));
+    let mut changed: BTreeSet<String> = head.services.iter().filter(is_new).map(|(name, _)| name.clone()).collect();
+    for (edge @ (caller, callee), policies) in new {
+        let is_other = |name: &String| base.components.get(name) != head.components.get(name);
+        match callee {
+            Part::Service(name) if old.get(edge).is_some_and(|before| before != policies) => {
+                _ = changed.insert(name.clone())
+            }
+            Part::Component(name) if is_other(name) => _ = changed.insert(caller.name().to_owned()),
+            _ => {}
+        }
+    }
+    for (name, component) in head.components.iter().filter(|(name, own)| base.components.get(*name) != Some(own)) {
+        changed.extend(component.calls().into_iter().map(|(_, to)| split_reference(to).0.to_owned()));
+        changed.extend(head.host(name).map(|(host, _)| host.to_owned()));
+    }
+    for (name, workload) in &head.workloads {
+        if base.workloads.get(name).is_some_and(|old| old != workload) {
+            changed.extend(workload.targets().into_iter().map(|(_, to)| split_reference(to).0.to_owned()));
+        }
+    }
+    let is_shared = base.cluster != head.cluster || base.network != head.network || base.regions != head.regions;
+    if is_shared || changed.is_empty() && base.nodes != head.nodes {
+        changed.extend(head.services.keys().cloned());
+    }
+    changed
+}

@@ -1,0 +1,128 @@
+//! Halves and doubles each kind of guess on both sides, to see whether the verdict depends on it.
+
+use std::path::Path;
+
+use scenarios::text::GUESS;
+use sim_core::{Bytes, Rate};
+
+use super::conditions::Candidate;
+use super::contest::Contest;
+use super::drill::{Drill, Kind};
+use super::results::{DecisiveGuess, Effect, GuessReport};
+use crate::guesses::scaled;
+use crate::lab::Halt;
+
+/// The name of each kind, and the texts of which its lines have one.
+const KINDS: [(&str, &[&str]); 5] = [
+    ("request rates", &["rate: "]),
+    ("service times", &["Work(", "Sleep("]),
+    ("start-up times", &["startup: "]),
+    ("worker counts", &["workers: ", "cores: "]),
+    ("memory usage", &["base: "]),
+];
+/// The fraction of bad requests without a fault, above which the old version is too broken to compare with.
+pub(super) const BROKEN: f64 = 0.2;
+/// The most seeds of a drill with a varied guess.
+const SEEDS_MAX: u32 = 10;
+
+/// What could change the answer.
+pub(super) enum Stakes<'a> {
+    /// No regression was found, but one of these drills could show one.
+    Passed(&'a [Drill]),
+    /// For each regression, the change that is responsible and the drills that show it.
+    Failed(Vec<(Option<usize>, Vec<Drill>)>),
+}
+
+pub(super) fn vary(
+    contest: &Contest<'_>,
+    sides: [(&Candidate, &Path); 2],
+    stakes: &Stakes<'_>,
+    report: &mut GuessReport,
+) -> Result<(), Halt> {
+    for (guess, marks) in KINDS {
+        for (factor, is_doubled) in [(2.0, true), (0.5, false)] {
+            let [Some(base), Some(head)] = sides.map(|(side, folder)| varied(side, folder, marks, factor)) else {
+                continue;
+            };
+            if base.is_like(sides[0].0) && head.is_like(sides[1].0) {
+                continue;
+            }
+            report.varied.extend((!report.varied.contains(&guess)).then_some(guess));
+            let idle = contest.run(&base, &Drill::of_system(Kind::NoFault), 1)?;
+            let (requests, bad) = contest.traffic(&idle);
+            if idle.error().is_some() || bad > BROKEN * requests {
+                continue;
+            }
+            let contest =
+                Contest { cap: contest.cap.min(SEEDS_MAX), background: bad / requests.max(1.0), ..contest.clone() };
+            let trial = Variation { contest: &contest, sides: [&base, &head], is_of_rates: guess == KINDS[0].0 };
+            let decisive = |worse, change| DecisiveGuess { guess, is_doubled, worse, change };
+            match stakes {
+                Stakes::Passed(drills) => report
+                    .decisive
+                    .extend(trial.first_worse(drills, false)?.map(|one| decisive(Some(one.name()), None))),
+                Stakes::Failed(regressions) => {
+                    for (change, drills) in regressions {
+                        report
+                            .decisive
+                            .extend(trial.first_worse(drills, true)?.is_none().then(|| decisive(None, *change)));
+                    }
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Both versions with one kind of guess varied.
+struct Variation<'a> {
+    contest: &'a Contest<'a>,
+    sides: [&'a Candidate; 2],
+    is_of_rates: bool,
+}
+
+impl Variation<'_> {
+    /// The first of `drills` that is worse. If they `were_worse`, one that seems to be still counts.
+    fn first_worse<'a>(&self, drills: &'a [Drill], were_worse: bool) -> Result<Option<&'a Drill>, Halt> {
+        // A guessed surge is sized by its utilisation, so only the rate says anything new about it.
+        let is_fixed =
+            |drill: &Drill| matches!(&drill.kind, Kind::Surge(surge) if surge.is_guessed && !self.is_of_rates);
+        if let Some(drill) = drills.iter().find(|drill| were_worse && is_fixed(drill)) {
+            return Ok(Some(drill));
+        } else if self.sides[1].loaded.is_err() {
+            return Ok(drills.first());
+        }
+        let drills: Vec<(&Drill, u32)> =
+            drills.iter().filter(|drill| !is_fixed(drill)).map(|one| (one, if were_worse { 3 } else { 1 })).collect();
+        if !were_worse {
+            self.sides.iter().try_for_each(|side| self.contest.warm(side, &drills))?;
+        }
+        for (drill, seeds) in drills {
+            let found = self.contest.compare(self.sides, drill, seeds)?.unwrap_or_default();
+            if found.iter().any(|one| one.effect == Effect::Worse || were_worse && one.effect == Effect::Undecided) {
+                return Ok(Some(drill));
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// A version in which the guesses on the lines with one of `marks` are multiplied.
+fn varied(version: &Candidate, folder: &Path, marks: &[&str], factor: f64) -> Option<Candidate> {
+    let line = |line: &str| match line.trim_end().ends_with(GUESS) && marks.iter().any(|mark| line.contains(mark)) {
+        true if marks == KINDS[0].1 || marks == KINDS[4].1 => scaled_amounts(line, factor),
+        true => scaled(line, factor),
+        false => line.to_owned(),
+    };
+    Candidate::new("", version.template.source().text().split_inclusive('\n').map(line).collect(), folder).ok()
+}
+
+/// A line in which rates and amounts of memory are multiplied.
+fn scaled_amounts(line: &str, factor: f64) -> String {
+    let part = |(index, text): (usize, &str)| match (index % 2 == 1, text.parse::<Rate>(), text.parse::<Bytes>()) {
+        (true, Ok(rate), _) => Rate::per_second(rate.as_per_second() * factor).to_string(),
+        (true, _, Ok(size)) => Bytes::new((size.count() as f64 * factor) as u64).to_string(),
+        _ => text.to_owned(),
+    };
+    line.split('"').enumerate().map(part).collect::<Vec<_>>().join("\"")
+}

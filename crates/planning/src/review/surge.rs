@@ -1,0 +1,143 @@
+//! Sizes the traffic surge of a service.
+//!
+//! With a measured load and service time, the surge doubles the load. Guessed ones leave a system almost idle, so no loss
+//! of capacity would show. The old version is then taken to be sized for its peak, which makes it 70% busy.
+
+use scenarios::Loaded;
+use scenarios::schema::{Scenario, Step, walk};
+use scenarios::text::{GUESS, Outline, key};
+
+use super::conditions::Candidate;
+use super::drill::{calm, mean_rates};
+use crate::guesses::scaled;
+use crate::lab::{Halt, Lab};
+use crate::load::rounded;
+use crate::trial::Trial;
+
+/// The utilisation of a service at its peak, with all the replicas that it can have.
+const PEAK: f64 = 0.7;
+/// The surge of a load that is known.
+const FACTOR: f64 = 2.0;
+const FACTOR_MAX: f64 = 100.0;
+/// A guessed service time is stretched until a replica can take this many requests per second, which keeps runs short.
+const REPLICA_RATE: f64 = 20.0;
+/// The most that a guessed service time is stretched.
+const STRETCH_MAX: f64 = 100.0;
+/// The runs with which the peak is approached.
+const PROBES: usize = 3;
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Surge {
+    pub(super) service: String,
+    /// The peak as a multiple of the usual load.
+    factor: f64,
+    /// The factor for the guessed CPU time of the service. That of the others shrinks as the load grows.
+    stretch: f64,
+    is_scaled: bool,
+    /// Whether the peak is a guess.
+    pub(super) is_guessed: bool,
+}
+
+impl Surge {
+    /// The surge for a service of `base`. `idle` is the trial of `base` without a fault.
+    pub(super) fn size(
+        lab: &Lab<'_>,
+        base: &Candidate,
+        idle: &Trial,
+        name: &str,
+        is_scaled: bool,
+    ) -> Result<Option<Surge>, Halt> {
+        let Ok(loaded @ Loaded { scenario, .. }) = &base.loaded else { return Ok(None) };
+        let Some(service) = scenario.services.get(name).filter(|_| mean_rates(scenario).next().is_some()) else {
+            return Ok(None);
+        };
+        let mut surge = Surge { service: name.to_owned(), factor: FACTOR, stretch: 1.0, is_scaled, is_guessed: false };
+        let is_rate_guessed =
+            loaded.guesses.iter().any(|guess| guess.text.contains("rate:") && !guess.text.contains("error_rate:"));
+        let is_work_guessed = guessed_work(loaded).iter().any(|(own, ..)| own == name);
+        let busy = |trial: &Trial| trial.utilisation(name).map(|percent| percent / 100.0).filter(|share| *share > 0.0);
+        let (Some(mut utilisation), true) = (busy(idle), is_rate_guessed || is_work_guessed) else {
+            return Ok(Some(surge));
+        };
+        let replicas = idle.metric("service", name, "replicas.mean").unwrap_or(service.replica_count().into());
+        let most = service
+            .autoscaler
+            .limits()
+            .map_or(replicas, |limits| f64::from(limits.max).clamp(1.0, 10.0 * replicas.max(3.0)));
+        let per_replica = idle.metric("service", name, "rate").unwrap_or(0.0) / replicas / utilisation;
+        utilisation *= FACTOR * replicas / most;
+        surge.is_guessed = true;
+        for _ in 0..PROBES {
+            surge.grow(PEAK / utilisation, [is_rate_guessed, is_work_guessed], per_replica / REPLICA_RATE);
+            let path = format!("services.{}", key(name));
+            let fixed = [format!("{path}.autoscaler=None"), format!("{path}.replicas={}", most.round())];
+            let rates =
+                mean_rates(scenario).map(|(path, rate)| format!("{path}.rate={}/s", rounded(rate * surge.factor)));
+            let run = ["duration=30s", "warm_up=5s"].map(String::from).into_iter().chain(rates).chain(fixed);
+            let overrides = calm(scenario, false).into_iter().chain(surge.work(loaded)).chain(run).collect();
+            match busy(&lab.run(&base.template, &[overrides], 1)?[0]) {
+                Some(found) if (found / PEAK - 1.0).abs() > 0.1 => {
+                    utilisation = if found > 0.95 { 2.0 * found } else { found }
+                }
+                _ => break,
+            }
+        }
+        Ok(Some(surge))
+    }
+
+    /// Multiplies the utilisation by `ratio`, with the guessed rate or the guessed service time.
+    fn grow(&mut self, ratio: f64, [is_rate_guessed, is_work_guessed]: [bool; 2], stretch_wanted: f64) {
+        let total = self.factor * self.stretch * ratio;
+        let most = if is_rate_guessed { stretch_wanted.clamp(1.0, STRETCH_MAX) } else { STRETCH_MAX };
+        self.stretch = if is_work_guessed { rounded((total / FACTOR).min(most).max(0.01)) } else { 1.0 };
+        self.factor = if is_rate_guessed { rounded((total / self.stretch).clamp(1.0, FACTOR_MAX)) } else { FACTOR };
+    }
+
+    pub(super) fn describe(&self) -> String {
+        match self.is_guessed {
+            true => format!("traffic rises until the old {} would be 70% busy at its largest size", self.service),
+            false => "traffic doubles".to_owned(),
+        }
+    }
+
+    /// With an autoscaler, the load rises slowly enough for it to follow, once it has settled.
+    pub(super) fn overrides(&self, loaded: &Loaded) -> Vec<String> {
+        let [start, top, end] = if self.is_scaled { [360, 600, 720] } else { [10, 40, 100] };
+        let ramp = |(path, rate): (String, f64)| {
+            let [usual, peak] = [rate, rate * self.factor].map(rounded);
+            format!(
+                "{path}.rate=Ramp([(\"0s\", \"{usual}/s\"), (\"{start}s\", \"{usual}/s\"), (\"{top}s\", \"{peak}/s\")])"
+            )
+        };
+        let times = [format!("warm_up={start}s"), format!("duration={end}s")];
+        mean_rates(&loaded.scenario).map(ramp).chain(times).chain(self.work(loaded)).collect()
+    }
+
+    /// The overrides of the guessed CPU times.
+    fn work(&self, loaded: &Loaded) -> Vec<String> {
+        let change = |(service, path, text): (String, String, &str)| {
+            let factor = if service == self.service { self.stretch } else { 1.0 / self.factor.max(1.0) };
+            format!("{path}={}", scaled(text, factor))
+        };
+        if self.is_guessed { guessed_work(loaded).into_iter().map(change).collect() } else { Vec::new() }
+    }
+}
+
+/// The service, the path and the text of each `Work` step that is a guess.
+fn guessed_work(loaded: &Loaded) -> Vec<(String, String, &str)> {
+    let (Loaded { scenario: Scenario { services, .. }, text, .. }, mut found) = (loaded, Vec::new());
+    let Ok(outline) = Outline::parse(text) else { return found };
+    for (name, service) in services {
+        for (endpoint, steps) in &service.endpoints {
+            walk(&format!("services.{}.endpoints.{}", key(name), key(endpoint)), steps, &mut |path, step| {
+                let span = matches!(step, Step::Work(_)).then(|| outline.span(path)).flatten();
+                let is_marked =
+                    |end: usize| text[end..].lines().next().is_some_and(|rest| rest.trim_end().ends_with(GUESS));
+                found.extend(
+                    span.filter(|span| is_marked(span.end)).map(|span| (name.clone(), path.to_owned(), &text[span])),
+                );
+            });
+        }
+    }
+    found
+}

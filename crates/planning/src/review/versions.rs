@@ -1,0 +1,224 @@
+//! The two versions of a system as scenarios, and the versions in between that have only some of the changes.
+
+use std::path::{Path, PathBuf};
+
+use import::changes::{Action, Change, Comparison};
+use import::layout::Snapshot;
+use import::summary::Position;
+use import::{ImportError, Location, Omission, System};
+use scenarios::text::{Diagnostics, Source, key};
+
+use crate::tree::Item;
+
+/// One side of a review.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum Side {
+    /// A scenario, and the folder of its data files.
+    Scenario(Source, PathBuf),
+    /// Imported configuration.
+    Configuration(Box<Snapshot>),
+}
+
+/// A version of the system.
+#[derive(Clone)]
+pub(super) struct Version {
+    pub(super) scenario: Item,
+    pub(super) mistakes: Vec<Flaw>,
+}
+
+/// A mistake in a configuration.
+#[derive(Clone)]
+pub(super) struct Flaw {
+    /// What two mistakes of the same kind have in common, whatever their objects are called.
+    pub(super) kind: String,
+    pub(super) message: String,
+    pub(super) location: Location,
+}
+
+impl Flaw {
+    fn of_error(error: &ImportError) -> Flaw {
+        let location = Location::new(&error.file, error.line as u32, 0);
+        Flaw { kind: "error".to_owned(), message: error.message.clone(), location }
+    }
+
+    fn of_omission(omission: &Omission) -> Flaw {
+        let text = omission.to_string();
+        let message = text.strip_prefix(&format!("{}: ", omission.location)).unwrap_or(&text).to_owned();
+        let field: String = omission.field.split(['[', ']']).step_by(2).collect();
+        Flaw { kind: format!("{} {field}", omission.kind), message, location: omission.location.clone() }
+    }
+}
+
+/// Those of `own` that `other` does not have.
+pub(super) fn new_flaws<'a>(own: &'a [Flaw], other: &[Flaw]) -> Vec<&'a Flaw> {
+    let count = |all: &[Flaw], kind: &str| all.iter().filter(|flaw| flaw.kind == kind).count();
+    let is_new = |flaw: &&Flaw| {
+        other.iter().all(|old| old.message != flaw.message) && count(own, &flaw.kind) > count(other, &flaw.kind)
+    };
+    own.iter().filter(is_new).collect()
+}
+
+impl Side {
+    pub(super) fn folder(&self) -> &Path {
+        match self {
+            Side::Scenario(_, folder) => folder,
+            Side::Configuration(_) => Path::new(""),
+        }
+    }
+
+    pub(super) fn snapshot(&self) -> Option<&Snapshot> {
+        match self {
+            Side::Scenario(..) => None,
+            Side::Configuration(snapshot) => Some(snapshot),
+        }
+    }
+
+    /// Whether it has nodes and zones, which containers and proxies on one host do not.
+    pub(super) fn has_cluster(&self) -> bool {
+        let is_pod = |kind: &str| !["Container", "Proxy", "Server"].contains(&kind);
+        self.snapshot().is_none_or(|one| one.imported.system.workloads.iter().any(|workload| is_pod(&workload.kind)))
+    }
+
+    pub(super) fn position(&self, flaw: &Flaw) -> Option<Position> {
+        self.snapshot().map(|snapshot| snapshot.position(&flaw.location))
+    }
+
+    /// The files that could not be read.
+    pub(super) fn unread(&self) -> Vec<Flaw> {
+        self.snapshot().iter().flat_map(|snapshot| snapshot.unread()).map(Flaw::of_error).collect()
+    }
+
+    fn name(&self) -> &str {
+        match self {
+            Side::Scenario(source, _) => source.name(),
+            Side::Configuration(_) => "the imported scenario",
+        }
+    }
+
+    fn version(&self) -> Result<Version, Diagnostics> {
+        match self {
+            Side::Scenario(source, _) => Ok(Version { scenario: Item::parse(source)?, mistakes: Vec::new() }),
+            Side::Configuration(snapshot) => imported(&snapshot.imported.system),
+        }
+    }
+}
+
+fn imported(system: &System) -> Result<Version, Diagnostics> {
+    let draft = system.draft("review", &[]);
+    let text = draft.text();
+    // The comment at the top names files, and no drill evaluates alert rules or runs the user's experiments.
+    let mut scenario = Item::parse(&Source::new("", &text[text.find("\nScenario(").map_or(0, |at| at + 1)..]))?;
+    ["monitoring", "faults"].iter().for_each(|name| scenario.remove(name));
+    scenario.set("duration", Item::string("10min"));
+    let is_mistake = |one: &&Omission| one.is_mistake() && one.kind != "document" && !one.name.is_empty();
+    let mistakes = draft.omissions().iter().filter(is_mistake).map(Flaw::of_omission);
+    Ok(Version { scenario, mistakes: mistakes.chain(system.errors.iter().map(Flaw::of_error)).collect() })
+}
+
+/// The old and the new version, and the changes between them.
+pub(super) struct Versions<'a> {
+    pub(super) base: Version,
+    pub(super) head: Version,
+    pub(super) changes: Vec<Change>,
+    undo: Undo<'a>,
+}
+
+enum Undo<'a> {
+    Configuration(Box<Comparison<'a>>),
+    /// For each change, the path of its value by positions or names, and the old value.
+    Scenario(Vec<(Vec<Step>, Option<Item>)>),
+}
+
+#[derive(Clone)]
+enum Step {
+    Name(String),
+    Index(usize),
+}
+
+impl<'a> Versions<'a> {
+    pub(super) fn of(old: &'a Side, new: &'a Side) -> Result<Versions<'a>, Diagnostics> {
+        let (base, head) = (old.version()?, new.version()?);
+        if let Some((old, new)) = old.snapshot().zip(new.snapshot()) {
+            let comparison = Comparison::new(old, new);
+            return Ok(Versions {
+                base,
+                head,
+                changes: comparison.changes().to_vec(),
+                undo: Undo::Configuration(Box::new(comparison)),
+            });
+        }
+        let mut found = Vec::new();
+        compare(Some(&base.scenario), Some(&head.scenario), &mut Vec::new(), &mut found);
+        let ignored =
+            |path: &[Step]| matches!(path, [Step::Name(name)] if ["name", "description"].contains(&name.as_str()));
+        found.retain(|(path, ..)| !ignored(path));
+        let changes =
+            found.iter().map(|(path, before, after)| describe(path, [(old, *before), (new, *after)])).collect();
+        let undo = Undo::Scenario(found.into_iter().map(|(path, before, _)| (path, before.cloned())).collect());
+        Ok(Versions { base, head, changes, undo })
+    }
+
+    /// The new version without the changes at `indices`. `None` if that cannot be read.
+    pub(super) fn without(&self, indices: &[usize]) -> Option<Version> {
+        match &self.undo {
+            Undo::Configuration(comparison) => imported(&comparison.reverted(indices).ok()?).ok(),
+            Undo::Scenario(edits) => {
+                let mut version = self.head.clone();
+                indices
+                    .iter()
+                    .for_each(|index| restore(&mut version.scenario, &edits[*index].0, edits[*index].1.as_ref()));
+                Some(version)
+            }
+        }
+    }
+}
+
+type Difference<'a> = (Vec<Step>, Option<&'a Item>, Option<&'a Item>);
+
+fn compare<'a>(old: Option<&'a Item>, new: Option<&'a Item>, path: &mut Vec<Step>, found: &mut Vec<Difference<'a>>) {
+    let mut inner = |step: Step, old, new| {
+        path.push(step);
+        compare(old, new, path, found);
+        path.pop();
+    };
+    match old.zip(new).filter(|(old, new)| old.opening() == new.opening() && !new.opening().is_empty()) {
+        Some((old, new)) if old.has_keys() && new.has_keys() => {
+            new.members().iter().for_each(|one| inner(Step::Name(one.name.clone()), old.get(&one.name), Some(one)));
+            let removed = old.members().iter().filter(|one| new.get(&one.name).is_none());
+            removed.for_each(|one| inner(Step::Name(one.name.clone()), Some(one), None));
+        }
+        Some((old, new)) if new.opening() == "[" && old.members().len() == new.members().len() => {
+            let pairs = old.members().iter().zip(new.members()).enumerate();
+            pairs.for_each(|(index, (old, new))| inner(Step::Index(index), Some(old), Some(new)));
+        }
+        _ if old.map(Item::compact) == new.map(Item::compact) => {}
+        _ => found.push((path.clone(), old, new)),
+    }
+}
+
+fn describe(path: &[Step], [old, new]: [(&Side, Option<&Item>); 2]) -> Change {
+    let (side, item) = if new.1.is_some() { new } else { old };
+    let line = item.filter(|_| side.snapshot().is_none()).map_or(0, |item| item.line as u64);
+    let mut change = Change::new(side.name(), line, Action::of(old.1.is_some(), new.1.is_some()));
+    let step = |step: &Step| match step {
+        Step::Name(name) => format!(".{}", key(name)),
+        Step::Index(index) => format!("[{index}]"),
+    };
+    path.iter().map(step).collect::<String>().trim_start_matches('.').clone_into(&mut change.field);
+    (change.before, change.after) = (old.1.map(Item::compact), new.1.map(Item::compact));
+    change
+}
+
+fn restore(item: &mut Item, path: &[Step], old: Option<&Item>) {
+    match (path, old) {
+        ([], Some(old)) => *item = old.clone(),
+        ([Step::Name(name)], Some(old)) => item.set(name, old.clone()),
+        ([Step::Name(name)], None) => item.remove(name),
+        ([Step::Name(name), rest @ ..], _) => {
+            item.at_mut(&[name]).into_iter().for_each(|inner| restore(inner, rest, old))
+        }
+        ([Step::Index(index), rest @ ..], _) => restore(&mut item.members_mut()[*index], rest, old),
+        ([], None) => {}
+    }
+}
