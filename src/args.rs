@@ -5,6 +5,7 @@
 
 mod capacity;
 mod examples;
+mod review;
 mod study;
 
 use std::num::NonZeroUsize;
@@ -16,6 +17,7 @@ use clap_complete::Shell;
 use sim_core::{Ratio, SimDuration};
 
 pub(crate) use capacity::{CapacityArgs, Lost};
+pub(crate) use review::{ReviewArgs, ReviewFormat};
 pub(crate) use study::{
     AdviseArgs, CompareArgs, MergeArgs, Repetitions, SearchArgs, Shard, StudyArgs, SweepArgs, TuneArgs,
 };
@@ -86,6 +88,9 @@ pub(crate) enum Verb {
     /// Find the highest load at which the checks pass, or the cheapest sizes for a target load
     #[command(after_help = examples::CAPACITY)]
     Capacity(CapacityArgs),
+    /// Test whether a change to the configuration makes the system less resilient, and name the responsible lines
+    #[command(after_help = examples::REVIEW)]
+    Review(ReviewArgs),
     /// Search for faults that violate a goal, and shrink them to a minimal failing scenario
     #[command(after_help = examples::SEARCH)]
     Search(SearchArgs),
@@ -227,6 +232,8 @@ pub(crate) enum Export {
     AccessLog,
     /// parquet/: all metrics and time series, for data frames
     Parquet,
+    /// chaos-mesh.yaml: the faults as a Chaos Mesh experiment, to confirm the result in staging
+    ChaosMesh,
 }
 
 /// Rejects a format that this build cannot write.
@@ -393,6 +400,9 @@ pub(crate) struct NewArgs {
     /// Create a GitHub Actions workflow that runs your scenarios, instead of a scenario
     #[arg(long, conflicts_with_all = ["template", "list"])]
     pub(crate) ci: bool,
+    /// With --ci: create a workflow that reviews pull requests instead
+    #[arg(long, requires = "ci")]
+    pub(crate) review: bool,
 }
 
 #[derive(Debug, Args)]
@@ -404,6 +414,12 @@ pub(crate) struct ImportArgs {
     /// Scenario to calibrate: measurements replace its `// guess` values in the output, and the file is not modified
     #[arg(long, value_name = "FILE")]
     pub(crate) into: Option<String>,
+    /// Rates, service times, calls and SLOs that replace the guesses
+    #[arg(long, value_name = "FILE", conflicts_with = "into")]
+    pub(crate) assume: Option<String>,
+    /// Also write what the telemetry measures to this new file, for --assume
+    #[arg(help_heading = TELEMETRY, long, value_name = "FILE", conflicts_with = "assume")]
+    pub(crate) write_assumptions: Option<PathBuf>,
     /// Write to this file, which must not exist, instead of standard output
     #[arg(long, short, value_name = "FILE")]
     pub(crate) out: Option<PathBuf>,

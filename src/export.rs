@@ -1,4 +1,7 @@
-//! Writes the formats of `run --export`: OpenMetrics, traces, access logs and Parquet. See docs/reference/output.md.
+//! Writes the formats of `run --export`: OpenMetrics, traces, access logs, Parquet and Chaos Mesh. See
+//! docs/reference/output.md.
+
+pub(crate) mod chaos_mesh;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -92,6 +95,7 @@ fn files(
             let log = observe(scenario, inputs, AccessLogObserver::new(scenario), stop)?.finish();
             vec![file("access.jsonl", reports::access_log::text(&log))]
         }
+        Export::ChaosMesh => vec![file("chaos-mesh.yaml", chaos_mesh::manifest(scenario).0)],
         #[cfg(feature = "parquet")]
         Export::Parquet => match reports::parquet::files(results) {
             Ok(files) => files.into_iter().map(|(name, bytes)| (format!("parquet/{name}"), bytes)).collect(),

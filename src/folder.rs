@@ -1,4 +1,4 @@
-//! Writes the results folder of a run, study, search or capacity plan. See docs/reference/output.md.
+//! Writes the results folder of a run, study, search, capacity plan or review. See docs/reference/output.md.
 //!
 //! Results are written to a temporary folder and moved into place in one step, so a crash never leaves a partial set.
 //! A folder is replaced only if it has a gameday manifest, and then only the files that the manifest lists. Files that
@@ -32,6 +32,7 @@ pub(crate) enum Kind {
     Study,
     Search,
     Capacity,
+    Review,
 }
 
 impl Kind {
@@ -41,6 +42,7 @@ impl Kind {
             Kind::Study => "study",
             Kind::Search => "search",
             Kind::Capacity => "capacity plan",
+            Kind::Review => "review",
         }
     }
 }
@@ -210,7 +212,7 @@ pub(crate) fn check_format(place: &Path) -> anyhow::Result<()> {
     if manifest(place).or_else(|| plan(place)).is_none() {
         return Ok(());
     }
-    for name in [MANIFEST, PLAN, "summary.json", "study.json", "search.json", "capacity.json"] {
+    for name in [MANIFEST, PLAN, "summary.json", "study.json", "search.json", "capacity.json", "review.json"] {
         let path = place.join(name);
         // A missing or damaged file is reported by the code that needs it.
         if let Some(file) = fs::read_to_string(&path).ok().and_then(|text| stored::parse_json(&text).ok()) {
@@ -235,10 +237,12 @@ pub(crate) fn kind(place: &Path) -> Option<Kind> {
     match manifest(place) {
         Some(manifest) if manifest.get("search").is_some() => Some(Kind::Search),
         Some(manifest) if manifest.get("capacity").is_some() => Some(Kind::Capacity),
+        Some(manifest) if manifest.get("review").is_some() => Some(Kind::Review),
         Some(manifest) if manifest.get("study").is_none() => Some(Kind::Run),
         Some(_) => Some(Kind::Study),
         None if format1::plan(place).is_some() => Some(Kind::Study),
         None if plan(place).is_some_and(|plan| plan.get("capacity").is_some()) => Some(Kind::Capacity),
+        None if plan(place).is_some_and(|plan| plan.get("review").is_some()) => Some(Kind::Review),
         None => plan(place).map(|plan| if plan.get("search").is_some() { Kind::Search } else { Kind::Study }),
     }
 }

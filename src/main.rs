@@ -39,6 +39,7 @@ fn main() -> ExitCode {
         Verb::Compare(args) => verbs::compare::compare(args, &console),
         Verb::Advise(args) => verbs::advise::advise(args, &console),
         Verb::Capacity(args) => verbs::capacity::capacity(args, &console),
+        Verb::Review(args) => verbs::review::review(args, &console),
         Verb::Search(args) => verbs::search::search(args, &console),
         Verb::Tune(args) => verbs::tune::tune(args, &console),
         Verb::Check(args) => interrupt::exit_at_once().and_then(|()| verbs::check::check(args, &console)),

@@ -97,7 +97,7 @@ fn outcome(results: &Results, check: &Check, is_strict: bool) -> Option<String> 
 }
 
 /// `text` escaped for a double-quoted attribute, without characters that XML does not allow.
-fn attribute(text: &str) -> String {
+pub(crate) fn attribute(text: &str) -> String {
     let text = words::printable(text);
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }

@@ -76,6 +76,7 @@ pub mod parquet;
 mod placeholder;
 pub mod plot;
 mod release;
+pub mod review;
 pub mod snapshot;
 mod story;
 mod study;

@@ -33,6 +33,12 @@ Examples:
   gameday capacity balancers --survive pod
   gameday capacity balancers --for 3x";
 
+pub(super) const REVIEW: &str = "\
+Examples:
+  gameday review old.yaml new.yaml
+  gameday review --base main deploy/
+  gameday review --base main chart/ --values production.yaml --assume assumptions.ron";
+
 pub(super) const SEARCH: &str = "\
 Examples:
   gameday search resilience-stack --expect 'ok_share > 99%' --budget 2min
@@ -53,4 +59,4 @@ Examples:
   gameday import access.log jaeger.json prometheus.json --into shop.ron --out measured.ron";
 
 #[cfg(test)]
-pub(super) const ALL: [&str; 9] = [GAMEDAY, RUN, SWEEP, COMPARE, ADVISE, CAPACITY, SEARCH, DURABILITY, IMPORT];
+pub(super) const ALL: [&str; 10] = [GAMEDAY, RUN, SWEEP, COMPARE, ADVISE, CAPACITY, REVIEW, SEARCH, DURABILITY, IMPORT];

@@ -41,6 +41,9 @@ pub(crate) fn compare(args: &CompareArgs, console: &Console) -> anyhow::Result<E
     if let Some(plan) = places.iter().find(|path| folder::kind(path) == Some(Kind::Capacity)) {
         bail!("{} contains a capacity plan; compare scenarios, runs or sweeps instead", plan.display());
     }
+    if let Some(review) = places.iter().find(|path| folder::kind(path) == Some(Kind::Review)) {
+        bail!("{} contains a review; compare its finding-N-old.ron and finding-N-new.ron instead", review.display());
+    }
     let folders = args.files.iter().filter(|file| is_folder(file) && folder::kind(Path::new(file)).is_none());
     let manifests = Diagnostics(folders.filter_map(|folder| importable::hint(folder)).collect());
     if !manifests.0.is_empty() {

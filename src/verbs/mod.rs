@@ -16,6 +16,7 @@ pub(crate) mod merge;
 pub(crate) mod new;
 pub(crate) mod play;
 pub(crate) mod reference;
+pub(crate) mod review;
 pub(crate) mod run;
 pub(crate) mod search;
 pub(crate) mod snapshot;

@@ -27,6 +27,8 @@ const TEMPLATES: &[(&str, &str, &str)] = &[
 /// A workflow for GitHub Actions.
 const WORKFLOW: &str = include_str!("../templates/ci.yml");
 
+const REVIEW_WORKFLOW: &str = include_str!("../templates/review.yml");
+
 pub(crate) fn new(args: &NewArgs, console: &Console) -> anyhow::Result<Exit> {
     if args.list {
         let lines = TEMPLATES.iter().map(|(name, about, _)| format!("{name:10}{about}\n"));
@@ -35,9 +37,12 @@ pub(crate) fn new(args: &NewArgs, console: &Console) -> anyhow::Result<Exit> {
         return Ok(Exit::Pass);
     }
     if args.ci {
-        write(WORKFLOW, args.out.as_deref(), console)?;
+        write(if args.review { REVIEW_WORKFLOW } else { WORKFLOW }, args.out.as_deref(), console)?;
         if args.out.is_some() {
-            console.note("commit it as .github/workflows/gameday.yml");
+            console.note(&format!(
+                "commit it as .github/workflows/{}.yml",
+                if args.review { "review" } else { "gameday" }
+            ));
         }
         return Ok(Exit::Pass);
     }

@@ -1,7 +1,7 @@
 //! `gameday run`: simulates a scenario, writes its results folder and prints the summary.
 #![allow(clippy::disallowed_types, reason = "the wall clock is only for timing.json and for stopping after Ctrl-C")]
 
-mod ci;
+pub(super) mod ci;
 mod files;
 mod task;
 
@@ -100,6 +100,9 @@ fn conclude(
     suggest_next(args, run, console);
     if is_unconfirmed && !run.results.troubles.is_empty() {
         console.note("the triggers are inferred, because the runs that would confirm them did not complete");
+    }
+    if args.export.contains(&crate::args::Export::ChaosMesh) {
+        export::chaos_mesh::manifest(&loaded.scenario).1.iter().for_each(|gap| console.warning(gap));
     }
     if !written.skipped.is_empty() {
         console.warning(&format!("not exported, because the run was stopped: {}", export::names(&written.skipped)));

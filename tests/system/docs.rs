@@ -232,6 +232,7 @@ guides! {
     llm_serving: "llm-serving",
     outages: "outages",
     play: "play",
+    review: "review",
     stateful_sets: "stateful-sets",
     sweeps: "sweeps",
     zone_failure: "zone-failure",

@@ -25,6 +25,7 @@ mod programs;
 mod reference;
 mod relations;
 mod results_folder;
+mod review;
 mod run_files;
 mod search;
 mod studies;

@@ -56,6 +56,9 @@ pub(super) fn calibrate(
         console.error(&anyhow::anyhow!("--strict: the scenario is not validated, so none was written"));
         return Ok(Exit::CheckFailed);
     }
+    if let Some(path) = &args.write_assumptions {
+        super::assumptions::write(source, &calibration.source, path, console)?;
+    }
     // The report goes to standard error without --out, where --quiet hides it.
     if calibration.verdict != Verdict::Matches
         && (args.format != Format::Human || args.out.is_none() && console.is_quiet())

@@ -2,6 +2,7 @@
 //!
 //! See docs/guides/import.md and docs/guides/calibration.md.
 
+mod assumptions;
 mod calibration;
 mod comparison;
 mod configuration;
@@ -17,7 +18,6 @@ use import::summary::Summary;
 use measured::Recordings;
 use scenarios::text::{Diagnostics, SIZE_MAX, Source};
 
-#[cfg(feature = "mcp")]
 pub(crate) use self::configuration::BOUNDARY_VARIABLE;
 pub(crate) use self::inputs::SNIFFED_BYTES;
 use crate::args::{Format, ImportArgs};
@@ -29,6 +29,7 @@ const UNSAVED: &str = "the imported scenario";
 
 pub(crate) fn import(args: &ImportArgs, console: &Console) -> anyhow::Result<Exit> {
     args.out.as_deref().map_or(Ok(()), output::ensure_new)?;
+    args.write_assumptions.as_deref().map_or(Ok(()), output::ensure_new)?;
     let mut recordings = Recordings::new(calibration::options(args));
     let inputs = inputs::read(&args.files, &mut recordings, console)?;
     let has_telemetry = !recordings.files.is_empty();
@@ -36,6 +37,8 @@ pub(crate) fn import(args: &ImportArgs, console: &Console) -> anyhow::Result<Exi
         has_telemetry || (args.sample_ratio, args.duration_unit, &args.log_format) == (None, None, &None),
         "--sample-ratio, --duration-unit and --log-format apply only to telemetry files"
     );
+    ensure!(has_telemetry || args.write_assumptions.is_none(), "--write-assumptions needs traces, logs or metrics");
+    ensure!(!inputs.is_empty() || args.assume.is_none(), "--assume applies only to configuration files");
     if args.into.is_some() || inputs.is_empty() {
         return match uncalibrated(&inputs, args)? {
             Ok(source) => calibration::calibrate(&source, &recordings, None, args, console),
@@ -43,7 +46,10 @@ pub(crate) fn import(args: &ImportArgs, console: &Console) -> anyhow::Result<Exi
         };
     }
     let (imported, draft) = configuration::convert(inputs, args)?;
-    let source = Source::new(UNSAVED, draft.text());
+    let source = match assumptions::apply(Source::new(UNSAVED, draft.text()), args.assume.as_deref(), console) {
+        Ok(source) => source,
+        Err(errors) => return Ok(invalid(&errors, console)),
+    };
     // Both are slow for a large system. `--strict` can end the import, so it needs the summary before the check.
     let (summary, checked) = thread::scope(|scope| {
         let checking = (!args.strict).then(|| scope.spawn(|| check(&source, args)));
@@ -66,6 +72,9 @@ pub(crate) fn import(args: &ImportArgs, console: &Console) -> anyhow::Result<Exi
         return calibration::calibrate(&source, &recordings, Some(&summary), args, console);
     }
     show(&summary, Some(source.text()), args, console)?;
+    args.assume
+        .iter()
+        .for_each(|path| console.note(&format!("the summary describes the import before {path} was applied")));
     if let Some(gaps) = summary.gaps() {
         console.warning(&gaps);
     }

@@ -12,22 +12,34 @@ use crate::args::RunArgs;
 
 /// Fails if one of the files could not be written after the run. `place` is that of the results folder.
 pub(super) fn check(args: &RunArgs, place: &Path) -> anyhow::Result<()> {
+    check_files(args.junit.as_deref(), args.github_summary.as_deref(), place)
+}
+
+pub(crate) fn check_files(junit: Option<&Path>, summary: Option<&Path>, place: &Path) -> anyhow::Result<()> {
     let whole = |path: &Path| std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-    let files = args.junit.iter().chain(&args.github_summary);
     // A file among the results has no folder yet.
-    files.filter(|path| !whole(path).starts_with(whole(place))).try_for_each(|path| check_writable(path))?;
-    args.junit.as_deref().map_or(Ok(()), check_replaceable)
+    junit
+        .into_iter()
+        .chain(summary)
+        .filter(|path| !whole(path).starts_with(whole(place)))
+        .try_for_each(check_writable)?;
+    junit.map_or(Ok(()), check_replaceable)
 }
 
 /// Writes the files that `args` ask for.
 pub(super) fn write(args: &RunArgs, run: &Run) -> anyhow::Result<()> {
-    if let Some(path) = &args.junit {
-        let text = if args.fail_on_inconclusive { reports::junit::strict_text } else { reports::junit::text };
-        let xml = text(&run.results, !run.interrupted);
+    let xml = if args.fail_on_inconclusive { reports::junit::strict_text } else { reports::junit::text };
+    let junit = args.junit.as_deref().map(|path| (path, xml(&run.results, !run.interrupted)));
+    let summary = |path| (path, reports::markdown::summary(&run.results, &command(args)));
+    write_files(junit, args.github_summary.as_deref().map(summary))
+}
+
+/// Replaces the JUnit report, and appends to the summary. Each is given by its path and text.
+pub(crate) fn write_files(junit: Option<(&Path, String)>, summary: Option<(&Path, String)>) -> anyhow::Result<()> {
+    if let Some((path, xml)) = junit {
         fs::write(path, xml).with_context(|| format!("cannot write {}", path.display()))?;
     }
-    if let Some(path) = &args.github_summary {
-        let text = reports::markdown::summary(&run.results, &command(args));
+    if let Some((path, text)) = summary {
         let file = File::options().create(true).append(true).open(path);
         let written = file.and_then(|mut file| file.write_all(text.as_bytes()));
         written.with_context(|| format!("cannot write {}", path.display()))?;

@@ -1,0 +1,171 @@
+//! Lays out the review of a change for a terminal, as a pull request comment and as JUnit XML.
+
+use crate::junit::attribute;
+use crate::terminal::paragraph;
+use crate::words::printable;
+
+/// The most entries of a shortened section, and of any section in a comment. GitHub accepts 65,536 characters.
+const ENTRIES_MAX: (usize, usize) = (10, 25);
+/// The most details of an entry in a comment.
+const DETAILS_MAX: usize = 4;
+
+/// A review in sentences.
+#[derive(Clone, Debug)]
+pub struct Report {
+    headline: String,
+    sections: Vec<Section>,
+    cases: Vec<(String, Outcome)>,
+}
+
+/// A list with a title.
+#[derive(Clone, Debug)]
+pub struct Section {
+    title: &'static str,
+    entries: Vec<Entry>,
+    is_shortened: bool,
+}
+
+/// A change or a statement, with its details.
+#[derive(Clone, Debug)]
+pub struct Entry {
+    place: String,
+    text: String,
+    /// Each with the command that reproduces it.
+    details: Vec<(String, Option<String>)>,
+}
+
+/// The result of a test case.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Outcome {
+    /// It passed.
+    Passed,
+    /// It failed, for this reason.
+    Failed(String),
+    /// It could not be decided, for this reason.
+    Inconclusive(String),
+}
+
+impl Entry {
+    /// A statement about the file and line `place`, which may be empty.
+    pub fn new(place: &str, text: &str) -> Entry {
+        Entry { place: printable(place).to_string(), text: printable(text).to_string(), details: Vec::new() }
+    }
+
+    /// The same with one more detail, if there is one.
+    #[must_use]
+    pub fn with(mut self, detail: Option<String>, command: Option<String>) -> Entry {
+        self.details.extend(detail.map(|text| (printable(&text).to_string(), command)));
+        self
+    }
+}
+
+impl Section {
+    /// A section, which is left out if it has no entries.
+    pub fn new(title: &'static str, entries: Vec<Entry>) -> Section {
+        Section { title, entries, is_shortened: false }
+    }
+
+    /// The same, of which a terminal shows only the first entries.
+    #[must_use]
+    pub fn shortened(self) -> Section {
+        Section { is_shortened: true, ..self }
+    }
+
+    /// The first entries, and the number of the others.
+    fn first(&self, count: usize) -> (&[Entry], usize) {
+        (&self.entries[..count.min(self.entries.len())], self.entries.len().saturating_sub(count))
+    }
+}
+
+impl Report {
+    /// A report. `cases` are the name and the result of each test case.
+    pub fn new(headline: &str, mut sections: Vec<Section>, cases: Vec<(String, Outcome)>) -> Report {
+        sections.retain(|section| !section.entries.is_empty());
+        Report { headline: printable(headline).to_string(), sections, cases }
+    }
+
+    /// The text for a terminal of `width` columns. Unless it `is_whole`, it has one command for each entry.
+    pub fn text(&self, width: usize, is_whole: bool) -> String {
+        let mut text = paragraph("", &self.headline, width);
+        for section in &self.sections {
+            text += &format!("\n{}\n", section.title.to_uppercase());
+            let (entries, more) =
+                section.first(if section.is_shortened && !is_whole { ENTRIES_MAX.0 } else { usize::MAX });
+            for Entry { place, text: statement, details } in entries {
+                text += &paragraph(
+                    "  ",
+                    &if place.is_empty() { statement.clone() } else { format!("{place}: {statement}") },
+                    width,
+                );
+                for (index, (detail, command)) in details.iter().enumerate() {
+                    text += &paragraph("    - ", detail, width);
+                    text.extend(
+                        command.iter().filter(|_| is_whole || index == 0).map(|command| format!("      {command}\n")),
+                    );
+                }
+            }
+            text.extend((more > 0).then(|| format!("  and {more} more; --verbose lists all\n")));
+        }
+        text
+    }
+
+    /// The pull request comment. Whatever can contain a user's names is code, so it cannot mention, link or format.
+    pub fn markdown(&self) -> String {
+        let (verdict, rest) =
+            self.headline.split_at(self.headline.find(|one: char| !one.is_uppercase() && one != ' ').unwrap_or(0));
+        let mut text = format!(
+            "## gameday review: {}\n\n{}\n",
+            verdict.trim().to_lowercase(),
+            code(rest.trim_start_matches([':', ' ']))
+        );
+        for section in &self.sections {
+            text += &format!("\n### {}\n\n", section.title);
+            let (entries, more) = section.first(ENTRIES_MAX.1);
+            for Entry { place, text: statement, details } in entries {
+                text += &format!("- {}\n", [place, statement].map(|part| code(part)).join(" ").trim());
+                for (detail, command) in details.iter().take(DETAILS_MAX) {
+                    text += &format!("  - {}\n", code(detail));
+                    text.extend(command.iter().map(|command| format!("    - Reproduce: {}\n", code(command))));
+                }
+                text.extend(
+                    (details.len() > DETAILS_MAX).then(|| format!("  - and {} more\n", details.len() - DETAILS_MAX)),
+                );
+            }
+            text.extend((more > 0).then(|| format!("- and {more} more, in `review.json`\n")));
+        }
+        text
+    }
+
+    /// The test cases as JUnit XML. An inconclusive one is skipped, or fails if it `is_strict`.
+    pub fn junit(&self, is_strict: bool) -> String {
+        let element = |outcome: &Outcome| match outcome {
+            Outcome::Passed => None,
+            Outcome::Inconclusive(reason) if !is_strict => Some(("skipped", attribute(reason))),
+            Outcome::Failed(reason) | Outcome::Inconclusive(reason) => Some(("failure", attribute(reason))),
+        };
+        let count =
+            |name: &str| self.cases.iter().filter_map(|case| element(&case.1)).filter(|one| one.0 == name).count();
+        let counts = format!(
+            r#"tests="{}" failures="{}" errors="0" skipped="{}""#,
+            self.cases.len(),
+            count("failure"),
+            count("skipped")
+        );
+        let case = |(name, outcome): &(String, Outcome)| {
+            let inner =
+                element(outcome).map(|(tag, message)| format!("<{tag} message=\"{message}\"/>")).unwrap_or_default();
+            format!("    <testcase classname=\"review\" name=\"{}\">{inner}</testcase>\n", attribute(name))
+        };
+        let cases: String = self.cases.iter().map(case).collect();
+        let suite = format!("  <testsuite name=\"review\" {counts}>\n{cases}  </testsuite>\n");
+        format!(
+            "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites name=\"gameday\" {counts}>\n{suite}</testsuites>\n"
+        )
+    }
+}
+
+/// `text` as a Markdown code span.
+fn code(text: &str) -> String {
+    if text.is_empty() { String::new() } else { format!("`{}`", printable(text).replace('`', "'")) }
+}

@@ -1,0 +1,192 @@
+//! Writes the faults of a scenario as a Chaos Mesh manifest. Nothing is applied to a cluster.
+//!
+//! Source: Chaos Mesh 2.8, `api/v1alpha1`. One fault becomes an experiment, and several a Workflow that keeps their
+//! timing. What Chaos Mesh cannot inject is listed in the comment at the top.
+
+use models::chaos::{Disruption, Schedule};
+use scenarios::schema::{Fault, Scenario, Target};
+use serde_json::{Value, json};
+use sim_core::SimDuration;
+
+const VERSION: &str = "chaos-mesh.org/v1alpha1";
+
+/// The kind and the spec of an experiment.
+type Experiment = (&'static str, Value);
+
+/// The manifest, and a sentence on each part of the scenario that it lacks.
+pub(crate) fn manifest(scenario: &Scenario) -> (String, Vec<String>) {
+    let (mut steps, mut gaps) = (Vec::new(), Vec::new());
+    for fault in &scenario.faults {
+        let times = match &fault.when {
+            Schedule::At(at) => Ok(vec![at.0]),
+            Schedule::Times(times) => Ok(times.0.clone()),
+            _ => Err("only faults at fixed times are exported"),
+        };
+        match times.and_then(|times| Ok((times, experiment(scenario, fault)?))) {
+            Ok((times, own)) => {
+                steps.extend(times.into_iter().map(|at| (at, length(scenario, fault, at), own.clone())))
+            }
+            Err(reason) => gaps.push(format!("{} is not exported: {reason}", fault.title())),
+        }
+    }
+    let others = [(scenario.releases.len(), "releases"), (scenario.actions.len(), "operator actions")];
+    gaps.extend(others.iter().filter(|(count, _)| *count > 0).map(|(_, name)| format!("the {name} are not exported")));
+    gaps.extend(steps.is_empty().then(|| "the scenario has no fault that Chaos Mesh can inject".to_owned()));
+    let mut text = "# Check the namespaces and the labels, and apply this in staging.\n".to_owned();
+    text.extend(gaps.iter().map(|gap| format!("# {}\n", gap.replace(char::is_control, " "))));
+    let object = |kind: &str, spec: Value| json!({ "apiVersion": VERSION, "kind": kind, "metadata": { "name": "gameday" }, "spec": spec });
+    match &mut steps[..] {
+        [] => {}
+        [(_, lasts, (kind, spec))] => {
+            lasts.iter().for_each(|lasts| spec["duration"] = duration(*lasts));
+            yaml(&object(kind, spec.take()), "", &mut text);
+        }
+        _ => yaml(&object("Workflow", workflow(steps)), "", &mut text),
+    }
+    (text, gaps)
+}
+
+/// How long a fault lasts that is injected `at` a time. `None` if it is instantaneous.
+fn length(scenario: &Scenario, fault: &Fault, at: SimDuration) -> Option<SimDuration> {
+    let is_instant = matches!(fault.what, Disruption::Crash(_) | Disruption::DeletePods(_));
+    (!is_instant).then(|| fault.lasts.unwrap_or(scenario.duration - at.min(scenario.duration)))
+}
+
+fn workflow(steps: Vec<(SimDuration, Option<SimDuration>, Experiment)>) -> Value {
+    let first = steps.iter().map(|step| step.0).min().unwrap_or_default();
+    let (mut children, mut templates) = (Vec::new(), Vec::new());
+    for (number, (at, lasts, (kind, spec))) in (1..).zip(steps) {
+        let [step, wait, fault] = ["step", "wait", "fault"].map(|name| format!("{name}-{number}"));
+        if at > first {
+            templates.push(json!({ "name": step, "templateType": "Serial", "children": [wait, fault] }));
+            templates.push(json!({ "name": wait, "templateType": "Suspend", "deadline": duration(at - first) }));
+        }
+        children.push(if at > first { step } else { fault.clone() });
+        // A step ends only at its deadline.
+        let mut template = json!({ "name": fault, "templateType": kind, "deadline": duration(lasts.unwrap_or(SimDuration::from_secs(10))) });
+        template[kind[..1].to_lowercase() + &kind[1..]] = spec;
+        templates.push(template);
+    }
+    templates.insert(0, json!({ "name": "entry", "templateType": "Parallel", "children": children }));
+    json!({ "entry": "entry", "templates": templates })
+}
+
+fn experiment(scenario: &Scenario, fault: &Fault) -> Result<Experiment, &'static str> {
+    let Fault { what, target, from, .. } = fault;
+    let service = target.service.as_ref().map(|name| &scenario.services[name]).ok_or("its target is not a service")?;
+    let with = |kind, more: Value| Ok((kind, merged(selection(scenario, target)?, more)));
+    let network = |is_both_ways: bool, more: Value| {
+        let route = match &from.service {
+            Some(_) => {
+                json!({ "direction": if is_both_ways { "both" } else { "from" }, "target": selection(scenario, from)? })
+            }
+            None if *from != Target::default() => return Err("its source is not a service"),
+            // Without a peer, only the packets that leave the pods can be affected, such as their responses.
+            None => json!({ "direction": "to" }),
+        };
+        with("NetworkChaos", merged(more, route))
+    };
+    match what {
+        Disruption::Crash(_) => match &target.container {
+            Some(name) => with("PodChaos", json!({ "action": "container-kill", "containerNames": [name] })),
+            None => with("PodChaos", json!({ "action": "pod-kill" })),
+        },
+        Disruption::DeletePods(_) => {
+            let grace = service.pod.termination.grace_period.as_secs_f64().ceil().max(1.0) as u64;
+            with("PodChaos", json!({ "action": "pod-kill", "gracePeriod": grace }))
+        }
+        Disruption::Partition(own) => network(!own.one_way, json!({ "action": "partition" })),
+        Disruption::Latency(own) => {
+            let mean = own.delay.mean(&Default::default()).filter(|_| own.share.fraction() == 1.0);
+            let latency =
+                duration(SimDuration::from_secs_f64(mean.ok_or("it delays only some messages, or by recorded times")?));
+            network(own.both_ways, json!({ "action": "delay", "delay": { "latency": latency } }))
+        }
+        Disruption::Loss(own) => {
+            let percent = ((own.share.fraction() * 1e8).round() / 1e6).to_string();
+            network(own.both_ways, json!({ "action": "loss", "loss": { "loss": percent } }))
+        }
+        Disruption::Bandwidth(own) => {
+            let limit = json!({ "rate": format!("{}bps", own.per_second.count()), "limit": own.buffer.count(), "buffer": own.message.count() });
+            network(own.both_ways, json!({ "action": "bandwidth", "bandwidth": limit }))
+        }
+        Disruption::CpuStress(own) => {
+            let cores = own.0.fraction() * service.usable_cores().unwrap_or(1.0);
+            let cpu = json!({ "workers": cores.ceil() as u64, "load": (100.0 * cores / cores.ceil()).ceil() as u64 });
+            with("StressChaos", json!({ "stressors": { "cpu": cpu } }))
+        }
+        Disruption::MemoryStress(own) => with(
+            "StressChaos",
+            json!({ "stressors": { "memory": { "workers": 1, "size": format!("{}B", own.0.count()) } } }),
+        ),
+        Disruption::Pause(_) | Disruption::LoseNodes(_) => with("PodChaos", json!({ "action": "pod-failure" })),
+        Disruption::Drain(_) => Err("use `kubectl drain`, which respects disruption budgets"),
+        _ => Err("Chaos Mesh has no pod, network or stress experiment for it"),
+    }
+}
+
+/// The `selector` and the `mode` for the pods of a service.
+fn selection(scenario: &Scenario, target: &Target) -> Result<Value, &'static str> {
+    let name = target.service.as_ref().ok_or("its target is not a service")?;
+    if target.version.is_some()
+        || target.pool.is_some()
+        || target.node.is_some()
+        || target.region.is_some() && target.zone.is_none()
+    {
+        return Err("it selects pods by their version, region or node");
+    }
+    let metadata = scenario.services[name].metadata.clone().unwrap_or_default();
+    let labels = if metadata.labels.is_empty() {
+        json!({ "app": metadata.name.as_ref().unwrap_or(name) })
+    } else {
+        json!(metadata.labels)
+    };
+    let mut selector = json!({ "labelSelectors": merged(labels, json!(target.labels)) });
+    metadata.namespace.iter().for_each(|namespace| selector["namespaces"] = json!([namespace]));
+    target.zone.iter().for_each(|zone| {
+        selector["nodeSelectors"] = json!({ "topology.kubernetes.io/zone": format!("NAME-OF-ZONE-{zone}") })
+    });
+    let mode = match (target.pod.map(|_| 1).or(target.count), target.percent) {
+        (Some(1), _) => json!({ "mode": "one" }),
+        (Some(count), _) => json!({ "mode": "fixed", "value": count.to_string() }),
+        (None, Some(share)) => {
+            json!({ "mode": "fixed-percent", "value": (100.0 * share.fraction()).round().max(1.0).to_string() })
+        }
+        (None, None) => json!({ "mode": "all" }),
+    };
+    Ok(merged(mode, json!({ "selector": selector })))
+}
+
+fn merged(mut object: Value, more: Value) -> Value {
+    more.as_object().into_iter().flatten().for_each(|(key, value)| object[key] = value.clone());
+    object
+}
+
+fn duration(time: SimDuration) -> Value {
+    let units = [(1_000_000_000, "s"), (1_000_000, "ms"), (1_000, "us"), (1, "ns")];
+    let (size, unit) = units.into_iter().find(|(size, _)| time.as_nanos().is_multiple_of(*size)).unwrap_or(units[3]);
+    json!(format!("{}{unit}", time.as_nanos() / size))
+}
+
+/// Writes an object in block style. Everything else is JSON, which is valid YAML.
+fn yaml(object: &Value, indent: &str, out: &mut String) {
+    for (key, value) in object.as_object().into_iter().flatten() {
+        let key =
+            if key.chars().all(|letter| letter.is_ascii_alphabetic()) { key.clone() } else { json!(key).to_string() };
+        match value {
+            Value::Object(_) => {
+                out.push_str(&format!("{indent}{key}:\n"));
+                yaml(value, &format!("{indent}  "), out);
+            }
+            Value::Array(items) if items.iter().all(Value::is_object) => {
+                out.push_str(&format!("{indent}{key}:\n"));
+                for item in items {
+                    let (start, inner) = (out.len() + indent.len(), format!("{indent}  "));
+                    yaml(item, &inner, out);
+                    out.replace_range(start..=start, "-");
+                }
+            }
+            _ => out.push_str(&format!("{indent}{key}: {value}\n")),
+        }
+    }
+}

@@ -1,0 +1,168 @@
+//! `gameday review`, files of assumptions, and Chaos Mesh experiments.
+
+mod changes;
+
+use std::process::Command;
+
+use serde_json::Value;
+
+use crate::support::scratch::Scratch;
+
+const SHOP: &str = include_str!("shop.yaml");
+const ASSUMED: &str = r#"Assumptions(
+    workloads: { "customers": (rate: "20/s") },
+    services: {
+        "web": (endpoints: { "request": [Work("3ms"), Call(to: "orders/create")] }),
+        "orders": (replicas: 9, pod: (startup: "8s"), endpoints: { "create": [Work("7ms")] }),
+    },
+    expect: [(slo: "customers", good: "99.5%", within: "800ms")],
+)"#;
+
+fn scratch() -> Scratch {
+    Scratch::new(&std::thread::current().name().unwrap_or("review").replace(':', "-"), "shop.yaml", SHOP)
+}
+
+fn edited(text: &str, old: &str, new: &str) -> String {
+    assert_eq!(text.matches(old).count(), 1, "{old}");
+    text.replace(old, new)
+}
+
+fn json(scratch: &Scratch, arguments: &str) -> (i32, Value) {
+    let output = scratch.run(&arguments.split_whitespace().chain(["--format", "json"]).collect::<Vec<_>>());
+    let said = String::from_utf8_lossy(&output.stderr);
+    (output.status.code().unwrap(), serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{said}")))
+}
+
+fn review(scratch: &Scratch, old: &str, new: &str, options: &str) -> (i32, Value) {
+    scratch.write("old.yaml", old);
+    scratch.write("new.yaml", new);
+    json(scratch, &format!("review old.yaml new.yaml {options}"))
+}
+
+#[test]
+fn the_old_version_comes_from_git_and_the_work_tree_stays() {
+    let scratch = scratch();
+    let git = |arguments: &str| {
+        let identity = ["-c", "user.name=test", "-c", "user.email=test@example.com"];
+        let output = Command::new("git").current_dir(&scratch.0).args(identity).args(arguments.split(' ')).output();
+        String::from_utf8(output.unwrap().stdout).unwrap()
+    };
+    scratch.write("deploy/shop.yaml", SHOP);
+    ["init -q -b main", "add .", "commit -q -m shop"].iter().for_each(|arguments| drop(git(arguments)));
+    scratch.write("deploy/shop.yaml", &edited(SHOP, "    timeout: 2s\n", ""));
+    let (code, found) = json(&scratch, "review --base main deploy --junit j.xml --github-summary s.md");
+    assert_eq!((code, &found["changes"][0]["file"]), (4, &"deploy/shop.yaml".into()), "{found:#}");
+    assert_eq!(git("status --short -uno"), " M deploy/shop.yaml\n");
+    assert!(
+        roxmltree::Document::parse(&scratch.read("j.xml"))
+            .unwrap()
+            .descendants()
+            .any(|one| one.has_tag_name("failure"))
+    );
+    assert!(scratch.read("s.md").starts_with("## gameday review: regression\n"));
+    let command: Vec<&str> = found["findings"][0]["command"].as_str().unwrap().split(' ').skip(1).collect();
+    assert_eq!(scratch.say(&command).0, 0);
+    assert!(scratch.say(&["review", "--base", "nope", "deploy"]).1.contains("no branch or commit nope"));
+}
+
+#[test]
+fn a_change_that_is_not_modelled_is_listed_without_its_secret() {
+    let scratch = scratch();
+    let new = edited(SHOP, "env: [", "env: [{name: TOKEN, value: hunter2}, ");
+    let new = edited(&new, "  replicas: 3\n", "  replicas: 3\n  \"@team`<b>\": 1\n");
+    let (code, found) = review(&scratch, SHOP, &new, "--fail-on-inconclusive");
+    assert_eq!((code, &found["verdict"], &found["runs"]), (4, &"inconclusive".into(), &0.into()), "{found:#}");
+    assert!(found["changes"].as_array().unwrap().iter().all(|change| change["is_modelled"] == false));
+    let comment = scratch.read("results/review/review.md");
+    assert!(comment.contains("env[TOKEN] added") && !(comment.clone() + &found.to_string()).contains("hunter2"));
+    assert!(comment.split('`').step_by(2).all(|prose| !prose.contains(['@', '<'])), "{comment}");
+}
+
+#[test]
+fn scenarios_are_compared_by_their_fields() {
+    let scratch = scratch();
+    let old = r#"Scenario(name: "a", duration: "1min", workloads: { "users": (to: "web", rate: "10/s") },
+        services: { "web": (replicas: 3, endpoints: { "get": [Work("5ms")] }) })"#;
+    scratch.write("old.ron", old);
+    scratch.write("new.ron", &edited(old, "replicas: 3", "replicas: 1"));
+    let (code, found) = json(&scratch, "review old.ron new.ron");
+    let change = &found["changes"][0];
+    assert_eq!((code, &change["field"], &change["line"]), (4, &"services.web.replicas".into(), &2.into()), "{found:#}");
+    assert_eq!(found["cost"][1]["replicas"], 1.0);
+    let (code, found) = json(&scratch, "review old.ron new.ron --budget 1ms --out stopped");
+    assert_eq!((code, &found["verdict"]), (1, &"inconclusive".into()));
+}
+
+#[test]
+fn assumptions_replace_guesses_but_not_the_configuration() {
+    let scratch = scratch();
+    scratch.write("a.ron", ASSUMED);
+    let (code, found) = review(&scratch, SHOP, &edited(SHOP, "timeout: 2s", "timeout: 100ms"), "--assume a.ron");
+    assert_eq!(code, 4, "{found:#}");
+    let (_, said) = scratch.say(&["import", "old.yaml", "--assume", "a.ron", "--out", "s.ron"]);
+    assert!(said.contains("a.ron:5: services.orders.replicas is not used"), "{said}");
+    let text = scratch.read("s.ron");
+    for part in ["rate: \"20/s\",\n", "startup: \"8s\",\n", "replicas: 3", "\"orders/create\"", "Timeout(", "800ms"] {
+        assert!(text.contains(part), "{part} in {text}");
+    }
+}
+
+#[test]
+fn measurements_survive_a_new_import() {
+    let scratch = scratch();
+    let line = |at: u32| {
+        format!(
+            "::1 - - [10/Oct/2025:13:{:02}:{:02} +0000] \"GET /cart HTTP/1.1\" 200 512 0.025\n",
+            at / 180,
+            at / 3 % 60
+        )
+    };
+    scratch.write("access.log", &(0..540).map(line).collect::<String>());
+    let (code, said) =
+        scratch.say(&["import", "shop.yaml", "access.log", "--write-assumptions", "a.ron", "--out", "one.ron"]);
+    assert_eq!(code, 0, "{said}");
+    scratch.say(&["import", "shop.yaml", "--assume", "a.ron", "--out", "two.ron"]);
+    let digest = |file: &str| json(&scratch, &format!("run {file} --no-report")).1["digest"].clone();
+    assert!(digest("one.ron").is_string() && digest("one.ron") == digest("two.ron"), "{}", scratch.read("a.ron"));
+}
+
+#[test]
+fn faults_are_exported_to_chaos_mesh_and_imported_again() {
+    let scratch = scratch();
+    scratch.say(&["import", "shop.yaml", "--out", "one.ron"]);
+    let faults = r#"[
+        (what: Crash, target: (service: "web", count: 1), when: At("1min")),
+        (what: Latency(delay: "250ms"), target: (service: "orders"), from: (service: "web"), when: At("90s"), lasts: "20s"),
+        (what: MemoryStress("100MiB"), target: (service: "orders", percent: "50%"), when: At("2min"), lasts: "1min"),
+    ]"#;
+    let drain = faults.replace("    ]", r#"(what: Drain, target: (service: "web"), when: At("5min"))]"#);
+    let (_, said) = scratch.say(&["run", "one.ron", "--export", "chaos-mesh", "--set", &format!("faults={drain}")]);
+    assert!(said.contains("kubectl drain"), "{said}");
+    let (code, said) =
+        scratch.say(&["import", "shop.yaml", "results/one/chaos-mesh.yaml", "--strict", "--out", "two.ron"]);
+    assert_eq!(code, 0, "{said}");
+    let faults_of = |file: &str, overrides: &[String]| {
+        let mut faults = scenarios::load(scratch.0.join(file).to_str().unwrap(), overrides).unwrap().scenario.faults;
+        faults.iter_mut().for_each(|fault| fault.name = None);
+        faults
+    };
+    assert_eq!(faults_of("two.ron", &[]), faults_of("one.ron", &[format!("faults={faults}")]));
+}
+
+#[test]
+fn a_line_of_a_mounted_nginx_configuration_is_blamed() {
+    let scratch = scratch();
+    let compose = r#"services:
+  nginx: {image: nginx, ports: ["80:80"], volumes: ["./nginx.conf:/etc/nginx/nginx.conf"], restart: always}
+  a: {image: shop, restart: always}
+  b: {image: shop, restart: always}"#;
+    let nginx = "events {}\nhttp {\nupstream u { server a:80; server b:80; }\nserver { listen 80; location / {\n\
+                 proxy_pass http://u;\n} }\n}\n";
+    for (side, text) in [("old", nginx.to_owned()), ("new", edited(nginx, "u;\n", "u;\nproxy_next_upstream off;\n"))] {
+        scratch.write(&format!("{side}/compose.yaml"), compose);
+        scratch.write(&format!("{side}/nginx.conf"), &text);
+    }
+    let (code, found) = json(&scratch, "review old new");
+    let change = &found["changes"][found["findings"][0]["changes"][0].as_u64().unwrap() as usize];
+    assert_eq!((code, &change["file"], &change["line"]), (4, &"new/nginx.conf".into(), &6.into()), "{found:#}");
+}
