@@ -106,6 +106,16 @@ def budgets(setup: Setup) -> None:
         row(f"`{verb}`", f"{services:,}", budget, run([setup.build, verb, scenario, "--budget", budget, *check])[0])
 
 
+def review(setup: Setup) -> None:
+    header("Work", "Review", "`run worldcup98`", "Ratio")
+    old = manifests.stream(setup.scratch / "old.yaml", 30 * manifests.OBJECTS_PER_SERVICE)
+    # A harmless change takes longest, because every drill is repeated with each guess varied.
+    new = setup.write("new.yaml", old.read_text().replace("{cpu: '1',", "{cpu: '2',", 1))
+    commands: list[Command] = [[setup.build, "review", old, new], [setup.build, "run", "worldcup98"]]
+    reviewed, world_cup = side_by_side(commands, setup.rounds)
+    row("One changed service among 30", reviewed, world_cup, f"{reviewed.seconds / world_cup.seconds:.1f}")
+
+
 def growth_of(setup: Setup, commands: list[Command]) -> list[object]:
     """The usage of a usual and of a large input, and the ratios of their time and memory."""
     usual, large = side_by_side(commands, setup.rounds)
@@ -170,6 +180,7 @@ TABLES: dict[str, Callable[[Setup], None]] = {
     "speed": speed,
     "overhead": overhead,
     "budgets": budgets,
+    "review": review,
     "growth": growth,
     "import": import_growth,
     "traces": traces,
