@@ -77,10 +77,12 @@ fn experiment(scenario: &Scenario, fault: &Fault) -> Result<Experiment, &'static
     let with = |kind, more: Value| Ok((kind, merged(selection(scenario, target)?, more)));
     let network = |is_both_ways: bool, more: Value| {
         let route = match &from.service {
+            // A request is still addressed to the Service when it leaves its pod, so only the response matches a pod.
             Some(_) => {
-                json!({ "direction": if is_both_ways { "both" } else { "from" }, "target": selection(scenario, from)? })
+                json!({ "direction": if is_both_ways { "both" } else { "to" }, "target": selection(scenario, from)? })
             }
             None if *from != Target::default() => return Err("its source is not a service"),
+            None if is_both_ways && matches!(what, Disruption::Partition(_)) => json!({ "direction": "both" }),
             // Without a peer, only the packets that leave the pods can be affected, such as their responses.
             None => json!({ "direction": "to" }),
         };

@@ -18,6 +18,8 @@ use crate::{bottleneck, guesses, recovery, sizing};
 const CURVE: [f64; 11] = [0.1, 0.25, 0.4, 0.55, 0.7, 0.8, 0.9, 1.0, 1.1, 1.25, 1.5];
 /// A guess is decisive if it moves the limit by more than this fraction, and out of its interval.
 const DECISIVE: f64 = 0.1;
+/// The utilisation, in percent, at which a queue can keep growing.
+const SATURATED: f64 = 98.0;
 
 impl Question {
     /// Finds the capacity. If the runner is stopped, the answer has the parts that were known by then.
@@ -218,6 +220,12 @@ impl<'a> Inquiry<'a> {
             capacity.notes.push(format!(
                 "{} is autoscaled, and meets the load with its initial replicas. For the limit after it has scaled, set a \
                  `warm_up` that covers the scaling.",
+                first.name
+            ));
+        }
+        if first.utilisation.is_some_and(|percent| percent >= SATURATED) {
+            capacity.notes.push(format!(
+                "{} is saturated at this limit, so a longer run would fail at a lower load. Add a check of the latency.",
                 first.name
             ));
         }

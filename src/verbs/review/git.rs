@@ -58,6 +58,18 @@ impl Checkout {
         real.strip_prefix(&self.root).map_or_else(|_| path.to_owned(), |inner| self.folder.path().join(inner))
     }
 
+    /// The old version of the file of an option. One that Git ignores, such as one with secrets, serves both versions.
+    pub(super) fn file(&self, path: &Path) -> anyhow::Result<PathBuf> {
+        let (old, real) = (self.path(path), path.canonicalize()?);
+        let is_shared = || git(&self.root, &["check-ignore", "-q", "--", &real.to_string_lossy()]).is_ok();
+        ensure!(
+            old.exists() || is_shared(),
+            "{} is new; import each version with its own files, and review the two scenarios",
+            path.display()
+        );
+        Ok(if old.exists() { old } else { path.to_owned() })
+    }
+
     fn copy(&self, paths: &[PathBuf]) -> anyhow::Result<()> {
         let is_reviewed = |name: &str| paths.iter().any(|path| self.root.join(name).starts_with(path));
         let mut reader = Command::new("git");
@@ -101,7 +113,7 @@ impl Checkout {
             [&["ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--"], &patterns[..]].concat();
         for name in git(&self.root, &arguments)?.split_terminator('\0').filter(|name| self.root.join(name).is_file()) {
             let path = self.folder.path().join(name);
-            if patterns.iter().any(|pattern| name.ends_with(&pattern[pattern.len() - 4..])) && !path.exists() {
+            if !path.exists() {
                 path.parent().map_or(Ok(()), fs::create_dir_all)?;
                 fs::copy(self.root.join(name), path)?;
             }

@@ -60,16 +60,15 @@ fn side(
         return Ok(source.map(|source| Side::Scenario(source, parent(path))));
     }
     paths.iter().try_for_each(|path| ensure_configuration(path))?;
-    // A file that is not in Git, such as one with secrets, serves both versions.
-    let own = |path: &PathBuf| {
-        checkout.map(|checkout| checkout.path(path)).filter(|old| old.exists()).unwrap_or(path.clone())
-    };
+    let own = |path: &PathBuf| checkout.map_or_else(|| Ok(path.clone()), |checkout| checkout.file(path));
     let mut request = Request::default();
     request.inputs = paths.iter().cloned().map(Input::Path).collect();
-    request.values = args.values.iter().map(own).collect();
+    request.values = args.values.iter().map(own).collect::<anyhow::Result<_>>()?;
     request.skip_missing_charts = args.skip_missing_charts;
     request.options.profiles.clone_from(&args.profile);
-    request.options.env_files = args.env_file.iter().map(|path| own(path).to_string_lossy().into_owned()).collect();
+    for path in &args.env_file {
+        request.options.env_files.push(own(path)?.to_string_lossy().into_owned());
+    }
     if let Some(folder) = env::var_os(BOUNDARY_VARIABLE) {
         request.disk = Disk::confined_to(Path::new(&folder));
     }

@@ -62,6 +62,15 @@ fn the_old_version_comes_from_git_and_the_work_tree_stays() {
     assert!(scratch.read("s.md").starts_with("## gameday review: regression\n"));
     let command: Vec<&str> = found["findings"][0]["command"].as_str().unwrap().split(' ').skip(1).collect();
     assert_eq!(scratch.say(&command).0, 0);
+    scratch.write("new.env", "N=1\n");
+    scratch.write("compose.yaml", "services: {web: {image: web}}");
+    ["add compose.yaml", "commit -q -m compose"].iter().for_each(|arguments| drop(git(arguments)));
+    assert!(
+        scratch
+            .say(&["review", "--base", "main", "compose.yaml", "--env-file", "new.env"])
+            .1
+            .contains("new.env is new")
+    );
     assert!(scratch.say(&["review", "--base", "nope", "deploy"]).1.contains("no branch or commit nope"));
 }
 
@@ -146,6 +155,8 @@ fn faults_are_exported_to_chaos_mesh_and_imported_again() {
         faults.iter_mut().for_each(|fault| fault.name = None);
         faults
     };
+    // The delay is applied to the responses.
+    let faults = edited(faults, r#""orders"), from: (service: "web")"#, r#""web"), from: (service: "orders")"#);
     assert_eq!(faults_of("two.ron", &[]), faults_of("one.ron", &[format!("faults={faults}")]));
 }
 
@@ -165,4 +176,62 @@ fn a_line_of_a_mounted_nginx_configuration_is_blamed() {
     let (code, found) = json(&scratch, "review old new");
     let change = &found["changes"][found["findings"][0]["changes"][0].as_u64().unwrap() as usize];
     assert_eq!((code, &change["file"], &change["line"]), (4, &"new/nginx.conf".into(), &6.into()), "{found:#}");
+}
+
+#[test]
+fn what_no_drill_can_show_makes_a_review_inconclusive() {
+    let scratch = scratch();
+    let without_ingress = SHOP.split_once("---\n").unwrap().1;
+    assert_ne!(review(&scratch, SHOP, without_ingress, "").1["verdict"], "no_regression");
+    let renamed = edited(SHOP, "Deployment\nmetadata: {name: orders}", "Deployment\nmetadata: {name: sales}");
+    for new in [renamed, edited(SHOP, "path: /ready,", "path: /ready, scheme: HTTPS,")] {
+        assert_eq!(review(&scratch, SHOP, &new, "").1["verdict"], "inconclusive");
+    }
+    for (side, replicas) in [("a", 3), ("b", 1)] {
+        scratch.write(&format!("{side}/shop.yaml"), SHOP);
+        scratch.write(
+            &format!("{side}/x.yaml"),
+            &format!("apiVersion: apps/v1\nkind: Deployment\nspec: {{replicas: {replicas}\n"),
+        );
+    }
+    assert_eq!(json(&scratch, "review a b").1["verdict"], "inconclusive");
+    for (name, rate) in [("slow", 5), ("fast", 5000)] {
+        let workloads = format!(r#"workloads: {{ "users": (to: "web", rate: "{rate}/s") }}"#);
+        let text = format!(
+            r#"Scenario(name: "a", duration: "1min", services: {{ "web": (endpoints: {{ "get": [] }}) }}, {workloads})"#
+        );
+        scratch.write(&format!("{name}.ron"), &text);
+    }
+    assert_eq!(json(&scratch, "review slow.ron fast.ron").1["verdict"], "inconclusive");
+}
+
+#[test]
+fn a_change_to_real_nodes_is_tested_on_every_service() {
+    let scratch = scratch();
+    let old = r#"Scenario(name: "a", duration: "1min", regions: { "eu": (zones: 3) },
+        nodes: { "all": (count: 6, cpu: "8", memory: "8GiB", zones: [0, 1, 2]) },
+        workloads: { "users": (to: "web", rate: "10/s") },
+        services: {
+            "web": (replicas: 3, endpoints: { "get": [Work("5ms")] }),
+            "other": (queue: 100, endpoints: { "get": [] }),
+        })"#;
+    scratch.write("old.ron", old);
+    scratch.write("new.ron", &edited(&edited(old, "[0, 1, 2]", "[0]"), "queue: 100", "queue: 101"));
+    assert_eq!(json(&scratch, "review old.ron new.ron").0, 4);
+}
+
+#[test]
+fn a_corrected_mistake_does_not_hide_a_new_one() {
+    let old = edited(SHOP, "{selector: {app: web},", "{selector: {app: wep},");
+    let new = edited(SHOP, "  selector: {app: orders}", "  selector: {app: order}");
+    let (code, found) = review(&scratch(), &old, &new, "");
+    assert!(code == 4 && found["mistakes"].to_string().contains("orders"), "{found:#}");
+}
+
+#[test]
+fn replicas_that_are_no_longer_restarted_are_a_regression() {
+    let scratch = scratch();
+    let old = "services:\n  web: {image: shop, ports: ['80'], restart: always, deploy: {replicas: 2}}\n";
+    let (code, found) = review(&scratch, old, &edited(old, "always", "'no'"), "");
+    assert!(code == 4 && found["findings"].to_string().contains("kill of all replicas"), "{found:#}");
 }

@@ -69,11 +69,30 @@ fn first_setting(lines: &[&str], range: &Range<usize>) -> Option<usize> {
     range.clone().find(|at| !lines[*at].trim_start().starts_with('#') && !lines[*at].trim().is_empty())
 }
 
-/// The name of a line's setting, if it starts with one, and the rest.
+/// The name of a line's directive or variable, and the arguments of a directive. Any other word can be a secret.
 fn words(line: &str) -> (&str, &str) {
+    let is_name = |name: &str, is_letter: fn(&u8) -> bool| {
+        name.len() <= NAME_MAX && name.bytes().all(|byte| is_letter(&byte) || b"_-".contains(&byte))
+    };
     let line = line.trim().trim_end_matches(';');
-    let (name, rest) = line.split_once([' ', '\t', '=', ':']).unwrap_or(("", line));
-    let is_name =
-        name.len() <= NAME_MAX && name.bytes().all(|byte| byte.is_ascii_alphabetic() || b"_-.".contains(&byte));
-    if is_name { (name, rest) } else { ("", line) }
+    match (line.split_once([' ', '\t']), line.split_once('=')) {
+        (Some((name, arguments)), _) if is_name(name, u8::is_ascii_lowercase) => (name, arguments),
+        (_, Some((name, value)))
+            if is_name(name, u8::is_ascii_uppercase) && !value.trim_matches(['=', '"']).is_empty() =>
+        {
+            (name, "")
+        }
+        _ => ("", ""),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::words;
+
+    #[test]
+    fn only_directives_and_the_names_of_variables_are_shown() {
+        let lines = ["  keepalive 16;", "DB_PASS=42", "abcdSECRET==", "SECRET=\"", "user:password"];
+        assert_eq!(lines.map(words), [("keepalive", "16"), ("DB_PASS", ""), ("", ""), ("", ""), ("", "")]);
+    }
 }

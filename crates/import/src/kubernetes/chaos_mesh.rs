@@ -174,7 +174,10 @@ fn stressors(node: &Node) -> Result<Vec<Disruption>, Wrong> {
     if node.at("memory.workers").count()?.is_some_and(|workers| workers > 0) {
         let size = |text: &str| match text.strip_suffix('%') {
             Some(percent) => Some((0.0, percent.trim().parse::<f64>().ok().filter(|one| *one >= 0.0)? / 100.0)),
-            None => Some((crate::units::quantity(&text.replace(' ', "").replace("KB", "k").replace('B', ""))?, 0.0)),
+            None => {
+                let text = text.to_ascii_uppercase().replace([' ', 'B'], "").replace('I', "i");
+                Some((crate::units::quantity(&if text.ends_with('K') { text.replace('K', "k") } else { text })?, 0.0))
+            }
         };
         let (bytes, of_limit) =
             node.at("memory.size").read("a size, such as 256MB or 25%", size)?.unwrap_or((0.0, 1.0));

@@ -83,10 +83,7 @@ impl<'a> Lineup<'a> {
             let Some((subject, other)) = difference.drill.subject.as_ref().zip(self.without(&[*index])) else {
                 return true;
             };
-            other
-                .scenario()
-                .zip(self.head.scenario())
-                .is_some_and(|(old, new)| Scope::of(old, new).includes(subject.name()))
+            Scope::of(&other, &self.head).includes(subject.name())
         };
         let (near, far): (Vec<usize>, Vec<usize>) = modelled.iter().copied().partition(is_near);
         let ways = [Confirmation::Reverting, Confirmation::Applying];

@@ -27,6 +27,8 @@ pub(super) struct Candidate {
     /// The scenario, or why it is invalid.
     pub(super) loaded: Result<Loaded, Diagnostics>,
     pub(super) mistakes: Vec<Flaw>,
+    /// Whether it has a node pool that is not a guess.
+    pub(super) has_real_nodes: bool,
     /// The services that only the assumptions define, and the assumptions without effect.
     pub(super) added: Vec<String>,
     pub(super) unused: Vec<String>,
@@ -39,6 +41,7 @@ impl Candidate {
             loaded: template.load(&[]),
             template,
             mistakes: Vec::new(),
+            has_real_nodes: false,
             added: Vec::new(),
             unused: Vec::new(),
         })
@@ -76,7 +79,7 @@ pub(super) struct Conditions<'a> {
 }
 
 impl<'a> Conditions<'a> {
-    /// The conditions, and the old version under them.
+    /// The conditions for two versions.
     ///
     /// # Errors
     ///
@@ -156,7 +159,8 @@ impl<'a> Conditions<'a> {
             scenario.set("expect", Item::new(&Item::new(checks.trim()).compact()));
             candidate = Candidate::new(name, scenario.file(), folder)?;
         }
-        Ok(Candidate { mistakes: version.mistakes.clone(), added, unused, ..candidate })
+        let has_real_nodes = scenario.all("nodes").iter().any(|pool| !pool.has_guess());
+        Ok(Candidate { mistakes: version.mistakes.clone(), has_real_nodes, added, unused, ..candidate })
     }
 
     fn same_traffic(&self, scenario: &mut Item) {

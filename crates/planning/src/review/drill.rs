@@ -31,6 +31,7 @@ pub(super) enum Kind {
     AsWritten,
     NoFault,
     PodKill,
+    AllKilled,
     PodHang,
     Drain,
     Zone,
@@ -86,7 +87,8 @@ impl Drill {
         };
         let of_service = |name: &String, is_of_caller: bool| {
             let mut kinds = vec![Kind::PodKill, Kind::Rollout, Kind::NeverStarts];
-            kinds.extend(has_cluster.then_some(Kind::Drain));
+            // Outside a cluster nothing need restart a process, and failover hides the loss of one.
+            kinds.push(if has_cluster { Kind::Drain } else { Kind::AllKilled });
             kinds.extend((has_cluster && zones.len() > 1).then_some(Kind::Zone));
             kinds.extend([Kind::PodHang, Kind::Crashes, Kind::Fails].into_iter().filter(|_| !is_of_caller));
             kinds.into_iter().map(|kind| drill(kind, Part::Service(name.clone()), is_of_caller)).collect::<Vec<_>>()
@@ -116,6 +118,7 @@ impl Drill {
             Kind::AsWritten => "scenario as written",
             Kind::NoFault => "no fault",
             Kind::PodKill => "pod kill",
+            Kind::AllKilled => "kill of all replicas",
             Kind::PodHang => "hung pod",
             Kind::Drain => "node drain",
             Kind::Zone => "zone loss",
@@ -138,6 +141,7 @@ impl Drill {
             Kind::AsWritten => "the scenario runs with the load and the faults of the old version".to_owned(),
             Kind::NoFault => "the system runs at its usual load".to_owned(),
             Kind::PodKill => format!("one pod of {name} is killed"),
+            Kind::AllKilled => format!("all replicas of {name} are killed"),
             Kind::PodHang => format!("one pod of {name} stops responding"),
             Kind::Drain => format!("all nodes of {name} are drained at once"),
             Kind::Zone => format!("the nodes of {name} in one zone fail, for each zone in turn"),
@@ -205,6 +209,7 @@ impl Drill {
             Kind::Crashes => return release(", crash_after: \"20s\""),
             Kind::Fails => return release(", error_rate: \"50%\""),
             Kind::PodKill => fault("Crash", ", count: 1", ""),
+            Kind::AllKilled => fault("Crash", "", ""),
             Kind::PodHang => fault("Pause", ", count: 1", ""),
             Kind::Drain => fault("Drain", "", ""),
             Kind::Zone => {

@@ -88,11 +88,8 @@ impl<'a> Inquiry<'a> {
         for index in suspects {
             let others: Vec<usize> = self.modelled.iter().copied().filter(|other| *other != index).collect();
             let Some(alone) = self.lineup.sound(&others) else { continue };
-            let (sides, scope) =
-                ([self.sides[0], &alone], alone.scenario().map(|own| Scope::of(self.scenarios[0], own)));
-            let is_near = |drill: &&Drill| {
-                drill.subject.iter().zip(&scope).all(|(subject, scope)| scope.includes(subject.name()))
-            };
+            let (sides, scope) = ([self.sides[0], &alone], Scope::of(self.sides[0], &alone));
+            let is_near = |drill: &&Drill| drill.subject.iter().all(|subject| scope.includes(subject.name()));
             for drill in drills.iter().filter(is_near) {
                 let found = self.contest.compare(sides, drill, FIRST_SEEDS.0)?.unwrap_or_default();
                 for difference in found.into_iter().filter(|one| one.effect == Effect::Worse) {
@@ -123,12 +120,11 @@ impl<'a> Inquiry<'a> {
             review.doubts.push(format!("The old version fails {percent:.0}% of its requests without any fault{cause}, which can hide a regression."));
         }
         review.cost = Some([0, 1].map(|side| resources(self.sides[side], self.scenarios[side], idle[side].first())));
-        let gone: Vec<&str> =
-            old.services.keys().filter(|name| !new.services.contains_key(*name)).map(String::as_str).collect();
-        review.notes.extend((!gone.is_empty()).then(|| {
-            format!("The new version has no {}. Requests that go only there are not compared.", gone.join(", "))
-        }));
-        let (scope, mut surges) = (Scope::of(old, new), Vec::<Surge>::new());
+        let gone = old.workloads.keys().filter(|name| !new.workloads.contains_key(*name));
+        review.doubts.extend(
+            gone.map(|name| format!("The new version has no target for {name}, so those requests were not compared.")),
+        );
+        let (scope, mut surges) = (Scope::of(self.sides[0], self.sides[1]), Vec::<Surge>::new());
         for name in &scope.changed {
             let is_scaled =
                 self.scenarios.iter().any(|side| side.services.get(name).is_some_and(|own| side.is_scaled(own)));
@@ -139,7 +135,17 @@ impl<'a> Inquiry<'a> {
         }
         let own = (!self.contest.is_imported).then(|| Drill::of_system(Kind::AsWritten));
         let has_cluster = self.proposal.base.has_cluster() && self.proposal.head.has_cluster();
-        Ok([calm].into_iter().chain(own).chain(Drill::all(&scope, self.scenarios, has_cluster, &surges)).collect())
+        let mut drills = Drill::all(&scope, self.scenarios, has_cluster, &surges);
+        // A fault of a renamed service would hit nothing in the old version.
+        if let Some(gone) = old.services.keys().find(|name| !new.services.contains_key(*name)) {
+            for name in new.services.keys().filter(|name| !old.services.contains_key(*name)) {
+                drills.retain(|drill| drill.subject.as_ref().is_none_or(|subject| subject.name() != name));
+                review
+                    .doubts
+                    .push(format!("{name} may replace {gone}, so it was not tested. Review a renaming by itself."));
+            }
+        }
+        Ok([calm].into_iter().chain(own).chain(drills).collect())
     }
 
     /// Adds each difference to `differences`, and its description to the findings.

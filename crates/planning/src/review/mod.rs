@@ -16,6 +16,7 @@ mod sensitivity;
 mod surge;
 mod versions;
 
+use import::changes::{Action, Change};
 use scenarios::text::Diagnostics;
 
 use self::blame::Lineup;
@@ -26,7 +27,7 @@ pub use self::results::{
     Verdict,
 };
 pub use self::versions::Side;
-use self::versions::{Flaw, Versions, new_flaws};
+use self::versions::{Flaw, UNREADABLE, Versions, new_flaws};
 use crate::assumptions::Assumptions;
 use crate::lab::{Error, Halt, Lab, Runner};
 
@@ -60,6 +61,14 @@ impl Proposal {
     ///
     /// If either version is invalid, or if the store cannot be written.
     pub fn review(&self, runner: &Runner<'_>) -> Result<Review, Error> {
+        // Later errors would cite the lines of a rewritten text.
+        for side in
+            [&self.base, &self.head].into_iter().filter(|_| self.assumptions.is_none() && self.overrides.is_empty())
+        {
+            if let Side::Scenario(source, folder) = side {
+                scenarios::parse(source, folder)?;
+            }
+        }
         let versions = Versions::of(&self.base, &self.head)?;
         let conditions = Conditions::new(self, [&versions.base, &versions.head], true)?;
         let base = conditions.prepare(&versions.base, "the old version", self.base.folder())?;
@@ -75,6 +84,18 @@ impl Proposal {
             Err(Halt::Store(error)) => return Err(Error::Store(error)),
             Err(Halt::Stopped) => review.stopped_early = true,
             Ok(()) => {}
+        }
+        let unread = self.head.unread();
+        for flaw in versions.head.mistakes.iter().filter(|flaw| flaw.kind == UNREADABLE).chain(&unread) {
+            let place = self.head.position(flaw).map(|position| position.to_string()).unwrap_or_default();
+            review.doubts.push(format!("{place} cannot be read, so changes to it were not reviewed."));
+        }
+        // A change can also cut off an object that has not changed, such as a disruption budget.
+        if review.changes.iter().all(|change| change.reason.is_none()) {
+            let new = versions.head.omissions.iter().filter(|text| !versions.base.omissions.contains(text));
+            review
+                .doubts
+                .extend(new.map(|text| format!("Only the new version has this, which is not modelled: {text}.")));
         }
         let unused = lineup.head.unused.iter().filter(|text| base.unused.contains(text));
         review.notes.extend(unused.map(|text| format!("{text}.")));
@@ -96,7 +117,9 @@ impl Proposal {
         for (index, change) in versions.changes.iter().enumerate() {
             let reason = match hidden.contains(&index) {
                 true => Some("the assumptions replace what it sets".to_owned()),
-                false => change.omitted.clone(),
+                false => {
+                    change.omitted.clone().or_else(|| blind_spot(change, modelled.contains(&index)).map(str::to_owned))
+                }
             };
             review.changes.push(ReviewedChange {
                 change: change.clone(),
@@ -135,7 +158,8 @@ impl Proposal {
             let path = error.path.as_deref().unwrap_or_default();
             let message = match path.strip_prefix("services.").and_then(|rest| rest.strip_suffix(".memory.limit")) {
                 Some(name) => format!(
-                    "the memory limit of {name} is below the usage of the old version, so its pods are OOM-killed"
+                    "the memory limit of {name} is below its usage, \
+                         which is guessed as 60% of the old request unless you give `memory.base`"
                 ),
                 None => format!(
                     "the new version cannot run with the load and the guesses of the old one: {path}: {}",
@@ -145,6 +169,27 @@ impl Proposal {
             all.push(mistake(None, message, &|one| one.loaded.is_ok()));
         }
         all
+    }
+}
+
+/// Why a change can affect traffic in a way that no drill shows.
+fn blind_spot(change: &Change, is_modelled: bool) -> Option<&'static str> {
+    const ENTRANCES: [&str; 7] = ["Service", "Ingress", "Gateway", "HTTPRoute", "GRPCRoute", "Route", "VirtualService"];
+    let (kind, section) = (change.object.split(' ').next()?, change.field.split(['.', '[']).next()?);
+    let is_label = ["metadata.labels", "metadata.annotations"].iter().any(|path| change.field.contains(path));
+    let is_cosmetic = is_label || change.field.ends_with(".image");
+    let is_policy = ["NetworkPolicy", "AuthorizationPolicy"].contains(&kind) && change.action != Action::Removed;
+    match (kind, section) {
+        (_, "") if ENTRANCES.contains(&kind) && change.action == Action::Removed => {
+            Some("clients outside these files can depend on it")
+        }
+        (_, "" | "spec") if is_policy && !is_modelled => Some("it can block clients outside these files"),
+        ("", "workloads" | "faults") if !is_modelled => {
+            Some("both versions get the load and the faults of the old one")
+        }
+        ("", "") => None,
+        _ if !is_modelled && !is_cosmetic => Some("it has no effect in the simulation"),
+        _ => None,
     }
 }
 

@@ -6,6 +6,8 @@ use scenarios::layout::{Caller, each_call};
 use scenarios::schema::{Scenario, Service, Step, split_reference, walk};
 use scenarios::text;
 
+use super::conditions::Candidate;
+
 /// A service, a workload or a component.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Part {
@@ -82,9 +84,12 @@ fn is_same(one: &Service, other: &Service) -> bool {
 }
 
 impl Scope {
-    pub(super) fn of(base: &Scenario, head: &Scenario) -> Scope {
+    /// What differs between two versions. Nothing does if either is invalid.
+    pub(super) fn of(base: &Candidate, head: &Candidate) -> Scope {
+        let has_real_nodes = base.has_real_nodes || head.has_real_nodes;
+        let Some((base, head)) = base.scenario().zip(head.scenario()) else { return Scope::default() };
         let (old, new) = (edges(base), edges(head));
-        let changed = changed(base, head, [&old, &new]);
+        let changed = changed(base, head, [&old, &new], has_real_nodes);
         let is_changed = |part: &Part| matches!(part, Part::Service(name) if changed.contains(name));
         let mut scope = Scope::default();
         for (edge @ (caller, callee), policies) in new.iter().filter(|((caller, callee), _)| caller != callee) {
@@ -110,8 +115,7 @@ impl Scope {
     }
 }
 
-fn changed(base: &Scenario, head: &Scenario, [old, new]: [&Edges; 2]) -> BTreeSet<String> {
-    // Guessed nodes follow from the pods, so pools count only if no service differs.
+fn changed(base: &Scenario, head: &Scenario, [old, new]: [&Edges; 2], has_real_nodes: bool) -> BTreeSet<String> {
     let is_new =
         |(name, service): &(&String, &Service)| base.services.get(*name).is_none_or(|old| !is_same(old, service));
     let mut changed: BTreeSet<String> = head.services.iter().filter(is_new).map(|(name, _)| name.clone()).collect();
@@ -135,7 +139,8 @@ fn changed(base: &Scenario, head: &Scenario, [old, new]: [&Edges; 2]) -> BTreeSe
         }
     }
     let is_shared = base.cluster != head.cluster || base.network != head.network || base.regions != head.regions;
-    if is_shared || changed.is_empty() && base.nodes != head.nodes {
+    // Guessed nodes follow from the pods, so they count only if no service differs.
+    if is_shared || (has_real_nodes || changed.is_empty()) && base.nodes != head.nodes {
         changed.extend(head.services.keys().cloned());
     }
     changed

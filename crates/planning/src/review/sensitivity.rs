@@ -39,7 +39,11 @@ pub(super) fn vary(
     stakes: &Stakes<'_>,
     report: &mut GuessReport,
 ) -> Result<(), Halt> {
+    if matches!(stakes, Stakes::Failed(regressions) if regressions.is_empty()) {
+        return Ok(());
+    }
     for (guess, marks) in KINDS {
+        let mut compared = 0;
         for (factor, is_doubled) in [(2.0, true), (0.5, false)] {
             let [Some(base), Some(head)] = sides.map(|(side, folder)| varied(side, folder, marks, factor)) else {
                 continue;
@@ -47,12 +51,12 @@ pub(super) fn vary(
             if base.is_like(sides[0].0) && head.is_like(sides[1].0) {
                 continue;
             }
-            report.varied.extend((!report.varied.contains(&guess)).then_some(guess));
             let idle = contest.run(&base, &Drill::of_system(Kind::NoFault), 1)?;
             let (requests, bad) = contest.traffic(&idle);
             if idle.error().is_some() || bad > BROKEN * requests {
                 continue;
             }
+            compared += 1;
             let contest =
                 Contest { cap: contest.cap.min(SEEDS_MAX), background: bad / requests.max(1.0), ..contest.clone() };
             let trial = Variation { contest: &contest, sides: [&base, &head], is_of_rates: guess == KINDS[0].0 };
@@ -70,6 +74,8 @@ pub(super) fn vary(
                 }
             }
         }
+        // A guess with which the old version breaks says nothing about the change.
+        report.varied.extend((compared == 2).then_some(guess));
     }
     Ok(())
 }

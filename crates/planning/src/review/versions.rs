@@ -10,6 +10,9 @@ use scenarios::text::{Diagnostics, Source, key};
 
 use crate::tree::Item;
 
+/// The kind of a file or an object that cannot be read.
+pub(super) const UNREADABLE: &str = "error";
+
 /// One side of a review.
 #[derive(Debug)]
 #[non_exhaustive]
@@ -25,6 +28,8 @@ pub enum Side {
 pub(super) struct Version {
     pub(super) scenario: Item,
     pub(super) mistakes: Vec<Flaw>,
+    /// The other settings that can affect traffic, but are left out.
+    pub(super) omissions: Vec<String>,
 }
 
 /// A mistake in a configuration.
@@ -32,6 +37,8 @@ pub(super) struct Version {
 pub(super) struct Flaw {
     /// What two mistakes of the same kind have in common, whatever their objects are called.
     pub(super) kind: String,
+    /// The name of its object.
+    name: String,
     pub(super) message: String,
     pub(super) location: Location,
 }
@@ -39,23 +46,30 @@ pub(super) struct Flaw {
 impl Flaw {
     fn of_error(error: &ImportError) -> Flaw {
         let location = Location::new(&error.file, error.line as u32, 0);
-        Flaw { kind: "error".to_owned(), message: error.message.clone(), location }
+        Flaw { kind: UNREADABLE.to_owned(), name: error.message.clone(), message: error.message.clone(), location }
     }
 
     fn of_omission(omission: &Omission) -> Flaw {
         let text = omission.to_string();
         let message = text.strip_prefix(&format!("{}: ", omission.location)).unwrap_or(&text).to_owned();
         let field: String = omission.field.split(['[', ']']).step_by(2).collect();
-        Flaw { kind: format!("{} {field}", omission.kind), message, location: omission.location.clone() }
+        Flaw {
+            kind: format!("{} {field}", omission.kind),
+            name: omission.name.clone(),
+            message,
+            location: omission.location.clone(),
+        }
     }
 }
 
 /// Those of `own` that `other` does not have.
 pub(super) fn new_flaws<'a>(own: &'a [Flaw], other: &[Flaw]) -> Vec<&'a Flaw> {
-    let count = |all: &[Flaw], kind: &str| all.iter().filter(|flaw| flaw.kind == kind).count();
-    let is_new = |flaw: &&Flaw| {
-        other.iter().all(|old| old.message != flaw.message) && count(own, &flaw.kind) > count(other, &flaw.kind)
+    // A renamed object keeps its line, and an edited one its name.
+    let is_same = |new: &Flaw, old: &Flaw| {
+        new.message == old.message
+            || new.kind == old.kind && (new.name == old.name || new.location.line() == old.location.line())
     };
+    let is_new = |flaw: &&Flaw| !other.iter().any(|old| is_same(flaw, old));
     own.iter().filter(is_new).collect()
 }
 
@@ -98,7 +112,9 @@ impl Side {
 
     fn version(&self) -> Result<Version, Diagnostics> {
         match self {
-            Side::Scenario(source, _) => Ok(Version { scenario: Item::parse(source)?, mistakes: Vec::new() }),
+            Side::Scenario(source, _) => {
+                Ok(Version { scenario: Item::parse(source)?, mistakes: Vec::new(), omissions: Vec::new() })
+            }
             Side::Configuration(snapshot) => imported(&snapshot.imported.system),
         }
     }
@@ -113,7 +129,9 @@ fn imported(system: &System) -> Result<Version, Diagnostics> {
     scenario.set("duration", Item::string("10min"));
     let is_mistake = |one: &&Omission| one.is_mistake() && one.kind != "document" && !one.name.is_empty();
     let mistakes = draft.omissions().iter().filter(is_mistake).map(Flaw::of_omission);
-    Ok(Version { scenario, mistakes: mistakes.chain(system.errors.iter().map(Flaw::of_error)).collect() })
+    let others = draft.omissions().iter().filter(|one| one.affects_traffic && !is_mistake(one));
+    let omissions = others.map(|one| Flaw::of_omission(one).message).collect();
+    Ok(Version { scenario, omissions, mistakes: mistakes.chain(system.errors.iter().map(Flaw::of_error)).collect() })
 }
 
 /// The old and the new version, and the changes between them.

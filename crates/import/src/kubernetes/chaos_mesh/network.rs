@@ -31,6 +31,10 @@ impl Reader<'_, '_> {
         let (senders, receivers) = if is_reversed { (&peers, &selected) } else { (&selected, &peers) };
         for what in actions(spec)? {
             for (from, target) in senders.iter().flat_map(|from| receivers.iter().map(move |target| (from, target))) {
+                if from.as_ref().zip(target.as_ref()).is_some_and(|(from, target)| from.workload == target.workload) {
+                    spec.key("target").omit("traffic between the pods of one workload is not modelled");
+                    continue;
+                }
                 self.injections.push(Injection {
                     what: what.clone(),
                     target: target.clone(),
