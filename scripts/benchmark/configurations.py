@@ -81,6 +81,14 @@ def namespace_policies(count: int) -> Files:
     return stream(count, lambda number: [*application(number, count), policy(number)])
 
 
+def shared_addresses(count: int) -> Files:
+    """Every workload reads one ConfigMap, which has the addresses of all."""
+    data = "".join(f"\n  S{number}_URL: 'http://s{number}:8080'" for number in range(count))
+    reader = "        envFrom: [{configMapRef: {name: all}}]\n        ports:"
+    texts = [text.replace("        ports:", reader) for number in range(count) for text in application(number, count)]
+    return {"all.yaml": "---\n".join([document("v1", "ConfigMap", "all", f"data:{data}"), *texts])}
+
+
 def istio(count: int) -> Files:
     def mesh(number: int) -> list[str]:
         name, version = f"s{number}", "networking.istio.io/v1"
@@ -167,6 +175,7 @@ SHAPES: dict[str, Callable[[int], Files]] = {
     "folder": lambda count: {f"s{n}/app.yaml": "---\n".join(objects(n, count)) for n in range(count)},
     "network-policies": network_policies,
     "namespace-policies": namespace_policies,
+    "shared-addresses": shared_addresses,
     "istio": istio,
     "gateway": gateway,
     "ingress": ingress,

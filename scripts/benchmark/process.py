@@ -26,25 +26,35 @@ class Usage(NamedTuple):
         return f"{self.seconds:.3g} s, {self.megabytes:.0f} MB"
 
 
+def wait(process: "subprocess.Popen[str]", start: float) -> Usage:
+    """Waits for a process that began at `start`, by `time.perf_counter`."""
+    _, status, usage = os.wait4(process.pid, 0)
+    process.returncode = os.waitstatus_to_exitcode(status)
+    megabytes = usage.ru_maxrss * (1 if sys.platform == "darwin" else 1_024) / 1e6
+    return Usage(time.perf_counter() - start, usage.ru_utime + usage.ru_stime, megabytes)
+
+
 def run(command: Command) -> tuple[Usage, str]:
     """Runs a command in an empty directory, and returns its usage and everything that it printed."""
     with tempfile.TemporaryDirectory() as directory, tempfile.TemporaryFile("w+") as output:
         start = time.perf_counter()
-        process = subprocess.Popen(command, cwd=directory, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
-        _, status, usage = os.wait4(process.pid, 0)
-        seconds = time.perf_counter() - start
-        process.returncode = os.waitstatus_to_exitcode(status)
+        silence = subprocess.DEVNULL
+        process = subprocess.Popen(command, cwd=directory, stdin=silence, stdout=output, stderr=output, text=True)
+        usage = wait(process, start)
         output.seek(0)
         printed = output.read()
     if process.returncode not in RESULT_CODES:
         sys.exit(f"{' '.join(map(str, command))} exited with {process.returncode}:\n{printed[-2000:]}")
-    megabytes = usage.ru_maxrss * (1 if sys.platform == "darwin" else 1_024) / 1e6
-    return Usage(seconds, usage.ru_utime + usage.ru_stime, megabytes), printed
+    return usage, printed
 
 
 def side_by_side(commands: Sequence[Command], rounds: int) -> list[Usage]:
     """Runs the commands in turn, and returns the median times and the highest peak memory of each."""
-    usages = [[run(command)[0] for command in commands] for _ in range(rounds)]
+    return medians([[run(command)[0] for command in commands] for _ in range(rounds)])
+
+
+def medians(usages: Sequence[Sequence[Usage]]) -> list[Usage]:
+    """The median times and the highest peak memory in each column of `usages`, which has a row for each round."""
     return [
         Usage(
             statistics.median(one.seconds for one in runs),

@@ -102,6 +102,18 @@ def teams(count: int) -> str:
     )
 
 
+def paging_teams(count: int, directory: Path) -> Path:
+    """Teams whose incidents each fire an alert, and a check that all of them page in time."""
+    rule = 'sum by (job) (rate(http_requests_total{status=~"5.."}[10s])) > 1'
+    (directory / "errors.yaml").write_text(f"groups: [{{name: all, rules: [{{alert: Errors, expr: '{rule}'}}]}}]\n")
+    monitoring = 'monitoring: (rules: ["errors.yaml"], scrape_interval: "5s", evaluation_interval: "5s")'
+    text = teams(count).replace('duration: "40s"', 'duration: "90s"').replace('lasts: "10s"', 'lasts: "1min"')
+    checks = f'{monitoring}, expect: [(metric: "pager.delay", below: "1min")])'
+    path = directory / f"paging-{count}.ron"
+    path.write_text(text[: text.index("expect: ")] + checks)
+    return path
+
+
 def queues(count: int) -> str:
     """Independent producers, each with a queue, a stream and their consumer."""
     services = (

@@ -9,9 +9,10 @@ from pathlib import Path
 import configurations
 import manifests
 import recordings
+import sessions
 import systems
 from builds import build, build_baseline
-from process import Command, instructions, run, side_by_side
+from process import Command, Usage, instructions, medians, run, side_by_side
 from systems import System
 
 
@@ -116,10 +117,13 @@ def review(setup: Setup) -> None:
     row("One changed service among 30", reviewed, world_cup, f"{reviewed.seconds / world_cup.seconds:.1f}")
 
 
-def growth_of(setup: Setup, commands: list[Command]) -> list[object]:
+def ratios(usual: Usage, large: Usage) -> list[object]:
     """The usage of a usual and of a large input, and the ratios of their time and memory."""
-    usual, large = side_by_side(commands, setup.rounds)
     return [usual, large, f"{large.seconds / usual.seconds:.1f}", f"{large.megabytes / usual.megabytes:.1f}"]
+
+
+def growth_of(setup: Setup, commands: list[Command]) -> list[object]:
+    return ratios(*side_by_side(commands, setup.rounds))
 
 
 def growth(setup: Setup) -> None:
@@ -139,6 +143,7 @@ def growth(setup: Setup) -> None:
         ("run", "100 services, 10 failing", lambda n: [failing(n)]),
         ("run", "300 pods with alerts", lambda n: [of(System(pods=30 * n, duration="10min", has_alerts=True))]),
         ("run", "100 faults and windows", lambda n: [setup.write(f"teams{n}.ron", systems.teams(100 * n))]),
+        ("run", "100 incidents that page", lambda n: [systems.paging_teams(100 * n, setup.scratch)]),
         ("check", "100 queues and streams", lambda n: [setup.write(f"queues{n}.ron", systems.queues(100 * n))]),
         ("run", "10 min", lambda n: [of(System(duration=f"{10 * n}min"))]),
         ("sweep", "100 services", lambda n: [failing(n), "--param", workers, "--reps", "2"]),
@@ -149,6 +154,26 @@ def growth(setup: Setup) -> None:
     ]
     for verb, name, arguments in cases:
         row(f"`{verb}`", name, *growth_of(setup, [[setup.build, verb, *arguments(factor)] for factor in (1, 10)]))
+    played = [of(System(services=100 * factor, rate=50 * factor)) for factor in (1, 10)]
+    usages = [[sessions.play(setup.build, scenario) for scenario in played] for _ in range(setup.rounds)]
+    row("`play`", "100 services", *ratios(*medians(usages)))
+
+
+def interruption(setup: Setup) -> None:
+    header("Command", "Input", "Longest time from Ctrl-C to the exit")
+    failing = System(services=1_000, rate=10, is_failing=True).write(setup.scratch)
+    queues, teams = setup.write("queues.ron", systems.queues(1_000)), setup.write("teams.ron", systems.teams(1_000))
+    cases: list[tuple[str, str, Command]] = [
+        ("run", "1,000 queues and streams", [queues]),
+        ("run", "1,000 faults and windows", [teams]),
+        ("sweep", "1,000 services", [failing, "--param", "services.s0.workers=8,16"]),
+        ("advise", "1,000 services", [failing]),
+        ("search", "1,000 services", [System(services=1_000, rate=10).write(setup.scratch)]),
+        ("capacity", "1,000 services", [failing]),
+    ]
+    for verb, name, arguments in cases:
+        waits = [sessions.time_to_stop([setup.build, verb, *arguments], after) for after in (0.3, 1, 2.5, 5)]
+        row(f"`{verb}`", name, f"{max(wait or 0 for wait in waits):.1f} s")
 
 
 def import_growth(setup: Setup) -> None:
@@ -180,6 +205,7 @@ TABLES: dict[str, Callable[[Setup], None]] = {
     "speed": speed,
     "overhead": overhead,
     "budgets": budgets,
+    "interruption": interruption,
     "review": review,
     "growth": growth,
     "import": import_growth,

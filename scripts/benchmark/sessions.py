@@ -1,0 +1,54 @@
+"""Measures commands that a user interacts with: a session of `play`, and the response to Ctrl-C."""
+
+import json
+import signal
+import subprocess
+import tempfile
+import time
+import urllib.request
+from pathlib import Path
+
+from process import Command, Usage, wait
+
+CRASH = {"list": "faults", "name": "crash", "fields": 'what: Crash, target: (service: "s0")'}
+
+
+def play(binary: Path, scenario: Path) -> Usage:
+    """Plays 30 s, injects a fault, plays 30 s more, lists the incidents and rewinds."""
+    start = time.perf_counter()
+    command: Command = [binary, "play", scenario, "--no-open"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as process:
+        assert process.stdout
+        address = process.stdout.readline().strip()
+        headers = {"Origin": address.rsplit("/", 2)[0]}
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        seen: object = None
+        for step in [{"go_to": 0}, {"go_to": 30}, {"act": CRASH}, {"go_to": 60}, "incidents", {"go_to": 20}]:
+            # A long seek is answered in slices, and any further command continues it.
+            while step:
+                body = json.dumps({"command": step, "seen": seen}).encode()
+                with opener.open(urllib.request.Request(f"{address}session", body, headers)) as response:
+                    view = json.load(response)
+                if "error" in view:
+                    process.kill()
+                    raise RuntimeError(view["error"])
+                seen = view.get("stamps", seen)
+                step = {"go_to": view["of"]} if "of" in view else None
+        process.terminate()
+        return wait(process, start)
+
+
+def time_to_stop(command: Command, after: float) -> float | None:
+    """The seconds from Ctrl-C to the end of the process. None if it has ended before."""
+    silence = subprocess.DEVNULL
+    with (
+        tempfile.TemporaryDirectory() as directory,
+        subprocess.Popen(command, cwd=directory, stdin=silence, stdout=silence, stderr=silence) as process,
+    ):
+        time.sleep(after)
+        if process.poll() is not None:
+            return None
+        start = time.perf_counter()
+        process.send_signal(signal.SIGINT)
+        process.wait()
+        return time.perf_counter() - start
