@@ -94,6 +94,17 @@ impl Alerting {
 
     /// Whether an alert that fired belongs to `incident`.
     pub(crate) fn detects(&self, alert: &Alert, incident: &DegradedPeriod) -> bool {
+        self.detects_given(alert, incident, || self.fires_in_control(alert), || self.is_in_control(incident))
+    }
+
+    /// As [`detects`](Self::detects), for a caller that keeps what it has looked up in the control.
+    pub(crate) fn detects_given(
+        &self,
+        alert: &Alert,
+        incident: &DegradedPeriod,
+        fires_in_control: impl FnOnce() -> bool,
+        is_in_control: impl FnOnce() -> bool,
+    ) -> bool {
         let (start, (from, to)) = (incident.from_s.unwrap_or(0.0), self.span(alert));
         if to <= start || from >= incident.to_s.unwrap_or(f64::INFINITY) + LATE_MAX_S {
             return false;
@@ -102,18 +113,25 @@ impl Alerting {
         let precedes = alert.pending_since == Time::ZERO || alert.pending_since.as_secs_f64() < start;
         let is_unrelated = precedes && self.holds_from_start(alert);
         match &self.control {
-            Some(control) if control.fired.has(alert) => {
-                !is_unrelated && control.incidents.iter().any(|other| is_same(incident, other))
-            }
+            Some(_) if fires_in_control() => !is_unrelated && is_in_control(),
             Some(_) => true,
             None => !is_unrelated,
         }
     }
 
+    /// Whether the control has this alert too.
+    pub(crate) fn fires_in_control(&self, alert: &Alert) -> bool {
+        self.control.as_ref().is_some_and(|control| control.fired.has(alert))
+    }
+
+    /// Whether the control has this incident too.
+    pub(crate) fn is_in_control(&self, incident: &DegradedPeriod) -> bool {
+        self.control.iter().flat_map(|control| &control.incidents).any(|other| is_same(incident, other))
+    }
+
     /// Whether an alert that fired does so without the faults too, and detects none of the `incidents`.
     pub(crate) fn fires_without_fault(&self, alert: &Alert, incidents: &[DegradedPeriod]) -> bool {
-        self.control.as_ref().is_some_and(|control| control.fired.has(alert))
-            && !incidents.iter().any(|incident| self.detects(alert, incident))
+        self.fires_in_control(alert) && !incidents.iter().any(|incident| self.detects(alert, incident))
     }
 }
 

@@ -3,6 +3,7 @@
 //! An alert belongs to an incident if it fires during the incident or within ten minutes after it, unless it
 //! [would have fired anyway](crate::alerting). In the second case it is late, but not a false alarm.
 
+mod detections;
 mod doubts;
 mod limits;
 mod outcomes;
@@ -11,15 +12,14 @@ mod paging;
 use std::collections::BTreeMap;
 
 use language::schema::Monitoring;
-use monitoring::alertmanager::Notification;
 use monitoring::rules::{Alert, Evaluability};
 use sim_core::Time;
 use sim_core::figure::MetricValue;
-use sim_core::harm::Harm;
 use sim_core::metric;
 use sim_core::order::Order;
 use sim_core::results::{Alarm, DegradedPeriod, Group, Notice, Series, Table};
 
+use self::detections::Detections;
 pub(super) use self::limits::objection;
 use super::Replication;
 use crate::alerting::Alerting;
@@ -39,12 +39,7 @@ pub(super) fn figures(
     incidents: &[DegradedPeriod],
 ) -> Vec<MetricValue> {
     let alerts = replication.alerts.as_ref();
-    let paged_for = incidents.iter().filter(|incident| is_timed(incident, incidents));
-    let delay = paged_for.filter_map(|incident| match notice(alerts?, incident, incidents) {
-        Notice::By(Alarm { paged_after_s, .. }) => paged_after_s,
-        _ => None,
-    });
-    let delay = delay.reduce(f64::max).unwrap_or(f64::NAN);
+    let delay = alerts.and_then(|alerts| longest_delay(&Detections::of(alerts, incidents))).unwrap_or(f64::NAN);
     let notifications = alerts.into_iter().flat_map(|alerts| &alerts.seen.notifications);
     let pages = notifications.filter(|sent| !sent.firing.is_empty()).count();
     let mut list = vec![
@@ -100,18 +95,21 @@ fn firing_time(alerts: &Alerting, fired: &[&Alert]) -> f64 {
     fired.iter().map(|alert| alerts.span(alert)).fold(0.0, |sum, (from, to)| sum + to - from)
 }
 
-/// Whether `pager.delay` includes this incident. Other harm can last for hours, so a page for an outage in that time
-/// would look like a very late page for it.
-fn is_timed(incident: &DegradedPeriod, incidents: &[DegradedPeriod]) -> bool {
-    incident.harm() == Harm::Requests || incidents.iter().all(|other| other.harm() != Harm::Requests)
+fn longest_delay(detections: &Detections<'_>) -> Option<f64> {
+    let timed = detections.incidents.iter().filter(|incident| detections.is_timed(incident));
+    let delays = timed.filter_map(|incident| match notice(detections, incident) {
+        Notice::By(Alarm { paged_after_s, .. }) => paged_after_s,
+        _ => None,
+    });
+    delays.reduce(f64::max)
 }
 
 /// Records for each incident which alert detected it.
 pub(super) fn notice_all(replication: &Replication, incidents: &mut [DegradedPeriod]) {
     let Some(alerts) = &replication.alerts else { return };
-    for index in 0..incidents.len() {
-        incidents[index].notice = notice(alerts, &incidents[index], incidents);
-    }
+    let detections = Detections::of(alerts, incidents);
+    let notices: Vec<Notice> = incidents.iter().map(|incident| notice(&detections, incident)).collect();
+    incidents.iter_mut().zip(notices).for_each(|(incident, notice)| incident.notice = notice);
 }
 
 /// The remaining error budget of each SLO, over time.
@@ -125,32 +123,13 @@ pub(super) fn budgets(replication: &Replication) -> Option<Series> {
     Some(Series::new("error_budget", "objective", &[("left", "%")], budgets.iter().map(group).collect()))
 }
 
-/// The alerts of one of the `incidents`: those that were already firing when it started, and the new ones.
-///
-/// An alert whose condition first held after a later incident had started is no late detection of this one.
-fn detections<'a>(
-    alerts: &'a Alerting,
-    incident: &DegradedPeriod,
-    incidents: &[DegradedPeriod],
-) -> (Vec<&'a Alert>, Vec<&'a Alert>) {
-    let (from, to) = (incident.from_s.unwrap_or(0.0), incident.to_s.unwrap_or(f64::INFINITY));
-    let next = incidents.iter().filter_map(|other| other.from_s).filter(|start| *start > to).reduce(f64::min);
-    let own = alerts.fired().filter(|alert| next.is_none_or(|next| alert.pending_since.as_secs_f64() <= next));
-    own.filter(|alert| alerts.detects(alert, incident)).partition(|alert| alerts.span(alert).0 < from)
-}
-
-/// The first notification of any of `fired`.
-fn first_page<'a>(alerts: &'a Alerting, fired: &[&Alert]) -> Option<&'a Notification> {
-    alerts.seen.notifications.iter().find(|sent| announces(alerts, sent, fired))
-}
-
-fn notice(alerts: &Alerting, incident: &DegradedPeriod, incidents: &[DegradedPeriod]) -> Notice {
+fn notice(detections: &Detections<'_>, incident: &DegradedPeriod) -> Notice {
     let from = incident.from_s.unwrap_or(0.0);
-    let (earlier, new) = detections(alerts, incident, incidents);
-    let Some(first) = new.iter().min_by_key(|alert| alert.firing_since) else {
-        return Notice::None(earlier.first().map(|alert| alert.labels["alertname"].clone()));
+    let (earlier, new) = detections.alerts_of(incident);
+    let Some(first) = new.iter().map(|one| one.alert).min_by_key(|alert| alert.firing_since) else {
+        return Notice::None(earlier.first().map(|one| one.alert.labels["alertname"].clone()));
     };
-    let sent = first_page(alerts, &new);
+    let sent = detections.first_page(&new);
     let after = |time: Time| (time.as_secs_f64() - from).max(0.0);
     Notice::By(Alarm {
         alert: first.labels["alertname"].clone(),
@@ -158,12 +137,6 @@ fn notice(alerts: &Alerting, incident: &DegradedPeriod, incidents: &[DegradedPer
         paged: sent.map(|sent| sent.receiver.clone()).unwrap_or_default(),
         paged_after_s: sent.map(|sent| after(sent.at)),
     })
-}
-
-/// Whether a notification contains one of `fired` while it fires. Later alerts can have the same labels.
-fn announces(alerts: &Alerting, sent: &Notification, fired: &[&Alert]) -> bool {
-    let is_during = |(from, to): (f64, f64)| (from..=to).contains(&sent.at.as_secs_f64());
-    fired.iter().any(|alert| is_during(alerts.span(alert)) && sent.firing.binary_search(&alert.labels).is_ok())
 }
 
 /// The alerts and notifications in order, the outcome of each rule, and what did not work as written.

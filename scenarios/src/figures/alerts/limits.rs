@@ -4,11 +4,12 @@
 //! faults caused, and that the real rules would have too.
 
 use language::layout::Layout;
+use monitoring::alertmanager::Notification;
 use monitoring::rules::{Alert, Evaluability, Status};
 use sim_core::figure::Metric;
 use sim_core::results::{DegradedPeriod, Verdict};
 
-use super::{ALERT, DELAY, MESSAGES, PAGER, RANG, RANG_FOR, announces, doubts, firing_time, paging};
+use super::{ALERT, DELAY, MESSAGES, PAGER, RANG, RANG_FOR, doubts, firing_time, paging};
 use crate::alerting::Alerting;
 use crate::figures::{Replication, troubles};
 
@@ -102,4 +103,10 @@ fn value(metric: &Metric, alerts: &Alerting, fired: &[&Alert]) -> Option<f64> {
         MESSAGES => Some(alerts.seen.notifications.iter().filter(|sent| announces(alerts, sent, fired)).count() as f64),
         _ => None,
     }
+}
+
+/// Whether a notification contains one of `fired` while it fires. Later alerts can have the same labels.
+fn announces(alerts: &Alerting, sent: &Notification, fired: &[&Alert]) -> bool {
+    let is_during = |(from, to): (f64, f64)| (from..=to).contains(&sent.at.as_secs_f64());
+    fired.iter().any(|alert| is_during(alerts.span(alert)) && sent.firing.binary_search(&alert.labels).is_ok())
 }

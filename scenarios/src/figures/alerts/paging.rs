@@ -1,6 +1,6 @@
 //! Checks that every incident paged within a limit. The metric `pager.delay` has only the incidents that paged.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use language::layout::{Caller, Layout};
 use language::series::Exports;
@@ -9,9 +9,9 @@ use sim_core::SimDuration;
 use sim_core::harm::Harm;
 use sim_core::results::{DegradedPeriod, Verdict};
 
+use super::detections::{Detections, Firing};
+use super::doubts;
 use super::limits::Run;
-use super::{detections, doubts, first_page, is_timed};
-use crate::alerting::Alerting;
 use crate::figures::troubles::paths::{Graph, Node};
 
 /// The labels whose value is the job or the workload of a service.
@@ -20,11 +20,14 @@ const SERVICE_LABELS: &str = "job service service_name app application deploymen
 
 /// Why a `pager.delay` below `limit_s` does not show that every incident pages in time. A failure comes first.
 pub(super) fn objection(layout: &Layout<'_>, runs: &[Run<'_>], limit_s: f64) -> Option<(Verdict, String)> {
-    let judge = Judge { layout, graph: Graph::of(layout), exports: Exports::of(layout.scenario), limit_s };
+    let (graph, exports) = (Graph::of(layout), Exports::of(layout.scenario));
     let mut doubt = None;
-    for run in runs {
-        for incident in run.1 {
-            let Some((verdict, what)) = judge.incident(run, incident) else { continue };
+    for (alerts, incidents) in runs {
+        let detections = Detections::of(alerts, incidents);
+        let sources = sources(&detections, &exports);
+        let judge = Judge { layout, graph: &graph, detections, sources, limit_s };
+        for incident in *incidents {
+            let Some((verdict, what)) = judge.incident(incident) else { continue };
             let start = SimDuration::from_secs(incident.from_s.unwrap_or(0.0) as u64);
             let found = (verdict, format!("the incident of {} at {start} {what}", incident.subject));
             if verdict == Verdict::Fail {
@@ -46,29 +49,56 @@ fn never_paged(statuses: &[Status]) -> (Verdict, String) {
     (verdict, format!("never paged; {} is not evaluable", blind.name))
 }
 
+/// The rule of an alert with its index, and the services that the alert names.
+struct Source<'a> {
+    rule: (usize, &'a Status),
+    services: BTreeSet<usize>,
+}
+
+/// The source of each alert, by its index.
+fn sources<'a>(detections: &Detections<'a>, exports: &Exports) -> Vec<Option<Source<'a>>> {
+    let mut by_name: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+    for (index, one) in exports.services().iter().enumerate() {
+        [&one.job, &one.workload].into_iter().for_each(|name| by_name.entry(name).or_default().push(index));
+    }
+    let seen = &detections.alerts.seen;
+    let mut sources: Vec<_> = seen.all.iter().map(|_| None).collect();
+    for rule @ (_, status) in seen.statuses.iter().enumerate() {
+        for index in &status.alerts {
+            let selected = status.selected.iter().map(|(label, value)| (label, value));
+            let labels = seen.all[*index].labels.iter().chain(selected);
+            let names = labels.filter(|(label, _)| SERVICE_LABELS.split_whitespace().any(|one| one == *label));
+            let services = names.filter_map(|(_, name)| by_name.get(name.as_str())).flatten().copied().collect();
+            sources[*index] = Some(Source { rule, services });
+        }
+    }
+    sources
+}
+
 struct Judge<'a> {
     layout: &'a Layout<'a>,
-    graph: Graph,
-    exports: Exports,
+    graph: &'a Graph,
+    detections: Detections<'a>,
+    sources: Vec<Option<Source<'a>>>,
     limit_s: f64,
 }
 
 impl Judge<'_> {
     /// What is wrong with the paging for one incident, as the end of a sentence about it.
-    fn incident(&self, run: &Run<'_>, incident: &DegradedPeriod) -> Option<(Verdict, String)> {
-        let (alerts, incidents) = run;
+    fn incident(&self, incident: &DegradedPeriod) -> Option<(Verdict, String)> {
+        let detections @ Detections { alerts, incidents, .. } = &self.detections;
         let start = incident.from_s.unwrap_or(0.0);
-        let (earlier, new) = detections(alerts, incident, incidents);
-        let waited = first_page(alerts, &new).map(|sent| sent.at.as_secs_f64() - start);
+        let (earlier, new) = detections.alerts_of(incident);
+        let waited = detections.first_page(&new).map(|sent| sent.at.as_secs_f64() - start);
         if waited.is_some_and(|waited| waited < self.limit_s) {
-            let doubt = self.doubt(alerts, incident, &new)?;
+            let doubt = self.doubt(incident, &new)?;
             return Some((Verdict::Inconclusive, format!("may not page in time: {doubt}")));
         }
         // The metric has this delay, so the check judges it with those of the other replications.
-        if waited.is_some() && is_timed(incident, incidents) {
+        if waited.is_some() && detections.is_timed(incident) {
             return None;
         }
-        if let Some(alert) = earlier.iter().find(|alert| first_page(alerts, &[alert]).is_some()) {
+        if let Some(Firing { alert, .. }) = earlier.iter().find(|one| detections.first_page(&[one]).is_some()) {
             // Other harm that starts during an outage is part of it, and the outage is judged by itself.
             let is_outage = |other: &DegradedPeriod| {
                 other.harm() == Harm::Requests
@@ -88,40 +118,46 @@ impl Judge<'_> {
     }
 
     /// Why none of the alerts in `new` is certain to page for `incident` within the limit.
-    fn doubt(&self, alerts: &Alerting, incident: &DegradedPeriod, new: &[&Alert]) -> Option<String> {
-        let deadline = incident.from_s.unwrap_or(0.0) + self.limit_s;
-        let (mut first, new) = (None, new.iter().map(|alert| std::ptr::from_ref(*alert)).collect::<BTreeSet<_>>());
-        for status in &alerts.seen.statuses {
-            for alert in alerts.of_rule(status).filter(|alert| new.contains(&std::ptr::from_ref(*alert))) {
-                let paged = first_page(alerts, &[alert]).map(|sent| sent.at.as_secs_f64());
-                let Some(paged) = paged.filter(|paged| *paged < deadline) else { continue };
-                let timing = match doubts::confirmed(alerts, status, alert) {
-                    Ok(at) if paged + at.as_secs_f64() - alerts.span(alert).0 < deadline => None,
-                    Ok(_) => doubts::incomplete(status, alert),
-                    Err(doubt) => Some(doubt),
-                };
-                let doubt = self.unrelated(status, alert, incident).or(timing).or(status.may_be_muted.clone())?;
-                first.get_or_insert(format!("{}: {doubt}", status.name));
-            }
+    fn doubt(&self, incident: &DegradedPeriod, new: &[&Firing<'_>]) -> Option<String> {
+        let (alerts, deadline) = (self.detections.alerts, incident.from_s.unwrap_or(0.0) + self.limit_s);
+        let called = self.called(incident);
+        let mut in_time = Vec::new();
+        for firing in new {
+            let paged = self.detections.first_page(&[firing]).map(|sent| sent.at.as_secs_f64());
+            let Some((paged, source)) =
+                paged.filter(|paged| *paged < deadline).zip(self.sources[firing.index].as_ref())
+            else {
+                continue;
+            };
+            let is_unrelated = called.as_ref().is_some_and(|called| source.services.is_disjoint(called));
+            in_time.push((source, firing.alert, paged, source.services.first().filter(|_| is_unrelated)));
         }
-        first
+        let doubt = |(source, alert, paged, unrelated): &(&Source<'_>, &Alert, f64, Option<&usize>)| {
+            let status = source.rule.1;
+            if let Some((name, _)) = unrelated.and_then(|index| self.layout.scenario.services.get_index(*index)) {
+                return Some(format!("it is about {name}, which {} does not call", incident.subject));
+            }
+            let timing = match doubts::confirmed(alerts, status, alert) {
+                Ok(at) if paged + at.as_secs_f64() - alerts.span(alert).0 < deadline => None,
+                Ok(_) => doubts::incomplete(status, alert),
+                Err(doubt) => Some(doubt),
+            };
+            timing.or(status.may_be_muted.clone())
+        };
+        if in_time.iter().any(|one| one.3.is_none() && doubt(one).is_none()) {
+            return None;
+        }
+        let first = in_time.iter().min_by_key(|(source, ..)| source.rule.0)?;
+        Some(format!("{}: {}", first.0.rule.1.name, doubt(first)?))
     }
 
-    /// Says so if an alert names services, and the affected workload calls none of them.
-    fn unrelated(&self, status: &Status, alert: &Alert, incident: &DegradedPeriod) -> Option<String> {
-        let scenario = self.layout.scenario;
-        let workload = scenario.workloads.get_key_value(&incident.subject).filter(|_| incident.kind == "workload")?.0;
-        let own = alert.labels.iter().chain(status.selected.iter().map(|(label, value)| (label, value)));
-        let values: BTreeSet<&String> = own
-            .filter(|(label, _)| SERVICE_LABELS.split_whitespace().any(|one| one == *label))
-            .map(|own| own.1)
-            .collect();
-        let services = self.exports.services().iter().enumerate();
-        let named: Vec<_> =
-            services.filter(|(_, one)| values.contains(&one.job) || values.contains(&one.workload)).collect();
+    /// The services that the affected workload calls. `None` if the incident is not one of a workload.
+    fn called(&self, incident: &DegradedPeriod) -> Option<BTreeSet<usize>> {
+        let workloads = &self.layout.scenario.workloads;
+        let (workload, _) = workloads.get_key_value(&incident.subject).filter(|_| incident.kind == "workload")?;
         let calls = self.graph.below(Node::Other(Caller::Workload(self.layout.workload(workload))));
-        let is_called = |index: usize| calls.iter().any(|edge| matches!(edge.to, Node::Endpoint(to, _) if to == index));
-        let (_, first) = named.first().filter(|_| !named.iter().any(|(index, _)| is_called(*index)))?;
-        Some(format!("it is about {}, which {} does not call", first.name, incident.subject))
+        Some(
+            calls.iter().filter_map(|edge| if let Node::Endpoint(to, _) = edge.to { Some(to) } else { None }).collect(),
+        )
     }
 }
