@@ -28,6 +28,7 @@ use sim_core::metric;
 use sim_core::results::{Check, DegradedPeriod, Verdict};
 use sim_core::{SimDuration, Time};
 
+use super::derived::Totals;
 use super::intervals::{self, Support, latency};
 use super::{Catalogue, Replication, alerts, derived, load, stream, troubles};
 use crate::measure::subject::Subject;
@@ -39,13 +40,14 @@ pub(crate) fn checks(layout: &Layout<'_>, replications: &[Replication]) -> Vec<C
     // Several checks usually look at the same part.
     let mut parts: Vec<(During, Vec<Vec<MetricValue>>, OnceCell<Catalogue>)> = Vec::new();
     let mut checks = broken_promises(layout, replications);
+    let totals: Vec<Totals> = replications.iter().map(|one| Totals::of(layout, one)).collect();
     for expect in &layout.scenario.expect {
         let known = parts.iter().position(|(during, ..)| *during == expect.during).unwrap_or_else(|| {
-            let list = |one: &Replication| match one.measure.windows.subjects(expect.during) {
+            let list = |one: (&Replication, &Totals)| match one.0.measure.windows.subjects(expect.during) {
                 Some(subjects) => nameable(layout, one, expect.during, subjects),
                 None => nameable(layout, one, expect.during, &Subject::all(layout.scenario)),
             };
-            parts.push((expect.during, replications.iter().map(list).collect(), OnceCell::new()));
+            parts.push((expect.during, replications.iter().zip(&totals).map(list).collect(), OnceCell::new()));
             parts.len() - 1
         });
         checks.extend(check(layout, expect, (&parts[known].1, &parts[known].2), replications));
@@ -264,13 +266,18 @@ pub(super) fn tallies(measure: &Measure, subject: Subject, during: During) -> &[
 }
 
 /// The metrics of the whole run or, in a window, those of the requests and the load of `subjects`.
-fn figures_of_part(layout: &Layout<'_>, one: &Replication, during: During, subjects: &[Subject]) -> Vec<MetricValue> {
+fn figures_of_part(
+    layout: &Layout<'_>,
+    (one, totals): (&Replication, &Totals),
+    during: During,
+    subjects: &[Subject],
+) -> Vec<MetricValue> {
     let (scenario, measure) = (layout.scenario, &one.measure);
     let Some(covered) = measure.windows.covered(during) else { return super::figures(layout, one) };
-    let (mut list, predicts) = (Vec::new(), scenario.predicts());
+    let mut list = Vec::new();
     for &subject in subjects {
         let (kind, name) = subject.label(scenario);
-        list.extend(stream(kind, name, tallies(measure, subject, during), covered.span, predicts));
+        list.extend(stream(kind, name, tallies(measure, subject, during), covered.span, totals.predicts));
         if let Subject::Service(index) = subject {
             list.extend(gauges(name, &scenario.services[index], &measure.services[index], covered));
         }
@@ -288,13 +295,16 @@ fn gauges(name: &str, service: &Service, meter: &ServiceMeter, covered: &Covered
 ///
 /// They are those of a run of no time: the same in the same order, whatever happens.
 pub(crate) fn known(layout: &Layout<'_>, during: During) -> Vec<Metric> {
-    let figures = figures_of_part(layout, &empty_replication(layout), during, &Subject::all(layout.scenario));
+    let empty = empty_replication(layout);
+    let figures =
+        figures_of_part(layout, (&empty, &Totals::of(layout, &empty)), during, &Subject::all(layout.scenario));
     figures.into_iter().map(|figure| figure.metric).collect()
 }
 
 /// Every metric that a check or a study can name: the [`known`] ones, those of alerts, derived metrics and aliases.
 pub(crate) fn catalogue(layout: &Layout<'_>, inputs: &Inputs, during: During) -> Catalogue {
-    let mut metrics = nameable(layout, &empty_replication(layout), during, &Subject::all(layout.scenario));
+    let empty = empty_replication(layout);
+    let mut metrics = nameable(layout, (&empty, &Totals::of(layout, &empty)), during, &Subject::all(layout.scenario));
     if during == During::Whole {
         metrics.extend(alerts::unmeasured(inputs.watch.iter().flat_map(|watch| watch.names()).collect()));
     }
@@ -306,7 +316,12 @@ fn catalogue_of(scenario: &Scenario, values: &[MetricValue]) -> Catalogue {
 }
 
 /// The reported metrics of a window, followed by the derived ones.
-fn nameable(layout: &Layout<'_>, replication: &Replication, during: During, subjects: &[Subject]) -> Vec<MetricValue> {
+fn nameable(
+    layout: &Layout<'_>,
+    replication: (&Replication, &Totals),
+    during: During,
+    subjects: &[Subject],
+) -> Vec<MetricValue> {
     let mut list = figures_of_part(layout, replication, during, subjects);
     list.extend(derived::figures(layout, replication, during, subjects));
     list

@@ -15,12 +15,35 @@ use super::{Replication, chunk_means, harm, mean, troubles};
 use crate::derived::{ERROR_RATE, REPLICAS, THROUGHPUT};
 use crate::measure::subject::Subject;
 use crate::measure::windows::Covered;
-use crate::measure::{Measure, ServiceMeter, Tally};
+use crate::measure::{Measure, Tally};
+
+/// What all windows of a replication need of the whole system.
+pub(super) struct Totals {
+    /// Whether any service runs a model.
+    pub(super) predicts: bool,
+    /// The running replicas of all services.
+    running: Running,
+}
+
+/// A mean number of replicas, and that of each step.
+type Running = (f64, Vec<(Time, f64)>);
+
+impl Totals {
+    pub(super) fn of(layout: &Layout<'_>, one: &Replication) -> Totals {
+        let (mut total, mut steps) = (0.0, Vec::new());
+        for running in one.measure.services.iter().map(|meter| &meter.gauges[Gauge::Running as usize]) {
+            total += running.mean();
+            steps.resize(running.steps.len(), (Time::ZERO, 0.0));
+            steps.iter_mut().zip(&running.steps).for_each(|(sum, (end, count))| *sum = (*end, sum.1 + count));
+        }
+        Totals { predicts: layout.scenario.predicts(), running: (total, steps) }
+    }
+}
 
 /// The derived metrics of `subjects` in the window `during`, always the same ones in the same order.
 pub(super) fn figures(
     layout: &Layout<'_>,
-    one: &Replication,
+    (one, totals): (&Replication, &Totals),
     during: During,
     subjects: &[Subject],
 ) -> Vec<MetricValue> {
@@ -36,17 +59,13 @@ pub(super) fn figures(
         let (kind, name) = subject.label(scenario);
         list.extend(part.requests(subject, (kind, name)));
         if let Subject::Service(index) = subject {
-            let (count, steps) = part.replicas(&measure.services[index]);
+            let running = &measure.services[index].gauges[Gauge::Running as usize];
+            let (count, steps) = part.replicas(running.mean(), &running.steps);
             list.push(replicas((kind, name), count, &steps));
             list.extend(has_hours.then(|| hours(kind, name, count)));
         }
     }
-    let (mut total, mut total_steps) = (0.0, Vec::new());
-    for (count, steps) in measure.services.iter().map(|meter| part.replicas(meter)) {
-        total += count;
-        total_steps.resize(steps.len(), (Time::ZERO, 0.0));
-        total_steps.iter_mut().zip(steps).for_each(|(sum, (end, count))| *sum = (end, sum.1 + count));
-    }
+    let (total, total_steps) = part.replicas(totals.running.0, &totals.running.1);
     list.push(replicas(("run", ""), total, &total_steps));
     list.extend(window.is_none().then(|| hours("run", "", total)));
     list.extend(window.map(|window| incidents(layout, one, window)).unwrap_or_default());
@@ -86,12 +105,11 @@ impl Part<'_> {
         [error_rate.lower(), throughput.higher()]
     }
 
-    /// The mean number of running replicas of a service, and that of each step.
-    fn replicas(&self, service: &ServiceMeter) -> (f64, Vec<(Time, f64)>) {
-        let running = &service.gauges[Gauge::Running as usize];
-        let Some(window) = self.window else { return (running.mean(), running.steps.clone()) };
-        let step = |end: &Time| running.steps.binary_search_by_key(end, |(end, _)| *end).ok();
-        let steps: Vec<(Time, f64)> = window.ends.iter().filter_map(step).map(|at| running.steps[at]).collect();
+    /// The part of the replicas of the whole run, which have this mean and these steps.
+    fn replicas(&self, whole: f64, all: &[(Time, f64)]) -> Running {
+        let Some(window) = self.window else { return (whole, all.to_vec()) };
+        let step = |end: &Time| all.binary_search_by_key(end, |(end, _)| *end).ok();
+        let steps: Vec<(Time, f64)> = window.ends.iter().filter_map(step).map(|at| all[at]).collect();
         (mean(steps.iter().map(|(_, count)| *count)), steps)
     }
 }
@@ -107,7 +125,8 @@ fn incidents(layout: &Layout<'_>, replication: &Replication, window: &Covered) -
     let margin = 1e-6 * step;
     let overlapping = troubles(layout, replication).iter().filter(|incident| {
         let (from, to) = (incident.from_s.unwrap_or(0.0), incident.to_s.unwrap_or(f64::INFINITY));
-        window.ends.iter().map(|end| end.as_secs_f64()).any(|end| from < end - margin && to > end - step + margin)
+        let first = window.ends.partition_point(|end| from >= end.as_secs_f64() - margin);
+        window.ends.get(first).is_some_and(|end| to > end.as_secs_f64() - step + margin)
     });
-    harm::figures(&overlapping.cloned().collect::<Vec<_>>())
+    harm::figures(overlapping)
 }

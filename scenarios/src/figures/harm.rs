@@ -12,17 +12,17 @@ use sim_core::results::DegradedPeriod;
 pub(crate) const SUBJECT_KIND: &str = "incident";
 
 /// The number of incidents, the number that did not end, and the size of each kind of harm in total.
-pub(super) fn figures(incidents: &[DegradedPeriod]) -> Vec<MetricValue> {
+pub(super) fn figures<'a>(incidents: impl IntoIterator<Item = &'a DegradedPeriod>) -> Vec<MetricValue> {
     let count = |name, unit, value: u64| MetricValue::new("run", "", name, unit, value as f64).counted().lower().rare();
-    let size = |harm: &Harm| {
-        let of_kind = incidents.iter().filter(|incident| incident.harm() == *harm);
-        count(harm.metric(), harm.unit(), of_kind.map(DegradedPeriod::size).sum())
-    };
-    let unrecovered = incidents.iter().filter(|incident| incident.to_s.is_none()).count();
-    let totals = [
-        count(metric::INCIDENTS, "incidents", incidents.len() as u64),
-        count(metric::INCIDENTS_UNRECOVERED, "incidents", unrecovered as u64),
-    ];
+    let (mut sizes, mut all, mut unrecovered) = (BTreeMap::<Harm, u64>::new(), 0, 0);
+    for incident in incidents {
+        *sizes.entry(incident.harm()).or_default() += incident.size();
+        all += 1;
+        unrecovered += u64::from(incident.to_s.is_none());
+    }
+    let size = |harm: &Harm| count(harm.metric(), harm.unit(), sizes.get(harm).copied().unwrap_or(0));
+    let totals =
+        [count(metric::INCIDENTS, "incidents", all), count(metric::INCIDENTS_UNRECOVERED, "incidents", unrecovered)];
     totals.into_iter().chain(Harm::ALL.iter().map(size)).collect()
 }
 
