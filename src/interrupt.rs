@@ -4,9 +4,9 @@
 //! no partial results, such as `check` or `import`, exits at the first.
 #![expect(clippy::disallowed_types, reason = "a budget is wall-clock time")]
 
-use std::sync::LazyLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::{LazyLock, OnceLock};
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
@@ -18,6 +18,9 @@ use crate::exit::Exit;
 const LOOK: Duration = Duration::from_millis(20);
 
 static STOP: AtomicBool = AtomicBool::new(false);
+
+/// When Ctrl-C was first pressed.
+static PRESSED: OnceLock<Instant> = OnceLock::new();
 
 static STARTED: LazyLock<Instant> = LazyLock::new(Instant::now);
 
@@ -31,6 +34,11 @@ pub(crate) fn is_requested() -> bool {
     STOP.load(Ordering::Relaxed)
 }
 
+/// The time since the first Ctrl-C, or zero if there was none.
+pub(crate) fn waited() -> Duration {
+    PRESSED.get().map_or(Duration::ZERO, Instant::elapsed)
+}
+
 /// Starts to listen; the flag turns true at the first Ctrl-C. To be called once.
 ///
 /// # Errors
@@ -38,6 +46,7 @@ pub(crate) fn is_requested() -> bool {
 /// If the system takes no handler.
 pub(crate) fn listen() -> anyhow::Result<&'static AtomicBool> {
     ctrlc::set_handler(|| {
+        PRESSED.get_or_init(Instant::now);
         if STOP.swap(true, Ordering::Relaxed) {
             std::process::exit(Exit::Interrupted as i32);
         }

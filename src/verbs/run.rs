@@ -107,6 +107,9 @@ fn conclude(
     if !written.skipped.is_empty() {
         console.warning(&format!("not exported, because the run was stopped: {}", export::names(&written.skipped)));
     }
+    if written.report.is_none() && !args.no_report {
+        console.warning("the report and its charts were not written, because the run was stopped");
+    }
     if written.skipped_images > 0 {
         let count = written.skipped_images;
         console.warning(&format!("plots/ has {count} of the charts only as SVG, because the run was stopped"));

@@ -1,9 +1,9 @@
 //! Writes the results folder of a run. Every file but `timing.json` depends only on the scenario and the seed.
 
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use reports::{Plot, RunCharts};
@@ -15,10 +15,12 @@ use crate::args::{Export, RunArgs};
 use crate::export::{self, Files};
 use crate::folder::Folder;
 use crate::stored::data::{self, DataFile};
-use crate::{stored, study, summary};
+use crate::{interrupt, stored, study, summary};
 
 /// The name of the HTML report in the folder.
 const REPORT: &str = "report.html";
+/// The most services and components for which a report is still begun after Ctrl-C. It only repeats the data files.
+const QUICK_PARTS_MAX: usize = 500;
 /// How long PNG files are still drawn after Ctrl-C. They are the slowest part of a report, and repeat the SVG files.
 const GRACE: Duration = Duration::from_millis(500);
 
@@ -51,7 +53,9 @@ pub(super) fn write(
 ) -> anyhow::Result<Written> {
     let (results, scenario) = (&run.results, loaded.scenario.written());
     let mut folder = if run.interrupted { folder.for_unfinished()? } else { folder };
-    let report = || if args.no_report { (Files::new(), 0) } else { report(args, loaded, run, &scenario, stop) };
+    let is_large = loaded.scenario.services.len() + loaded.scenario.components.len() > QUICK_PARTS_MAX;
+    let has_report = !(args.no_report || is_large && interrupt::is_requested());
+    let report = || if has_report { report(args, loaded, run, &scenario) } else { (Files::new(), 0) };
     let ((report, skipped_images), data_files) = rayon::join(report, || data_files(loaded, run));
     for (name, bytes) in data_files.into_iter().chain(report) {
         folder.write(&name, bytes)?;
@@ -75,7 +79,7 @@ pub(super) fn write(
         "pooled_latency": results.replications > 1,
     });
     let place = folder.place().to_owned();
-    let report = (!args.no_report).then(|| place.join(REPORT));
+    let report = has_report.then(|| place.join(REPORT));
     Ok(Written { files: folder.finish(manifest)?, place, report, skipped, skipped_images })
 }
 
@@ -93,16 +97,13 @@ fn data_files(loaded: &Loaded, run: &Run) -> Files {
     texts.into_iter().map(|(name, text)| (name, text.into_bytes())).collect()
 }
 
-/// The HTML report and the charts, and the number of PNG files that `stop` prevented. `resolved` is the scenario with
+/// The HTML report and the charts, and the number of PNG files that Ctrl-C prevented. `resolved` is the scenario with
 /// its defaults filled in.
-fn report(args: &RunArgs, loaded: &Loaded, run: &Run, resolved: &str, stop: &AtomicBool) -> (Files, usize) {
+fn report(args: &RunArgs, loaded: &Loaded, run: &Run, resolved: &str) -> (Files, usize) {
     let charts = RunCharts::of(&run.results);
     let page = || reports::html::report_with(&run.results, &charts, &loaded.text, resolved, &super::command(args));
-    let stopped = OnceLock::new();
-    let image = |plot: &Plot| {
-        let is_late = stop.load(Ordering::Relaxed) && stopped.get_or_init(Instant::now).elapsed() > GRACE;
-        (!is_late).then(|| (format!("plots/{}.png", plot.name), reports::png(plot)))
-    };
+    let image =
+        |plot: &Plot| (interrupt::waited() < GRACE).then(|| (format!("plots/{}.png", plot.name), reports::png(plot)));
     let (mut files, page): (Files, _) = rayon::join(|| charts.plots().par_iter().filter_map(image).collect(), page);
     let skipped = charts.plots().len() - files.len();
     files.extend(charts.plots().iter().map(|plot| (format!("plots/{}.svg", plot.name), plot.svg.clone().into_bytes())));
