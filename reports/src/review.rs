@@ -12,7 +12,8 @@ const DETAILS_MAX: usize = 4;
 /// A review in sentences.
 #[derive(Clone, Debug)]
 pub struct Report {
-    headline: String,
+    verdict: &'static str,
+    summary: String,
     sections: Vec<Section>,
     cases: Vec<(String, Outcome)>,
 }
@@ -79,15 +80,19 @@ impl Section {
 }
 
 impl Report {
-    /// A report. `cases` are the name and the result of each test case.
-    pub fn new(headline: &str, mut sections: Vec<Section>, cases: Vec<(String, Outcome)>) -> Report {
+    /// A report. `summary` explains the `verdict`, and `cases` are the name and the result of each test case.
+    pub fn new(
+        (verdict, summary): (&'static str, &str),
+        mut sections: Vec<Section>,
+        cases: Vec<(String, Outcome)>,
+    ) -> Report {
         sections.retain(|section| !section.entries.is_empty());
-        Report { headline: printable(headline).to_string(), sections, cases }
+        Report { verdict, summary: printable(summary).to_string(), sections, cases }
     }
 
     /// The text for a terminal of `width` columns. Unless it `is_whole`, it has one command for each entry.
     pub fn text(&self, width: usize, is_whole: bool) -> String {
-        let mut text = paragraph("", &self.headline, width);
+        let mut text = paragraph("", &format!("{}: {}", self.verdict.to_uppercase(), self.summary), width);
         for section in &self.sections {
             text += &format!("\n{}\n", section.title.to_uppercase());
             let (entries, more) =
@@ -110,22 +115,18 @@ impl Report {
         text
     }
 
-    /// The pull request comment. Whatever can contain a user's names is code, so it cannot mention, link or format.
+    /// The pull request comment. No name of a user's can mention, link or format anything in it.
     pub fn markdown(&self) -> String {
-        let (verdict, rest) =
-            self.headline.split_at(self.headline.find(|one: char| !one.is_uppercase() && one != ' ').unwrap_or(0));
-        let mut text = format!(
-            "## gameday review: {}\n\n{}\n",
-            verdict.trim().to_lowercase(),
-            code(rest.trim_start_matches([':', ' ']))
-        );
+        let (first, rest) = self.summary.split_at(self.summary.chars().next().map_or(0, char::len_utf8));
+        let summary = prose(&(first.to_uppercase() + rest));
+        let mut text = format!("## gameday review: {}\n\n{summary}\n", self.verdict);
         for section in &self.sections {
             text += &format!("\n### {}\n\n", section.title);
             let (entries, more) = section.first(ENTRIES_MAX.1);
             for Entry { place, text: statement, details } in entries {
-                text += &format!("- {}\n", [place, statement].map(|part| code(part)).join(" ").trim());
+                text += &format!("- {}\n", [code(place), prose(statement)].join(" ").trim());
                 for (detail, command) in details.iter().take(DETAILS_MAX) {
-                    text += &format!("  - {}\n", code(detail));
+                    text += &format!("  - {}\n", prose(detail));
                     text.extend(command.iter().map(|command| format!("    - Reproduce: {}\n", code(command))));
                 }
                 text.extend(
@@ -168,4 +169,35 @@ impl Report {
 /// `text` as a Markdown code span.
 fn code(text: &str) -> String {
     if text.is_empty() { String::new() } else { format!("`{}`", printable(text).replace('`', "'")) }
+}
+
+/// `text` with each word as code that Markdown or GitHub could read as anything but text.
+fn prose(text: &str) -> String {
+    let word = |word: &str| {
+        let opened = word.trim_start_matches('(');
+        let inner = opened.trim_end_matches([')', '.', ',', ':', ';']);
+        let is_number = inner.trim_end_matches('%').chars().all(|one| one.is_ascii_digit() || ".,".contains(one));
+        let is_word = inner.split(['-', '\'']).all(|part| !part.is_empty() && part.chars().all(char::is_alphabetic));
+        let is_amount = inner.len() < 7 && inner.chars().all(char::is_alphanumeric);
+        match is_number || is_word || is_amount {
+            true => word.to_owned(),
+            false => {
+                [&word[..word.len() - opened.len()], &code(inner.trim_matches('`')), &opened[inner.len()..]].concat()
+            }
+        }
+    };
+    text.split_whitespace().map(word).collect::<Vec<_>>().join(" ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::prose;
+
+    #[test]
+    fn only_ordinary_words_and_numbers_stay_outside_code() {
+        let plain = "If the start-up of web takes 30s: 9.20 failed requests (before: 0, or 1.5%).";
+        assert_eq!(prose(plain), plain);
+        let marked = "@team, #12 (www.example.com) GH-1 :smile: *a* `b` <i> a1b2c3d";
+        assert_eq!(prose(marked), "`@team`, `#12` (`www.example.com`) `GH-1` `:smile`: `*a*` `b` `<i>` `a1b2c3d`");
+    }
 }

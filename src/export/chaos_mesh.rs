@@ -73,6 +73,9 @@ fn workflow(steps: Vec<(SimDuration, Option<SimDuration>, Experiment)>) -> Value
 
 fn experiment(scenario: &Scenario, fault: &Fault) -> Result<Experiment, &'static str> {
     let Fault { what, target, from, .. } = fault;
+    // Without a target, a network fault affects all that its source sends, as an experiment without a peer does.
+    let (target, from) =
+        if *target == Target::default() && from.service.is_some() { (from, target) } else { (target, from) };
     let service = target.service.as_ref().map(|name| &scenario.services[name]).ok_or("its target is not a service")?;
     let with = |kind, more: Value| Ok((kind, merged(selection(scenario, target)?, more)));
     let network = |is_both_ways: bool, more: Value| {

@@ -260,3 +260,13 @@ fn the_answer_is_the_same_on_any_threads_in_shards_and_from_stored_runs() {
     assert_eq!(scratch.read("one/capacity.json"), scratch.read("two/capacity.json"));
     assert!(scratch.expect(1, "run s.ron --out one").contains("contains a capacity plan"));
 }
+
+#[test]
+fn an_idle_bottleneck_names_the_setting_that_holds_it_back() {
+    let text = r#"Scenario(name: "c", duration: "30s", workloads: { "users": (to: "web", rate: "20/s") }, services: {
+        "web": (workers: 50, endpoints: { "get": [Call(to: "api", policies: [RateLimit(by: TokenBucket(rate: "100/s", size: 20))])] }),
+        "api": (workers: 8, endpoints: { "get": [Work("5ms")] }),
+    })"#;
+    let said = Scratch::new("capacity-idle", "s.ron", text).expect(0, "capacity s.ron --reps 2");
+    assert!(said.contains("calls from web to api are throttled"), "{said}");
+}

@@ -102,6 +102,16 @@ fn an_assistant_writes_a_scenario_and_runs_it() {
 }
 
 #[test]
+fn an_assistant_reviews_a_change() {
+    let compose =
+        |replicas: u32| format!("services: {{web: {{image: shop, ports: ['80'], deploy: {{replicas: {replicas}}}}}}}");
+    let scratch = Scratch::new("mcp-review", "shop/old.yaml", &compose(3));
+    scratch.write("shop/new.yaml", &compose(1));
+    let (told, _) = Assistant::new(&scratch).call("review", json!({ "files": ["old.yaml", "new.yaml"] }));
+    assert!(told.contains("REGRESSION") && told.contains("new.yaml:1"), "{told}");
+}
+
+#[test]
 fn nothing_outside_of_the_folder_is_touched() {
     let scratch = Scratch::new("mcp-walls", "shop/shop.ron", SHOP);
     scratch.write("mine.ron", "mine");

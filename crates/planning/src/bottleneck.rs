@@ -16,6 +16,8 @@ pub(crate) const RELIEF: f64 = 4.0;
 /// The multiples of the limit at which relieved suspects compete.
 const ROUNDS: [f64; 4] = [1.1, 1.3, 1.7, 2.5];
 const SUSPECTS_MAX: usize = 4;
+/// The utilisation, in percent, below which neither the workers nor the CPU of a bottleneck set the limit.
+const IDLE: f64 = 30.0;
 
 /// Finds the bottleneck of a system with the overrides `set`. The parts in `relieved` have more capacity already.
 /// `rate` is that of today's load.
@@ -53,11 +55,15 @@ pub(crate) fn find(
         }
     }
     let name = if is_confirmed { rivals.first() } else { suspects.first() };
+    // A part that is not busy holds back the load with a setting, such as the rate limit of its calls.
+    let is_idle = |name: &str| limit.below.trial.utilisation(name).is_some_and(|percent| percent < IDLE);
+    let cause = |name: &str| if is_idle(name) { causes().next() } else { causes().find(|(at, _)| at == name) };
     Ok(name.map(|name| Bottleneck {
         name: (*name).to_owned(),
         rate: crate::load::rounded(factor * rate),
-        cause: causes().find(|(at, _)| at == name).map(|(_, claim)| claim.clone()),
+        cause: cause(name).map(|(_, claim)| claim.clone()),
         utilisation: limit.below.trial.utilisation(name),
+        is_idle: is_idle(name),
         is_confirmed: knobs.has(name).then_some(is_confirmed),
     }))
 }

@@ -94,7 +94,7 @@ fn assumptions(system: &System<'_>) -> Vec<String> {
             names.join(", ")
         ));
     }
-    if system.question.loaded.guesses.iter().any(|guess| guess.text.contains("rate:")) {
+    if guesses::has_guessed_rate(&system.question.loaded) {
         notes.push("Today's rate is a guess, so the headroom and any multiple of today's load are too.".to_owned());
     }
     if system.settles() {

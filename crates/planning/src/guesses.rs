@@ -1,12 +1,13 @@
 //! Halves and doubles each value that is marked as a guess, to see whether the answer depends on it.
 
-use scenarios::Template;
 use scenarios::text::Source;
+use scenarios::{Loaded, Template};
 use sim_core::SimDuration;
 
 use crate::lab::Halt;
 use crate::results::{GuessEffect, Guesses};
 use crate::system::{Point, System};
+use crate::tree::Item;
 
 /// The most guesses that are varied.
 const VARIED_MAX: usize = 100;
@@ -55,6 +56,17 @@ pub(crate) fn vary(
         found.decisive.extend(effects.into_iter().max_by_key(|effect| effect.is_worse));
     }
     Ok(())
+}
+
+/// Whether a line of a scenario has a field or a variant that starts with the whole word `start`, such as `rate:`.
+pub(crate) fn has_word(line: &str, start: &str) -> bool {
+    line.match_indices(start).any(|(at, _)| !line[..at].ends_with(|one: char| one.is_alphanumeric() || one == '_'))
+}
+
+/// Whether the rate of a workload is a guess.
+pub(crate) fn has_guessed_rate(loaded: &Loaded) -> bool {
+    let scenario = Item::parse(&Source::new("", loaded.text.as_str())).unwrap_or_default();
+    scenario.all("workloads").iter().any(|workload| workload.get("rate").is_some_and(Item::has_guess))
 }
 
 /// A line of a scenario in which durations and sizes are multiplied by `factor`.

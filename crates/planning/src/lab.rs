@@ -100,7 +100,7 @@ impl<'a> Lab<'a> {
             for overrides in batch {
                 self.go_on()?;
                 names.push(template.load(overrides).map(|mut loaded| {
-                    let point = Fingerprint(mix(template.fingerprint(&loaded, overrides).0 ^ hash_name("capacity")));
+                    let point = Fingerprint(mix(template.fingerprint(&loaded, overrides).0 ^ hash_name("trial")));
                     let name = CellName { point, replication: replications };
                     loaded.scenario.replications = replications;
                     new.extend((!self.known.borrow().contains_key(&name)).then_some((name, loaded)));

@@ -98,10 +98,12 @@ pub struct Bottleneck {
     pub name: String,
     /// The rate at which it makes the checks fail, once the bottlenecks before it have more capacity.
     pub rate: f64,
-    /// The root cause of the incident just above that rate, if it is at this part.
+    /// The root cause of the incident just above that rate, if it is at this part or this part is idle.
     pub cause: Option<String>,
     /// The percentage of its workers or CPU that is busy at that rate, whichever is higher.
     pub utilisation: Option<f64>,
+    /// Whether that is so low that something else holds back its requests.
+    pub is_idle: bool,
     /// Whether more replicas, connections or partitions of it raised the limit. Absent if it has no such setting.
     pub is_confirmed: Option<bool>,
 }

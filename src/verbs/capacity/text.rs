@@ -183,7 +183,9 @@ fn bottleneck(one: &Bottleneck, first: &Bottleneck) -> String {
     } else if let Some(percent) = one.utilisation {
         text += &format!(", {percent:.0}% busy at the limit");
     }
-    text.extend(one.cause.iter().filter(|_| one.utilisation.is_none()).map(|cause| format!(": {cause}")));
+    text.extend(
+        one.cause.iter().filter(|_| one.utilisation.is_none() || one.is_idle).map(|cause| format!(": {cause}")),
+    );
     if one.is_confirmed == Some(false) && std::ptr::eq(one, first) {
         text += ". More capacity for it alone does not raise the limit by 10%";
     }

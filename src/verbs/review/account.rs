@@ -40,14 +40,16 @@ pub(super) fn report(review: &Review, commands: &[String]) -> Report {
         Section::new("Guesses", sentences(&guesses(review))),
         Section::new("Notes", sentences(&[&review.doubts[..], &review.notes].concat())),
     ];
-    Report::new(&headline(review), sections.into(), cases(review))
+    let (verdict, summary) = headline(review);
+    Report::new((verdict, &summary), sections.into(), cases(review))
 }
 
 fn count(number: usize, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
-fn headline(review: &Review) -> String {
+/// The verdict and its reason.
+fn headline(review: &Review) -> (&'static str, String) {
     let is_worse =
         |drill: &&DrillName| review.findings.iter().any(|one| one.drill == **drill && one.effect == Effect::Worse);
     let (worse, drills) = (review.drills.iter().filter(is_worse).count(), count(review.drills.len(), "drill"));
@@ -55,14 +57,14 @@ fn headline(review: &Review) -> String {
     let limit =
         if others == 0 { String::new() } else { format!(" Not modelled: {others} of {}.", count(all, "change")) };
     match (review.verdict, review.mistakes.len()) {
-        (Verdict::Regression, 0) => format!("REGRESSION: the new version is worse in {worse} of {drills}.{limit}"),
+        (Verdict::Regression, 0) => ("regression", format!("the new version is worse in {worse} of {drills}.{limit}")),
         (Verdict::Regression, errors) => {
-            format!("REGRESSION: the new version has {}.{limit}", count(errors, "new error"))
+            ("regression", format!("the new version has {}.{limit}", count(errors, "new error")))
         }
-        (Verdict::Inconclusive, _) => format!("INCONCLUSIVE: no regression was found. {}", review.doubts[0]),
-        _ if all == 0 => "NO CHANGE: both versions have the same settings.".to_owned(),
-        _ if review.drills.is_empty() => format!("NO REGRESSION: the simulated system is the same.{limit}"),
-        _ => format!("NO REGRESSION in {drills}.{limit}"),
+        (Verdict::Inconclusive, _) => ("inconclusive", format!("no regression was found. {}", review.doubts[0])),
+        _ if all == 0 => ("no change", "both versions have the same settings.".to_owned()),
+        _ if review.drills.is_empty() => ("no regression", format!("the simulated system is the same.{limit}")),
+        _ => ("no regression", format!("the new version is no worse in {drills}.{limit}")),
     }
 }
 
@@ -154,7 +156,7 @@ fn guesses(review: &Review) -> Vec<String> {
     let outcome = if report.decisive.is_empty() && !review.stopped_early { ", with the same answer" } else { "" };
     let varied = match &report.varied[..] {
         [] => String::new(),
-        kinds => format!(" The guessed {} were halved and doubled{outcome}.", kinds.join(", ")),
+        kinds => format!(" The guessed {} were halved and at least doubled{outcome}.", kinds.join(", ")),
     };
     let describe = |one: &DecisiveGuess| {
         let effect = match (&one.worse, one.change) {
@@ -162,7 +164,7 @@ fn guesses(review: &Review) -> Vec<String> {
             (None, Some(index)) => format!("{} is no regression", review.changes[index].change.position),
             (None, None) => "a regression is gone".to_owned(),
         };
-        format!("With {} the {}, {effect}.", if one.is_doubled { "twice" } else { "half" }, one.guess)
+        format!("With {} {}, {effect}.", if one.is_doubled { "higher" } else { "lower" }, one.guess)
     };
     let summary =
         format!("The result rests on {}; replace them with --assume.{varied}", count(report.count, "guessed value"));

@@ -29,7 +29,7 @@ fn assert_flagged(old: &str, new: &str) {
 fn assert_passes(old: &str, new: &str) {
     for seed in 1..=std::env::var("GAMEDAY_REVIEW_SEEDS").map_or(1, |seeds| seeds.parse().unwrap()) {
         let (code, found) = review(&scratch(), SHOP, &edited(SHOP, old, new), &format!("--seed {seed}"));
-        assert_eq!(code, 0, "{found:#}");
+        assert_eq!((code, &found["verdict"]), (0, &"no_regression".into()), "{found:#}");
     }
 }
 

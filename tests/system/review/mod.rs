@@ -83,7 +83,7 @@ fn a_change_that_is_not_modelled_is_listed_without_its_secret() {
     assert_eq!((code, &found["verdict"], &found["runs"]), (4, &"inconclusive".into(), &0.into()), "{found:#}");
     assert!(found["changes"].as_array().unwrap().iter().all(|change| change["is_modelled"] == false));
     let comment = scratch.read("results/review/review.md");
-    assert!(comment.contains("env[TOKEN] added") && !(comment.clone() + &found.to_string()).contains("hunter2"));
+    assert!(comment.contains("env[TOKEN]` added") && !(comment.clone() + &found.to_string()).contains("hunter2"));
     assert!(comment.split('`').step_by(2).all(|prose| !prose.contains(['@', '<'])), "{comment}");
 }
 
@@ -183,10 +183,8 @@ fn what_no_drill_can_show_makes_a_review_inconclusive() {
     let scratch = scratch();
     let without_ingress = SHOP.split_once("---\n").unwrap().1;
     assert_ne!(review(&scratch, SHOP, without_ingress, "").1["verdict"], "no_regression");
-    let renamed = edited(SHOP, "Deployment\nmetadata: {name: orders}", "Deployment\nmetadata: {name: sales}");
-    for new in [renamed, edited(SHOP, "path: /ready,", "path: /ready, scheme: HTTPS,")] {
-        assert_eq!(review(&scratch, SHOP, &new, "").1["verdict"], "inconclusive");
-    }
+    let https = edited(SHOP, "path: /ready,", "path: /ready, scheme: HTTPS,");
+    assert_eq!(review(&scratch, SHOP, &https, "").1["verdict"], "inconclusive");
     for (side, replicas) in [("a", 3), ("b", 1)] {
         scratch.write(&format!("{side}/shop.yaml"), SHOP);
         scratch.write(
@@ -234,4 +232,70 @@ fn replicas_that_are_no_longer_restarted_are_a_regression() {
     let old = "services:\n  web: {image: shop, ports: ['80'], restart: always, deploy: {replicas: 2}}\n";
     let (code, found) = review(&scratch, old, &edited(old, "always", "'no'"), "");
     assert!(code == 4 && found["findings"].to_string().contains("kill of all replicas"), "{found:#}");
+}
+
+#[test]
+fn a_renamed_service_is_compared_with_its_predecessor() {
+    let (scratch, renamed) = (scratch(), SHOP.replace("orders", "sales"));
+    let (code, found) = review(&scratch, SHOP, &edited(&renamed, "replicas: 3", "replicas: 1"), "");
+    let blamed = &found["changes"][found["findings"][0]["changes"][0].as_u64().unwrap() as usize];
+    assert_eq!((code, &blamed["field"], &blamed["line"]), (4, &"spec.replicas".into(), &44.into()), "{found:#}");
+    let deployment = edited(SHOP, "Deployment\nmetadata: {name: orders}", "Deployment\nmetadata: {name: sales}");
+    let (_, found) = review(&scratch, SHOP, &deployment, "");
+    assert!(found["verdict"] == "no_regression" && found["notes"].to_string().contains("sales was"), "{found:#}");
+    // Clients outside the files may still use the old name of the Service.
+    assert_eq!(review(&scratch, SHOP, &renamed, "").1["verdict"], "inconclusive");
+}
+
+#[test]
+fn other_units_and_log_levels_are_no_reason_for_doubt() {
+    let new = edited(SHOP, "{requests: {cpu: 500m}", "{requests: {cpu: 0.5}");
+    let (_, found) = review(&scratch(), SHOP, &edited(&new, "env: [", "env: [{name: LOG_LEVEL, value: info}, "), "");
+    assert_eq!((&found["verdict"], found["changes"].as_array().unwrap().len()), (&"no_regression".into(), 1));
+}
+
+#[test]
+fn a_pass_that_depends_on_a_guess_is_inconclusive() {
+    let scratch = scratch();
+    let deployment = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: api}\nspec: {replicas: 3, \
+        selector: {matchLabels: {app: api}}, template: {metadata: {labels: {app: api}}, spec: {containers: [{name: api, \
+        image: golang, ports: [{containerPort: 80}], readinessProbe: {tcpSocket: {port: 80}, periodSeconds: 1}, \
+        lifecycle: {preStop: {sleep: {seconds: 15}}}}]}}}\n";
+    let budget = "---\napiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata: {name: api}\n\
+        spec: {maxUnavailable: 1, selector: {matchLabels: {app: api}}}\n";
+    let (_, found) = review(&scratch, &format!("{deployment}{budget}"), deployment, "");
+    let decisive = &found["guesses"]["decisive"][0];
+    assert_eq!(
+        (&found["verdict"], &decisive["guess"]),
+        (&"inconclusive".into(), &"start-up times".into()),
+        "{found:#}"
+    );
+    let nginx = "events {}\nhttp { limit_req_zone $binary_remote_addr zone=z:1m rate=50r/s;\n\
+        server { location / { limit_req zone=z burst=20 nodelay; proxy_pass http://app:80; } } }\n";
+    scratch.write("old.conf", nginx);
+    scratch.write("new.conf", &edited(nginx, "50r/s", "2r/s"));
+    assert!(json(&scratch, "review old.conf new.conf").1["doubts"].to_string().contains("clients are a guess"));
+}
+
+#[test]
+fn shards_give_the_answer_of_one_process() {
+    let scratch = scratch();
+    let old = "services:\n  web: {image: shop, ports: ['80'], restart: always, deploy: {replicas: 3}}\n";
+    let (_, alone) = review(&scratch, old, &edited(old, "replicas: 3", "replicas: 1"), "--threads 1");
+    let shared = || json(&scratch, "review old.yaml new.yaml --shard auto --out shared").1.to_string();
+    let shards = std::thread::scope(|scope| [scope.spawn(shared), scope.spawn(shared)].map(|one| one.join().unwrap()));
+    assert_eq!(alone["verdict"], "regression");
+    assert!(shards.iter().all(|one| *one == alone.to_string().replace("results/review/", "shared/")), "{shards:?}");
+}
+
+#[test]
+fn a_network_fault_of_one_sender_is_exported_for_that_sender() {
+    let scratch = scratch();
+    scratch.say(&["import", "shop.yaml", "--out", "one.ron"]);
+    let fault = r#"faults=[(what: Loss(share: "10%"), from: (service: "web"), when: At("1min"), lasts: "20s")]"#;
+    scratch.say(&["run", "one.ron", "--no-report", "--export", "chaos-mesh", "--set", fault]);
+    let manifest = scratch.read("results/one/chaos-mesh.yaml");
+    for line in ["kind: \"NetworkChaos\"", "app: \"web\"", "direction: \"to\"", "loss: \"10\""] {
+        assert!(manifest.contains(line), "{line} in {manifest}");
+    }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::ledger::shown_key;
+use crate::units;
 use crate::yaml::{Node, Value};
 
 /// A step from a node to one of its children.
@@ -74,8 +75,9 @@ fn compare<'a>(old: Option<&'a Node>, new: Option<&'a Node>, path: &mut Vec<Step
     let children = match (old, new) {
         (Some(old), Some(new)) if old.tag != new.tag => None,
         (Some(old), Some(new)) if old.peek().is_some() && old.peek() == new.peek() => return,
+        (Some(old), Some(new)) if is_same_quantity(old, new, path) => return,
         _ if old.is_none_or(Node::is_null) && new.is_none_or(Node::is_null) => return,
-        (Some(old), Some(new)) => paired_children(&old.value, &new.value),
+        (Some(old), Some(new)) => paired_children(&old.value, &new.value, path.last()),
         _ => None,
     };
     let Some(children) = children else { return found.push(Difference { path: path.clone(), old, new }) };
@@ -86,25 +88,42 @@ fn compare<'a>(old: Option<&'a Node>, new: Option<&'a Node>, path: &mut Vec<Step
     }
 }
 
+/// Whether two requests or limits of Kubernetes differ only in their units, as `500m` and `0.5` do.
+fn is_same_quantity(old: &Node, new: &Node, path: &[Step]) -> bool {
+    let is_resource = matches!(path, [.., Step::Key(outer), Step::Key(inner), _]
+        if outer == "resources" && ["requests", "limits"].contains(&inner.as_str()));
+    let [old, new] = [old, new].map(|node| node.peek().filter(|_| is_resource).and_then(units::quantity));
+    old.zip(new).is_some_and(|(old, new)| (old - new).abs() <= 1e-12 * old)
+}
+
 type Pairs<'a> = Vec<(Step, Option<&'a Node>, Option<&'a Node>)>;
 type Members<'a> = Vec<(&'a str, &'a Node)>;
 
 /// The children that correspond, or `None` if the values can only be compared as a whole.
-fn paired_children<'a>(old: &'a Value, new: &'a Value) -> Option<Pairs<'a>> {
+fn paired_children<'a>(old: &'a Value, new: &'a Value, last: Option<&Step>) -> Option<Pairs<'a>> {
     match (old, new) {
         (Value::Map(old), Value::Map(new)) => {
             let [old, new] = [old, new].map(|entries| entries.iter().map(|(key, node)| (key.as_str(), node)).collect());
             Some(by_name(&old, &new, |name, _| Step::Key(name.to_owned())))
         }
         (Value::List(old), Value::List(new)) => match (named(old), named(new)) {
-            (Some(old), Some(new)) => Some(by_name(&old, &new, |name, at| Step::Named(name.to_owned(), at)))
-                .filter(|pairs| is_in_order(pairs, &old)),
+            (Some(old), Some(new)) if !is_renamed_container(&old, &new, last) => {
+                Some(by_name(&old, &new, |name, at| Step::Named(name.to_owned(), at)))
+                    .filter(|pairs| is_in_order(pairs, &old))
+            }
             _ => (old.len() == new.len()).then(|| {
                 old.iter().zip(new).enumerate().map(|(at, (a, b))| (Step::Index(at), Some(a), Some(b))).collect()
             }),
         },
         _ => None,
     }
+}
+
+/// Whether two lists of containers differ in the name of one.
+fn is_renamed_container(old: &Members<'_>, new: &Members<'_>, last: Option<&Step>) -> bool {
+    matches!(last, Some(Step::Key(key)) if key == "containers")
+        && old.len() == new.len()
+        && old.iter().zip(new).filter(|(old, new)| old.0 != new.0).count() == 1
 }
 
 /// The elements with their names, if each has one of its own.

@@ -8,6 +8,9 @@ use super::{Action, Change};
 use crate::yaml::{self, Node, Value};
 use crate::{File, kubernetes, ledger, reading};
 
+/// The most pairs of a removed and an added object that are compared, to find renamed ones.
+const RENAMES_MAX: usize = 40_000;
+
 /// The documents of all YAML files, each with the index of its file. Lists of objects are replaced by their items.
 #[derive(Debug)]
 pub(super) struct Documents(pub(super) Vec<(usize, Node)>);
@@ -61,7 +64,36 @@ fn pair(base: &Documents, head: &Documents) -> Vec<Option<usize>> {
             pair.iter().for_each(|index| is_taken[*index] = true);
         }
     }
+    let mut gone: Vec<usize> = (0..base.0.len()).filter(|index| !is_taken[*index]).collect();
+    if gone.len() * pairs.iter().filter(|pair| pair.is_none()).count() <= RENAMES_MAX {
+        for ((_, node), pair) in head.0.iter().zip(&mut pairs).filter(|(_, pair)| pair.is_none()) {
+            let candidates = (0..gone.len()).filter_map(|at| Some((distance(&base.0[gone[at]].1, node)?, at)));
+            *pair = candidates.min().map(|(_, at)| gone.remove(at));
+        }
+    }
     pairs
+}
+
+/// The number of differences between two objects that their names do not explain, if one can be the other renamed.
+fn distance(old: &Node, new: &Node) -> Option<usize> {
+    let ([kind, before, _], [other_kind, after, _]) = (identity(old), identity(new));
+    if kind.is_empty() || kind != other_kind || before.is_empty() {
+        return None;
+    }
+    let follows = |one: &Difference<'_>| {
+        let texts = one.old.and_then(Node::peek).zip(one.new.and_then(Node::peek));
+        texts.is_some_and(|(old, new)| old.replace(before, after) == new)
+    };
+    let others = fields::differences(Some(old), Some(new)).iter().filter(|one| !follows(one)).count();
+    (3 * others <= scalars(old).min(scalars(new))).then_some(others)
+}
+
+fn scalars(node: &Node) -> usize {
+    match &node.value {
+        Value::List(items) => items.iter().map(scalars).sum(),
+        Value::Map(entries) => entries.iter().map(|(_, inner)| scalars(inner)).sum(),
+        Value::Null | Value::Plain(_) => 1,
+    }
 }
 
 pub(super) fn changes(base: &Documents, head: &Documents) -> Vec<(Change, Edit)> {

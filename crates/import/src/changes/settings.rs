@@ -14,22 +14,38 @@ pub(super) fn attribute(changes: &mut [Change], base: &Snapshot, head: &Snapshot
         let own = old.iter().chain(&new).find(|(_, (own, _))| *own == name);
         own.is_some_and(|(key, _)| old.get(key).map(|file| file.1) != new.get(key).map(|file| file.1))
     };
+    let mut open = Vec::new();
+    let mut is_used = vec![false; settings.len()];
     for change in changes.iter_mut().filter(|one| one.position.rendered_line.is_some()) {
+        if is_edited(&change.position.file) {
+            (0..settings.len()).for_each(|at| is_used[at] |= settings[at].position.file == change.position.file);
+            continue;
+        }
         let scores: Vec<usize> = settings.iter().map(|setting| likeness(change, setting)).collect();
         let best = scores.iter().max().filter(|score| **score > 0);
-        let mut candidates = settings.iter().zip(&scores).filter(|(_, score)| Some(*score) == best);
-        if let (Some((setting, _)), None, false) =
-            (candidates.next(), candidates.next(), is_edited(&change.position.file))
-        {
-            change.set_by = Some(setting.position.clone());
+        match (0..settings.len()).filter(|at| Some(&scores[*at]) == best).collect::<Vec<_>>()[..] {
+            [at] => (change.set_by, is_used[at]) = (Some(settings[at].position.clone()), true),
+            _ => open.push(change),
         }
     }
+    // If no template was edited, one setting that explains nothing else must explain the rest.
+    let has_edited_template = new.values().any(|(name, text)| is_template(text) && is_edited(name));
+    let unused: Vec<&Change> = settings.iter().zip(is_used).filter(|one| !one.1).map(|one| one.0).collect();
+    let only =
+        if settings.len() == 1 { settings.first() } else { unused.first().copied().filter(|_| unused.len() == 1) };
+    if let Some(setting) = only.filter(|_| !has_edited_template) {
+        open.into_iter().for_each(|change| change.set_by = Some(setting.position.clone()));
+    }
+}
+
+fn is_template(text: &str) -> bool {
+    text.contains("{{-") || text.contains("{{ .Values")
 }
 
 /// The changes in the sources that are plain YAML.
 fn changed_settings(old: &Texts<'_>, new: &Texts<'_>) -> Vec<Change> {
     let mut found = Vec::new();
-    for (key, after) in new.iter().filter(|(_, (_, text))| !text.contains("{{-") && !text.contains("{{ .Values")) {
+    for (key, after) in new.iter().filter(|(_, (_, text))| !is_template(text)) {
         let Some(before) = old.get(key).filter(|before| before.1 != after.1) else { continue };
         let [before, after] = [before, after].map(|(name, text)| yaml::documents(name, text).unwrap_or_default());
         for (before, after) in before.iter().zip(&after) {
@@ -48,6 +64,9 @@ fn likeness(change: &Change, setting: &Change) -> usize {
     let stem = |word: &str| word[..word[1..].find(char::is_uppercase).map_or(word.len(), |at| at + 1)].to_lowercase();
     let is_equal = |(one, other): (&Option<String>, &Option<String>)| one.is_some() && one == other;
     let values = [(&change.before, &setting.before), (&change.after, &setting.after)];
-    words.filter(|word| rendered.contains(&stem(word))).count()
+    // `pdb` and `hpa` are the capitals of their kinds.
+    let initials = change.object.split(' ').take(1).flat_map(str::chars).filter(char::is_ascii_uppercase);
+    let initials = initials.collect::<String>().to_ascii_lowercase();
+    words.filter(|word| rendered.contains(&stem(word)) || *word == initials).count()
         + values.into_iter().filter(|pair| is_equal(*pair)).count()
 }

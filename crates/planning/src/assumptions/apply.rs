@@ -118,14 +118,18 @@ fn has_prefix(texts: &BTreeSet<String>, prefix: &str) -> bool {
 
 /// The targets of all calls, and the components that steps use.
 fn references(scenario: &Item) -> BTreeSet<String> {
+    let endpoints = scenario.all("services").iter().filter_map(|service| service.get("endpoints"));
+    endpoints.chain(scenario.all("components")).chain(scenario.all("workloads")).flat_map(references_in).collect()
+}
+
+/// The same for the endpoints of one service, or for one component or workload.
+pub(crate) fn references_in(part: &Item) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
-    let mut visit = |item: &Item| {
+    part.walk(&mut |item| {
         let is_reference = ["to", "of", "on", "dead_letters", "dead_letter", ""].contains(&item.name.as_str());
         found.extend(item.as_str().filter(|_| is_reference).map(str::to_owned));
         found.extend(item.all("mix").iter().map(|target| target.name.clone()));
-    };
-    let endpoints = scenario.all("services").iter().filter_map(|service| service.get("endpoints"));
-    endpoints.chain(scenario.all("components")).chain(scenario.all("workloads")).for_each(|item| item.walk(&mut visit));
+    });
     found
 }
 

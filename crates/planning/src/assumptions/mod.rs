@@ -9,6 +9,7 @@ mod extract;
 
 use scenarios::text::{Code, Diagnostic, Diagnostics, Source, did_you_mean};
 
+pub(crate) use self::apply::references_in;
 use crate::tree::Item;
 
 /// The fields that the file can have.
@@ -100,6 +101,11 @@ impl Assumptions {
     /// If `scenario` is not RON.
     pub fn apply(&self, scenario: &Source) -> Result<Assumed, Diagnostics> {
         Ok(apply::apply(self, Item::parse(scenario)?))
+    }
+
+    /// Whether they describe a service or a component with this name.
+    pub(crate) fn mentions(&self, name: &str) -> bool {
+        ["services", "components"].iter().any(|section| self.root.at(&[section, name]).is_some())
     }
 
     /// The text of the assumptions that turn the scenario `imported` into `calibrated`.

@@ -92,9 +92,9 @@ impl<'a> Lineup<'a> {
             for index in suspects {
                 let others: Vec<usize> = modelled.iter().copied().filter(|other| other != index).collect();
                 let version = if way == Confirmation::Reverting { self.sound(&[*index]) } else { self.sound(&others) };
-                found.extend(
-                    version.map(|one| share(contest, &one, difference, way)).transpose()?.flatten().map(|_| *index),
-                );
+                if version.map(|one| explains(contest, &one, difference, way)).transpose()? == Some(true) {
+                    found.push(*index);
+                }
             }
             if !found.is_empty() {
                 return Ok((found, Some(way)));
@@ -104,13 +104,13 @@ impl<'a> Lineup<'a> {
     }
 }
 
-/// The part of `difference` that `version` removes from the new version or adds to the old one, if that is enough.
-fn share(
+/// Whether `version` removes enough of `difference` from the new version, or adds enough of it to the old one.
+fn explains(
     contest: &Contest<'_>,
     version: &Candidate,
     difference: &Difference,
     way: Confirmation,
-) -> Result<Option<f64>, Halt> {
+) -> Result<bool, Halt> {
     let (seeds, size) = (difference.base.len().min(SEEDS_MAX), difference.size());
     let runs = contest.run(version, &difference.drill, seeds as u32)?;
     let own = contest.values(&runs, &difference.measure);
@@ -121,5 +121,5 @@ fn share(
     let shares: Vec<f64> = more.iter().zip(less).map(|(more, less)| (more - less) / size).collect();
     let (share, interval) = (mean(shares.iter().copied()), Interval::of(&shares, LEVEL));
     let is_certain = share >= 1.0 - least || interval.is_some_and(|interval| interval.low > 0.0);
-    Ok((runs.error().is_none() && share >= least && is_certain).then_some(share))
+    Ok(runs.error().is_none() && share >= least && is_certain)
 }

@@ -134,6 +134,10 @@ impl Contest<'_> {
                 false
             });
             if measures.is_empty() {
+                // A drain or a rollout that never happens harms no request, which is no gain.
+                if found.iter().any(|one| one.effect == Effect::Worse && one.measure.is_blockage()) {
+                    found.retain(|one| one.effect != Effect::Better);
+                }
                 return Ok(Ok(found));
             }
             (open, seeds) = (Some(measures), (3 * seeds).max(if seeds == 1 { 3 } else { CONFIRMING }).min(self.cap));

@@ -136,13 +136,11 @@ impl<'a> Inquiry<'a> {
         let own = (!self.contest.is_imported).then(|| Drill::of_system(Kind::AsWritten));
         let has_cluster = self.proposal.base.has_cluster() && self.proposal.head.has_cluster();
         let mut drills = Drill::all(&scope, self.scenarios, has_cluster, &surges);
-        // A fault of a renamed service would hit nothing in the old version.
+        // A fault of a service that replaces another would hit nothing in the old version.
         if let Some(gone) = old.services.keys().find(|name| !new.services.contains_key(*name)) {
             for name in new.services.keys().filter(|name| !old.services.contains_key(*name)) {
                 drills.retain(|drill| drill.subject.as_ref().is_none_or(|subject| subject.name() != name));
-                review
-                    .doubts
-                    .push(format!("{name} may replace {gone}, so it was not tested. Review a renaming by itself."));
+                review.doubts.push(format!("{name} may replace {gone}, so it was not tested."));
             }
         }
         Ok([calm].into_iter().chain(own).chain(drills).collect())
@@ -204,8 +202,11 @@ impl<'a> Inquiry<'a> {
                 finding.changes.iter().map(|index| Some(*index)).chain(finding.changes.is_empty().then_some(None));
             changes.for_each(|change| regressions.entry(change).or_default().push(difference.drill.clone()));
         }
-        // A trade-off would be found again with every guess.
-        let is_open = |drill: &&Drill| !drill.is_of_caller && differences.iter().all(|one| one.drill != **drill);
+        // A trade-off would be found again with every guess. A release with errors races with the probes, so any change
+        // of timing wins or loses with some guess.
+        let is_open = |drill: &&Drill| {
+            !drill.is_of_caller && drill.kind != Kind::Fails && differences.iter().all(|one| one.drill != **drill)
+        };
         let open: Vec<Drill> = drills.iter().filter(is_open).cloned().collect();
         let stakes = match regressions.is_empty() && review.mistakes.is_empty() {
             true => Stakes::Passed(&open),

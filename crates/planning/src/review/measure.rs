@@ -77,7 +77,11 @@ impl Measure {
 
     /// Whether its value in a run is 0 or 1.
     pub(super) fn is_share(&self) -> bool {
-        matches!(self, Measure::Check(_) | Measure::Harm(Harm::BlockedDrain | Harm::BlockedRollout))
+        matches!(self, Measure::Check(_)) || self.is_blockage()
+    }
+
+    pub(super) fn is_blockage(&self) -> bool {
+        matches!(self, Measure::Harm(Harm::BlockedDrain | Harm::BlockedRollout))
     }
 
     /// Its value in a run. Only the requests of `workloads` count.

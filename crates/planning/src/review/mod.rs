@@ -5,23 +5,27 @@
 //! ```
 
 mod blame;
+mod blind_spots;
 mod conditions;
 mod contest;
 mod drill;
 mod inquiry;
 mod measure;
+mod renames;
 mod results;
 mod scope;
 mod sensitivity;
 mod surge;
 mod versions;
 
-use import::changes::{Action, Change};
+use std::collections::BTreeSet;
+
 use scenarios::text::Diagnostics;
 
 use self::blame::Lineup;
 use self::conditions::{Candidate, Conditions};
 use self::inquiry::Inquiry;
+use self::renames::Rename;
 pub use self::results::{
     Confirmation, DecisiveGuess, DrillName, Effect, Finding, GuessReport, Mistake, Resources, Review, ReviewedChange,
     Verdict,
@@ -69,7 +73,7 @@ impl Proposal {
                 scenarios::parse(source, folder)?;
             }
         }
-        let versions = Versions::of(&self.base, &self.head)?;
+        let versions = Versions::of(&self.base, &self.head, self.assumptions.as_ref())?;
         let conditions = Conditions::new(self, [&versions.base, &versions.head], true)?;
         let base = conditions.prepare(&versions.base, "the old version", self.base.folder())?;
         base.loaded.as_ref().map_err(Diagnostics::clone)?;
@@ -85,21 +89,41 @@ impl Proposal {
             Err(Halt::Stopped) => review.stopped_early = true,
             Ok(()) => {}
         }
-        let unread = self.head.unread();
+        self.qualify(&base, &lineup, &mut review);
+        Ok(conclude(Review { runs: lab.runs(), ..review }))
+    }
+
+    /// Adds the doubts and notes that follow from the versions themselves.
+    fn qualify(&self, base: &Candidate, lineup: &Lineup<'_>, review: &mut Review) {
+        let (versions, unread) = (lineup.versions, self.head.unread());
         for flaw in versions.head.mistakes.iter().filter(|flaw| flaw.kind == UNREADABLE).chain(&unread) {
             let place = self.head.position(flaw).map(|position| position.to_string()).unwrap_or_default();
             review.doubts.push(format!("{place} cannot be read, so changes to it were not reviewed."));
         }
         // A change can also cut off an object that has not changed, such as a disruption budget.
         if review.changes.iter().all(|change| change.reason.is_none()) {
-            let new = versions.head.omissions.iter().filter(|text| !versions.base.omissions.contains(text));
+            let renamed = |text: &String| {
+                versions.renames.iter().fold(text.clone(), |text, one| text.replace(&one.old, &one.new))
+            };
+            let old: BTreeSet<String> =
+                versions.base.omissions.iter().flat_map(|text| [text.clone(), renamed(text)]).collect();
+            let new = versions.head.omissions.iter().filter(|text| !old.contains(*text));
             review
                 .doubts
                 .extend(new.map(|text| format!("Only the new version has this, which is not modelled: {text}.")));
         }
+        if blind_spots::limits_guessed_clients(base, &lineup.head) {
+            let doubt = "A rate limit for each client is new or has changed, and the clients are a guess. Give the \
+                         workload's `keys` in the assumptions.";
+            review.doubts.push(doubt.to_owned());
+        }
+        for Rename { old, new, .. } in &versions.renames {
+            review
+                .notes
+                .push(format!("{new} was compared with {old}. The switch from one to the other was not tested."));
+        }
         let unused = lineup.head.unused.iter().filter(|text| base.unused.contains(text));
         review.notes.extend(unused.map(|text| format!("{text}.")));
-        Ok(conclude(Review { runs: lab.runs(), ..review }))
     }
 
     /// Lists the changes in `review`, and returns the indices of those that are modelled.
@@ -117,9 +141,9 @@ impl Proposal {
         for (index, change) in versions.changes.iter().enumerate() {
             let reason = match hidden.contains(&index) {
                 true => Some("the assumptions replace what it sets".to_owned()),
-                false => {
-                    change.omitted.clone().or_else(|| blind_spot(change, modelled.contains(&index)).map(str::to_owned))
-                }
+                false => change.omitted.clone().or_else(|| {
+                    blind_spots::of_change(change, modelled.contains(&index), &versions.renames).map(str::to_owned)
+                }),
             };
             review.changes.push(ReviewedChange {
                 change: change.clone(),
@@ -172,32 +196,13 @@ impl Proposal {
     }
 }
 
-/// Why a change can affect traffic in a way that no drill shows.
-fn blind_spot(change: &Change, is_modelled: bool) -> Option<&'static str> {
-    const ENTRANCES: [&str; 7] = ["Service", "Ingress", "Gateway", "HTTPRoute", "GRPCRoute", "Route", "VirtualService"];
-    let (kind, section) = (change.object.split(' ').next()?, change.field.split(['.', '[']).next()?);
-    let is_label = ["metadata.labels", "metadata.annotations"].iter().any(|path| change.field.contains(path));
-    let is_cosmetic = is_label || change.field.ends_with(".image");
-    let is_policy = ["NetworkPolicy", "AuthorizationPolicy"].contains(&kind) && change.action != Action::Removed;
-    match (kind, section) {
-        (_, "") if ENTRANCES.contains(&kind) && change.action == Action::Removed => {
-            Some("clients outside these files can depend on it")
-        }
-        (_, "" | "spec") if is_policy && !is_modelled => Some("it can block clients outside these files"),
-        ("", "workloads" | "faults") if !is_modelled => {
-            Some("both versions get the load and the faults of the old one")
-        }
-        ("", "") => None,
-        _ if !is_modelled && !is_cosmetic => Some("it has no effect in the simulation"),
-        _ => None,
-    }
-}
-
 fn conclude(mut review: Review) -> Review {
     let count = |effect: Effect| review.findings.iter().filter(|one| one.effect == effect).count();
     let (worse, undecided) = (count(Effect::Worse), count(Effect::Undecided));
     let unmodelled = review.changes.iter().any(|one| one.reason.is_some());
+    let rests_on_guess = review.guesses.iter().flat_map(|report| &report.decisive).any(|one| one.worse.is_some());
     let doubts = [
+        (rests_on_guess, "A drill is worse with another value of a guess. Replace the guess with --assume."),
         (review.stopped_early, "The work was stopped early, so the review is incomplete."),
         (undecided > 0, "A drill seems worse, but varies too much to tell. Raise --cap to decide it."),
         (unmodelled, "A change that can affect traffic is not modelled."),

@@ -171,7 +171,7 @@ pub struct GuessReport {
 pub struct DecisiveGuess {
     /// The kind.
     pub guess: &'static str,
-    /// Whether it is doubled. Otherwise it is halved.
+    /// Whether it is doubled, which for a start-up time means at least 30 s. Otherwise it is halved.
     pub is_doubled: bool,
     /// The drill that is then worse. Absent if the regression of `change` is then gone.
     pub worse: Option<DrillName>,

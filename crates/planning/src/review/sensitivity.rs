@@ -3,27 +3,40 @@
 use std::path::Path;
 
 use scenarios::text::GUESS;
-use sim_core::{Bytes, Rate};
+use sim_core::{Bytes, Rate, SimDuration};
 
 use super::conditions::Candidate;
-use super::contest::Contest;
+use super::contest::{Contest, Difference};
 use super::drill::{Drill, Kind};
 use super::results::{DecisiveGuess, Effect, GuessReport};
-use crate::guesses::scaled;
+use crate::guesses::{has_word, scaled};
 use crate::lab::Halt;
 
-/// The name of each kind, and the texts of which its lines have one.
-const KINDS: [(&str, &[&str]); 5] = [
-    ("request rates", &["rate: "]),
-    ("service times", &["Work(", "Sleep("]),
-    ("start-up times", &["startup: "]),
-    ("worker counts", &["workers: ", "cores: "]),
-    ("memory usage", &["base: "]),
+/// A kind of guess.
+struct Guess {
+    name: &'static str,
+    /// The words of which its lines have one.
+    words: &'static [&'static str],
+    /// Multiplies its values in a line.
+    scale: fn(&str, f64) -> String,
+}
+
+const RATES: &str = "request rates";
+const GUESSES: [Guess; 5] = [
+    Guess { name: RATES, words: &["rate:"], scale: scaled_amounts },
+    Guess { name: "service times", words: &["Work(", "Sleep("], scale: scaled },
+    Guess { name: "start-up times", words: &["startup:"], scale: scaled_startup },
+    Guess { name: "worker counts", words: &["workers:", "cores:"], scale: scaled },
+    Guess { name: "memory usage", words: &["base:"], scale: scaled_amounts },
 ];
+/// A longer start-up takes at least this long, as that of a pod does whose node must first pull its image.
+const SLOW_STARTUP: SimDuration = SimDuration::from_secs(30);
 /// The fraction of bad requests without a fault, above which the old version is too broken to compare with.
 pub(super) const BROKEN: f64 = 0.2;
 /// The most seeds of a drill with a varied guess.
 const SEEDS_MAX: u32 = 10;
+/// The seeds on which such a drill must be worse to cast doubt on a pass.
+const SEEDS_CONFIRMING: u32 = 40;
 
 /// What could change the answer.
 pub(super) enum Stakes<'a> {
@@ -42,10 +55,10 @@ pub(super) fn vary(
     if matches!(stakes, Stakes::Failed(regressions) if regressions.is_empty()) {
         return Ok(());
     }
-    for (guess, marks) in KINDS {
-        let mut compared = 0;
+    for kind in &GUESSES {
+        let (guess, mut compared) = (kind.name, 0);
         for (factor, is_doubled) in [(2.0, true), (0.5, false)] {
-            let [Some(base), Some(head)] = sides.map(|(side, folder)| varied(side, folder, marks, factor)) else {
+            let [Some(base), Some(head)] = sides.map(|(side, folder)| varied(side, folder, kind, factor)) else {
                 continue;
             };
             if base.is_like(sides[0].0) && head.is_like(sides[1].0) {
@@ -59,7 +72,7 @@ pub(super) fn vary(
             compared += 1;
             let contest =
                 Contest { cap: contest.cap.min(SEEDS_MAX), background: bad / requests.max(1.0), ..contest.clone() };
-            let trial = Variation { contest: &contest, sides: [&base, &head], is_of_rates: guess == KINDS[0].0 };
+            let trial = Variation { contest: &contest, sides: [&base, &head], is_of_rates: guess == RATES };
             let decisive = |worse, change| DecisiveGuess { guess, is_doubled, worse, change };
             match stakes {
                 Stakes::Passed(drills) => report
@@ -104,8 +117,14 @@ impl Variation<'_> {
             self.sides.iter().try_for_each(|side| self.contest.warm(side, &drills))?;
         }
         for (drill, seeds) in drills {
-            let found = self.contest.compare(self.sides, drill, seeds)?.unwrap_or_default();
-            if found.iter().any(|one| one.effect == Effect::Worse || were_worse && one.effect == Effect::Undecided) {
+            let is_worse =
+                |one: &Difference| one.effect == Effect::Worse || were_worse && one.effect == Effect::Undecided;
+            let compare = |contest: &Contest<'_>, seeds| {
+                Ok(contest.compare(self.sides, drill, seeds)?.unwrap_or_default().iter().any(is_worse))
+            };
+            // Among hundreds of comparisons, one is often worse by chance.
+            let confirming = Contest { cap: SEEDS_CONFIRMING, ..self.contest.clone() };
+            if compare(self.contest, seeds)? && (were_worse || compare(&confirming, SEEDS_CONFIRMING)?) {
                 return Ok(Some(drill));
             }
         }
@@ -113,13 +132,10 @@ impl Variation<'_> {
     }
 }
 
-/// A version in which the guesses on the lines with one of `marks` are multiplied.
-fn varied(version: &Candidate, folder: &Path, marks: &[&str], factor: f64) -> Option<Candidate> {
-    let line = |line: &str| match line.trim_end().ends_with(GUESS) && marks.iter().any(|mark| line.contains(mark)) {
-        true if marks == KINDS[0].1 || marks == KINDS[4].1 => scaled_amounts(line, factor),
-        true => scaled(line, factor),
-        false => line.to_owned(),
-    };
+/// A version in which the guesses of one kind are multiplied.
+fn varied(version: &Candidate, folder: &Path, kind: &Guess, factor: f64) -> Option<Candidate> {
+    let is_own = |line: &str| line.trim_end().ends_with(GUESS) && kind.words.iter().any(|word| has_word(line, word));
+    let line = |line: &str| if is_own(line) { (kind.scale)(line, factor) } else { line.to_owned() };
     Candidate::new("", version.template.source().text().split_inclusive('\n').map(line).collect(), folder).ok()
 }
 
@@ -131,4 +147,14 @@ fn scaled_amounts(line: &str, factor: f64) -> String {
         _ => text.to_owned(),
     };
     line.split('"').enumerate().map(part).collect::<Vec<_>>().join("\"")
+}
+
+fn scaled_startup(line: &str, factor: f64) -> String {
+    let time = line.split_once("startup:").and_then(|(_, rest)| rest.split('"').nth(1));
+    match time.and_then(|text| Some((text, text.parse::<SimDuration>().ok()?))) {
+        Some((text, time)) if factor > 1.0 && time.scale(factor) < SLOW_STARTUP => {
+            line.replace(&format!("startup: \"{text}\""), &format!("startup: \"{SLOW_STARTUP}\""))
+        }
+        _ => scaled(line, factor),
+    }
 }

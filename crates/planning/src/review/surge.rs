@@ -9,7 +9,7 @@ use scenarios::text::{GUESS, Outline, key};
 
 use super::conditions::Candidate;
 use super::drill::{calm, mean_rates};
-use crate::guesses::scaled;
+use crate::guesses::{has_guessed_rate, scaled};
 use crate::lab::{Halt, Lab};
 use crate::load::rounded;
 use crate::trial::Trial;
@@ -52,8 +52,7 @@ impl Surge {
             return Ok(None);
         };
         let mut surge = Surge { service: name.to_owned(), factor: FACTOR, stretch: 1.0, is_scaled, is_guessed: false };
-        let is_rate_guessed =
-            loaded.guesses.iter().any(|guess| guess.text.contains("rate:") && !guess.text.contains("error_rate:"));
+        let is_rate_guessed = has_guessed_rate(loaded);
         let is_work_guessed = guessed_work(loaded).iter().any(|(own, ..)| own == name);
         let busy = |trial: &Trial| trial.utilisation(name).map(|percent| percent / 100.0).filter(|share| *share > 0.0);
         let (Some(mut utilisation), true) = (busy(idle), is_rate_guessed || is_work_guessed) else {

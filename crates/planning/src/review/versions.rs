@@ -8,6 +8,8 @@ use import::summary::Position;
 use import::{ImportError, Location, Omission, System};
 use scenarios::text::{Diagnostics, Source, key};
 
+use super::renames::{self, Rename};
+use crate::assumptions::Assumptions;
 use crate::tree::Item;
 
 /// The kind of a file or an object that cannot be read.
@@ -139,6 +141,7 @@ pub(super) struct Versions<'a> {
     pub(super) base: Version,
     pub(super) head: Version,
     pub(super) changes: Vec<Change>,
+    pub(super) renames: Vec<Rename>,
     undo: Undo<'a>,
 }
 
@@ -155,16 +158,27 @@ enum Step {
 }
 
 impl<'a> Versions<'a> {
-    pub(super) fn of(old: &'a Side, new: &'a Side) -> Result<Versions<'a>, Diagnostics> {
-        let (base, head) = (old.version()?, new.version()?);
+    pub(super) fn of(
+        old: &'a Side,
+        new: &'a Side,
+        assumptions: Option<&Assumptions>,
+    ) -> Result<Versions<'a>, Diagnostics> {
+        let (mut base, mut head) = (old.version()?, new.version()?);
+        let mut renames = renames::find(&base.scenario, &head.scenario, assumptions);
+        // A name inside another text, such as the path of an operator's setting, is not replaced.
+        let stays_valid = |side: &Side, version: &Version| {
+            let mut scenario = version.scenario.clone();
+            renames::apply(&renames, &mut scenario);
+            scenarios::parse(&Source::new("", scenario.file()), side.folder()).is_ok()
+        };
+        if !(renames.is_empty() || stays_valid(old, &base) && stays_valid(new, &head)) {
+            renames.clear();
+        }
+        [&mut base, &mut head].into_iter().for_each(|version| renames::apply(&renames, &mut version.scenario));
         if let Some((old, new)) = old.snapshot().zip(new.snapshot()) {
-            let comparison = Comparison::new(old, new);
-            return Ok(Versions {
-                base,
-                head,
-                changes: comparison.changes().to_vec(),
-                undo: Undo::Configuration(Box::new(comparison)),
-            });
+            let comparison = Box::new(Comparison::new(old, new));
+            let changes = comparison.changes().to_vec();
+            return Ok(Versions { base, head, changes, renames, undo: Undo::Configuration(comparison) });
         }
         let mut found = Vec::new();
         compare(Some(&base.scenario), Some(&head.scenario), &mut Vec::new(), &mut found);
@@ -174,13 +188,17 @@ impl<'a> Versions<'a> {
         let changes =
             found.iter().map(|(path, before, after)| describe(path, [(old, *before), (new, *after)])).collect();
         let undo = Undo::Scenario(found.into_iter().map(|(path, before, _)| (path, before.cloned())).collect());
-        Ok(Versions { base, head, changes, undo })
+        Ok(Versions { base, head, changes, renames, undo })
     }
 
     /// The new version without the changes at `indices`. `None` if that cannot be read.
     pub(super) fn without(&self, indices: &[usize]) -> Option<Version> {
         match &self.undo {
-            Undo::Configuration(comparison) => imported(&comparison.reverted(indices).ok()?).ok(),
+            Undo::Configuration(comparison) => {
+                let mut version = imported(&comparison.reverted(indices).ok()?).ok()?;
+                renames::apply(&self.renames, &mut version.scenario);
+                Some(version)
+            }
             Undo::Scenario(edits) => {
                 let mut version = self.head.clone();
                 indices

@@ -1,0 +1,98 @@
+//! Recognises renamed services and components, and gives them the same name in all versions.
+//!
+//! A part that only the new version has replaces one that only the old version has, if both have the same callers.
+//! Drills select their subject by name, and random streams are keyed by it, so both must have one name.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use scenarios::schema::split_reference;
+
+use crate::assumptions::{Assumptions, references_in};
+use crate::tree::Item;
+
+const SECTIONS: [&str; 2] = ["services", "components"];
+
+/// A part with its old and its new name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Rename {
+    pub(super) old: String,
+    pub(super) new: String,
+    /// Whether the review uses the old name, because the assumptions do.
+    keeps_old: bool,
+}
+
+impl Rename {
+    /// The name that is replaced, and the one that the review uses.
+    pub(super) fn direction(&self) -> (&str, &str) {
+        if self.keeps_old { (&self.new, &self.old) } else { (&self.old, &self.new) }
+    }
+}
+
+/// The parts of the scenario `base` that `head` calls differently.
+pub(super) fn find(base: &Item, head: &Item, assumptions: Option<&Assumptions>) -> Vec<Rename> {
+    let names = |scenario: &Item| -> BTreeSet<String> {
+        SECTIONS.iter().flat_map(|section| scenario.all(section)).map(|part| part.name.clone()).collect()
+    };
+    let common = &names(base) & &names(head);
+    let [old_callers, new_callers] = [base, head].map(|scenario| callers(scenario, &common));
+    let mut renames: Vec<Rename> = Vec::new();
+    for section in SECTIONS {
+        let [gone, mut added] = [base, head]
+            .map(|scenario| scenario.all(section).iter().filter(|one| !common.contains(&one.name)).collect::<Vec<_>>());
+        let mut open: Vec<&Item> = gone;
+        // A name that contains the other decides between parts that are otherwise alike.
+        for needs_related_name in [true, false] {
+            open.retain(|old| {
+                let fits = |at: &usize| {
+                    let new = added[*at];
+                    (!needs_related_name || new.name.contains(&old.name) || old.name.contains(&new.name))
+                        && new.opening() == old.opening()
+                        && old_callers.get(&old.name) == new_callers.get(&new.name)
+                };
+                let best = (0..added.len()).rev().filter(fits).max_by_key(|at| likeness(old, added[*at]));
+                let Some(new) = best.map(|at| added.remove(at).name.clone()) else { return true };
+                let keeps_old = assumptions.is_some_and(|one| one.mentions(&old.name) && !one.mentions(&new));
+                if renames.iter().all(|known| known.old != old.name) {
+                    renames.push(Rename { old: old.name.clone(), new, keeps_old });
+                }
+                false
+            });
+        }
+    }
+    renames
+}
+
+/// The parts that refer to each part. Workloads, and parts that are not `common` to both versions, have no name.
+fn callers(scenario: &Item, common: &BTreeSet<String>) -> BTreeMap<String, BTreeSet<String>> {
+    let mut callers: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    for section in ["services", "components", "workloads"] {
+        for part in scenario.all(section) {
+            let name = if section != "workloads" && common.contains(&part.name) { part.name.as_str() } else { "" };
+            for reference in references_in(part.get("endpoints").unwrap_or(part)) {
+                callers.entry(split_reference(&reference).0.to_owned()).or_default().insert(name.to_owned());
+            }
+        }
+    }
+    callers
+}
+
+/// The number of equal fields, and then how close the names are in length.
+fn likeness(old: &Item, new: &Item) -> (usize, std::cmp::Reverse<usize>) {
+    let is_equal = |one: &&Item| new.get(&one.name).is_some_and(|other| other.compact() == one.compact());
+    (old.members().iter().filter(is_equal).count(), std::cmp::Reverse(old.name.len().abs_diff(new.name.len())))
+}
+
+/// Gives the parts of `scenario` the names that the review uses. A version that has both names keeps them.
+pub(super) fn apply(renames: &[Rename], scenario: &mut Item) {
+    let has = |name: &str| SECTIONS.iter().any(|section| scenario.at(&[section, name]).is_some());
+    let names: BTreeMap<&str, &str> =
+        renames.iter().map(Rename::direction).filter(|(from, to)| has(from) && !has(to)).collect();
+    // An endpoint follows a slash, and a metric a dot.
+    let renamed = |text: &str| {
+        let ends = text.match_indices(['/', '.']).map(|(at, _)| at).chain([text.len()]);
+        ends.rev().find_map(|end| Some(format!("{}{}", names.get(&text[..end])?, &text[end..])))
+    };
+    if !names.is_empty() {
+        scenario.replace_names(&renamed);
+    }
+}
