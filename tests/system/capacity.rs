@@ -268,5 +268,5 @@ fn an_idle_bottleneck_names_the_setting_that_holds_it_back() {
         "api": (workers: 8, endpoints: { "get": [Work("5ms")] }),
     })"#;
     let said = Scratch::new("capacity-idle", "s.ron", text).expect(0, "capacity s.ron --reps 2");
-    assert!(said.contains("calls from web to api are throttled"), "{said}");
+    assert!(said.contains("web, ") && said.contains("calls from web to api are throttled"), "{said}");
 }

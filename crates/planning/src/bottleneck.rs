@@ -3,6 +3,10 @@
 //! The suspects are the causes of the incident above the limit, and the busiest services. A caller whose workers wait
 //! for a dependency looks as busy as that dependency, but relieving it raises the limit less.
 
+use models::policy::CallPolicy;
+use scenarios::layout::{Caller, each_call};
+use scenarios::schema::{Scenario, split_reference};
+
 use crate::lab::Halt;
 use crate::limit::Limit;
 use crate::results::Bottleneck;
@@ -31,7 +35,13 @@ pub(crate) fn find(
     let beyond = system.test(&Point::new(OVERLOAD * factor, &knobs.relieve(relieved)), FEW)?.trial;
     let causes = || beyond.causes.iter().chain(&limit.above.trial.causes);
     let mut suspects: Vec<&str> = Vec::new();
-    for name in causes().map(|(at, _)| at.as_str()).take(2).chain(beyond.busiest().into_iter().map(|(name, _)| name)) {
+    let limiting = causes().next().map(|(root, _)| limiting_callers(scenario, root)).unwrap_or_default();
+    for name in causes()
+        .map(|(at, _)| at.as_str())
+        .take(2)
+        .chain(limiting)
+        .chain(beyond.busiest().into_iter().map(|(name, _)| name))
+    {
         let is_part = scenario.services.contains_key(name) || scenario.components.contains_key(name);
         if is_part && !suspects.contains(&name) && suspects.len() < SUSPECTS_MAX {
             suspects.push(name);
@@ -66,4 +76,19 @@ pub(crate) fn find(
         is_idle: is_idle(name),
         is_confirmed: knobs.has(name).then_some(is_confirmed),
     }))
+}
+
+/// The services that limit the rate or the concurrency of their own calls to `callee`.
+fn limiting_callers<'a>(scenario: &'a Scenario, callee: &str) -> Vec<&'a str> {
+    let mut callers = Vec::new();
+    each_call(scenario, &mut |caller, to, policies| {
+        let limits = |policy: &CallPolicy| policy.limits_concurrency() || matches!(policy, CallPolicy::RateLimit(_));
+        if let Caller::Service(id) = caller
+            && split_reference(to).0 == callee
+            && policies.iter().any(limits)
+        {
+            callers.extend(scenario.services.get_index(id.0.into()).map(|(name, _)| name.as_str()));
+        }
+    });
+    callers
 }

@@ -216,19 +216,19 @@ impl Item {
         (self.name, self.key) = (name.to_owned(), format!("{name:?}"));
     }
 
-    /// Replaces each string and each key of a map for which `renamed` has another text. The names of endpoints and the
-    /// metadata stay.
+    /// Replaces each string and each key of a map for which `renamed` has another text. The names of endpoints and
+    /// workloads stay, and so does the metadata.
     pub(crate) fn replace_names(&mut self, renamed: &dyn Fn(&str) -> Option<String>) {
         let is_renamed = |one: &Item| one.as_str().into_iter().chain([&*one.name]).any(|name| renamed(name).is_some());
         let mut is_affected = false;
         self.walk(&mut |one| is_affected |= is_renamed(one));
-        if !is_affected || ["metadata", "endpoint"].contains(&self.name.as_str()) {
+        if !is_affected || ["metadata", "endpoint", "slo", "workload"].contains(&self.name.as_str()) {
             return;
         }
         if let Some(name) = self.as_str().and_then(renamed) {
             self.text = Some(format!("{name:?}"));
         }
-        let has_names = self.opening == "{" && self.name != "endpoints";
+        let has_names = self.opening == "{" && !["endpoints", "workloads"].contains(&self.name.as_str());
         for member in self.members_mut() {
             member.replace_names(renamed);
             renamed(&member.name).filter(|_| has_names).iter().for_each(|name| member.rename(name));
