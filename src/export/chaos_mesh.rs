@@ -74,8 +74,9 @@ fn workflow(steps: Vec<(SimDuration, Option<SimDuration>, Experiment)>) -> Value
 fn experiment(scenario: &Scenario, fault: &Fault) -> Result<Experiment, &'static str> {
     let Fault { what, target, from, .. } = fault;
     // Without a target, a network fault affects all that its source sends, as an experiment without a peer does.
-    let (target, from) =
-        if *target == Target::default() && from.service.is_some() { (from, target) } else { (target, from) };
+    let is_outgoing = *target == Target::default() && from.service.is_some();
+    let (target, from) = if is_outgoing { (from, target) } else { (target, from) };
+    let is_partition = matches!(what, Disruption::Partition(_));
     let service = target.service.as_ref().map(|name| &scenario.services[name]).ok_or("its target is not a service")?;
     let with = |kind, more: Value| Ok((kind, merged(selection(scenario, target)?, more)));
     let network = |is_both_ways: bool, more: Value| {
@@ -85,7 +86,9 @@ fn experiment(scenario: &Scenario, fault: &Fault) -> Result<Experiment, &'static
                 json!({ "direction": if is_both_ways { "both" } else { "to" }, "target": selection(scenario, from)? })
             }
             None if *from != Target::default() => return Err("its source is not a service"),
-            None if is_both_ways && matches!(what, Disruption::Partition(_)) => json!({ "direction": "both" }),
+            None if is_both_ways && is_partition => json!({ "direction": "both" }),
+            None if is_both_ways => return Err("Chaos Mesh needs both ends to affect both directions"),
+            None if is_partition && !is_outgoing => json!({ "direction": "from" }),
             // Without a peer, only the packets that leave the pods can be affected, such as their responses.
             None => json!({ "direction": "to" }),
         };
@@ -112,7 +115,8 @@ fn experiment(scenario: &Scenario, fault: &Fault) -> Result<Experiment, &'static
             network(own.both_ways, json!({ "action": "loss", "loss": { "loss": percent } }))
         }
         Disruption::Bandwidth(own) => {
-            let limit = json!({ "rate": format!("{}bps", own.per_second.count()), "limit": own.buffer.count(), "buffer": own.message.count() });
+            let [limit, buffer] = [own.buffer, own.message].map(|size| size.count().min(u32::MAX.into()));
+            let limit = json!({ "rate": format!("{}bps", own.per_second.count()), "limit": limit, "buffer": buffer });
             network(own.both_ways, json!({ "action": "bandwidth", "bandwidth": limit }))
         }
         Disruption::CpuStress(own) => {

@@ -72,9 +72,6 @@ pub(crate) fn import(args: &ImportArgs, console: &Console) -> anyhow::Result<Exi
         return calibration::calibrate(&source, &recordings, Some(&summary), args, console);
     }
     show(&summary, Some(source.text()), args, console)?;
-    if let Some(path) = &args.assume {
-        console.note(&format!("the summary describes the configuration alone; the scenario also has {path}"));
-    }
     args.assume
         .iter()
         .for_each(|path| console.note(&format!("the summary describes the import before {path} was applied")));

@@ -16,6 +16,10 @@ impl Reader<'_, '_> {
             false => self.selection(spec.key("target"))?.into_iter().map(Some).collect(),
         };
         let direction = spec.key("direction");
+        let is_one_sided = spec.key("target").is_null() && spec.key("action").peek() != Some("partition");
+        if is_one_sided && direction.peek().is_some_and(|direction| direction != "to") {
+            return Err(direction.wrong("`to`, because Chaos Mesh rejects any other direction without a `target`"));
+        }
         let is_part = |one: &Option<Selection>| one.as_ref().is_some_and(|one| one.count.or(one.percent).is_some());
         // A fault can take a part of its receivers only. For a call it matters little which of its messages is hit.
         let is_reversed = match direction.text().unwrap_or("to") {
