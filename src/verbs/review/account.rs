@@ -64,6 +64,9 @@ fn headline(review: &Review) -> (&'static str, String) {
         (Verdict::Inconclusive, _) => ("inconclusive", format!("no regression was found. {}", review.doubts[0])),
         _ if all == 0 => ("no change", "both versions have the same settings.".to_owned()),
         _ if review.drills.is_empty() => ("no regression", format!("the simulated system is the same.{limit}")),
+        _ if review.findings.iter().any(|one| one.effect == Effect::TradeOff) => {
+            ("no regression", format!("in {drills}, the gains of the new version outweigh its losses.{limit}"))
+        }
         _ => ("no regression", format!("the new version is no worse in {drills}.{limit}")),
     }
 }
@@ -104,12 +107,13 @@ fn drill(DrillName { drill, subject, .. }: &DrillName) -> String {
 
 fn result(finding: &Finding) -> String {
     let Finding { description, measure, base, head, .. } = finding;
-    let number = |value: f64| {
-        if value < 10.0 { quantity((10.0 * value).round() / 10.0, "") } else { quantity(value.round(), "") }
+    let number = |value: f64| match value {
+        ..10.0 => ((10.0 * value).round() / 10.0).to_string(),
+        _ => quantity(value.round(), ""),
     };
     match finding.is_share {
         true => format!("If {description}, {measure} in {:.0}% of runs (before: {:.0}%).", 100.0 * head, 100.0 * base),
-        false => format!("If {description}: {} {measure} (before: {}).", number(*head), number(*base)),
+        false => format!("If {description}: {} {measure} per run (before: {}).", number(*head), number(*base)),
     }
 }
 
@@ -156,7 +160,7 @@ fn guesses(review: &Review) -> Vec<String> {
     let outcome = if report.decisive.is_empty() && !review.stopped_early { ", with the same answer" } else { "" };
     let varied = match &report.varied[..] {
         [] => String::new(),
-        kinds => format!(" The guessed {} were halved and at least doubled{outcome}.", kinds.join(", ")),
+        kinds => format!(" The guessed {} were each halved and doubled{outcome}.", kinds.join(", ")),
     };
     let describe = |one: &DecisiveGuess| {
         let effect = match (&one.worse, one.change) {
@@ -164,7 +168,8 @@ fn guesses(review: &Review) -> Vec<String> {
             (None, Some(index)) => format!("{} is no regression", review.changes[index].change.position),
             (None, None) => "a regression is gone".to_owned(),
         };
-        format!("With {} {}, {effect}.", if one.is_doubled { "higher" } else { "lower" }, one.guess)
+        let amount = if one.is_doubled { "at least twice" } else { "half" };
+        format!("With {amount} the {}, {effect}.", one.guess)
     };
     let summary =
         format!("The result rests on {}; replace them with --assume.{varied}", count(report.count, "guessed value"));
@@ -179,7 +184,10 @@ fn cases(review: &Review) -> Vec<(String, Outcome)> {
     let of_drill = |name: &DrillName| {
         let worse = review.findings.iter().filter(|one| one.drill == *name && one.effect == Effect::Worse);
         let lines = |one: &Finding| {
-            one.changes.iter().map(|at| format!(" See {}.", review.changes[*at].change.position)).collect::<String>()
+            let changes = one.changes.iter().map(|at| &review.changes[*at].change);
+            changes
+                .map(|change| format!(" See {}.", change.set_by.as_ref().unwrap_or(&change.position)))
+                .collect::<String>()
         };
         (drill(name), failure(worse.map(|one| result(one) + &lines(one)).collect()))
     };

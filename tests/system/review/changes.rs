@@ -55,6 +55,8 @@ cases! { assert_flagged:
     a_low_autoscaler_maximum: "maxReplicas: 5" => "maxReplicas: 2",
     an_unreachable_autoscaler_target: "Utilization: 60" => "Utilization: 300",
     an_impatient_liveness_probe: "periodSeconds: 10" => "periodSeconds: 1",
+    a_liveness_probe_without_tolerance: "periodSeconds: 10" => "periodSeconds: 2\n          failureThreshold: 1",
+    a_lax_disruption_budget: "{maxUnavailable: 1," => "{maxUnavailable: 2,",
     a_selector_without_pods: "  selector: {app: orders}" => "  selector: {app: order}",
     a_wrong_target_port: "targetPort: 8080" => "targetPort: 9090",
     a_short_timeout: "timeout: 2s" => "timeout: 100ms",

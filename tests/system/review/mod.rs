@@ -1,6 +1,7 @@
 //! `gameday review`, files of assumptions, and Chaos Mesh experiments.
 
 mod changes;
+mod chaos_mesh;
 
 use std::process::Command;
 
@@ -136,31 +137,6 @@ fn measurements_survive_a_new_import() {
 }
 
 #[test]
-fn faults_are_exported_to_chaos_mesh_and_imported_again() {
-    let scratch = scratch();
-    scratch.say(&["import", "shop.yaml", "--out", "one.ron"]);
-    let faults = r#"[
-        (what: Crash, target: (service: "web", count: 1), when: At("1min")),
-        (what: Latency(delay: "250ms"), target: (service: "orders"), from: (service: "web"), when: At("90s"), lasts: "20s"),
-        (what: MemoryStress("100MiB"), target: (service: "orders", percent: "50%"), when: At("2min"), lasts: "1min"),
-    ]"#;
-    let drain = faults.replace("    ]", r#"(what: Drain, target: (service: "web"), when: At("5min"))]"#);
-    let (_, said) = scratch.say(&["run", "one.ron", "--export", "chaos-mesh", "--set", &format!("faults={drain}")]);
-    assert!(said.contains("kubectl drain"), "{said}");
-    let (code, said) =
-        scratch.say(&["import", "shop.yaml", "results/one/chaos-mesh.yaml", "--strict", "--out", "two.ron"]);
-    assert_eq!(code, 0, "{said}");
-    let faults_of = |file: &str, overrides: &[String]| {
-        let mut faults = scenarios::load(scratch.0.join(file).to_str().unwrap(), overrides).unwrap().scenario.faults;
-        faults.iter_mut().for_each(|fault| fault.name = None);
-        faults
-    };
-    // The delay is applied to the responses.
-    let faults = edited(faults, r#""orders"), from: (service: "web")"#, r#""web"), from: (service: "orders")"#);
-    assert_eq!(faults_of("two.ron", &[]), faults_of("one.ron", &[format!("faults={faults}")]));
-}
-
-#[test]
 fn a_line_of_a_mounted_nginx_configuration_is_blamed() {
     let scratch = scratch();
     let compose = r#"services:
@@ -289,13 +265,40 @@ fn shards_give_the_answer_of_one_process() {
 }
 
 #[test]
-fn a_network_fault_of_one_sender_is_exported_for_that_sender() {
+fn what_only_looks_cosmetic_is_inconclusive() {
     let scratch = scratch();
-    scratch.say(&["import", "shop.yaml", "--out", "one.ron"]);
-    let fault = r#"faults=[(what: Loss(share: "10%"), from: (service: "web"), when: At("1min"), lasts: "20s")]"#;
-    scratch.say(&["run", "one.ron", "--no-report", "--export", "chaos-mesh", "--set", fault]);
-    let manifest = scratch.read("results/one/chaos-mesh.yaml");
-    for line in ["kind: \"NetworkChaos\"", "app: \"web\"", "direction: \"to\"", "loss: \"10\""] {
-        assert!(manifest.contains(line), "{line} in {manifest}");
+    let secret = "---\napiVersion: v1\nkind: Secret\nmetadata: {name: keys}\nstringData: {a: b, c: d}\n";
+    let old = format!("{SHOP}{secret}");
+    for (before, after) in [
+        ("{name: keys}", "{name: new-keys}"),
+        ("env: [", "env: [{name: KAFKA_ENABLE_AUTO_COMMIT, value: 'true'}, "),
+        ("          requests: {cpu: 100m, memory: 256Mi}\n", ""),
+    ] {
+        assert_ne!(review(&scratch, &old, &edited(&old, before, after), "").1["verdict"], "no_regression", "{after}");
     }
+}
+
+const COMPOSE: &str = r#"services:
+  web:
+    image: shop
+    ports: ["80"]
+    restart: always
+    deploy: {replicas: 3}
+    environment: {DATABASE_URL: "postgres://db/shop", DB_POOL_SIZE: "20"}
+  db: {image: postgres, restart: always}
+"#;
+
+#[test]
+fn a_renamed_compose_service_is_compared_field_by_field() {
+    let (scratch, renamed) = (scratch(), edited(COMPOSE, "  web:", "  site:"));
+    assert_eq!(review(&scratch, COMPOSE, &renamed, "").1["verdict"], "no_regression");
+    let (code, found) = review(&scratch, COMPOSE, &edited(&renamed, "    restart: always\n", ""), "");
+    let blamed = &found["changes"][found["findings"][0]["changes"][0].as_u64().unwrap() as usize];
+    assert_eq!((code, &blamed["field"]), (4, &"services.site.restart".into()), "{found:#}");
+}
+
+#[test]
+fn pools_that_outgrow_their_server_are_doubted() {
+    let (_, found) = review(&scratch(), COMPOSE, &edited(COMPOSE, "\"20\"", "\"60\""), "--cap 10");
+    assert!(found["doubts"].to_string().contains("180 connections to db, which accepts 100"), "{found:#}");
 }

@@ -13,6 +13,8 @@ pub(super) enum Step {
     /// The element with this `name`, and its position in the list.
     Named(String, usize),
     Index(usize),
+    /// A Compose service, as a whole, with its old and its new name.
+    Renamed(String, String),
 }
 
 /// A value that was added, removed or replaced.
@@ -26,7 +28,7 @@ impl Difference<'_> {
     /// The path, as the ledger writes it.
     pub(super) fn field(&self) -> String {
         let step = |step: &Step| match step {
-            Step::Key(key) => format!(".{}", shown_key(key)),
+            Step::Key(key) | Step::Renamed(_, key) => format!(".{}", shown_key(key)),
             Step::Named(name, _) => format!("[{}]", shown_key(name)),
             Step::Index(index) => format!("[{index}]"),
         };
@@ -80,12 +82,42 @@ fn compare<'a>(old: Option<&'a Node>, new: Option<&'a Node>, path: &mut Vec<Step
         (Some(old), Some(new)) => paired_children(&old.value, &new.value, path.last()),
         _ => None,
     };
-    let Some(children) = children else { return found.push(Difference { path: path.clone(), old, new }) };
+    let Some(mut children) = children else { return found.push(Difference { path: path.clone(), old, new }) };
+    let is_of_compose = matches!(&path[..], [Step::Key(key)] if key == "services");
+    let renamings = if is_of_compose { pair_renamed_services(&mut children) } else { Vec::new() };
     for (step, old, new) in children {
         path.push(step);
         compare(old, new, path, found);
         path.pop();
     }
+    // The other differences have the new name in their paths, so this one must be undone last.
+    found.extend(renamings.into_iter().map(|(step, old, new)| Difference {
+        path: [&path[..], &[step]].concat(),
+        old,
+        new,
+    }));
+}
+
+/// Pairs each added service with the only removed one that has its image or build context. Returns the renamings.
+fn pair_renamed_services<'a>(services: &mut Pairs<'a>) -> Pairs<'a> {
+    let program =
+        |node: &'a Node| ["image", "build", "build.context"].into_iter().find_map(|path| node.at(path).peek());
+    let mut renamings = Vec::new();
+    // Removed services come last, so removing one moves no added one.
+    for at in 0..services.len() {
+        let Some((Step::Key(name), None, Some(new))) = services.get(at).cloned() else { continue };
+        let is_alike = |one: &(Step, Option<&'a Node>, Option<&'a Node>)| {
+            one.2.is_none() && one.1.and_then(program).is_some_and(|own| Some(own) == program(new))
+        };
+        let alike: Vec<usize> = (0..services.len()).filter(|other| is_alike(&services[*other])).collect();
+        if let [other] = alike[..]
+            && let (Step::Key(before), old, _) = services.remove(other)
+        {
+            services[at].1 = old;
+            renamings.push((Step::Renamed(before, name), old, Some(new)));
+        }
+    }
+    renamings
 }
 
 /// Whether two requests or limits of Kubernetes differ only in their units, as `500m` and `0.5` do.
@@ -167,6 +199,9 @@ pub(super) fn restore(node: &mut Node, path: &[Step], old: Option<&Node>) {
                 Some(at) => restore(&mut items[at], rest, old),
                 None => old.into_iter().for_each(|old| items.insert((*before).min(items.len()), old.clone())),
             }
+        }
+        (Step::Renamed(before, after), Value::Map(entries)) => {
+            entries.iter_mut().filter(|(key, _)| key == after).for_each(|(key, _)| key.clone_from(before));
         }
         (Step::Index(at), Value::List(items)) => restore(&mut items[*at], rest, old),
         _ => unreachable!("differences do not overlap, so the path still exists"),

@@ -9,7 +9,7 @@ mod objects;
 mod revert;
 mod settings;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use serde::Serialize;
@@ -126,7 +126,8 @@ impl<'a> Comparison<'a> {
     ///
     /// If nothing can be read then.
     pub fn reverted(&self, indices: &[usize]) -> Result<System, ImportError> {
-        revert::read(self, &indices.iter().map(|index| &self.edits[*index]).collect::<Vec<_>>())
+        let in_order: BTreeSet<&usize> = indices.iter().collect();
+        revert::read(self, &in_order.into_iter().map(|index| &self.edits[*index]).collect::<Vec<_>>())
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::fields::{self, Difference};
+use super::fields::{self, Difference, Step};
 use super::revert::Edit;
 use super::{Action, Change};
 use crate::yaml::{self, Node, Value};
@@ -80,11 +80,11 @@ fn distance(old: &Node, new: &Node) -> Option<usize> {
     if kind.is_empty() || kind != other_kind || before.is_empty() {
         return None;
     }
-    let follows = |one: &Difference<'_>| {
+    let is_due_to_name = |one: &Difference<'_>| {
         let texts = one.old.and_then(Node::peek).zip(one.new.and_then(Node::peek));
         texts.is_some_and(|(old, new)| old.replace(before, after) == new)
     };
-    let others = fields::differences(Some(old), Some(new)).iter().filter(|one| !follows(one)).count();
+    let others = fields::differences(Some(old), Some(new)).iter().filter(|one| !is_due_to_name(one)).count();
     (3 * others <= scalars(old).min(scalars(new))).then_some(others)
 }
 
@@ -118,11 +118,15 @@ pub(super) fn describe(document: &Node, difference: &Difference<'_>) -> Change {
     let file = new.or(*old).unwrap_or(document).location.file();
     let shown =
         |node: &Option<&Node>| ledger::shown_value(node.filter(|_| kind != "Secret" && !field.is_empty())?, &field);
+    let (before, after) = match difference.path.last() {
+        Some(Step::Renamed(before, after)) => (Some(before.clone()), Some(after.clone())),
+        _ => (shown(old), shown(new)),
+    };
     Change {
         end_line: (last > first).then_some(last),
         object: if kind.is_empty() { String::new() } else { format!("{kind} {name}") },
-        before: shown(old),
-        after: shown(new),
+        before,
+        after,
         field: field.clone(),
         ..Change::new(file, first, Action::of(old.is_some(), new.is_some()))
     }

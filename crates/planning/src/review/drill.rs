@@ -18,6 +18,8 @@ const START: SimDuration = SimDuration::from_secs(20);
 const SETTLED: SimDuration = SimDuration::from_secs(420);
 /// How long a fault of a dependency lasts.
 pub(super) const FAULT: SimDuration = SimDuration::from_secs(60);
+/// How long all pods of a service stand still, as in a long garbage collection.
+const STALL: SimDuration = SimDuration::from_secs(3);
 /// The delay of a slow dependency, as a fraction of the shortest latency threshold.
 const DELAY: f64 = 0.3;
 /// The zones of a scenario that has none.
@@ -33,7 +35,11 @@ pub(super) enum Kind {
     PodKill,
     AllKilled,
     PodHang,
+    PodErrors,
+    Stall,
     Drain,
+    /// A drain at a load that the surge of its service defines.
+    BusyDrain(Surge),
     Zone,
     Rollout,
     NeverStarts,
@@ -90,13 +96,21 @@ impl Drill {
             // Outside a cluster nothing need restart a process, and failover hides the loss of one.
             kinds.push(if has_cluster { Kind::Drain } else { Kind::AllKilled });
             kinds.extend((has_cluster && zones.len() > 1).then_some(Kind::Zone));
-            kinds.extend([Kind::PodHang, Kind::Crashes, Kind::Fails].into_iter().filter(|_| !is_of_caller));
+            kinds.extend(
+                [Kind::PodHang, Kind::PodErrors, Kind::Stall, Kind::Crashes, Kind::Fails]
+                    .into_iter()
+                    .filter(|_| !is_of_caller),
+            );
             kinds.into_iter().map(|kind| drill(kind, Part::Service(name.clone()), is_of_caller)).collect::<Vec<_>>()
         };
         let mut all: Vec<Drill> = scope.changed.iter().flat_map(|name| of_service(name, false)).collect();
         all.extend(
             surges.iter().map(|surge| drill(Kind::Surge(surge.clone()), Part::Service(surge.service.clone()), false)),
         );
+        // At a guessed load, a single pod is enough.
+        for surge in surges.iter().filter(|surge| has_cluster && surge.is_guessed && !surge.is_scaled) {
+            all.push(drill(Kind::BusyDrain(surge.clone()), Part::Service(surge.service.clone()), false));
+        }
         for (dependency, callers) in &scope.dependencies {
             let kinds = match dependency {
                 Part::Service(_) => vec![Kind::SlowDependency(callers.clone()), Kind::FailingDependency],
@@ -120,7 +134,10 @@ impl Drill {
             Kind::PodKill => "pod kill",
             Kind::AllKilled => "kill of all replicas",
             Kind::PodHang => "hung pod",
+            Kind::PodErrors => "failing pod",
+            Kind::Stall => "short stall",
             Kind::Drain => "node drain",
+            Kind::BusyDrain(_) => "node drain under load",
             Kind::Zone => "zone loss",
             Kind::Rollout => "rollout",
             Kind::NeverStarts => "release that never starts",
@@ -144,6 +161,11 @@ impl Drill {
             Kind::AllKilled => format!("all replicas of {name} are killed"),
             Kind::PodHang => format!("one pod of {name} stops responding"),
             Kind::Drain => format!("all nodes of {name} are drained at once"),
+            Kind::BusyDrain(_) => {
+                format!("all nodes of {name} are drained at a load that keeps the old version half busy")
+            }
+            Kind::PodErrors => format!("one pod of {name} fails all its requests"),
+            Kind::Stall => format!("all pods of {name} stall for {STALL}"),
             Kind::Zone => format!("the nodes of {name} in one zone fail, for each zone in turn"),
             Kind::Rollout => format!("a healthy version of {name} is released"),
             Kind::NeverStarts => format!("a version of {name} is released that never starts"),
@@ -171,6 +193,9 @@ impl Drill {
         if let Kind::Surge(surge) = &self.kind {
             return vec![[common, surge.overrides(loaded)].concat()];
         }
+        if let Kind::BusyDrain(surge) = &self.kind {
+            common.extend(surge.half_busy(loaded));
+        }
         let warm_up = if self.kind == Kind::NoFault { scenario.warm_up.min(SETTLED) } else { self.start - START };
         let duration = self.start.max(warm_up) + SimDuration::from_secs(self.seconds());
         common.extend([format!("duration={duration}"), format!("warm_up={warm_up}")]);
@@ -188,9 +213,9 @@ impl Drill {
         match self.kind {
             Kind::NoFault => 460,
             Kind::Rollout | Kind::Fails => 300,
-            Kind::Drain | Kind::Zone => 240,
+            Kind::Drain | Kind::BusyDrain(_) | Kind::Zone => 240,
             Kind::NeverStarts | Kind::Crashes | Kind::RestoredDependency => 180,
-            Kind::PodHang | Kind::SlowDependency(_) => 120,
+            Kind::PodHang | Kind::PodErrors | Kind::SlowDependency(_) => 120,
             _ => FAULT.as_secs_f64() as u64,
         }
     }
@@ -201,7 +226,7 @@ impl Drill {
         let fault = |what: &str, narrowed: &str, more: &str| {
             format!("(what: {what}, target: ({target}{narrowed}), {when}{more})")
         };
-        let release = |version: &str| format!("releases=[({target}, {when}, version: (name: \"review\"{version}))]");
+        let release = |version: &str| format!("releases=[({target}, {when}, version: (name: \"v-next\"{version}))]");
         let lasts = format!(", lasts: \"{FAULT}\"");
         let faults = match &self.kind {
             Kind::Rollout => return release(""),
@@ -211,7 +236,9 @@ impl Drill {
             Kind::PodKill => fault("Crash", ", count: 1", ""),
             Kind::AllKilled => fault("Crash", "", ""),
             Kind::PodHang => fault("Pause", ", count: 1", ""),
-            Kind::Drain => fault("Drain", "", ""),
+            Kind::PodErrors => fault("Errors(\"100%\")", ", count: 1", ""),
+            Kind::Stall => fault("Pause", "", &format!(", lasts: \"{STALL}\"")),
+            Kind::Drain | Kind::BusyDrain(_) => fault("Drain", "", ""),
             Kind::Zone => {
                 fault("LoseNodes", &format!(", region: {:?}, zone: {}", self.zones[part].0, self.zones[part].1), "")
             }

@@ -10,6 +10,7 @@ mod conditions;
 mod contest;
 mod drill;
 mod inquiry;
+mod limits;
 mod measure;
 mod renames;
 mod results;
@@ -102,21 +103,21 @@ impl Proposal {
         }
         // A change can also cut off an object that has not changed, such as a disruption budget.
         if review.changes.iter().all(|change| change.reason.is_none()) {
-            let renamed = |text: &String| {
-                versions.renames.iter().fold(text.clone(), |text, one| text.replace(&one.old, &one.new))
-            };
-            let old: BTreeSet<String> =
-                versions.base.omissions.iter().flat_map(|text| [text.clone(), renamed(text)]).collect();
-            let new = versions.head.omissions.iter().filter(|text| !old.contains(*text));
-            review
-                .doubts
-                .extend(new.map(|text| format!("Only the new version has this, which is not modelled: {text}.")));
+            // The messages have the names of objects, which can change.
+            let mut old: Vec<&str> = versions.base.omissions.iter().map(|flaw| flaw.kind.as_str()).collect();
+            let known: BTreeSet<&String> = versions.base.omissions.iter().map(|flaw| &flaw.message).collect();
+            let (same, others): (Vec<&Flaw>, Vec<&Flaw>) =
+                versions.head.omissions.iter().partition(|flaw| known.contains(&flaw.message));
+            for flaw in same.into_iter().chain(others) {
+                match old.iter().rposition(|kind| *kind == flaw.kind) {
+                    Some(at) => _ = old.swap_remove(at),
+                    None => review
+                        .doubts
+                        .push(format!("Only the new version has this, which is not modelled: {}.", flaw.message)),
+                }
+            }
         }
-        if blind_spots::limits_guessed_clients(base, &lineup.head) {
-            let doubt = "A rate limit for each client is new or has changed, and the clients are a guess. Give the \
-                         workload's `keys` in the assumptions.";
-            review.doubts.push(doubt.to_owned());
-        }
+        review.doubts.extend(limits::doubts(base, &lineup.head));
         for Rename { old, new, .. } in &versions.renames {
             review
                 .notes
@@ -197,6 +198,9 @@ impl Proposal {
 }
 
 fn conclude(mut review: Review) -> Review {
+    // A broken system can seem to gain, as when a placeholder stands for a service that is gone.
+    let is_broken = !review.mistakes.is_empty();
+    review.findings.retain(|one| !is_broken || one.effect != Effect::Better);
     let count = |effect: Effect| review.findings.iter().filter(|one| one.effect == effect).count();
     let (worse, undecided) = (count(Effect::Worse), count(Effect::Undecided));
     let unmodelled = review.changes.iter().any(|one| one.reason.is_some());

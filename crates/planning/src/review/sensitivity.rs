@@ -6,7 +6,7 @@ use scenarios::text::GUESS;
 use sim_core::{Bytes, Rate, SimDuration};
 
 use super::conditions::Candidate;
-use super::contest::{Contest, Difference};
+use super::contest::Contest;
 use super::drill::{Drill, Kind};
 use super::results::{DecisiveGuess, Effect, GuessReport};
 use crate::guesses::{has_word, scaled};
@@ -70,9 +70,10 @@ pub(super) fn vary(
                 continue;
             }
             compared += 1;
+            let most_seeds = contest.cap.min(SEEDS_CONFIRMING);
             let contest =
                 Contest { cap: contest.cap.min(SEEDS_MAX), background: bad / requests.max(1.0), ..contest.clone() };
-            let trial = Variation { contest: &contest, sides: [&base, &head], is_of_rates: guess == RATES };
+            let trial = Variation { contest: &contest, sides: [&base, &head], is_of_rates: guess == RATES, most_seeds };
             let decisive = |worse, change| DecisiveGuess { guess, is_doubled, worse, change };
             match stakes {
                 Stakes::Passed(drills) => report
@@ -98,14 +99,18 @@ struct Variation<'a> {
     contest: &'a Contest<'a>,
     sides: [&'a Candidate; 2],
     is_of_rates: bool,
+    /// The seeds that confirm a drill that seems worse.
+    most_seeds: u32,
 }
 
 impl Variation<'_> {
     /// The first of `drills` that is worse. If they `were_worse`, one that seems to be still counts.
     fn first_worse<'a>(&self, drills: &'a [Drill], were_worse: bool) -> Result<Option<&'a Drill>, Halt> {
         // A guessed surge is sized by its utilisation, so only the rate says anything new about it.
-        let is_fixed =
-            |drill: &Drill| matches!(&drill.kind, Kind::Surge(surge) if surge.is_guessed && !self.is_of_rates);
+        let is_fixed = |drill: &Drill| match &drill.kind {
+            Kind::Surge(surge) => surge.is_guessed && !self.is_of_rates,
+            kind => matches!(kind, Kind::BusyDrain(_)),
+        };
         if let Some(drill) = drills.iter().find(|drill| were_worse && is_fixed(drill)) {
             return Ok(Some(drill));
         } else if self.sides[1].loaded.is_err() {
@@ -117,14 +122,21 @@ impl Variation<'_> {
             self.sides.iter().try_for_each(|side| self.contest.warm(side, &drills))?;
         }
         for (drill, seeds) in drills {
-            let is_worse =
-                |one: &Difference| one.effect == Effect::Worse || were_worse && one.effect == Effect::Undecided;
-            let compare = |contest: &Contest<'_>, seeds| {
-                Ok(contest.compare(self.sides, drill, seeds)?.unwrap_or_default().iter().any(is_worse))
+            let is_worse = |contest: &Contest<'_>, seeds, effects: &[Effect]| {
+                let found = contest.compare(self.sides, drill, seeds)?.unwrap_or_default();
+                Ok(found.iter().any(|one| effects.contains(&one.effect)))
             };
+            let seemingly = [Effect::Worse, Effect::Undecided];
             // Among hundreds of comparisons, one is often worse by chance.
-            let confirming = Contest { cap: SEEDS_CONFIRMING, ..self.contest.clone() };
-            if compare(self.contest, seeds)? && (were_worse || compare(&confirming, SEEDS_CONFIRMING)?) {
+            let confirming = Contest { cap: self.most_seeds, ..self.contest.clone() };
+            let is_confirmed = match were_worse {
+                true => is_worse(self.contest, seeds, &seemingly)?,
+                false => {
+                    is_worse(self.contest, seeds, &[Effect::Worse])?
+                        && is_worse(&confirming, confirming.cap, &seemingly)?
+                }
+            };
+            if is_confirmed {
                 return Ok(Some(drill));
             }
         }

@@ -33,7 +33,7 @@ pub(super) struct Surge {
     factor: f64,
     /// The factor for the guessed CPU time of the service. That of the others shrinks as the load grows.
     stretch: f64,
-    is_scaled: bool,
+    pub(super) is_scaled: bool,
     /// Whether the peak is a guess.
     pub(super) is_guessed: bool,
 }
@@ -110,6 +110,13 @@ impl Surge {
         };
         let times = [format!("warm_up={start}s"), format!("duration={end}s")];
         mean_rates(&loaded.scenario).map(ramp).chain(times).chain(self.work(loaded)).collect()
+    }
+
+    /// The overrides of a constant load at which the old version is half busy.
+    pub(super) fn half_busy(&self, loaded: &Loaded) -> Vec<String> {
+        let constant =
+            |(path, rate): (String, f64)| format!("{path}.rate={}/s", rounded(rate * self.factor * 0.5 / PEAK));
+        mean_rates(&loaded.scenario).map(constant).chain(self.work(loaded)).collect()
     }
 
     /// The overrides of the guessed CPU times.

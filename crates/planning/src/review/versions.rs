@@ -31,7 +31,7 @@ pub(super) struct Version {
     pub(super) scenario: Item,
     pub(super) mistakes: Vec<Flaw>,
     /// The other settings that can affect traffic, but are left out.
-    pub(super) omissions: Vec<String>,
+    pub(super) omissions: Vec<Flaw>,
 }
 
 /// A mistake in a configuration.
@@ -132,7 +132,7 @@ fn imported(system: &System) -> Result<Version, Diagnostics> {
     let is_mistake = |one: &&Omission| one.is_mistake() && one.kind != "document" && !one.name.is_empty();
     let mistakes = draft.omissions().iter().filter(is_mistake).map(Flaw::of_omission);
     let others = draft.omissions().iter().filter(|one| one.affects_traffic && !is_mistake(one));
-    let omissions = others.map(|one| Flaw::of_omission(one).message).collect();
+    let omissions = others.map(Flaw::of_omission).collect();
     Ok(Version { scenario, omissions, mistakes: mistakes.chain(system.errors.iter().map(Flaw::of_error)).collect() })
 }
 

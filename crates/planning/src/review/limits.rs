@@ -1,0 +1,86 @@
+//! Finds new limits that only another load than that of the drills would reach, which makes a review inconclusive.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use models::component::Component;
+use models::policy::CallPolicy;
+use scenarios::layout::each_call;
+use scenarios::schema::{Scenario, Service, Step, split_reference, walk};
+use scenarios::text;
+
+use super::conditions::Candidate;
+use crate::guesses::has_guessed_rate;
+use crate::tree::Item;
+
+/// A sentence on each such limit.
+pub(super) fn doubts(base: &Candidate, head: &Candidate) -> Vec<String> {
+    let Some((old, loaded)) = base.scenario().zip(head.loaded.as_ref().ok()) else { return Vec::new() };
+    let (new, mut doubts) = (&loaded.scenario, Vec::new());
+    let written = Item::parse(head.template.source()).unwrap_or_default();
+    let has_guessed_keys = written.all("workloads").iter().any(|one| one.get("keys").is_some_and(Item::has_guess));
+    if has_guessed_keys && !limits_per_client(new).is_subset(&limits_per_client(old)) {
+        let doubt = "A rate limit for each client is new or has changed, and the clients are a guess. Give the \
+                     workload's `keys` in the assumptions.";
+        doubts.push(doubt.to_owned());
+    }
+    let is_guessed = has_guessed_rate(loaded);
+    for (name, service) in new.services.iter().filter(|_| is_guessed) {
+        let before = old.services.get(name).map(|service| connections(service).unwrap_or(u32::MAX));
+        if let Some(limit) = connections(service).filter(|limit| before.is_some_and(|before| *limit < before)) {
+            doubts.push(format!("{name} now takes at most {limit} connections per replica, and the load is a guess."));
+        }
+    }
+    let known = oversubscribed(old);
+    for (server, (opened, accepted)) in oversubscribed(new) {
+        if known.get(server).is_none_or(|before| opened - accepted > before.0 - before.1) {
+            doubts.push(format!(
+                "Under load, the pools can open {opened} connections to {server}, which accepts {accepted}."
+            ));
+        }
+    }
+    doubts
+}
+
+/// The target and the settings of each rate limit per key.
+fn limits_per_client(scenario: &Scenario) -> BTreeSet<(String, String)> {
+    let mut found = BTreeSet::new();
+    each_call(scenario, &mut |_, to, policies| {
+        let own = policies.iter().filter(|one| matches!(one, CallPolicy::RateLimit(limit) if limit.per_key));
+        found.extend(own.map(|limit| (to.to_owned(), text::write("", limit))));
+    });
+    found
+}
+
+fn connections(service: &Service) -> Option<u32> {
+    service.connections.into_iter().chain(service.server.worker_connections).min()
+}
+
+/// The servers whose pools can open more connections than they accept, with both numbers.
+fn oversubscribed(scenario: &Scenario) -> BTreeMap<&str, (u64, u64)> {
+    let mut users: BTreeMap<&str, u64> = BTreeMap::new();
+    for service in scenario.services.values() {
+        let mut pools = BTreeSet::new();
+        for steps in service.endpoints.values() {
+            walk("", steps, &mut |_, step| {
+                pools.extend(if let Step::Use(usage) = step { Some(&*usage.of) } else { None })
+            });
+        }
+        let replicas = service.autoscaler.limits().map_or(service.replica_count(), |limits| limits.max);
+        pools.into_iter().for_each(|pool| *users.entry(pool).or_default() += u64::from(replicas));
+    }
+    let mut servers: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
+    for (name, replicas) in users {
+        let Some(Component::Pool(pool)) = scenario.components.get(name) else { continue };
+        let server = split_reference(&pool.to).0;
+        let accepted = scenario
+            .services
+            .get(server)
+            .and_then(|own| Some(u64::from(own.connections?) * u64::from(own.replica_count())));
+        let copies = if pool.shared { 1 } else { replicas };
+        accepted
+            .into_iter()
+            .for_each(|accepted| servers.entry(server).or_insert((0, accepted)).0 += copies * u64::from(pool.max));
+    }
+    servers.retain(|_, (opened, accepted)| opened > accepted);
+    servers
+}
