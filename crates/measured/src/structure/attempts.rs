@@ -96,11 +96,14 @@ impl History {
     }
 
     fn timeout(&self) -> Option<(f64, usize)> {
-        let longest = quantile(&sorted(self.successes.clone()), 0.99);
+        let successes = sorted(self.successes.clone());
+        let longest = quantile(&successes, 0.99);
         let errors = sorted(self.errors.clone());
         let (low, high) = (quantile(&errors, 0.1), quantile(&errors, 0.9));
         let are_alike = errors.len() >= 5 && high - low < 0.03 * low + 0.002 && low > 0.01 && longest > 0.3 * low;
-        let lengths = if self.timeouts.is_empty() && are_alike { errors } else { sorted(self.timeouts.clone()) };
+        // Errors that take as long as a typical success come from a dependency with a constant latency.
+        let are_timeouts = self.timeouts.is_empty() && are_alike && quantile(&successes, 0.5) < 0.95 * low;
+        let lengths = if are_timeouts { errors } else { sorted(self.timeouts.clone()) };
         let length = quantile(&lengths, 0.25);
         // A timer fires a little late, and people choose round numbers.
         let round = [1, 2].map(|digits| significant(length, digits));
