@@ -2,7 +2,8 @@
 //!
 //! With the source hashes of the libraries, this identifies the simulator that produced a stored run.
 
-const DEPENDENCIES: [&str; 6] = ["indexmap", "libm", "ppv-lite86", "priority-queue", "rand_chacha", "rand_core"];
+const DEPENDENCIES: [&str; 7] =
+    ["indexmap", "libm", "ppv-lite86", "priority-queue", "rand_chacha", "rand_core", "rhai"];
 
 fn main() {
     println!("cargo::rerun-if-changed=Cargo.lock");

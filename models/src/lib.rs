@@ -17,12 +17,13 @@
 //! | Releases and CI/CD | [`rollout`], [`pipeline`] |
 //! | Consensus | [`raft`], [`council`] |
 //! | Faults and operator actions | [`chaos`] |
+//! | Strategies from other crates, and from scripts | [`plugin`], [`script`] |
 //! | Shared types | [`outcome`], [`place`], [`reading`], [`slots`] |
 //!
 //! # Extension traits
 //!
 //! Most strategies have two parts: a settings trait that validates and builds, and one of the traits below. To make a
-//! strategy available in scenario files, add its settings type to the family's enum.
+//! strategy available in scenario files, add its settings type to the family's enum, or register it as a [`plugin`].
 //!
 //! | Strategy | Trait | Enum |
 //! |---|---|---|
@@ -101,10 +102,12 @@ mod kubernetes;
 pub mod network;
 pub mod outcome;
 pub mod place;
+pub mod plugin;
 pub mod policy;
 pub mod raft;
 pub mod reading;
 pub mod requests;
+pub mod script;
 pub mod service;
 mod support;
 pub mod traffic;

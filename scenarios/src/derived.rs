@@ -12,10 +12,13 @@
 
 use std::collections::BTreeMap;
 
-use language::schema::{Scenario, Service};
+use language::Loaded;
+use language::layout::Layout;
+use language::schema::{During, Scenario, Service};
 use sim_core::Time;
-use sim_core::figure::Metric;
+use sim_core::figure::{Metric, MetricValue};
 use sim_core::metric;
+use sim_core::results::Results;
 
 /// The percentage of requests that failed or hang.
 pub const ERROR_RATE: &str = "error_rate";
@@ -111,4 +114,27 @@ pub fn estimate(
         _ => value(metric, &half_widths),
     };
     (!mean.is_nan()).then_some((mean, Some(half_width).filter(|width| !width.is_nan())))
+}
+
+/// The stored or derived metric that `name` stands for in a check, in the `results` of `loaded`.
+///
+/// # Errors
+///
+/// If the name matches no metric, or several.
+#[inline]
+pub fn named(loaded: &Loaded, results: &Results, name: &str) -> Result<MetricValue, String> {
+    let catalogue = crate::figures::catalogue(&Layout::of(&loaded.scenario), &loaded.inputs, During::Whole);
+    let metric = catalogue.find(name)?.clone();
+    if let Some(stored) = results.figure(&metric.kind, &metric.subject, &metric.name) {
+        return Ok(stored.clone());
+    }
+    let recorded = results.figures.iter().map(|one| {
+        let key = [&one.metric.kind, &one.metric.subject, &one.metric.name].map(String::clone);
+        (key, (one.value, one.low.zip(one.high).map(|(low, high)| (high - one.value).max(one.value - low))))
+    });
+    // Results leave out a count that is zero.
+    let missing = if metric.counted && !metric.kind.starts_with("alert") { 0.0 } else { f64::NAN };
+    let (value, half_width) = estimate(&metric, &loaded.scenario, &recorded.collect()).unwrap_or((missing, None));
+    let (low, high) = half_width.map(|half_width| sim_core::results::possible(&metric.unit, value, half_width)).unzip();
+    Ok(MetricValue { metric, value, low, high, sections: Vec::new() })
 }

@@ -66,8 +66,14 @@ use sim_core::order::Order;
 
 /// Hashes of all sources that affect simulation results, one per crate.
 #[doc(hidden)]
-pub const SOURCE_HASHES: &[&str] =
-    &[sim_core::SOURCE_HASH, models::SOURCE_HASH, monitoring::SOURCE_HASH, language::SOURCE_HASH, env!("SOURCE_HASH")];
+pub const SOURCE_HASHES: &[&str] = &[
+    sim_core::SOURCE_HASH,
+    models::SOURCE_HASH,
+    monitoring::SOURCE_HASH,
+    language::SOURCE_HASH,
+    language::SCRIPTING_HASH,
+    env!("SOURCE_HASH"),
+];
 
 /// Reads and checks a scenario file, or the [built-in](built_in) scenario of that name.
 ///

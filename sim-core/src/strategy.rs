@@ -85,8 +85,12 @@ macro_rules! strategies {
             $(#[doc = $about] $variant($settings),)+
         }
 
+        $crate::strategies!(@items $name: $trait { $($about $variant $($instead)?,)+ });
+    };
+    // What every family has. `$custom` is a variant whose value has the methods `name` and `settings`.
+    (@items $name:ident: $trait:path { $($about:literal $variant:ident $($instead:literal)?,)+ } $($custom:ident)?) => {
         impl $name {
-            /// All strategies of this family, in declaration order.
+            /// All built-in strategies of this family, in declaration order.
             pub const LIST: &'static [$crate::strategy::Listing] = &[
                 $($crate::strategy::Listing { name: stringify!($variant), about: $about.trim_ascii() },)+
             ];
@@ -95,6 +99,7 @@ macro_rules! strategies {
             pub fn name(&self) -> &'static str {
                 match self {
                     $(Self::$variant(_) => stringify!($variant),)+
+                    $(Self::$custom(custom) => custom.name(),)?
                 }
             }
 
@@ -112,6 +117,7 @@ macro_rules! strategies {
             fn deref(&self) -> &(dyn $trait + 'static) {
                 match self {
                     $(Self::$variant(settings) => settings,)+
+                    $(Self::$custom(custom) => custom.settings(),)?
                 }
             }
         }

@@ -354,6 +354,7 @@ pub(crate) const GLIMPSES: &[(&str, &[&str])] = &[
     ),
     ("rolling-zero-downtime", &["duration=70s", "replications=2"]),
     ("rollout-scales-hpa", &["duration=4min", "replications=2"]),
+    ("scripted-autoscaler", &["duration=4min", "replications=2"]),
     (
         "self-healing",
         &[

@@ -39,6 +39,30 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Dynamic<T> {
     }
 }
 
+/// Deserializes a `T` by way of a type that only its creator knows.
+pub struct Erased<T>(Box<Read<T>>);
+
+/// Calls its argument with a seed, and returns the value unless that failed.
+type Read<T> = dyn Fn(&mut dyn FnMut(protocol::Seed<'_>) -> Result<(), ()>) -> Option<T> + Send + Sync;
+
+impl<T> Erased<T> {
+    /// Reads an `S`, and passes it to `convert`.
+    pub fn new<S: DeserializeOwned>(convert: impl Fn(S) -> T + Send + Sync + 'static) -> Erased<T> {
+        Erased(Box::new(move |run| with_seed(PhantomData, run).ok().flatten().map(&convert)))
+    }
+}
+
+impl<'de, T> DeserializeSeed<'de> for &Erased<T> {
+    type Value = T;
+
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<T, D::Error> {
+        let (mut deserializer, mut failure) = (Some(deserializer), None);
+        let value =
+            self.0(&mut |seed| Seed(seed).deserialize(take(&mut deserializer)).map_err(|error| failure = Some(error)));
+        value.ok_or_else(|| failure.expect("the seed was called"))
+    }
+}
+
 /// A RON error with the path of the value that caused it.
 pub type RonError = serde_path_to_error::Error<ron::Error>;
 

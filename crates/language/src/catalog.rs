@@ -5,6 +5,7 @@
 
 #[doc(hidden)]
 pub mod codes;
+mod custom;
 #[doc(hidden)]
 pub mod definitions;
 #[doc(hidden)]
@@ -69,9 +70,12 @@ const FAMILIES: &[Family] = &[
     family("Distribution", "durations", "endpoints: { \"buy\": [Work(@)] }"),
 ];
 
-/// The schema that the types derive. The code that derives it would add 5 MB to the binary, so only a test runs it.
+/// The schema that the types derive, with the custom strategies. The code that derives it would add 5 MB to the binary,
+/// so only a test runs it.
 fn stored_schema() -> Value {
-    serde_json::from_str(include_str!("catalog/schema.json")).expect("schema.json is valid JSON")
+    let mut schema = serde_json::from_str(include_str!("catalog/schema.json")).expect("schema.json is valid JSON");
+    custom::add_to(&mut schema);
+    schema
 }
 
 /// The JSON schema of a scenario file. It follows serde's JSON form: `Hpa(min: 2)` is `{"Hpa": {"min": 2}}`.

@@ -1,6 +1,7 @@
 //! Loads the data files that a scenario refers to. Each is read once, and shared by all replications.
 
 mod rules;
+mod scripts;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -41,6 +42,8 @@ pub struct Inputs {
     pub watch: Option<Watch>,
     /// All files, as the scenario names them.
     pub files: BTreeSet<String>,
+    // The text of each script file, which is part of what identifies a stored run.
+    scripts: BTreeMap<String, String>,
     // By file and column.
     failures: BTreeMap<(String, String), String>,
     // What becomes of the scenario with new values, or what is wrong with those.
@@ -73,6 +76,7 @@ impl Inputs {
     }
 
     fn gather(mut inputs: Inputs, scenario: &Scenario, folder: DataFiles<'_>) -> Inputs {
+        inputs.read_scripts(scenario, folder);
         for workload in scenario.workloads.values() {
             inputs.read_traffic(&workload.arrivals, folder);
             let think = workload.users.iter().map(|users| &users.think);
@@ -114,6 +118,7 @@ impl Inputs {
             inputs.read_monitoring(scenario, monitoring, folder);
         }
         let changed = scenario.changed();
+        changed.values().flatten().for_each(|changed| inputs.read_scripts(changed, folder));
         let then = changed.values().flatten().flat_map(Scenario::autoscalers);
         for autoscaler in scenario.autoscalers().chain(then) {
             for (_, need) in autoscaler.needs() {

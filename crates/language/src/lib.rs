@@ -145,3 +145,6 @@ impl Scenario {
 /// A hash of the sources of this crate that affect simulation results.
 #[doc(hidden)]
 pub const SOURCE_HASH: &str = env!("SOURCE_HASH");
+
+#[doc(hidden)]
+pub use scripting::SOURCE_HASH as SCRIPTING_HASH;

@@ -69,10 +69,11 @@ pub use slow_start::SlowStart;
 pub use smooth::SmoothWeightedRoundRobin;
 pub use tiers::{Split, Tier, Tiers};
 
-use sim_core::{Ratio, RequestRng, SettingsError, SimDuration, Time, strategies};
+use sim_core::{Ratio, RequestRng, SettingsError, SimDuration, Time};
 
 use crate::outcome::Outcome;
 use crate::place::{Place, RegionId, ZoneId};
+use crate::script::ScriptedBalancer;
 
 /// The index of a backend in its pool. It is stable for the whole run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -290,7 +291,7 @@ pub trait Settings {
     fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance>;
 }
 
-strategies! {
+crate::plugin::open_strategies! {
     /// The load-balancing algorithm that distributes calls over a service's replicas.
     pub enum Balancer: Settings {
         /// Weighted random: picks a replica with probability proportional to its weight.
@@ -327,6 +328,8 @@ strategies! {
         Anycast(Anycast),
         /// Multi-tier load balancing, such as DNS, then global balancers, then regional balancers.
         Tiers(Tiers),
+        /// Your own rule: a script that returns the replica for each call.
+        Script(ScriptedBalancer),
     }
 }
 

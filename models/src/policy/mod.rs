@@ -32,7 +32,7 @@ mod timeout;
 
 use dyn_clone::DynClone;
 use sim_core::strategy::CandidateChange;
-use sim_core::{RequestRng, SettingsError, SimDuration, Time, strategies};
+use sim_core::{RequestRng, SettingsError, SimDuration, Time};
 
 pub use adaptive_timeout::AdaptiveTimeout;
 pub use breaker::{Breaker, CircuitBreaker, State, Window};
@@ -49,6 +49,7 @@ pub use timeout::Timeout;
 use crate::ids::CallId;
 use crate::outcome::{ErrorDetail, Outcome};
 use crate::reading::Reading;
+use crate::script::ScriptedRetry;
 
 /// A resilience policy: a layer around calls. See the [module documentation](self) for the contract.
 ///
@@ -318,7 +319,7 @@ pub trait Settings {
     fn build(&self) -> Box<dyn Policy>;
 }
 
-strategies! {
+crate::plugin::open_strategies! {
     /// A resilience policy on a call. Policies are listed outermost first.
     pub enum CallPolicy: Settings {
         /// Fails the call with `timeout` after a duration. The replica is not notified and keeps working.
@@ -341,6 +342,8 @@ strategies! {
         RateLimit(RateLimit),
         /// A named stack of policies, from `bundles` or `gameday list bundles`.
         Bundle(Bundle),
+        /// Your own retry rule: a script that returns the delay before the next attempt, or `false`.
+        RetryScript(ScriptedRetry),
     }
 }
 

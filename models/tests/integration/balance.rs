@@ -120,7 +120,8 @@ fn ended(outcome: Outcome) -> Settled {
 
 #[test]
 fn every_registered_balancer_is_sampled_and_round_trips() {
-    for listing in Balancer::LIST {
+    // A script needs its interpreter, so tests/system/strategies/ covers it.
+    for listing in Balancer::LIST.iter().filter(|listing| listing.name != "Script") {
         assert!(samples().iter().any(|sample| sample.name() == listing.name), "no sample of {}", listing.name);
         assert!(!listing.about.is_empty());
     }

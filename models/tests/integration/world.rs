@@ -386,8 +386,8 @@ fn every_passage_meets_exactly_one_settle() {
     ];
     assert_eq!(
         samples.iter().map(CallPolicy::name).collect::<std::collections::BTreeSet<_>>().len(),
-        // A bundle is several of them.
-        CallPolicy::LIST.len() - 1
+        // A bundle is several of them, and a script needs its interpreter.
+        CallPolicy::LIST.len() - 2
     );
     // Every ordered pair of policies around a server that is overloaded and fails half of its calls.
     for outer in &samples {

@@ -1,5 +1,6 @@
 //! Adds the control plane, replica sets, autoscalers and probes to a world.
 
+use language::layout::Caller;
 use language::schema::{ControlPlane, Group, Pod, PodContainer, RaftGroup, Service};
 use models::cluster::{self, ClusterSettings, Needs, ProbeCheck, ProbeTemplate, Source, Template};
 use models::council::CouncilSettings;
@@ -13,6 +14,7 @@ use models::scale::{Autoscaler, Scale, ScaleSurroundings, Signal};
 use models::service::ServiceId;
 use models::world::World;
 use sim_core::{Distribution, SimDuration};
+use sim_core::{Draw, RequestRng};
 
 use super::Assembly;
 
@@ -164,7 +166,9 @@ impl Assembly<'_> {
         autoscaler.limits()?;
         let surroundings = ScaleSurroundings { traces: self.inputs.traces.clone() };
         let sources = autoscaler.signals().iter().map(|signal| self.source(signal, service)).collect();
-        Some((autoscaler.build(&surroundings), sources))
+        let (mut scale, name) = (autoscaler.build(&surroundings), self.layout.caller(Caller::Service(service)));
+        scale.seed(RequestRng::new(self.seed.stream(&format!("autoscaler of {name}")).next_u64()));
+        Some((scale, sources))
     }
 
     fn source(&self, signal: &Signal, own: ServiceId) -> Source {

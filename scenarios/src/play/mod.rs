@@ -161,6 +161,14 @@ impl Session {
         Ok(())
     }
 
+    /// Returns to time zero after a script has failed, which leaves its world in the middle of an event.
+    #[inline]
+    pub fn restart(&mut self) {
+        (self.shown, self.compared) = (Replay::new(self.shown.future, &self.future().loaded), None);
+        self.present = Time::ZERO;
+        self.edition += 1;
+    }
+
     #[inline]
     fn future(&self) -> &Future {
         &self.futures[self.shown.future]

@@ -58,6 +58,7 @@ fn policy(name: &str) -> String {
         "RateLimit" => r#"by: TokenBucket(rate: "5/s")"#,
         "AdaptiveConcurrency" => "by: Vegas()",
         "Bundle" => r#""usual""#,
+        "RetryScript" => r#"code: "if attempt < 3 { 0.01 * random() }""#,
         _ => "",
     };
     format!("{name}({settings})")
@@ -78,7 +79,12 @@ fn scenario(component: &str, balancer: &str, policy: &str, has_data: bool) -> St
     };
     let tokens = if part.starts_with("Llm") { "prompt: (mean: 20, cv: 0.5), output: (mean: 3, cv: 0.5)" } else { "" };
     let tiers = "[(split: Copies(2)), (split: Region, balancer: PeakEwma()), (balancer: JoinIdleQueue())]";
-    let settings = if balancer == "Tiers" { tiers } else { "" };
+    let script = r#"code: "let a = sample(); let b = sample(a); if in_flight(b) < in_flight(a) { b } else { a }""#;
+    let settings = match balancer {
+        "Tiers" => tiers,
+        "Script" => script,
+        _ => "",
+    };
     // The replicas of a database hold its data, so the caller is scaled instead.
     let scaled =
         r#"autoscaler: Scheduled(min: 3, max: 5, period: "1s", windows: [(from: "8s", until: "16s", replicas: 5)]),"#;

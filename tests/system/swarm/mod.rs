@@ -49,6 +49,7 @@ const RECOVERY: SimDuration = SimDuration::from_secs(1_800);
 fn bounds(loaded: &Loaded) -> Vec<Option<(u32, u32)>> {
     let of = |autoscaler: &Autoscaler| match autoscaler {
         Autoscaler::None(_) => None,
+        Autoscaler::Script(_) | Autoscaler::Custom(_) => autoscaler.limits().map(|limits| (limits.min, limits.max)),
         Autoscaler::Kpa(kpa) => Some((kpa.min, kpa.max)),
         Autoscaler::Hpa(hpa) => Some((hpa.min, hpa.max)),
         Autoscaler::Threshold(threshold) => Some((threshold.min, threshold.max)),

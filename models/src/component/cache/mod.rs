@@ -27,7 +27,10 @@ use sim_core::{Bytes, Distribution, Draw, EventHandle, Recordings, RequestRng, S
 use sim_core::{SettingsError, forward_check, metric};
 
 pub use entries::{Entries, EntryId, EntryState, List};
-pub use evict::{Arc, Clock, Evict, Eviction, Fifo, IncomingEntry, Lfu, Lru, S3Fifo, Sieve, Slru, TwoQ, WTinyLfu};
+pub use evict::{
+    Arc, Clock, Evict, Eviction, Fifo, IncomingEntry, Lfu, Lru, S3Fifo, Settings as EvictionSettings, Sieve, Slru,
+    TwoQ, WTinyLfu,
+};
 pub use store::{Coalesce, Found, Store, WokenWaiter};
 
 use super::{

@@ -35,6 +35,7 @@ use sim_core::{Ratio, RequestRng, SettingsError, SimDuration, Time, forward_chec
 use super::analysis::{Check, Demand, Measured};
 use super::bandit::{Arm, Bandit};
 use super::{Observed, Phase, Plan, Reason, RollOut, Settings, Traffic, View};
+use crate::script::SavedState;
 use crate::support::refuse::refuse;
 
 /// Below this p-value the arms do not have the sizes that they should have.
@@ -165,6 +166,7 @@ impl Settings for AbTest {
     fn build(&self) -> Box<dyn RollOut> {
         let (bounds, needed) = self.plan();
         Box::new(Testing {
+            states: vec![SavedState::default(); self.checks.len()],
             bounds,
             needed,
             share: self.share,
@@ -185,6 +187,8 @@ impl Settings for AbTest {
 /// An A/B test at work.
 #[derive(Clone)]
 struct Testing {
+    /// By check: what its script has kept.
+    states: Vec<SavedState>,
     settings: AbTest,
     bounds: Vec<f64>,
     needed: f64,
@@ -266,7 +270,8 @@ impl Testing {
                     all.merge(window);
                 }
                 self.intervals.push(self.arms(&window));
-                let measured = self.settings.checks.iter().map(|check| check.measure(&window, &self.all, LEAST));
+                let measured = self.settings.checks.iter().zip(&mut self.states);
+                let measured = measured.map(|(check, state)| check.measure(&window, &self.all, LEAST, state));
                 let broken = measured.into_iter().find_map(|measured| match measured {
                     Measured::Failed(reason) => Some(reason),
                     _ => None,

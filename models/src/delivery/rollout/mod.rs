@@ -36,13 +36,13 @@ pub use progressive::Progressive;
 pub use recreate::Recreate;
 pub use rolling::Rolling;
 
-use analysis::Demand;
+use analysis::{Analysis, Check, Demand};
 use dyn_clone::DynClone;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::stats::Histogram;
 use sim_core::strategy::CandidateChange;
-use sim_core::{SettingsError, SimDuration, Time, strategies};
+use sim_core::{SettingsError, SimDuration, Time};
 
 use crate::outcome::Outcome;
 use crate::support::labelled::labelled;
@@ -50,7 +50,7 @@ use crate::support::labelled::labelled;
 /// The state machine that drives one release from the stable version to the new one.
 ///
 /// [`Settings::build`] creates one per release. It must be deterministic, and it must implement `Clone` so that the
-/// simulation can be copied. To make an implementation available, add its settings as a variant of [`Rollout`].
+/// simulation can be copied. To make an implementation available, register its settings as a [plug-in](crate::plugin).
 pub trait RollOut: DynClone {
     /// Returns the desired state, given the observed state in `view` at simulated time `now`.
     ///
@@ -106,7 +106,7 @@ pub trait Settings {
     fn build(&self) -> Box<dyn RollOut>;
 }
 
-strategies! {
+crate::plugin::open_strategies! {
     /// The rollout strategy: how a service moves from one version to the next.
     pub enum Rollout: Settings {
         /// Kubernetes rolling update: replaces pods gradually, within `max_surge` and `max_unavailable`.
@@ -123,6 +123,27 @@ strategies! {
         DeployScript(DeployScript),
         /// A/B test: both versions serve a percentage of the traffic until one is significantly better.
         AbTest(AbTest),
+    }
+}
+
+impl Rollout {
+    /// The checks of all its analyses.
+    pub fn checks(&self) -> Vec<&Check> {
+        let analyses: Vec<&Analysis> = match self {
+            Rollout::Progressive(own) => return own.checks.iter().collect(),
+            Rollout::AbTest(own) => return own.checks.iter().collect(),
+            Rollout::Rolling(own) => own.analysis.iter().collect(),
+            Rollout::BlueGreen(own) => own.before.iter().chain(&own.after).collect(),
+            Rollout::Canary(own) => {
+                let of_steps = own.steps.iter().filter_map(|step| match step {
+                    canary::Step::Analysis(analysis) => Some(analysis),
+                    _ => None,
+                });
+                of_steps.chain(&own.analysis).collect()
+            }
+            Rollout::Recreate(_) | Rollout::DeployScript(_) | Rollout::Custom(_) => Vec::new(),
+        };
+        analyses.into_iter().flat_map(|analysis| &analysis.checks).collect()
     }
 }
 
@@ -312,6 +333,8 @@ labelled! {
         ProgressDeadline = "progress_deadline",
         /// Another release started before this one finished.
         Superseded = "superseded",
+        /// A scripted check found the new version unhealthy.
+        Script = "script",
     }
 }
 

@@ -20,7 +20,7 @@ impl Bounds {
     }
 
     /// Whether there can be such a number, and one that is not always zero.
-    pub(super) fn validate(self) -> Result<(), SettingsError> {
+    pub(crate) fn validate(self) -> Result<(), SettingsError> {
         let Bounds { min, max } = self;
         refuse!(max == 0, "max", "must be at least 1");
         refuse!(min > max, "max", "must be at least `min` ({min}), found {max}");

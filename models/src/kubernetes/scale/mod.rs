@@ -28,15 +28,16 @@ pub use unscaled::Unscaled;
 
 use dyn_clone::DynClone;
 use sim_core::strategy::CandidateChange;
-use sim_core::{SettingsError, SimDuration, Time, strategies};
+use sim_core::{RequestRng, SettingsError, SimDuration, Time};
 
+use crate::script::ScriptedAutoscaler;
 use crate::traffic::Traces;
 
 /// An autoscaling algorithm: decides how many replicas a deployment should have.
 ///
 /// An implementation must be deterministic, and must implement `Clone` so that the simulation can be copied. Attach it
 /// to a replica set with `World::set_autoscaler`. To make it available in scenario files, implement [`Settings`] and
-/// add a variant to [`Autoscaler`].
+/// register it as a [plug-in](crate::plugin).
 pub trait Scale: DynClone {
     /// Returns the desired replica count at simulated time `now`. Called once per [`period`](Self::period).
     ///
@@ -63,6 +64,9 @@ pub trait Scale: DynClone {
     fn averages_backlog(&self) -> bool {
         false
     }
+
+    /// Receives a generator for the autoscaler's own random numbers, before the first decision. The default ignores it.
+    fn seed(&mut self, _draws: RequestRng) {}
 
     /// The replica bounds and status conditions that monitoring reports, if this is a HorizontalPodAutoscaler.
     fn hpa_status(&self) -> Option<(Bounds, hpa::controller::Conditions)> {
@@ -164,7 +168,7 @@ pub enum Need<'a> {
     History(&'a History),
 }
 
-strategies! {
+crate::plugin::open_strategies! {
     /// The autoscaler that sets a service's replica count.
     pub enum Autoscaler: Settings {
         /// No autoscaling: keeps the configured replica count.
@@ -181,6 +185,8 @@ strategies! {
         QueueLength(QueueLength),
         /// Knative Pod Autoscaler (KPA): scales on mean concurrent requests, and to zero when there are none.
         Kpa(Kpa),
+        /// Your own rule: a script that returns the number of replicas.
+        Script(ScriptedAutoscaler),
     }
 }
 

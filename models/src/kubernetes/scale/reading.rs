@@ -108,7 +108,7 @@ pub enum Signal {
 
 impl Signal {
     /// What is wrong with it, if anything is.
-    pub(super) fn validate(&self) -> Result<(), SettingsError> {
+    pub(crate) fn validate(&self) -> Result<(), SettingsError> {
         match self {
             Signal::Workload(name) if name.is_empty() => {
                 Err(SettingsError::new(format_args!("the workload name must not be empty")))

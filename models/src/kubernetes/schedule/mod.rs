@@ -55,7 +55,7 @@ pub use inter_pod_affinity::InterPodAffinity;
 pub use node::{NodeSpec, Placed};
 pub use node_affinity::NodeAffinityMatch;
 pub use node_ports::NodePorts;
-pub use plugin::{Filter, FilterPlugin, Score, ScorePlugin};
+pub use plugin::{Filter, FilterPlugin, Plug, Score, ScorePlugin};
 pub use preemption::{Candidate, Victim, pick_node};
 pub use queue::Unplaced;
 pub use reasons::{Reason, Rejection, Resourceless, Unfit};

@@ -106,7 +106,7 @@ strategies! {
     }
 }
 
-strategies! {
+crate::plugin::open_strategies! {
     /// A kube-scheduler score plugin, which ranks the feasible nodes.
     pub enum ScorePlugin: Plug<dyn Score> {
         /// Prefers nodes with fewer `PreferNoSchedule` taints that the pod does not tolerate.

@@ -83,6 +83,8 @@ fn add<'a>(
     for (plugin, weight) in plugins {
         scores.clear();
         if plugin.score(cluster, class, nodes, scores) {
+            let is_valid = scores.len() == nodes.len() && scores.iter().all(|score| (0..=100).contains(score));
+            assert!(is_valid, "a score plug-in must give each node one score from 0 to 100, found {scores:?}");
             for (total, score) in totals.iter_mut().zip(&*scores) {
                 *total += *weight * score;
             }

@@ -18,7 +18,7 @@ mod two_q;
 mod w_tiny_lfu;
 
 use dyn_clone::DynClone;
-use sim_core::{Ratio, SettingsError, strategies};
+use sim_core::{Ratio, SettingsError};
 
 pub use arc::Arc;
 pub use clock::Clock;
@@ -33,7 +33,7 @@ pub use w_tiny_lfu::WTinyLfu;
 
 use super::entries::{Entries, EntryId, List};
 
-strategies! {
+crate::plugin::open_strategies! {
     /// Eviction policy: selects the entry to remove when a cache is full.
     pub enum Eviction: Settings {
         /// Least recently used (LRU): evicts the entry that has gone unused for longest.

@@ -7,6 +7,7 @@ use sim_core::{Ratio, SettingsError, SimDuration};
 
 use super::super::{Observed, Reason};
 use super::mann_whitney;
+use crate::script::{SavedState, ScriptedVerdict};
 
 /// A check that the new version must pass during a rollout.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -20,6 +21,8 @@ pub enum Check {
     Latency(LatencyCheck),
     /// Fails if the new version is significantly slower than the stable one, by Kayenta's Mann-Whitney U test.
     MannWhitney(MannWhitney),
+    /// Your own rule: a script that returns whether the new version is healthy.
+    Script(ScriptedVerdict),
 }
 
 /// A limit on the error rate of the new version. Set `max`, `above_stable` or both.
@@ -132,6 +135,7 @@ impl Check {
             Check::MannWhitney(settings) if !(0.5..1.0).contains(&settings.confidence.fraction()) => {
                 Err(SettingsError::at("confidence", format_args!("must be at least 50% and less than 100%")))
             }
+            Check::Script(settings) => settings.script().validate(),
             _ => Ok(()),
         }
     }
@@ -142,6 +146,7 @@ impl Check {
         window: &[Observed; 2],
         all: &[Observed; 2],
         least: u64,
+        state: &mut SavedState,
     ) -> Measured {
         let [stable, canary] = if let Check::MannWhitney(_) = self { all } else { window };
         if canary.requests < least.max(1) {
@@ -152,6 +157,7 @@ impl Check {
             Check::Accuracy(settings) => settings.fails(stable, canary),
             Check::Latency(settings) => settings.fails(stable, canary),
             Check::MannWhitney(settings) => settings.fails(stable, canary, least),
+            Check::Script(settings) => settings.script().program().verdict(window, state).map(|passes| !passes),
         };
         match verdict {
             None => Measured::Inconclusive,
@@ -166,6 +172,7 @@ impl Check {
             Check::Accuracy(_) => Reason::Accuracy,
             Check::Latency(_) => Reason::Latency,
             Check::MannWhitney(_) => Reason::Slower,
+            Check::Script(_) => Reason::Script,
         }
     }
 }

@@ -21,6 +21,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, SimDuration, Time};
 
 use super::{Observed, Reason, View};
+use crate::script::SavedState;
 use crate::support::refuse::refuse;
 
 /// An automated canary analysis, modelled on an Argo Rollouts AnalysisRun: periodic checks, and the limits that decide
@@ -130,6 +131,8 @@ pub struct Run {
     all: [Observed; 2],
     /// By check: its measurements, and the reason of its last failure.
     checks: Vec<(Counters, Option<Reason>)>,
+    /// By check: what its script has kept.
+    states: Vec<SavedState>,
     verdict: Verdict,
 }
 
@@ -141,6 +144,7 @@ impl Run {
             window: Default::default(),
             all: Default::default(),
             checks: vec![Default::default(); settings.checks.len()],
+            states: vec![SavedState::default(); settings.checks.len()],
             verdict: Verdict::Running,
             settings: settings.clone(),
         }
@@ -175,8 +179,10 @@ impl Run {
         for (all, window) in self.all.iter_mut().zip(&self.window) {
             all.merge(window);
         }
-        for (check, (counters, reason)) in self.settings.checks.iter().zip(&mut self.checks) {
-            let measured = check.measure(&self.window, &self.all, self.settings.min_requests);
+        for ((check, state), (counters, reason)) in
+            self.settings.checks.iter().zip(&mut self.states).zip(&mut self.checks)
+        {
+            let measured = check.measure(&self.window, &self.all, self.settings.min_requests, state);
             counters.add(measured);
             if let Measured::Failed(why) = measured {
                 *reason = Some(why);

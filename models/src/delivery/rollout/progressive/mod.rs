@@ -15,6 +15,7 @@ use self::ladder::{Ladder, StepWeights, TOTAL_WEIGHT};
 use super::analysis::{Check, Demand, Measured};
 use super::progress::{Progress, forward};
 use super::{Observed, Phase, Plan, Reason, RollOut, Settings, Traffic, View, earlier};
+use crate::script::SavedState;
 use crate::support::refuse::refuse;
 
 /// The shortest interval there can be.
@@ -156,6 +157,7 @@ impl Settings for Progressive {
 
     fn build(&self) -> Box<dyn RollOut> {
         Box::new(Climbing {
+            states: vec![SavedState::default(); self.checks.len()],
             rungs: self.rungs(),
             settings: self.clone(),
             ladder: Ladder::default(),
@@ -172,6 +174,8 @@ impl Settings for Progressive {
 /// A progressive release at work.
 #[derive(Clone)]
 struct Climbing {
+    /// By check: what its script has kept.
+    states: Vec<SavedState>,
     settings: Progressive,
     rungs: StepWeights,
     ladder: Ladder,
@@ -244,9 +248,9 @@ impl Climbing {
         }
         self.progress.restart();
         let [stable, canary] = &self.window;
-        let verdict = self.settings.checks.iter().map(|check| {
+        let verdict = self.settings.checks.iter().zip(&mut self.states).map(|(check, state)| {
             let window = [stable.clone(), canary.clone()];
-            match check.measure(&window, &window, self.settings.min_requests) {
+            match check.measure(&window, &window, self.settings.min_requests, state) {
                 Measured::Successful => None,
                 Measured::Failed(reason) => Some(reason),
                 Measured::Inconclusive => Some(Reason::Inconclusive),

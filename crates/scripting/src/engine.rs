@@ -1,0 +1,110 @@
+//! The interpreter, with its limits and the functions that every script has.
+//!
+//! Rhai's own mathematics uses that of the platform, and its core package can sleep, so neither is loaded.
+
+use std::cell::Cell;
+
+use rhai::packages::{
+    ArithmeticPackage, BasicArrayPackage, BasicFnPackage, BasicIteratorPackage, BasicMapPackage, BasicStringPackage,
+    LogicPackage, Package,
+};
+use rhai::{Dynamic, Engine, EvalAltResult};
+use sim_core::{Draw, RequestRng};
+
+/// The most operations of one evaluation.
+pub(crate) const OPERATIONS_MAX: u64 = 100_000;
+/// The most elements of an array or a map, including nested ones.
+pub(crate) const ELEMENTS_MAX: usize = 10_000;
+/// The most bytes of the strings in a value.
+const STRING_MAX: usize = 10_000;
+/// The deepest nesting of function calls.
+pub(crate) const CALLS_MAX: usize = 16;
+/// The deepest nesting of expressions and blocks.
+const NESTING_MAX: usize = 48;
+const VARIABLES_MAX: usize = 200;
+/// The words and operators that a script cannot use, with what to write instead.
+pub(crate) const DISABLED: [(&str, &str); 5] = [
+    ("**", "use pow(x, y)"),
+    ("**=", "use pow(x, y)"),
+    ("eval", "a script cannot run other code"),
+    ("print", "use `throw value` to see a value"),
+    ("debug", "use `throw value` to see a value"),
+];
+
+pub(crate) type Fallible<T> = Result<T, Box<EvalAltResult>>;
+
+/// A function with its name in scripts.
+pub(crate) type Named<A, B> = (&'static str, fn(A) -> B);
+
+thread_local! {
+    /// Rhai's values are not `Send`, so each thread has its own interpreter.
+    pub(crate) static ENGINE: Engine = engine();
+    /// The generator of the script that is running, if it has one.
+    pub(crate) static DRAWS: Cell<Option<RequestRng>> = const { Cell::new(None) };
+}
+
+fn engine() -> Engine {
+    let mut engine = Engine::new_raw();
+    // Functions are looked up in the reverse order of their packages.
+    BasicFnPackage::new().register_into_engine(&mut engine);
+    BasicStringPackage::new().register_into_engine(&mut engine);
+    BasicIteratorPackage::new().register_into_engine(&mut engine);
+    BasicMapPackage::new().register_into_engine(&mut engine);
+    BasicArrayPackage::new().register_into_engine(&mut engine);
+    LogicPackage::new().register_into_engine(&mut engine);
+    ArithmeticPackage::new().register_into_engine(&mut engine);
+    engine.set_strict_variables(true).set_fail_on_invalid_map_property(true);
+    engine.set_max_operations(OPERATIONS_MAX).set_max_call_levels(CALLS_MAX).set_max_variables(VARIABLES_MAX);
+    engine.set_max_expr_depths(NESTING_MAX, NESTING_MAX);
+    engine.set_max_array_size(ELEMENTS_MAX).set_max_map_size(ELEMENTS_MAX).set_max_string_size(STRING_MAX);
+    for (symbol, _) in DISABLED {
+        engine.disable_symbol(symbol);
+    }
+    add_mathematics(&mut engine);
+    engine.register_fn("random", || draw(|draws| draws.unit()));
+    crate::balancer::add_functions(&mut engine);
+    engine
+}
+
+fn add_mathematics(engine: &mut Engine) {
+    let whole: [Named<f64, f64>; 4] =
+        [("floor", libm::floor), ("ceil", libm::ceil), ("round", libm::round), ("to_int", libm::trunc)];
+    for (name, function) in whole {
+        engine.register_fn(name, move |value: Dynamic| -> Fallible<i64> {
+            let value = function(number(&value)?);
+            if value.is_finite() { Ok(value as i64) } else { Err(format!("{name}() got {value}").into()) }
+        });
+    }
+    let real: [Named<f64, f64>; 5] =
+        [("sqrt", libm::sqrt), ("exp", libm::exp), ("ln", libm::log), ("sin", libm::sin), ("to_float", |value| value)];
+    for (name, function) in real {
+        engine.register_fn(name, move |value: Dynamic| number(&value).map(function));
+    }
+    engine.register_fn("pow", |base: Dynamic, exponent: Dynamic| -> Fallible<f64> {
+        Ok(libm::pow(number(&base)?, number(&exponent)?))
+    });
+    engine.register_fn("clamp", |value: Dynamic, low: Dynamic, high: Dynamic| -> Fallible<Dynamic> {
+        let (own, least, most) = (number(&value)?, number(&low)?, number(&high)?);
+        Ok(if own > most {
+            high
+        } else if own < least {
+            low
+        } else {
+            value
+        })
+    });
+}
+
+/// The value of a whole or a floating-point number.
+pub(crate) fn number(value: &Dynamic) -> Fallible<f64> {
+    let number = value.as_float().or_else(|_| value.as_int().map(|whole| whole as f64));
+    number.map_err(|found| format!("expected a number, found {found}").into())
+}
+
+/// Uses the generator of the running script.
+pub(crate) fn draw<T>(with: impl FnOnce(&mut RequestRng) -> T) -> Fallible<T> {
+    let mut draws = DRAWS.get().ok_or("this kind of script has no random numbers")?;
+    let value = with(&mut draws);
+    DRAWS.set(Some(draws));
+    Ok(value)
+}

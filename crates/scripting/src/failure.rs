@@ -1,0 +1,33 @@
+//! The error of a script during a run.
+
+use std::fmt;
+use std::panic::{self, AssertUnwindSafe};
+
+/// A script that has failed or has exceeded a limit during a run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Failure(pub(crate) String);
+
+impl Failure {
+    /// Does `work`, which may run simulations on any number of threads.
+    ///
+    /// # Errors
+    ///
+    /// The failure of a script that has ended the work.
+    pub fn catch<T>(work: impl FnOnce() -> T) -> Result<T, Failure> {
+        panic::catch_unwind(AssertUnwindSafe(work))
+            .map_err(|payload| payload.downcast().map_or_else(|other| panic::resume_unwind(other), |failure| *failure))
+    }
+
+    /// Ends the run. This is no panic, so nothing is printed.
+    pub(crate) fn raise(self) -> ! {
+        panic::resume_unwind(Box::new(self))
+    }
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for Failure {}

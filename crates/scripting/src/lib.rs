@@ -1,0 +1,26 @@
+//! Runs scripted strategies, which are written in [Rhai](https://rhai.rs). See docs/guides/scripts.md.
+//!
+//! [`compile`] checks a script and returns the [`Program`] that builds its strategy. A script is a list of statements
+//! whose last value is its decision. It gets its inputs as variables, and keeps what it puts into the map `state`.
+//!
+//! A script that fails during a run has no decision to return, and no result of that run may be used. The run
+//! therefore unwinds with a [`Failure`], which [`Failure::catch`] turns into an error.
+
+mod autoscaler;
+mod balancer;
+mod engine;
+mod failure;
+mod instance;
+mod program;
+mod retry;
+mod verdict;
+
+#[cfg(doc)]
+use models::script::Program;
+
+pub use self::failure::Failure;
+pub use self::program::{Text, compile};
+
+/// A hash of the sources of this crate that affect simulation results.
+#[doc(hidden)]
+pub const SOURCE_HASH: &str = env!("SOURCE_HASH");

@@ -1,0 +1,156 @@
+//! Compiles and checks a script.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use models::balance::Balance;
+use models::policy::Policy;
+use models::rollout::Observed;
+use models::scale::Scale;
+use models::script::{Parameter, Program, Role, SavedState, Script, ScriptedAutoscaler, ScriptedRetry};
+use rhai::{AST, Dynamic, ParseError, ParseErrorType, Position, Scope};
+
+use crate::engine::{DISABLED, ENGINE};
+use crate::instance::{COMMON, Instance};
+use crate::{autoscaler, balancer, retry, verdict};
+
+/// The most bytes of a script.
+const BYTES_MAX: usize = 100_000;
+/// The most characters of a line that a message quotes.
+const QUOTED_MAX: usize = 100;
+
+/// The text of a script.
+#[derive(Clone, Debug)]
+pub struct Text {
+    code: String,
+    /// What messages call it.
+    name: String,
+    may_quote: bool,
+}
+
+impl Text {
+    /// A script that is written in the scenario.
+    pub fn inline(code: &str, role: Role) -> Text {
+        let owner = match role {
+            Role::Autoscaler => "autoscaler",
+            Role::Balancer => "balancer",
+            Role::Retry => "retry",
+            _ => "check",
+        };
+        Text { code: code.to_owned(), name: format!("the {owner} script"), may_quote: true }
+    }
+
+    /// The script in `file`. Unless messages `may_quote` it, they give only its line.
+    pub fn of_file(code: String, file: &str, may_quote: bool) -> Text {
+        Text { code, name: file.to_owned(), may_quote }
+    }
+
+    /// A message about a position, with the text of its line.
+    pub(crate) fn describe(&self, position: Position, message: &str) -> String {
+        let Some(line) = position.line() else { return format!("{}: {message}", self.name) };
+        let quoted = self.code.lines().nth(line - 1).map(str::trim).filter(|text| self.may_quote && !text.is_empty());
+        let quoted = quoted.map(|text| format!(", in `{}`", text.chars().take(QUOTED_MAX).collect::<String>()));
+        format!("{}, line {line}: {message}{}", self.name, quoted.unwrap_or_default())
+    }
+
+    /// The last line with code, which usually has the result.
+    pub(crate) fn end(&self) -> Position {
+        let has_code = |(_, line): &(usize, &str)| !line.trim().is_empty() && !line.trim().starts_with("//");
+        let last = self.code.lines().enumerate().filter(has_code).last().map_or(0, |(index, _)| index);
+        Position::new(u16::try_from(last + 1).unwrap_or(u16::MAX), 1)
+    }
+
+    pub(crate) fn parse(&self, scope: &Scope<'_>) -> Result<AST, ParseError> {
+        ENGINE.with(|engine| engine.compile_with_scope(scope, &self.code))
+    }
+}
+
+/// A script that has been checked.
+#[derive(Debug)]
+pub(crate) struct Checked {
+    pub(crate) text: Text,
+    pub(crate) params: BTreeMap<String, Parameter>,
+    /// The inputs that it reads.
+    pub(crate) used: Vec<String>,
+}
+
+/// Checks `script`, whose code is `text`.
+///
+/// # Errors
+///
+/// A syntax error or an unknown variable with its line, or a parameter or signal that the script does not use.
+pub fn compile(script: &Script<'_>, text: Text) -> Result<Arc<dyn Program>, String> {
+    if text.code.len() > BYTES_MAX {
+        return Err(format!("{}: a script must have at most {BYTES_MAX} bytes", text.name));
+    }
+    let of_role: &[&str] = match script.role {
+        Role::Autoscaler => &autoscaler::INPUTS,
+        Role::Balancer => &balancer::INPUTS,
+        Role::Retry => &retry::INPUTS,
+        _ => &verdict::INPUTS,
+    };
+    let own: Vec<&str> = script.signals.iter().copied().chain(script.params.keys().map(String::as_str)).collect();
+    let all = [of_role, &COMMON, &own].concat();
+    if let Some((_, name)) = all.iter().enumerate().find(|(at, name)| all[..*at].contains(name)) {
+        return Err(format!("`{name}` is already a variable of {}; give the parameter another name", text.name));
+    }
+    let parse_without = |missing: &str| {
+        let mut scope = Scope::new();
+        all.iter().filter(|name| **name != missing).for_each(|name| _ = scope.push_dynamic(*name, Dynamic::UNIT));
+        text.parse(&scope)
+    };
+    parse_without("").map_err(|error| syntax_error(&text, &error, &all))?;
+    // Variables are strict, so a script does not compile without one that it reads.
+    let used: Vec<String> =
+        all.iter().filter(|name| parse_without(name).is_err()).map(|name| name.to_string()).collect();
+    if let Some(name) = own.iter().find(|name| !used.iter().any(|one| one == *name)) {
+        return Err(format!("{} does not use `{name}`, so that setting would have no effect", text.name));
+    }
+    Ok(Arc::new(Compiled(Arc::new(Checked { text, params: script.params.clone(), used }))))
+}
+
+fn syntax_error(text: &Text, error: &ParseError, variables: &[&str]) -> String {
+    let mut message = match error.err_type() {
+        _ if !text.may_quote => {
+            "invalid script (details are hidden for files outside the scenario's folder)".to_owned()
+        }
+        ParseErrorType::VariableUndefined(name) => {
+            format!("unknown variable `{name}` (known: {})", variables.join(", "))
+        }
+        other => lower_first(&other.to_string()),
+    };
+    let is_named = |(symbol, _): &&(&str, &str)| message.contains(&format!("'{symbol}'"));
+    if let Some((symbol, instead)) = DISABLED.iter().find(is_named) {
+        message = format!("`{symbol}` is not available: {instead}");
+    }
+    text.describe(error.position(), &message)
+}
+
+pub(crate) fn lower_first(text: &str) -> String {
+    let mut letters = text.chars();
+    letters.next().into_iter().flat_map(char::to_lowercase).chain(letters).collect()
+}
+
+struct Compiled(Arc<Checked>);
+
+impl Program for Compiled {
+    fn uses(&self, variable: &str) -> bool {
+        self.0.used.iter().any(|name| name == variable)
+    }
+
+    fn autoscaler(&self, settings: &ScriptedAutoscaler) -> Box<dyn Scale> {
+        Box::new(autoscaler::Scaling::new(Instance::new(&self.0), settings))
+    }
+
+    fn balancer(&self) -> Box<dyn Balance> {
+        Box::new(balancer::Balancing::new(Instance::new(&self.0)))
+    }
+
+    fn retry(&self, settings: &ScriptedRetry) -> Box<dyn Policy> {
+        Box::new(retry::Retrying::new(Instance::new(&self.0), settings))
+    }
+
+    fn verdict(&self, versions: &[Observed; 2], state: &mut SavedState) -> Option<bool> {
+        verdict::judge(Instance::new(&self.0), versions, state)
+    }
+}
