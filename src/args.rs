@@ -200,9 +200,12 @@ pub(crate) struct RunArgs {
     #[arg(help_heading = RESULTS, long, value_name = "FORMATS", value_delimiter = ',')]
     #[arg(value_parser = EnumValueParser::<Export>::new().try_map(export))]
     pub(crate) export: Vec<Export>,
-    /// Trace one in N requests (with --export trace)
+    /// Trace one in N requests (with --export trace or otlp)
     #[arg(help_heading = RESULTS, long, value_name = "N", default_value = "100", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) trace_every: u64,
+    /// The start of the run in --export otlp, such as 2026-11-27T09:00:00Z [default: the start of the year 2000]
+    #[arg(help_heading = RESULTS, long, value_name = "TIME", value_parser = unix_nanos)]
+    pub(crate) otlp_start: Option<u64>,
     /// Write the checks as JUnit XML to this file
     #[arg(help_heading = CHECKS, long, value_name = "FILE")]
     pub(crate) junit: Option<PathBuf>,
@@ -211,7 +214,7 @@ pub(crate) struct RunArgs {
     pub(crate) github_summary: Option<PathBuf>,
     /// Check on three seeds whether your changes fix a built-in outage within its replica budget; writes no results
     #[arg(help_heading = CHECKS, long)]
-    #[arg(conflicts_with_all = ["seed", "reps", "duration", "rules", "out", "open", "export", "trace_every", "junit", "github_summary"])]
+    #[arg(conflicts_with_all = ["seed", "reps", "duration", "rules", "out", "open", "export", "trace_every", "otlp_start", "junit", "github_summary"])]
     pub(crate) task: bool,
     /// Exit with code 0 even if checks fail
     #[arg(help_heading = CHECKS, long)]
@@ -234,6 +237,15 @@ pub(crate) enum Export {
     Parquet,
     /// chaos-mesh.yaml: the faults as a Chaos Mesh experiment, to confirm the result in staging
     ChaosMesh,
+    /// otlp/: sampled requests as OpenTelemetry traces and logs, for Jaeger, Tempo and Loki
+    Otlp,
+    /// grafana-dashboard.json: a dashboard for the metrics in openmetrics.txt
+    Grafana,
+}
+
+fn unix_nanos(text: &str) -> Result<u64, &'static str> {
+    let nanos = text.parse::<jiff::Timestamp>().ok().and_then(|time| time.as_nanosecond().try_into().ok());
+    nanos.ok_or("expected a time after 1970 with its zone, such as 2026-11-27T09:00:00Z")
 }
 
 /// Rejects a format that this build cannot write.

@@ -1,5 +1,4 @@
-//! Writes the formats of `run --export`: OpenMetrics, traces, access logs, Parquet and Chaos Mesh. See
-//! docs/reference/output.md.
+//! Writes the formats of `run --export`. See docs/reference/output.md.
 
 pub(crate) mod chaos_mesh;
 
@@ -38,7 +37,8 @@ pub(crate) fn write(
     for &export in Export::value_variants().iter().filter(|export| args.export.contains(export)) {
         let is_wanted = !run.interrupted && !stop.load(Ordering::Relaxed);
         let (loaded, run, trace_every) = (Arc::clone(loaded), Arc::clone(run), args.trace_every);
-        let work = move || files(export, trace_every, &loaded, &run.results, stop);
+        let start_ns = args.otlp_start.unwrap_or(reports::openmetrics::EPOCH as u64 * 1_000_000_000);
+        let work = move || files(export, trace_every, start_ns, &loaded, &run.results, stop);
         match is_wanted.then(|| unless_stopped(stop, work)).flatten().flatten() {
             Some(files) => files?.into_iter().try_for_each(|(name, bytes)| folder.write(&name, bytes))?,
             None => skipped.push(export),
@@ -72,6 +72,7 @@ fn unless_stopped<T: Send + 'static>(stop: &AtomicBool, work: impl FnOnce() -> T
 fn files(
     export: Export,
     trace_every: u64,
+    start_ns: u64,
     Loaded { scenario, inputs, .. }: &Loaded,
     results: &Results,
     stop: &AtomicBool,
@@ -90,6 +91,14 @@ fn files(
         Export::Trace => {
             let traces = observe(scenario, inputs, Spans::new(scenario, trace_every), stop)?.finish();
             vec![file("trace.json", reports::trace::chrome(&traces, results.seed))]
+        }
+        Export::Otlp => {
+            let traces = observe(scenario, inputs, Spans::new(scenario, trace_every), stop)?.finish();
+            let export = reports::otlp::Export::new(&traces, results.seed, start_ns);
+            vec![file("otlp/traces.jsonl", export.traces()), file("otlp/logs.jsonl", export.logs())]
+        }
+        Export::Grafana => {
+            vec![file("grafana-dashboard.json", reports::grafana::dashboard(results, scenario.step().as_secs_f64()))]
         }
         Export::AccessLog => {
             let log = observe(scenario, inputs, AccessLogObserver::new(scenario), stop)?.finish();

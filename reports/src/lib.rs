@@ -67,10 +67,12 @@ pub mod exposition;
 mod figures;
 pub mod finding;
 pub mod format1;
+pub mod grafana;
 pub mod html;
 pub mod junit;
 pub mod markdown;
 pub mod openmetrics;
+pub mod otlp;
 #[cfg(feature = "parquet")]
 pub mod parquet;
 mod placeholder;

@@ -68,7 +68,7 @@ impl Formatter for EventPerLine {
 }
 
 /// The trace id of W3C Trace Context: 32 hexadecimal digits, never all zero.
-fn trace_id(trace: &Trace, seed: u64) -> String {
+pub(crate) fn trace_id(trace: &Trace, seed: u64) -> String {
     let [high, low] = [1, 2].map(|half| hash_words(&[seed, trace.number, half]));
     format!("{high:016x}{:016x}", low.max(1))
 }

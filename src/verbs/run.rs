@@ -30,6 +30,10 @@ use crate::stored::data;
 use crate::{command, export, interrupt, opener, study, summary};
 
 pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
+    anyhow::ensure!(
+        args.otlp_start.is_none() || args.export.contains(&crate::args::Export::Otlp),
+        "--otlp-start needs --export otlp"
+    );
     let loaded = match load(&args.file, &args.all_overrides()) {
         Ok(loaded) => loaded,
         Err(diagnostics) => {
@@ -59,9 +63,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     if loaded.scenario.scorecard && !run.interrupted {
         run.results.scorecard = score(&loaded, &run, args, console, stop)?;
     }
-    run.results
-        .tables
-        .extend([guesses(&loaded), caveats(&loaded, run.interrupted), calibration(&loaded)].into_iter().flatten());
+    run.results.tables.extend(qualifications(&loaded, run.interrupted));
     let finished = Finished { loaded: Arc::new(loaded), data, run: Arc::new(run), seconds };
     let Finished { loaded, run, .. } = &finished;
     // The summary is printed even if the files cannot be written.
@@ -143,6 +145,11 @@ fn verdict(args: &RunArgs, loaded: &Loaded, results: &Results, console: &Console
         }
     }
     if has_failed && !args.no_fail { Exit::CheckFailed } else { Exit::Pass }
+}
+
+/// The tables that qualify the results of a run.
+pub(crate) fn qualifications(loaded: &Loaded, is_interrupted: bool) -> impl Iterator<Item = Table> {
+    [guesses(loaded), caveats(loaded, is_interrupted), calibration(loaded)].into_iter().flatten()
 }
 
 /// The table of the values that are marked `// guess`, if there are any.
