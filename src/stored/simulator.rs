@@ -1,8 +1,10 @@
 //! Identifies the simulator that produced a stored run. A sweep never mixes the runs of two simulators.
 
+use std::sync::OnceLock;
+
 use scenarios::study::{Cell, Piece};
 use sim_core::format::{self, FormatError};
-use sim_core::rng::hash_name;
+use sim_core::rng::{hash_name, mix};
 
 /// A hash of the sources and dependencies that affect results. It is the same for every build of the same sources.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -10,7 +12,7 @@ pub(crate) struct Simulator(String);
 
 impl Simulator {
     pub(crate) fn current() -> Simulator {
-        let hash = hash_name(&(scenarios::SOURCE_HASHES.concat() + env!("DEPENDENCY_HASH")));
+        let hash = hash_name(&(scenarios::SOURCE_HASHES.concat() + env!("DEPENDENCY_HASH") + &plug_ins()));
         Simulator(format!("{hash:016x}"))
     }
 
@@ -55,4 +57,20 @@ impl Simulator {
 /// The value of the first line and the remaining text, if that line starts with `key`.
 fn header<'a>(text: &'a str, key: &str) -> Option<(&'a str, &'a str)> {
     text.strip_prefix(key)?.split_once('\n')
+}
+
+/// The custom strategies with their versions. Empty if there are none.
+///
+/// A strategy is edited far more often than its version is raised, so a hash of the program follows.
+fn plug_ins() -> String {
+    static PROGRAM: OnceLock<u64> = OnceLock::new();
+    let registered = models::plugin::registered();
+    if registered.is_empty() {
+        return String::new();
+    }
+    let program = PROGRAM.get_or_init(|| {
+        let bytes = std::env::current_exe().and_then(std::fs::read).unwrap_or_default();
+        bytes.as_chunks().0.iter().fold(0, |hash, word| mix(hash ^ u64::from_le_bytes(*word)))
+    });
+    format!("{registered:?} {program:x}")
 }

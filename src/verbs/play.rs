@@ -16,6 +16,7 @@ use scenarios::Loaded;
 use scenarios::play::Session;
 use scenarios::task::{Attempt, SEEDS};
 use scenarios::text::{Diagnostics, Source};
+use scripting::Failure;
 use serde_json::{Value, json};
 
 use crate::args::PlayArgs;
@@ -44,7 +45,11 @@ pub(crate) fn play(args: &PlayArgs, console: &Console) -> anyhow::Result<Exit> {
         console.note(&format!("{error}; open the URL manually"));
     }
     for (request, reply) in requests {
-        let answer = answer(&mut session, &request, Path::new(&args.file));
+        let answer =
+            Failure::catch(|| answer(&mut session, &request, Path::new(&args.file))).unwrap_or_else(|failure| {
+                session.restart();
+                Err(failure.into())
+            });
         // A page that was closed meanwhile needs none.
         let _ = reply.send(answer.unwrap_or_else(|error| json!({ "error": format!("{error:#}") })));
     }

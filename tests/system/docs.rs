@@ -14,13 +14,9 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use models::cluster::{ReplicaSetId, Source};
-use models::scale::{Decision, Reading, Reason, Scale};
-use models::service::ServiceId;
-use models::world::World;
 use scenarios::Loaded;
+use sim_core::metric;
 use sim_core::results::Verdict;
-use sim_core::{SimDuration, Time, metric};
 
 use crate::support;
 use crate::support::scratch::Scratch;
@@ -233,6 +229,7 @@ guides! {
     outages: "outages",
     play: "play",
     review: "review",
+    scripts: "scripts",
     stateful_sets: "stateful-sets",
     sweeps: "sweeps",
     zone_failure: "zone-failure",
@@ -349,41 +346,13 @@ fn the_chat_example_needs_three_gpus() {
     assert!(first_token_ms("nodes.gpus.count=2") > 1_000.0 && first_token_ms("nodes.gpus.count=3") < 1_000.0);
 }
 
-/// Runs one replica for every 50 req/s, with at least 2 and at most 20.
-#[derive(Clone)]
-struct ByRate;
-
-impl Scale for ByRate {
-    fn decide(&mut self, _: Time, reading: &Reading<'_>) -> Decision {
-        // Signals are in thousandths.
-        let needed = reading.signals[0].map_or(reading.desired, |rate| (rate as u32).div_ceil(50_000));
-        Decision::new(needed.clamp(2, 20), Reason::PresentLoad)
-    }
-
-    fn period(&self) -> SimDuration {
-        SimDuration::from_secs(15)
-    }
-}
-
-fn install_autoscaler(world: &mut World) {
-    world.set_autoscaler(ReplicaSetId(0), Box::new(ByRate), vec![Source::Rate(ServiceId(0))]);
-}
-
-#[test]
-fn the_custom_autoscaler_scales_as_described() {
-    let loaded = Page::open("docs/guides/custom-strategies.md").scenario("Scenario(", &[]);
-    let never_stop = std::sync::atomic::AtomicBool::new(false);
-    let run = scenarios::run::run_with(&loaded.scenario, &loaded.inputs, &install_autoscaler, &(), &never_stop);
-    let replicas = run.results.figure("service", "web", metric::REPLICAS_DESIRED_END);
-    assert_eq!(replicas.map(|metric| metric.value), Some(7.0));
-}
-
 #[test]
 fn the_rust_code_of_the_strategies_guide_is_compiled() {
-    let sources = collapse(&(read("examples/custom_balancer.rs") + &read("tests/system/docs.rs")));
+    let sources = ["src/autoscaler.rs", "src/lib.rs", "src/main.rs", "tests/strategies.rs"];
+    let sources = collapse(&sources.map(|file| read(&format!("tests/plugin/{file}"))).concat());
     for block in Page::open("docs/guides/custom-strategies.md").blocks.iter().filter(|block| block.language == "rust") {
         for part in block.text.split("\n\n") {
-            assert!(sources.contains(&collapse(part)), "not in the example or in this file:\n{part}");
+            assert!(sources.contains(&collapse(part)), "not in tests/plugin:\n{part}");
         }
     }
 }

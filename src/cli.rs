@@ -1,0 +1,62 @@
+//! The command line. It parses arguments, calls the libraries and prints their results.
+//!
+//! Results go to standard output, and progress and messages to standard error. docs/reference/cli.md lists every option
+//! and exit code.
+
+use std::process::ExitCode;
+
+use clap::Parser;
+use scripting::Failure;
+
+use crate::args::{Cli, Verb};
+use crate::console::Console;
+use crate::exit::Exit;
+use crate::{Registry, interrupt, verbs};
+
+/// Runs `gameday` with the arguments of this process, and with the strategies of `registry` beside the built-in ones.
+///
+/// ```no_run
+/// fn main() -> std::process::ExitCode {
+///     gameday::cli::main(gameday::Registry::new(env!("CARGO_PKG_NAME"), env!("CARGO_PKG_VERSION")))
+/// }
+/// ```
+pub fn main(registry: Registry) -> ExitCode {
+    interrupt::start_clock();
+    let cli = Cli::parse();
+    let console = Console::new(&cli.global);
+    let work = || registry.install().map_err(anyhow::Error::from).and_then(|()| dispatch(&cli.verb, &console));
+    let (error, exit) = match Failure::catch(work) {
+        Ok(Ok(exit)) => return exit.into(),
+        Ok(Err(error)) => (error, Exit::Failure),
+        Err(failure) => (failure.into(), Exit::Invalid),
+    };
+    console.error(&error);
+    exit.into()
+}
+
+fn dispatch(verb: &Verb, console: &Console) -> anyhow::Result<Exit> {
+    match verb {
+        Verb::Run(args) => verbs::run::run(args, console),
+        Verb::Play(args) => verbs::play::play(args, console),
+        Verb::Sweep(args) => verbs::sweep::sweep(args, console),
+        Verb::Merge(args) => verbs::merge::merge(args, console),
+        Verb::Compare(args) => verbs::compare::compare(args, console),
+        Verb::Advise(args) => verbs::advise::advise(args, console),
+        Verb::Capacity(args) => verbs::capacity::capacity(args, console),
+        Verb::Review(args) => verbs::review::review(args, console),
+        Verb::Search(args) => verbs::search::search(args, console),
+        Verb::Tune(args) => verbs::tune::tune(args, console),
+        Verb::Check(args) => interrupt::exit_at_once().and_then(|()| verbs::check::check(args, console)),
+        Verb::Explain(args) => verbs::explain::explain(args, console),
+        Verb::List(args) => verbs::list::list(args, console),
+        Verb::Snapshot(args) => verbs::snapshot::snapshot(args, console),
+        Verb::Durability(args) => verbs::durability::durability(args, console),
+        Verb::New(args) => verbs::new::new(args, console),
+        Verb::Import(args) => interrupt::exit_at_once().and_then(|()| verbs::import::import(args, console)),
+        #[cfg(feature = "mcp")]
+        Verb::Mcp(args) => verbs::mcp::mcp(args, console),
+        Verb::Completions(args) => verbs::completions::completions(args, console),
+        Verb::Man(args) => verbs::man::man(args, console),
+        Verb::Reference(args) => verbs::reference::reference(args, console),
+    }
+}

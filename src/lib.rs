@@ -1,0 +1,45 @@
+//! gameday is a deterministic discrete-event simulator for distributed systems. This crate is its command line, and the
+//! entry point for programs and tests.
+//!
+//! - [`Scenario`] loads a file, overrides its values, and [runs](Scenario::run) or [sweeps](Scenario::sweep) it.
+//! - [`Registry`] adds your own strategies, and [`cli::main`] is the command line with them.
+//! - [`contract`] tests such a strategy.
+//!
+//! # Example
+//!
+//! ```
+//! # fn main() -> Result<(), gameday::Error> {
+//! let scenario = gameday::Scenario::load("hello")?.set("duration", "20s");
+//! let run = scenario.run()?;
+//! assert!(run.metric("error_rate")?.value < 1.0);
+//!
+//! let sweep = scenario.sweep().vary("services.server.workers", [1, 2]).metric("p99").replications(2).run()?;
+//! assert_eq!(sweep.points.len(), 2);
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! The traits of the strategies are in [`models`], and times and quantities in [`sim_core`].
+
+mod api;
+mod args;
+pub mod cli;
+mod command;
+mod console;
+pub mod contract;
+mod exit;
+mod export;
+mod folder;
+mod importable;
+mod interrupt;
+mod opener;
+mod progress;
+mod reference;
+mod stored;
+mod study;
+mod summary;
+mod verbs;
+
+pub use {models, sim_core};
+
+pub use self::api::{Error, Registry, Run, Scenario, Sweep};

@@ -1,0 +1,19 @@
+//! One strategy of each kind. docs/guides/custom-strategies.md describes them.
+
+mod autoscaler;
+mod balancer;
+mod eviction;
+mod policy;
+mod rollout;
+mod score;
+
+/// The strategies of this crate, with their names in scenario files.
+pub fn registry() -> gameday::Registry {
+    gameday::Registry::new(env!("CARGO_PKG_NAME"), env!("CARGO_PKG_VERSION"))
+        .autoscaler::<autoscaler::ByRate>("ByRate")
+        .balancer::<balancer::FillFirst>("FillFirst")
+        .eviction::<eviction::MostRecent>("MostRecent")
+        .policy::<policy::RetryOnce>("RetryOnce")
+        .rollout::<rollout::AllAtOnce>("AllAtOnce")
+        .score::<score::MostPods>("MostPods")
+}

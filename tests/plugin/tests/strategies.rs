@@ -1,0 +1,74 @@
+//! The strategies of this crate, through the library and through its command line.
+
+use std::path::Path;
+use std::process::Command;
+
+use gameday::{Scenario, contract};
+
+/// Each strategy, with its place in the scenario and a built-in rival.
+const STRATEGIES: [(&str, &str, &str); 6] = [
+    ("services.web.autoscaler", "ByRate(per_replica: 20, max: 12)", "None"),
+    ("services.web.balancer", "FillFirst(full: 4)", "RoundRobin"),
+    ("components.pages.eviction", "MostRecent", "Lru"),
+    ("workloads.users.policies", r#"[RetryOnce(after: "10ms")]"#, "[Retry(attempts: 3)]"),
+    ("services.web.rollout", "AllAtOnce", "Recreate"),
+    (
+        "cluster",
+        "(scheduler: (scores: [(plugin: MostPods, weight: 1)]))",
+        "(scheduler: (scores: [(plugin: NodeResourcesFit, weight: 1)]))",
+    ),
+];
+
+#[test]
+fn by_rate_scales_to_the_load() -> Result<(), gameday::Error> {
+    my_strategies::registry().install()?;
+    let scenario = Scenario::load("shop.ron")?;
+    let run = scenario.set("services.web.autoscaler", "ByRate(per_replica: 20, max: 12)").run()?;
+    assert_eq!(run.metric("web.replicas.desired.end")?.value, 7.0);
+    insta::assert_snapshot!(run.snapshot());
+    Ok(())
+}
+
+#[test]
+fn each_strategy_keeps_its_contract() -> Result<(), gameday::Error> {
+    my_strategies::registry().install()?;
+    contract::autoscaler("ByRate(per_replica: 20, max: 12)");
+    contract::balancer("FillFirst(full: 4)");
+    contract::eviction("MostRecent");
+    contract::policy(r#"RetryOnce(after: "10ms")"#);
+    contract::rollout("AllAtOnce");
+    contract::score("MostPods");
+    Ok(())
+}
+
+#[test]
+fn each_strategy_is_swept_against_a_built_in_one() -> Result<(), gameday::Error> {
+    my_strategies::registry().install()?;
+    for (path, own, built_in) in STRATEGIES {
+        let sweep = Scenario::load("shop.ron")?.sweep().vary(path, [own, built_in]).replications(2).run()?;
+        assert_ne!(sweep.points[0].digest, sweep.points[1].digest, "{own}");
+    }
+    Ok(())
+}
+
+#[test]
+fn the_command_line_knows_the_strategies() {
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("my-strategies");
+    std::fs::create_dir_all(&folder).unwrap();
+    std::fs::copy("shop.ron", folder.join("shop.ron")).unwrap();
+    let set = "services.web.balancer=FillFirst(full:4)";
+    for (arguments, code, expected) in [
+        ("list balancer".to_owned(), 0, "Fills one replica after the other"),
+        (format!("check shop.ron --set {set}"), 0, "ok"),
+        ("check shop.ron --set services.web.balancer=FillFirst(ful:4)".to_owned(), 3, "did you mean `full`?"),
+        ("check shop.ron --set services.web.autoscaler=ByRate(per_replica:0,max:9)".to_owned(), 3, "at least 1"),
+        (format!("run shop.ron --set {set} --no-report"), 0, "Digest"),
+        (format!("compare shop.ron --set {set} --reps 2"), 0, "FillFirst"),
+        (format!("sweep shop.ron --set {set} --param services.web.balancer.full=1,8 --reps 2"), 0, "full"),
+    ] {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_my-strategies"));
+        let output = command.current_dir(&folder).args(arguments.split(' ')).output().unwrap();
+        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(output.status.code() == Some(code) && said.contains(expected), "{arguments}: {said}");
+    }
+}

@@ -1,0 +1,186 @@
+//! Scripted autoscalers, balancers, retries and verdicts.
+
+use gameday::{Error, Run, Scenario};
+
+use super::{scratch, web};
+
+/// `Threshold(step: Pods(2))`, with its other defaults.
+const THRESHOLD: &str = "
+if first { state.out = -1e9; state.change = -1e9; }
+let wish = replicas;
+if cpu > above {
+    if now - state.out >= 60 { wish += 2; }
+} else if cpu < above / 2 && now - state.change >= cooldown {
+    wish -= 2;
+}
+wish = clamp(wish, min, max);
+if wish > replicas { state.out = now; }
+if wish != replicas { state.change = now; }
+wish
+";
+const SCRIPTED: &str = r#"Script(file: "rule.rhai", min: 2, max: 9, params: {"above": "70%", "cooldown": "30s"})"#;
+
+fn value(run: &Run, name: &str) -> f64 {
+    run.metric(name).unwrap().value
+}
+
+#[test]
+fn a_script_that_restates_an_autoscaler_makes_the_same_decisions() {
+    let scratch = scratch();
+    scratch.write("rule.rhai", THRESHOLD);
+    let run = |autoscaler: &str| web(&scratch).set("services.web.autoscaler", autoscaler).run().unwrap();
+    let (own, built_in) = (run(SCRIPTED), run(r#"Threshold(min: 2, max: 9, step: Pods(2), cooldown_in: "30s")"#));
+    assert_eq!(own.snapshot(), built_in.snapshot());
+    assert!(value(&own, "web.scaled.out") >= 2.0 && value(&own, "web.scaled.in") >= 2.0, "{own}");
+}
+
+#[test]
+fn a_sweep_of_a_parameter_is_the_same_on_any_threads_and_in_shards() {
+    let scratch = scratch();
+    scratch.write("rule.rhai", &THRESHOLD.replace("wish += 2", "wish += floor(1 + 2 * random())"));
+    let set = format!("services.web.autoscaler={SCRIPTED}");
+    let sweep = |options: &str| {
+        let fixed = [
+            "sweep",
+            "web.ron",
+            "--set",
+            &set,
+            "--param",
+            "services.web.autoscaler.params.above=50%,90%",
+            "--reps",
+            "2",
+        ];
+        let (code, said) = scratch.say(&fixed.into_iter().chain(options.split(' ')).collect::<Vec<_>>());
+        assert_eq!(code, 0, "{said}");
+    };
+    ["--threads 1 --out one", "--threads 2 --out two", "--shard 1/2 --out a", "--shard 2/2 --out b"]
+        .into_iter()
+        .for_each(sweep);
+    scratch.expect(0, "merge a b --out merged");
+    let before = scratch.read("one/study.json");
+    assert!(["two", "merged"].iter().all(|folder| scratch.read(&format!("{folder}/study.json")) == before));
+    let points = &serde_json::from_str::<serde_json::Value>(&before).unwrap()["points"];
+    assert_ne!(points[0]["digest"], points[1]["digest"]);
+    // The stored runs of another script are not reused.
+    scratch.write("rule.rhai", &THRESHOLD.replace("wish += 2", "wish += 5"));
+    sweep("--out one");
+    assert_ne!(scratch.read("one/study.json"), before);
+}
+
+#[test]
+fn the_results_have_the_script_and_run_anywhere() {
+    let scratch = scratch();
+    scratch.write("rule.rhai", THRESHOLD);
+    let set = format!("services.web.autoscaler={SCRIPTED}");
+    assert_eq!(scratch.say(&["run", "web.ron", "--set", &set, "--no-report", "--out", "out"]).0, 0);
+    std::fs::remove_file(scratch.0.join("rule.rhai")).unwrap();
+    let again = Scenario::load(scratch.0.join("out/scenario.ron")).unwrap().run().unwrap();
+    assert!(scratch.read("out/manifest.json").contains(&format!("{:016x}", again.results().digest)));
+}
+
+#[test]
+fn an_error_gives_its_line_and_exit_code_3() {
+    let scratch = scratch();
+    let set = r#"services.web.autoscaler=Script(file: "rule.rhai", max: 9)"#;
+    for (code, message) in [
+        ("let a = 1;\nlet b = ;", "rule.rhai, line 2: "),
+        ("\n\nreplica + 1", "line 3: unknown variable `replica` (known: now, replicas,"),
+        ("let a = 0;\nloop { a += 1; }\na", "line 2: more than 100000 operations"),
+        ("fn f(n) {\n f(n + 1)\n}\nf(0)", "nested more than 16 deep"),
+        ("let s = \"x\";\nloop { s += s; }", "line 2: a value has more than 10000"),
+        ("if first { state.all = []; }\nfor i in 0..4000 { state.all.push(i); }\n3", "line 2: a value has more than"),
+        ("let a = 1;\nstate.missing + a", "line 2: the field `missing` does not exist"),
+        ("if now > 40 { throw `at ${now}`; }\n3", "line 1: at 45"),
+        ("let a = 1;\n\"many\"\n// The end.", "line 2: the result must be a finite number"),
+        ("0.0 / 0.0", "the result must be a finite number"),
+        ("2.0 ** 0.5", "use pow(x, y)"),
+        ("sleep(1); 3", "function not found"),
+        ("timestamp(); 3", "function not found"),
+        ("import \"other\" as other; 3", "line 1: "),
+        ("sample()", "only the script of a balancer"),
+    ] {
+        scratch.write("rule.rhai", code);
+        let (exit, said) = scratch.say(&["run", "web.ron", "--set", set]);
+        assert!(exit == 3 && said.contains(message) && !said.contains("panicked"), "{code}: {exit} {said}");
+    }
+    scratch.write("rule.rhai", "\nloop {}");
+    for command in [
+        "sweep web.ron --param services.web.workers=3,4",
+        "capacity web.ron",
+        "search web.ron --runs 2",
+        "advise web.ron",
+    ] {
+        let (exit, said) = scratch.say(&command.split(' ').chain(["--set", set]).collect::<Vec<_>>());
+        assert!(exit == 3 && said.contains("rule.rhai, line 2"), "{command}: {exit} {said}");
+    }
+    let error = web(&scratch).set("services.web.autoscaler", set.split_once('=').unwrap().1).run().unwrap_err();
+    assert!(matches!(error, Error::Script(_)), "{error}");
+}
+
+#[test]
+fn a_setting_without_effect_is_refused() {
+    let scratch = scratch();
+    for (settings, message) in [
+        (r#"code: "3", params: {"unused": 1}"#, "does not use `unused`"),
+        (r#"code: "cpu", params: {"cpu": 1}"#, "`cpu` is already a variable"),
+        (r#"code: "3", file: "web.ron""#, "set either `code` or `file`"),
+        (r#"file: "missing.rhai""#, "missing.rhai"),
+        (r#"code: "other", signals: {"other": Rate("nope")}"#, "nope"),
+    ] {
+        let error =
+            web(&scratch).set("services.web.autoscaler", format!("Script(max: 9, {settings})")).run().unwrap_err();
+        assert!(matches!(error, Error::Invalid(_)) && error.to_string().contains(message), "{error}");
+    }
+}
+
+#[test]
+fn a_scripted_balancer_sees_the_calls_in_flight() {
+    let scratch = scratch();
+    let busy = web(&scratch).set("services.web.workers", 1).set("workloads.users.rate", "240/s");
+    let mean =
+        |balancer: &str| value(&busy.clone().set("services.web.balancer", balancer).run().unwrap(), "latency.mean");
+    let own =
+        mean(r#"Script(code: "let a = sample(); let b = sample(a); if in_flight(b) < in_flight(a) { b } else { a }")"#);
+    let (built_in, random) = (mean("PowerOfChoices"), mean("Random"));
+    assert!((own / built_in - 1.0).abs() < 0.1 && own < 0.7 * random, "{own} {built_in} {random}");
+    let error = busy.set("services.web.balancer", r#"Script(code: "7")"#).run().unwrap_err();
+    assert!(error.to_string().contains("must be a replica from sample() or candidates(), found 7"), "{error}");
+}
+
+#[test]
+fn a_script_that_restates_a_retry_makes_the_same_calls() {
+    let scratch = scratch();
+    let failing = web(&scratch).set("duration", "1min").set("services.web.error_rate", "30%");
+    let run = |policy: &str| failing.clone().set("workloads.users.policies", format!("[{policy}]")).run().unwrap();
+    let own =
+        run(r#"RetryScript(code: "if attempt < 3 && status == 500 { 0.125 * pow(2, attempt - 1) } else { false }")"#);
+    let built_in = run(r#"Retry(attempts: 3, first: "125ms", jitter: None)"#);
+    let metrics = |run: &Run| ["error_rate", "web.attempts", "p99"].map(|name| value(run, name));
+    assert_eq!(metrics(&own), metrics(&built_in));
+    assert!((2.0..3.5).contains(&value(&own, "error_rate")), "0.3 cubed is 2.7%: {own}");
+}
+
+#[test]
+fn a_scripted_verdict_keeps_state_and_rolls_back() {
+    let scratch = scratch();
+    let code =
+        "if first { state.bad = 0; } if canary.error_rate > stable.error_rate + 0.05 { state.bad += 1; } state.bad < 3";
+    let ending = |error_rate: &str, count: u32| {
+        let analysis = format!(r#"Analysis(checks: [Script(code: "{code}")], interval: "10s", count: {count})"#);
+        let release =
+            format!(r#"[(service: "web", when: At("30s"), version: (name: "v2", error_rate: "{error_rate}"))]"#);
+        let scenario = web(&scratch).set("services.web.rollout", format!("Canary(steps: [SetWeight(30), {analysis}])"));
+        scenario.set("releases", release).run().unwrap().to_string().contains("rolled back")
+    };
+    assert_eq!([ending("0%", 4), ending("20%", 2), ending("20%", 4)], [false, false, true]);
+}
+
+#[test]
+fn the_built_in_script_meets_the_slo_that_the_hpa_misses() {
+    let scenario = Scenario::load("scripted-autoscaler").unwrap();
+    assert!(scenario.run().unwrap().passed());
+    for (path, value) in [("", r#"Hpa(min: 7, max: 60, cpu: "70%")"#), (".params.lead", "0s")] {
+        let run = scenario.clone().set(&format!("services.shop.autoscaler{path}"), value).run().unwrap();
+        assert!(!run.passed(), "{run}");
+    }
+}
