@@ -117,6 +117,33 @@ def review(setup: Setup) -> None:
     row("One changed service among 30", reviewed, world_cup, f"{reviewed.seconds / world_cup.seconds:.1f}")
 
 
+def scripts(setup: Setup) -> None:
+    header("Strategy", "As a script", "Built in", "Ratio")
+    black_friday: Command = [setup.build, "run", "black-friday", "--no-report", "--set"]
+    fleet = setup.write("fleet.ron", systems.fleet(has_network=False))
+    # Each script restates the built-in strategy, so that the simulations do the same work.
+    threshold = f'Script(file: "{systems.ROOT}/scripts/benchmark/threshold.rhai", min: 100, max: 1000)'
+    two = 'Script(code: "let a = sample(); let b = sample(a); if in_flight(b) < in_flight(a) { b } else { a }")'
+    cases: list[tuple[str, Command, str, list[str]]] = [
+        (
+            "An autoscaler in Black Friday",
+            black_friday,
+            "services.shop.autoscaler",
+            [threshold, 'Threshold(min: 100, max: 1000, step: Pods(200), cooldown_in: "5min")'],
+        ),
+        ("Power of two choices in Black Friday", black_friday, "services.shop.balancer", [two, "PowerOfChoices"]),
+        (
+            "Power of two choices in `fleet`",
+            [setup.build, "run", fleet, "--no-report", "--set"],
+            "services.site.balancer",
+            [two, "PowerOfChoices"],
+        ),
+    ]
+    for name, command, path, values in cases:
+        scripted, built_in = side_by_side([[*command, f"{path}={value}"] for value in values], setup.rounds)
+        row(name, scripted, built_in, f"{scripted.seconds / built_in.seconds:.2f}")
+
+
 def ratios(usual: Usage, large: Usage) -> list[object]:
     """The usage of a usual and of a large input, and the ratios of their time and memory."""
     return [usual, large, f"{large.seconds / usual.seconds:.1f}", f"{large.megabytes / usual.megabytes:.1f}"]
@@ -207,6 +234,7 @@ TABLES: dict[str, Callable[[Setup], None]] = {
     "budgets": budgets,
     "interruption": interruption,
     "review": review,
+    "scripts": scripts,
     "growth": growth,
     "import": import_growth,
     "traces": traces,
