@@ -9,7 +9,7 @@
 //!
 //! ```
 //! # fn main() -> Result<(), gameday::Error> {
-//! let scenario = gameday::Scenario::load("hello")?.set("duration", "20s");
+//! let scenario = gameday::Scenario::load("hello")?.set("duration", "2min");
 //! let run = scenario.run()?;
 //! assert!(run.metric("error_rate")?.value < 1.0);
 //!
