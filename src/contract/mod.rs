@@ -17,8 +17,7 @@ use models::world::World;
 use scenarios::Loaded;
 use scenarios::assemble::assemble;
 use scenarios::text::Source;
-use sim_core::harm::Harm;
-use sim_core::{Seed, Sim, Time};
+use sim_core::{Seed, Sim, Time, metric};
 
 const SYSTEM: &str = include_str!("system.ron");
 /// How often the invariants are checked in a run.
@@ -66,15 +65,18 @@ pub fn score(strategy: &str) {
 }
 
 /// Tests a rollout strategy. It must stay within the surge that it declares, and must end a healthy release within
-/// 15 minutes.
+/// the run of 20 minutes.
 pub fn rollout(strategy: &str) {
     let release = |at: &str| format!(r#"releases=[(service: "api", when: At("{at}"), version: (name: "v2"))]"#);
     let set = format!("services.api.rollout={strategy}");
     simulate(&load(&[set.clone(), release("20s")]), &|_| {});
     let calm = load(&[set, release("10s"), "faults=[]".to_owned()]);
     let results = scenarios::run::run(&calm.scenario, &calm.inputs, &(), &Default::default()).results;
-    let is_blocked = results.troubles.iter().any(|incident| incident.harm() == Harm::BlockedRollout);
-    assert!(!is_blocked, "{strategy} must promote or roll back a healthy release");
+    let has_ended = |name| results.metric("release", "api v2", name).is_some_and(|share| share.value == 1.0);
+    assert!(
+        [metric::PROMOTED, metric::ROLLED_BACK].into_iter().any(has_ended),
+        "{strategy} must promote or roll back a healthy release"
+    );
 }
 
 /// Tests an eviction policy. The cache must never exceed its capacity.

@@ -53,7 +53,8 @@ fn built_in_and_scripted_strategies_keep_their_contracts() {
 
 #[test]
 fn a_contract_test_fails_for_a_strategy_that_breaks_it() {
-    let never_ends = r#"Canary(steps: [SetWeight(20), Analysis(checks: [ErrorRate(max: "1%")], min_requests: 9999)])"#;
-    assert!(catch_unwind(|| contract::rollout(never_ends)).is_err());
-    assert!(catch_unwind(|| contract::autoscaler("None")).is_err());
+    let message = |test: fn()| *catch_unwind(test).unwrap_err().downcast::<String>().unwrap();
+    let unfinished = message(|| contract::rollout(r#"Canary(steps: [SetWeight(20), Pause("1h")])"#));
+    assert!(unfinished.ends_with("must promote or roll back a healthy release"), "{unfinished}");
+    assert_eq!(message(|| contract::autoscaler("None")), "None must declare its limits");
 }
