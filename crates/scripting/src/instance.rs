@@ -15,8 +15,8 @@ use crate::program::{Checked, lower_first};
 pub(crate) const COMMON: [&str; 2] = [STATE, FIRST];
 pub(crate) const STATE: &str = "state";
 const FIRST: &str = "first";
-/// Rhai limits each value as it changes, but not the sum of those in the state. That is measured after so many
-/// evaluations, and after each of the first ones.
+/// The number of evaluations between checks of the total size of `state`. The first evaluations are all checked. Rhai
+/// itself limits only single values.
 const MEASURED_EVERY: u64 = 32;
 
 #[derive(Clone)]

@@ -1,6 +1,6 @@
 //! The settings of scripted strategies: an autoscaler, a balancer, a retry decision and a canary verdict.
 //!
-//! Models read no files and contain no interpreter. Whoever loads a scenario compiles each [`Script`], and
+//! This crate reads no files and contains no interpreter. The scenario loader compiles each [`Script`], and
 //! [attaches](Script::attach) the [`Program`] from which the strategy is built.
 
 mod parameter;
