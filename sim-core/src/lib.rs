@@ -65,6 +65,7 @@
 
 pub mod alert;
 pub mod digest;
+pub mod digits;
 pub mod dist;
 pub mod figure;
 pub mod format;

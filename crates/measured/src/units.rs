@@ -32,9 +32,7 @@ pub(crate) fn time(seconds: f64) -> String {
 
 /// A whole number with thousands separators.
 pub(crate) fn count(number: f64) -> String {
-    let digits = format!("{:.0}", number.max(0.0));
-    let groups: Vec<&str> = digits.as_bytes().rchunks(3).rev().filter_map(|group| str::from_utf8(group).ok()).collect();
-    groups.join(",")
+    sim_core::digits::grouped(number.round_ties_even() as u64)
 }
 
 /// A number with a noun in the singular or plural.

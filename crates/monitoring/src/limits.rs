@@ -5,6 +5,7 @@
 //! status says why.
 
 use sim_core::SimDuration;
+use sim_core::digits::grouped;
 
 use crate::series::Store;
 
@@ -35,18 +36,13 @@ pub(crate) const REGEX_BYTES_MAX: usize = 1 << 20;
 /// The capture groups of a regular expression. Matching takes memory for each group in each state.
 pub(crate) const REGEX_GROUPS_MAX: usize = 100;
 
-/// A count with separators between its thousands.
-fn counted(count: u64) -> String {
-    if count < 1_000 { count.to_string() } else { format!("{},{:03}", counted(count / 1_000), count % 1_000) }
-}
-
 /// Says so if an evaluation has too many subquery `steps`.
 pub(crate) fn too_many_steps(steps: u64) -> Option<String> {
     (steps > STEPS_MAX).then(|| {
         format!(
             "its subqueries exceed the limit of {} steps per evaluation (nested subqueries multiply): use a longer \
              step or a recording rule",
-            counted(STEPS_MAX)
+            grouped(STEPS_MAX)
         )
     })
 }
@@ -55,7 +51,7 @@ pub(crate) fn too_many_steps(steps: u64) -> Option<String> {
 pub(crate) fn too_much_work(steps: u64, interval: SimDuration, duration: SimDuration) -> Option<String> {
     let evaluations = duration.as_nanos() / interval.as_nanos().max(1);
     if evaluations > REPETITIONS_MAX {
-        let limit = counted(REPETITIONS_MAX);
+        let limit = grouped(REPETITIONS_MAX);
         return Some(format!(
             "an interval of {interval} exceeds the limit of {limit} evaluations in a run of {duration}"
         ));
@@ -64,9 +60,9 @@ pub(crate) fn too_much_work(steps: u64, interval: SimDuration, duration: SimDura
         (steps * evaluations > RUN_STEPS_MAX).then(|| {
             format!(
                 "{} evaluations of {} subquery steps exceed the limit of {} steps per run: use a longer step or interval",
-                counted(evaluations),
-                counted(steps),
-                counted(RUN_STEPS_MAX)
+                grouped(evaluations),
+                grouped(steps),
+                grouped(RUN_STEPS_MAX)
             )
         })
     })
@@ -75,7 +71,7 @@ pub(crate) fn too_much_work(steps: u64, interval: SimDuration, duration: SimDura
 /// Says so if an Alertmanager group with this `group_interval` flushes too often in a run of `duration`.
 pub(crate) fn too_many_flushes(interval: SimDuration, duration: SimDuration) -> Option<String> {
     (duration.as_nanos() / interval.as_nanos().max(1) > FLUSHES_MAX).then(|| {
-        let limit = counted(FLUSHES_MAX);
+        let limit = grouped(FLUSHES_MAX);
         format!("a group_interval of {interval} exceeds the limit of {limit} flushes in a run of {duration}")
     })
 }
@@ -151,7 +147,7 @@ impl Usage {
 
     #[cold]
     fn exceed(&mut self, subject: &str, limit: u64, unit: &str) -> String {
-        let message = || format!("{subject} exceeded the limit of {} {unit}", counted(limit));
+        let message = || format!("{subject} exceeded the limit of {} {unit}", grouped(limit));
         self.exceeded.get_or_insert_with(message).clone()
     }
 }

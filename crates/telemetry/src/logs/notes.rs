@@ -16,11 +16,7 @@ const NAMED_LINES: usize = 5;
 
 /// A number with a noun in the singular or plural.
 fn counted(count: u64, noun: &str) -> String {
-    let mut digits = count.to_string();
-    for at in (1..digits.len()).rev().skip(2).step_by(3) {
-        digits.insert(at, ',');
-    }
-    format!("{digits} {noun}{}", if count == 1 { "" } else { "s" })
+    format!("{} {noun}{}", sim_core::digits::grouped(count), if count == 1 { "" } else { "s" })
 }
 
 impl Logs {

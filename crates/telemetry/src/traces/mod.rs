@@ -25,6 +25,8 @@ pub(crate) mod zipkin;
 
 use std::sync::OnceLock;
 
+use sim_core::digits::grouped;
+
 pub use span::{
     DatabaseAction, Kind, Link, MessageAction, Operation, Process, Protocol, Relation, Span, Status, StoreKind,
 };
@@ -163,9 +165,4 @@ impl Traces {
         self.view.take();
         self.store.push(span);
     }
-}
-
-/// A number with commas between its thousands.
-fn grouped(number: u64) -> String {
-    if number < 1_000 { number.to_string() } else { format!("{},{:03}", grouped(number / 1_000), number % 1_000) }
 }

@@ -5,6 +5,7 @@
 
 use language::schema::{Scenario, Workload};
 use models::traffic::{Arrivals, Profile, Shape};
+use sim_core::digits::grouped;
 use sim_core::order::Order;
 use sim_core::trigger::Event;
 use sim_core::{Rate, Ratio, SimDuration, Time};
@@ -207,9 +208,4 @@ pub(super) fn measured(steps: &[Served], since: f64, onset: f64) -> Option<(f64,
         (rate / grain).round() * grain
     });
     (most > usual).then_some((risen.to, (usual, most)))
-}
-
-/// A number with thousands separators: "1,600".
-fn grouped(number: u64) -> String {
-    if number < 1_000 { number.to_string() } else { format!("{},{:03}", grouped(number / 1_000), number % 1_000) }
 }
