@@ -14,11 +14,13 @@ pub enum Miss {
     WarmUp,
     /// No request used what it hit.
     Unused,
+    /// It still waited for the control plane at the end of the run.
+    NotApplied,
 }
 
 impl Miss {
     /// Every reason.
-    pub const ALL: &[Miss] = &[Miss::NeverFired, Miss::NoTarget, Miss::WarmUp, Miss::Unused];
+    pub const ALL: &[Miss] = &[Miss::NeverFired, Miss::NoTarget, Miss::WarmUp, Miss::Unused, Miss::NotApplied];
 
     /// The metric of a fault or an action that is 1 in a replication with this miss, and otherwise 0.
     pub const fn metric(self) -> &'static str {
@@ -27,6 +29,7 @@ impl Miss {
             Miss::NoTarget => "missed.no_target",
             Miss::WarmUp => "missed.warm_up",
             Miss::Unused => "missed.unused",
+            Miss::NotApplied => "missed.not_applied",
         }
     }
 
@@ -41,6 +44,7 @@ impl Miss {
             Miss::NoTarget => "nothing matched its target when it fired",
             Miss::WarmUp => "it was over within the warm-up, which the metrics exclude",
             Miss::Unused => "no request used its target while it was in effect",
+            Miss::NotApplied => "the control plane had not applied it by the end of the run",
         }
     }
 }

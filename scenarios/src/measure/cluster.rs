@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use models::api;
-use models::cluster::{ClusterGauge, RefusedEvictions, ReplicaSetId, Unready};
+use models::cluster::{ClusterGauge, DelayedCommand, RefusedEvictions, ReplicaSetId, Unready};
 use models::council::{ConsensusGroupId, Status};
 use models::gitops::Reverted;
 use models::incident::{Action, Affected, Cause, Recovery};
@@ -70,6 +70,10 @@ pub(crate) struct ClusterMeter {
     pub(crate) reworked: Vec<Reworked>,
     /// The changes that GitOps controllers reverted.
     pub(crate) reverted: Vec<Reverted>,
+    /// The services with a change that was not reverted yet at the end of the run.
+    pub(crate) pending_reverts: Vec<ServiceId>,
+    /// The commands that waited for the control plane.
+    pub(crate) delayed: Vec<DelayedCommand>,
 }
 
 /// What was seen of those who lead a council.
@@ -259,11 +263,13 @@ impl ClusterMeter {
     }
 
     /// Reads what holds up drains and rollouts at the end of the run.
-    pub(super) fn finish(&mut self, world: &World) {
+    pub(super) fn finish(&mut self, world: &World, now: Time) {
         self.refusals = world.refused_evictions().to_vec();
         self.holdups = world.holdups().to_vec();
         self.reworked = world.reworked_pushes().to_vec();
         self.reverted = world.gitops_reverts().to_vec();
+        self.pending_reverts = world.pending_gitops_reverts().collect();
+        self.delayed = world.delayed_commands(now);
         self.unready = world.unready_pods().collect();
     }
 

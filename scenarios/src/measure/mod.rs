@@ -445,7 +445,7 @@ impl Measure {
             let recovery = Recovery { incident, success: false, took: now.since(incident.since) };
             self.cluster.heal(now, recovery, RecoveryEnd::Unfinished);
         }
-        self.cluster.finish(world);
+        self.cluster.finish(world, now);
         world.undecided().for_each(|decided| self.cluster.wait_for_effect(now.since(decided)));
         if now > self.stepped {
             for fact in world.reports() {

@@ -197,6 +197,52 @@ fn a_rollout_is_blocked_only_if_it_makes_no_progress() {
     assert_quiet("blocked-drain", &[base[0], base[1], &release(r#"startup: "8min""#)]);
 }
 
+/// The control plane has no leader from `at` on, for as long as `lasts` says.
+fn without_leader(at: &str, lasts: &str) -> [String; 2] {
+    let fault = format!(r#"faults=[(what: LoseMembers, target: (count: 2), when: At("{at}"), lasts: {lasts})]"#);
+    ["cluster.control_plane=Raft(members: 3)".to_owned(), fault]
+}
+
+#[test]
+fn a_rollout_that_waits_for_a_leader_is_blocked() {
+    let release = r#"releases=[(service: "db", when: At("2min"), version: (name: "v2", startup: "20s"))]"#;
+    let blocked = |at: &str, lasts: &str, duration: &str| {
+        let [raft, fault] = without_leader(at, lasts);
+        let overrides = ["actions=[]", "services.db.replicas=4", release, &raft, &fault, duration];
+        let mut incidents = run("blocked-drain", &overrides).troubles;
+        incidents.retain(|one| one.harm() == Harm::BlockedRollout);
+        assert!(incidents.len() <= 1, "{incidents:?}");
+        incidents.pop().inspect(|one| assert_root(one, "db", "the control plane, which has no leader"))
+    };
+    let never_started = blocked("1min", "None", "duration=3min").unwrap();
+    assert_eq!((never_started.from_s, never_started.to_s), (Some(120.0), None));
+    assert!(never_started.trigger.unwrap().contains("LoseMembers"));
+    let late = blocked("1min", "\"5min\"", "duration=10min").unwrap();
+    assert!(late.from_s == Some(120.0) && (360.0..365.0).contains(&late.to_s.unwrap()), "{late:?}");
+    // It is interrupted halfway, and misses its progress deadline.
+    assert_eq!(blocked("130s", "None", "duration=20min").unwrap().to_s, None);
+    assert!(blocked("1min", "\"90s\"", "duration=10min").is_none());
+    assert!(blocked("8min", "None", "duration=15min").is_none());
+}
+
+#[test]
+fn a_drain_that_waits_for_a_leader_is_not_blamed_on_its_budget() {
+    let [raft, fault] = without_leader("301s", "None");
+    // The second eviction waits. With three pods, the budget then refuses the third.
+    for count in [2, 3] {
+        let pods = format!("services.db.replicas={count}");
+        let drain = format!(r#"actions[0].target=(service: "db", count: {count})"#);
+        let overrides = [&pods, &drain, &raft, &fault, "services.db.budget=MaxUnavailable(1)", "nodes.general.count=6"];
+        let mut incidents = run("blocked-drain", &overrides).troubles;
+        incidents.retain(|one| one.harm() == Harm::BlockedDrain);
+        assert!(incidents.len() == 1 && incidents[0].to_s.is_none(), "{incidents:?}");
+        assert_root(&incidents[0], "db", "the control plane, which has no leader");
+    }
+    let [raft, fault] = without_leader("4min", "None");
+    let missed = run("blocked-drain", &[&raft, &fault]).missed();
+    assert_eq!(Vec::from_iter(missed.iter().map(|one| one.reason)), [sim_core::miss::Miss::NotApplied]);
+}
+
 #[test]
 fn a_pod_without_a_readiness_probe_recovers_when_it_listens() {
     let results = run("primary-crash", &[]);

@@ -1,5 +1,6 @@
 //! GitOps controllers revert what is changed in the cluster, and apply what is committed.
 
+use sim_core::harm::Harm;
 use sim_core::results::Results;
 
 use crate::support;
@@ -68,6 +69,51 @@ fn only_rollouts_that_change_the_manifest_are_deployed_again() {
     let with = |rollout: String| reverts(&run(&[V2, &format!("services.shop.rollout={rollout}")])).len();
     assert!(with(format!("Rolling(undo: true, {analysis})")) > 3);
     assert_eq!(with(format!(r#"Canary(steps: [SetWeight(50), Pause("5min")], {analysis})"#)), 0);
+}
+
+#[test]
+fn a_version_that_is_deployed_again_and_again_is_a_blocked_rollout() {
+    // Its pods never get traffic, so no request is harmed.
+    let release = r#"releases=[
+        (service: "shop", when: At("10s"), version: (name: "v2", startup: "1h")),
+        (service: "shop", version: (name: "v1")),
+    ]"#;
+    let rollout = r#"services.shop.rollout=Rolling(undo: true, max_unavailable: 0, progress_deadline: "1min")"#;
+    let looping = |more: &[&str]| {
+        let mut incidents = run(&[&[release, rollout], more].concat()).troubles;
+        incidents.retain(|one| one.why.chain.last().is_some_and(|root| root.kind == "gitops loop"));
+        incidents.pop()
+    };
+    let endless = looping(&[]).unwrap();
+    assert_eq!(
+        (endless.harm(), endless.from_s.map(f64::round), endless.to_s),
+        (Harm::BlockedRollout, Some(240.0), None)
+    );
+    let reverted = looping(&[r#"actions=[(do: Release("shop v1"), when: At("8min"), via: Commit)]"#]).unwrap();
+    assert!((540.0..545.0).contains(&reverted.to_s.unwrap()), "{reverted:?}");
+    assert!(looping(&["services.shop.gitops.self_heal=Never"]).is_none());
+}
+
+#[test]
+fn a_revert_is_the_trigger_of_the_overload_that_it_causes() {
+    let results = run(&[
+        r#"services.shop.gitops.self_heal=Every("10min")"#,
+        r#"actions=[(do: Scale(service: "shop", to: 8), when: At("10s"))]"#,
+        r#"workloads.customers.rate=Ramp([("1min", "100/s"), ("3min", "260/s")])"#,
+    ]);
+    assert_eq!(results.troubles[0].trigger.as_deref(), Some("GitOps sync of shop, which scaled from 8 back to 4"));
+}
+
+#[test]
+fn a_manual_release_is_reverted_after_its_migration() {
+    let releases = r#"releases=[
+        (service: "shop", version: (name: "v2", migration: (of: "db", takes: "20s", expands: true, locks: false))),
+        (service: "shop", version: (name: "v1")),
+    ]"#;
+    let store = r#"services.store=(replicas: 3, endpoints: { "put": [Use(of: "db", to: "write")] })"#;
+    let by_hand = r#"actions=[(do: Release("shop v2"), when: At("4min"))]"#;
+    let buy = r#"services.shop.endpoints.buy=[Call(to: "store")]"#;
+    assert_eq!(reverts(&run(&[r#"components={ "db": Database() }"#, store, buy, releases, by_hand])), ["260 version"]);
 }
 
 #[test]

@@ -78,6 +78,7 @@ impl World {
 
     /// A command takes effect, unless what it speaks of is gone.
     pub(crate) fn apply(&mut self, cx: &mut Cx<'_, World>, command: Command, issued: Time) {
+        self.cluster.note_delay(command, issued, cx.now);
         let effective = match command {
             Command::Scale { replica_set, replicas } => self.scale(cx, replica_set, replicas),
             Command::Release { release } => self.begin_release(cx, release),

@@ -90,6 +90,12 @@ impl World {
         &self.cluster.gitops.reverted
     }
 
+    /// The services whose GitOps controller is about to revert a change.
+    pub fn pending_gitops_reverts(&self) -> impl Iterator<Item = ServiceId> {
+        let applications = self.cluster.gitops.applications.iter();
+        applications.filter(|(_, own)| own.is_heal_scheduled && !own.is_suspended).map(|(service, _)| *service)
+    }
+
     fn application(&mut self, service: ServiceId) -> &mut Application {
         self.cluster.gitops.applications.get_mut(&service).expect("the service has a GitOps controller")
     }

@@ -17,6 +17,7 @@ mod container_log;
 mod containers;
 mod control_plane;
 mod defects;
+mod delays;
 mod drain;
 mod endpoint;
 mod gitops;
@@ -60,6 +61,7 @@ pub(crate) use containers::{Container, MAIN};
 pub use control_plane::ControlPlane;
 use control_plane::Decisions;
 pub use defects::{Defects, Leak, UnderLoad};
+pub use delays::DelayedCommand;
 pub use needs::Needs;
 pub(crate) use node::Node;
 pub use objects::{ContainerObject, ContainerState, NodeObject, PodObject, ReplicaSetObject, WorkloadObject};
@@ -159,6 +161,7 @@ pub(crate) struct Cluster {
     deployments: Table<DeploymentId, Deployment>,
     /// Decided, and not yet applied.
     commands: Slots<command::Issued>,
+    delayed: Vec<DelayedCommand>,
     /// What they have to get through first, if anything.
     api: Option<Api>,
     /// The Raft groups that commit commands: none, one, or one for each region's cluster.
@@ -266,6 +269,7 @@ impl Cluster {
             releases: Table::default(),
             deployments: Table::default(),
             commands: Slots::default(),
+            delayed: Vec::new(),
             scheduler: None,
             wake: None,
             is_scraped: false,

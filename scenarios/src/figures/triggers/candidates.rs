@@ -4,6 +4,7 @@ use language::layout::Caller;
 use language::schema::{InjectionSpec, Release};
 use language::text::key;
 use models::chaos::{FaultId, Hits, Named};
+use models::gitops::Drift;
 use models::incident::Affected;
 use models::requests::setback::{Kind, Part};
 use models::requests::workload::WorkloadId;
@@ -16,6 +17,7 @@ use sim_core::{SimDuration, Time};
 use super::mechanism::{self, Fit, Mechanism};
 use super::scope::{Place, Scope};
 use super::{injection_event, pushes_event, release_event, surges};
+use crate::figures::gitops;
 use crate::figures::troubles::requests::served;
 use crate::measure::chaos::InjectionRecord;
 
@@ -56,6 +58,7 @@ pub(super) fn best(scope: &Scope<'_>, harmless: &[FaultId]) -> Option<Event> {
     ranking.add_actions();
     (0..scope.layout.releases.len()).for_each(|index| ranking.add_release(index));
     ranking.add_scale_ins();
+    ranking.add_reverts();
     ranking.add_dns_expiry();
     (0..scope.layout.scenario.workloads.len()).for_each(|index| ranking.add_traffic(index));
     ranking.best.map(|(_, event)| event)
@@ -218,6 +221,26 @@ impl Ranking<'_> {
                 let service = layout.caller(Caller::Service(pods.service));
                 let description = format!("scale-in of {} from {} to {} replicas", pods.name, scaling.from, scaling.to);
                 Event::new(description, format!("services.{}.autoscaler", key(service)), None, begun)
+            });
+        }
+    }
+
+    /// Adds the replica counts and settings that GitOps controllers reverted. A version is added as its release.
+    fn add_reverts(&mut self) {
+        let (scope, layout) = (self.scope, self.scope.layout);
+        for revert in &scope.replication.measure.cluster.reverted {
+            let mechanism = match revert.drift {
+                Drift::Replicas(live, in_git) if in_git < live => Mechanism::Outage,
+                Drift::Replicas(..) => Mechanism::ScaleOut,
+                Drift::Settings(_) => Mechanism::Other,
+                _ => continue,
+            };
+            let (place, begun) = (scope.place(Part::Service(revert.service)), revert.at.as_secs_f64());
+            let fit = mechanism.fit(scope, place, &[revert.service], begun);
+            self.add(Candidate { precedence: Precedence::Action, begun, ended: Some(begun), place, fit }, &|| {
+                let service = layout.caller(Caller::Service(revert.service));
+                let description = format!("GitOps sync of {service}, which {}", gitops::describe(layout, revert.drift));
+                Event::new(description, format!("services.{}.gitops", key(service)), None, begun)
             });
         }
     }

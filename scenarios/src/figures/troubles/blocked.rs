@@ -1,14 +1,21 @@
 //! Detects drains and rollouts that make no progress.
 
-use language::layout::Layout;
+mod rollouts;
+
+use std::collections::BTreeSet;
+
+use language::layout::{Caller, Layout};
 use language::schema::Service;
-use models::cluster::{RefusedEvictions, ReleaseId, ReplicaSetId, Unready};
-use models::rollout::{Phase, Reason};
+use models::cluster::{Command, DelayedCommand, RefusedEvictions};
+use models::incident::Cause;
+use models::place::NodeId;
 use sim_core::dist::Recordings;
 use sim_core::harm::Harm;
+use sim_core::order::Order;
 use sim_core::results::DegradedPeriod;
 use sim_core::{Distribution, Time};
 
+pub(in crate::figures) use self::rollouts::{Obstacle, rollouts};
 use crate::figures::Replication;
 
 /// A drain is blocked after this many seconds if the budget would refuse even with all pods ready.
@@ -18,11 +25,11 @@ const UNRESOLVED: f64 = 120.0;
 /// The same for a drain that continues in the end.
 const RESOLVED: f64 = 300.0;
 
-/// The incidents of blocked drains, each with the refusals that it consists of.
+/// The incidents of blocked drains, each with its refusals. One without any waits for the control plane.
 pub(in crate::figures) fn drains<'a>(
     layout: &Layout<'_>,
     replication: &'a Replication,
-) -> Vec<(DegradedPeriod, &'a RefusedEvictions)> {
+) -> Vec<(DegradedPeriod, Option<&'a RefusedEvictions>)> {
     let incident = |refused: &'a RefusedEvictions| {
         let (name, service) = layout.scenario.services.get_index(usize::from(refused.service.0))?;
         let patience = match refused.is_resolved {
@@ -37,85 +44,54 @@ pub(in crate::figures) fn drains<'a>(
             worst: (1.0, from),
             ..super::incident(Harm::BlockedDrain, name, refused.nodes.len() as u64, 0)
         };
-        (to - from >= patience).then_some((incident, refused))
+        (to - from >= patience).then_some((incident, Some(refused)))
     };
-    replication.measure.cluster.refusals.iter().filter_map(incident).collect()
-}
-
-/// Why a rollout is blocked.
-pub(in crate::figures) struct Stall {
-    pub(in crate::figures) release: ReleaseId,
-    /// The reason that the rollout controller gave, if it has noticed.
-    pub(in crate::figures) reason: Option<Reason>,
-    /// The replica sets of the new version.
-    pub(in crate::figures) sets: Vec<ReplicaSetId>,
-    /// The pods that the rollout waits for at the end of the run, and why they are not ready.
-    pub(in crate::figures) unready: Option<(ReplicaSetId, Unready)>,
-}
-
-/// The incidents of blocked rollouts, each with its reason.
-pub(in crate::figures) fn rollouts(layout: &Layout<'_>, replication: &Replication) -> Vec<(DegradedPeriod, Stall)> {
-    let (measure, mut found) = (&replication.measure, Vec::new());
-    for &release in measure.releases.releases.keys() {
-        let settings = &layout.scenario.releases[usize::from(release.0)];
-        let of_service = || layout.pods_of(layout.service(&settings.service));
-        let is_new = |set: &ReplicaSetId| layout.pods[usize::from(set.0)].version == settings.version.name;
-        let sets: Vec<ReplicaSetId> = of_service().filter(is_new).collect();
-        let patience =
-            UNRESOLVED + startup(&layout.scenario.services[&settings.service], settings.version.startup.as_ref());
-        let is_stateful = layout.scenario.services[&settings.service].stateful.is_some();
-        let log: Vec<_> = measure.releases.log.iter().filter(|(_, id, _)| *id == release).collect();
-        for (index, &&(at, _, entry)) in log.iter().enumerate() {
-            let until = log.get(index + 1).map(|(at, ..)| *at);
-            // A rollback waits for the pods of the old version, and a StatefulSet for those of any version.
-            let awaited = |set: &ReplicaSetId| is_stateful || sets.contains(set) != (entry.phase == Phase::Aborting);
-            let unready = measure
-                .cluster
-                .unready
-                .iter()
-                .copied()
-                .filter(|(set, _)| until.is_none() && awaited(set) && of_service().any(|own| own == *set));
-            let unready = unready.min_by_key(|(_, why)| *why);
-            let from = match (entry.phase, entry.reason) {
-                (Phase::Stalled, Some(Reason::Superseded)) => continue,
-                (Phase::Stalled, Some(Reason::ProgressDeadline)) => {
-                    last_progress(replication, &sets, log[index.saturating_sub(1)].0, at)
-                }
-                (Phase::Stalled, _) => at,
-                // The progress deadline is 10 minutes by default, which is longer than many runs.
-                (Phase::Progressing | Phase::Promoting | Phase::Aborting, _)
-                    if unready.is_some_and(|(_, why)| why != Unready::Starting) =>
-                {
-                    let from = last_progress(replication, &sets, at, replication.end);
-                    if replication.end.since(from).as_secs_f64() < patience {
-                        continue;
-                    }
-                    from
-                }
-                _ => continue,
+    let cluster = &replication.measure.cluster;
+    let mut found: Vec<_> = cluster.refusals.iter().filter_map(incident).collect();
+    let is_eviction =
+        |one: &&DelayedCommand| matches!(one.command, Command::Delete { cause: Some(Cause::Drained), .. });
+    let evictions: Vec<&DelayedCommand> = cluster.delayed.iter().filter(is_eviction).collect();
+    for service in evictions.iter().filter_map(|one| one.service).collect::<BTreeSet<_>>() {
+        let name = layout.caller(Caller::Service(service));
+        for wait in long_waits(evictions.iter().copied().filter(|one| one.service == Some(service)).collect()) {
+            let (from, to) = (wait.from.as_secs_f64(), wait.until.map(Time::as_secs_f64));
+            let overlaps = |known: &DegradedPeriod| {
+                known.subject == name
+                    && known.to_s.is_none_or(|end| from <= end)
+                    && to.is_none_or(|to| known.from_s <= Some(to))
             };
-            let incident = DegradedPeriod {
-                from_s: Some(from.as_secs_f64()),
-                to_s: until.map(Time::as_secs_f64),
-                worst: (1.0, from.as_secs_f64()),
-                ..super::incident(Harm::BlockedRollout, &layout.releases[usize::from(release.0)], 1, 1)
-            };
-            let reason = entry.reason.filter(|_| entry.phase == Phase::Stalled);
-            found.push((incident, Stall { release, reason, sets: sets.clone(), unready }));
+            if !found.iter().any(|(known, _)| overlaps(known)) {
+                let incident = super::incident(Harm::BlockedDrain, name, wait.nodes.len().max(1) as u64, 0);
+                found.push((DegradedPeriod { from_s: Some(from), to_s: to, worst: (1.0, from), ..incident }, None));
+            }
         }
     }
     found
 }
 
-/// The last time from `from` to `to` at which `sets` had more ready pods than before.
-fn last_progress(replication: &Replication, sets: &[ReplicaSetId], from: Time, to: Time) -> Time {
-    let progress = |set: &ReplicaSetId| {
-        let counts = replication.measure.releases.versions.get(&set.0)?.iter();
-        let counts = counts.filter(|count| (from..=to).contains(&count.at));
-        let most = counts.reduce(|most, count| if count.ready > most.ready { count } else { most })?;
-        (most.ready > 0).then_some(most.at)
-    };
-    sets.iter().filter_map(progress).max().unwrap_or(from)
+/// A period in which commands wait for the control plane.
+struct Wait {
+    from: Time,
+    until: Option<Time>,
+    /// The nodes of the pods that they delete.
+    nodes: BTreeSet<NodeId>,
+}
+
+/// Joins the `delayed` commands that wait at the same time. Returns the periods that are long or do not end.
+fn long_waits(mut delayed: Vec<&DelayedCommand>) -> Vec<Wait> {
+    delayed.order_by_key(|one| one.issued);
+    let mut found: Vec<Wait> = Vec::new();
+    for one in delayed {
+        match found.last_mut().filter(|last| last.until.is_none_or(|until| one.issued <= until)) {
+            Some(last) => {
+                last.until = last.until.zip(one.applied).map(|(a, b)| a.max(b));
+                last.nodes.extend(one.node);
+            }
+            None => found.push(Wait { from: one.issued, until: one.applied, nodes: one.node.into_iter().collect() }),
+        }
+    }
+    found.retain(|wait| wait.until.is_none_or(|until| until.since(wait.from).as_secs_f64() >= UNRESOLVED));
+    found
 }
 
 /// The mean time in seconds from the scheduling of a pod until its probes can pass. Recorded times are not known here.

@@ -1,18 +1,18 @@
 //! Explains blocked drains and rollouts.
 
 use language::layout::Caller;
-use models::cluster::{ReplicaSetId, Unready};
+use models::cluster::{DelayedCommand, ReplicaSetId, Unready};
+use models::council::ConsensusGroupId;
 use models::incident::{Affected, Cause};
 use models::pod::budget::{BudgetStatus, DisruptionBudget};
 use models::requests::setback::Part;
-use models::rollout::Reason;
 use models::stateful::PodManagement;
 use sim_core::results::DegradedPeriod;
 use sim_core::why::Evidence;
 
 use super::{Chain, Finding};
 use crate::figures::Replication;
-use crate::figures::troubles::blocked::{drains, rollouts};
+use crate::figures::troubles::blocked::{Obstacle, drains, rollouts};
 use crate::figures::why::{Inquiry, name};
 
 fn is_same(one: &DegradedPeriod, other: &DegradedPeriod) -> bool {
@@ -23,6 +23,14 @@ impl Inquiry<'_> {
     pub(super) fn why_drain_is_blocked(&self, replication: &Replication, incident: &DegradedPeriod) -> Chain {
         let found = drains(self.layout, replication).into_iter().find(|(one, _)| is_same(one, incident));
         let Some((_, refused)) = found else { return Chain::default() };
+        let Some(refused) = refused else {
+            let at = Part::Service(self.layout.service(&incident.subject));
+            return self.waits_for_control_plane(
+                at,
+                &format!("the eviction of pods of {}", incident.subject),
+                incident,
+            );
+        };
         let setting = match self.layout.scenario.services[&incident.subject].budget {
             Some(DisruptionBudget::MinAvailable(amount)) => format!("MinAvailable({amount})"),
             Some(DisruptionBudget::MaxUnavailable(amount)) => format!("MaxUnavailable({amount})"),
@@ -34,8 +42,21 @@ impl Inquiry<'_> {
             .found("disruption budget", Part::Service(refused.service), claim)
             .noting(format!("{healthy} of {expected} pods are ready, and it requires {desired} to stay ready"));
         // More ready pods would not help a budget that requires them all.
-        let unready = refused.unready.filter(|_| desired < expected);
-        budget.or_deeper(unready.map(|(set, why)| self.why_not_ready(replication, set, why)).unwrap_or_default())
+        if desired >= expected {
+            return budget.root();
+        }
+        // The longest part of the refusal in which one change to these pods was not applied.
+        let delays = self.measure.cluster.delayed.iter().filter(|one| one.service == Some(refused.service));
+        let overlap = |one: &DelayedCommand| {
+            let (from, to) = (one.issued.max(refused.first), one.applied.unwrap_or(refused.last).min(refused.last));
+            to.as_secs_f64() - from.as_secs_f64()
+        };
+        if 2.0 * delays.map(overlap).fold(0.0, f64::max) > refused.last.since(refused.first).as_secs_f64() {
+            let what = format!("the eviction or replacement of pods of {}", incident.subject);
+            return budget.or_deeper(self.waits_for_control_plane(Part::Service(refused.service), &what, incident));
+        }
+        budget
+            .or_deeper(refused.unready.map(|(set, why)| self.why_not_ready(replication, set, why)).unwrap_or_default())
     }
 
     pub(super) fn why_rollout_is_blocked(&self, replication: &Replication, incident: &DegradedPeriod) -> Chain {
@@ -44,24 +65,47 @@ impl Inquiry<'_> {
         let release = &incident.subject;
         let service = &self.layout.scenario.releases[usize::from(stall.release.0)].service;
         let at = Part::Service(self.layout.service(service));
-        if stall.reason == Some(Reason::Inconclusive) {
-            let counts = stall.sets.iter().filter_map(|set| self.measure.releases.versions.get(&set.0));
-            let until = |counts: &Vec<crate::measure::release::VersionCount>| {
-                let earlier = counts.iter().rfind(|count| Some(count.at.as_secs_f64()) <= incident.from_s);
-                earlier.map_or(0, |count| count.requests)
-            };
-            let claim = format!("the analysis of {release} is inconclusive, so the rollout waits for an operator");
-            let requests = format!("requests served by the new version until then: {}", counts.map(until).sum::<u64>());
-            return self.found("inconclusive analysis", at, claim).noting(requests).root();
+        match stall.obstacle {
+            Obstacle::Analysis(sets) => {
+                let counts = sets.iter().filter_map(|set| self.measure.releases.versions.get(&set.0));
+                let until = |counts: &Vec<crate::measure::release::VersionCount>| {
+                    let earlier = counts.iter().rfind(|count| Some(count.at.as_secs_f64()) <= incident.from_s);
+                    earlier.map_or(0, |count| count.requests)
+                };
+                let claim = format!("the analysis of {release} is inconclusive, so the rollout waits for an operator");
+                let served: u64 = counts.map(until).sum();
+                let requests = format!("requests served by the new version until then: {served}");
+                self.found("inconclusive analysis", at, claim).noting(requests).root()
+            }
+            Obstacle::Pods { is_past_deadline, unready } => {
+                let deadline = is_past_deadline.then(|| Evidence::Seen("its progress deadline has passed".to_owned()));
+                let claim = format!("the rollout of {release} waits for pods to become ready");
+                let pods = unready.map(|(set, why)| self.why_not_ready(replication, set, why));
+                let stateful = self.layout.scenario.services[service].stateful;
+                let ordered = stateful.filter(|set| set.pod_management == PodManagement::OrderedReady).map(|_| {
+                    Evidence::Seen("with OrderedReady, even a rollback waits until the unready pod is deleted".into())
+                });
+                self.found("no progress", at, claim).with(deadline).with(ordered).because(pods.unwrap_or_default())
+            }
+            Obstacle::ControlPlane => self.waits_for_control_plane(at, &format!("the rollout of {release}"), incident),
+            Obstacle::Redeployed(times) => {
+                let claim = format!("{release} rolls itself back, but Git still has it, so GitOps deploys it again");
+                self.found("gitops loop", at, claim).noting(format!("times that it was deployed again: {times}")).root()
+            }
         }
-        let deadline = stall.reason.map(|_| Evidence::Seen("its progress deadline has passed".to_owned()));
-        let claim = format!("the rollout of {release} waits for pods to become ready");
-        let pods = stall.unready.map(|(set, why)| self.why_not_ready(replication, set, why));
-        let stateful = self.layout.scenario.services[service].stateful;
-        let ordered = stateful.filter(|set| set.pod_management == PodManagement::OrderedReady).map(|_| {
-            Evidence::Seen("with OrderedReady, even a rollback waits until the unready pod is deleted".to_owned())
+    }
+
+    fn waits_for_control_plane(&self, at: Part, what: &str, incident: &DegradedPeriod) -> Chain {
+        let (from, to) = (incident.from_s.unwrap_or(0.0), incident.to_s.unwrap_or(f64::INFINITY));
+        let is_leaderless = self.measure.cluster.leaders.iter().any(|(group, meter)| {
+            let log = &meter.log.0;
+            let end = |index: usize| log.get(index + 1).map_or(f64::INFINITY, |(time, _)| time.as_secs_f64());
+            let mut gaps = log.iter().enumerate().filter(|(_, (_, leader))| leader.is_none());
+            matches!(group, ConsensusGroupId::ControlPlane | ConsensusGroupId::RegionalControlPlane(_))
+                && gaps.any(|(index, (time, _))| time.as_secs_f64() < to && end(index) > from)
         });
-        self.found("no progress", at, claim).with(deadline).with(ordered).because(pods.unwrap_or_default())
+        let why = if is_leaderless { "which has no leader" } else { "whose API server is overloaded" };
+        self.found("control plane", at, format!("{what} waits for the control plane, {why}")).root()
     }
 
     fn why_not_ready(&self, replication: &Replication, set: ReplicaSetId, why: Unready) -> Chain {
