@@ -9,7 +9,7 @@ use models::policy::Policy;
 use models::rollout::Observed;
 use models::scale::Scale;
 use models::script::{Parameter, Program, Role, SavedState, Script, ScriptedAutoscaler, ScriptedRetry};
-use rhai::{AST, Dynamic, ParseError, ParseErrorType, Position, Scope};
+use rhai::{AST, ASTNode, Dynamic, Expr, ParseError, ParseErrorType, Position, Scope, Stmt};
 
 use crate::engine::{DISABLED, ENGINE};
 use crate::instance::{COMMON, Instance, STATE, constant};
@@ -19,6 +19,9 @@ use crate::{autoscaler, balancer, retry, verdict};
 const BYTES_MAX: usize = 100_000;
 /// The most characters of a line that a message quotes.
 const QUOTED_MAX: usize = 100;
+
+/// The functions that the interpreter evaluates itself.
+const KEYWORD_FUNCTIONS: [&str; 6] = ["Fn", "call", "contains", "is_def_fn", "is_def_var", "type_of"];
 
 /// The text of a script.
 #[derive(Clone, Debug)]
@@ -80,7 +83,7 @@ pub(crate) struct Checked {
 ///
 /// # Errors
 ///
-/// A syntax error or an unknown variable with its line, or a parameter or signal that the script does not use.
+/// A syntax error or an unknown variable or function with its line, or a parameter or signal that the script does not use.
 pub fn compile(script: &Script<'_>, text: Text) -> Result<Arc<dyn Program>, String> {
     if text.code.len() > BYTES_MAX {
         return Err(format!("{}: a script must have at most {BYTES_MAX} bytes", text.name));
@@ -101,7 +104,8 @@ pub fn compile(script: &Script<'_>, text: Text) -> Result<Arc<dyn Program>, Stri
         all.iter().filter(|name| **name != missing).for_each(|name| _ = scope.push_dynamic(*name, Dynamic::UNIT));
         text.parse(&scope)
     };
-    parse_without("").map_err(|error| syntax_error(&text, &error, &all))?;
+    let ast = parse_without("").map_err(|error| syntax_error(&text, &error, &all))?;
+    check_functions(&text, &ast)?;
     // Variables are strict, so a script does not compile without one that it reads.
     let used: Vec<String> =
         all.iter().filter(|name| parse_without(name).is_err()).map(|name| name.to_string()).collect();
@@ -116,6 +120,32 @@ pub fn compile(script: &Script<'_>, text: Text) -> Result<Arc<dyn Program>, Stri
     let has_strings = code().any(|line| line.contains(['"', '`']))
         || script.params.values().any(|parameter| constant(parameter).is_string());
     Ok(Arc::new(Compiled(Arc::new(Checked { text, params: script.params.clone(), used, has_strings }))))
+}
+
+/// Rejects a call of a function that does not exist, which would fail only once a run reaches it.
+fn check_functions(text: &Text, ast: &AST) -> Result<(), String> {
+    let mut known =
+        ENGINE.with(|engine| engine.collect_fn_metadata(None, |one| Some(one.metadata.name.to_string()), true));
+    known.extend(ast.iter_functions().map(|one| one.name.to_owned()).chain(KEYWORD_FUNCTIONS.map(str::to_owned)));
+    let (mut calls, mut fields) = (Vec::new(), Vec::new());
+    ast.walk(&mut |path: &[ASTNode<'_>]| {
+        match path.last() {
+            Some(
+                ASTNode::Expr(Expr::FnCall(call, at) | Expr::MethodCall(call, at))
+                | ASTNode::Stmt(Stmt::FnCall(call, at)),
+            ) if call.name.starts_with(char::is_alphabetic) => calls.push((call.name.to_string(), *at)),
+            // A field of a map can hold a function, which is then called as a method.
+            Some(ASTNode::Expr(Expr::Map(map, _))) => fields.extend(map.0.iter().map(|(key, _)| key.name.to_string())),
+            Some(ASTNode::Expr(Expr::Property(property, _))) => fields.push(property.2.to_string()),
+            _ => {}
+        }
+        true
+    });
+    match calls.iter().find(|(name, _)| !known.contains(name) && !fields.contains(name)) {
+        Some((name, at)) if text.may_quote => Err(text.describe(*at, &format!("unknown function `{name}`"))),
+        Some((_, at)) => Err(text.describe(*at, "unknown function")),
+        None => Ok(()),
+    }
 }
 
 /// Rejects an assignment to an input or a parameter, which would not change the simulation.

@@ -94,8 +94,10 @@ fn an_error_gives_its_line_and_exit_code_3() {
         ("let a = 1;\n\"many\"\n// The end.", "line 2: the result must be a finite number"),
         ("0.0 / 0.0", "the result must be a finite number"),
         ("2.0 ** 0.5", "use pow(x, y)"),
-        ("sleep(1); 3", "function not found"),
-        ("timestamp(); 3", "function not found"),
+        ("sleep(1); 3", "unknown function `sleep`"),
+        ("timestamp(); 3", "unknown function `timestamp`"),
+        ("if now > 1e9 {\n celi(rate) } else { 3 }", "line 2: unknown function `celi`"),
+        ("fn f(all) {\n all.lenght() }\n3", "line 2: unknown function `lenght`"),
         ("import \"other\" as other; 3", "line 1: "),
         ("sample()", "only the script of a balancer"),
     ] {
@@ -115,6 +117,23 @@ fn an_error_gives_its_line_and_exit_code_3() {
     }
     let error = web(&scratch).set("services.web.autoscaler", set.split_once('=').unwrap().1).run().unwrap_err();
     assert!(matches!(error, Error::Script(_)), "{error}");
+}
+
+#[test]
+fn every_way_to_call_a_function_is_accepted() {
+    let scratch = scratch();
+    let code = r#"
+        fn twice(n) { 2 * n }
+        let rules = #{ half: |n| n / 2 };
+        rules.next = |n| n + 1;
+        let all = [3, 1, 2].map(|n| twice(n)).filter(|n| n in [2, 4]);
+        let named = Fn("twice").call(1);
+        for n in 0..2 { all.push(n); }
+        if type_of(named) == "i64" && !all.is_empty() { rules.next(rules.half(max(all.len(), 1))) } else { 1 }
+    "#;
+    scratch.write("rule.rhai", code);
+    let run = web(&scratch).set("services.web.autoscaler", r#"Script(file: "rule.rhai", max: 9)"#).run().unwrap();
+    assert_eq!(run.results().metric("service", "web", "replicas.desired.end").unwrap().value, 3.0);
 }
 
 #[test]
