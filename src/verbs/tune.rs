@@ -1,9 +1,10 @@
 //! `gameday tune`: finds the parameter values that optimise a goal under constraints, by ranking and selection.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use anyhow::{Context, bail};
-use scenarios::study::{Request, Search, Share, Store, Tuned, Work, tune_on};
+use scenarios::study::{Request, Search, Share, Store, Study, Tuned, Work, tune_on};
 use serde_json::json;
 
 use crate::args::{Format, TuneArgs};
@@ -19,13 +20,14 @@ pub(crate) fn tune(args: &TuneArgs, console: &Console) -> anyhow::Result<Exit> {
     let session = Session::begin(&args.study, console)?;
     let files = std::slice::from_ref(&args.file);
     let prepared = request(args).and_then(|request| session.prepare(request, files));
-    let prepared = match session.accept(prepared) {
+    let mut prepared = match session.accept(prepared) {
         Ok(prepared) => prepared,
         Err(exit) => return Ok(exit),
     };
     if prepared.plan.goal.is_none() {
         bail!("a goal is required, such as --goal \"min cost\"");
     }
+    remove_duplicates(&mut prepared);
     let place = args.study.out.as_ref().map(|path| Place::begin(path, &prepared.plan, false, console)).transpose()?;
     let reporter = StudyReporter::new(args.study.progress, console.is_quiet());
     let nowhere = ();
@@ -57,6 +59,18 @@ pub(crate) fn tune(args: &TuneArgs, console: &Console) -> anyhow::Result<Exit> {
         }
     })?;
     Ok(if tuned.best.is_some() || matches!(exit, Exit::Interrupted) { exit } else { Exit::Failure })
+}
+
+/// Keeps one of each candidate. A sample of a few discrete values repeats them, and copies would fill the final round.
+fn remove_duplicates(study: &mut Study) {
+    let mut seen = BTreeSet::new();
+    let repeated = study.plan.points.iter().enumerate().filter(|(_, point)| !seen.insert(point.fingerprint));
+    for index in Vec::from_iter(repeated.map(|(index, _)| index)).into_iter().rev() {
+        study.plan.points.remove(index);
+        study.configurations.remove(index);
+        // They refer to points by index, and a search does not use them.
+        study.plan.groups.clear();
+    }
 }
 
 /// The search that the options ask for.

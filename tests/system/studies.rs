@@ -192,6 +192,18 @@ fn a_search_says_what_to_set() {
     assert!(code == 1 && text.contains("no candidate meets the constraints"), "{text}");
 }
 
+#[test]
+fn a_search_tries_each_candidate_once() {
+    let said = with_queue("tune-once").say(&[
+        "tune",
+        "queue.ron",
+        "--vary=services.web.replicas=3,4,5",
+        "--goal=min latency.mean",
+        "--set=duration=4s",
+    ]);
+    assert!(said.0 == 0 && said.1.contains("replications): 3 × 2;"), "{}", said.1);
+}
+
 /// The same arguments with another limit.
 fn text_of<'a>(arguments: &[&'a str], limit: &'a str) -> Vec<&'a str> {
     arguments.iter().map(|argument| if argument.starts_with("p99 <") { limit } else { argument }).collect()
