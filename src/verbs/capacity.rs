@@ -99,6 +99,9 @@ fn caveats(question: &Question, capacity: &Capacity) -> Vec<String> {
     if scenario.calibration.is_some() && highest > capacity.rate {
         caveats.insert(0, "the answer extrapolates from the calibrated load; confirm it with a load test".to_owned());
     }
+    if scenario.min_resilience_score.is_some() {
+        caveats.push("`min_resilience_score` was not checked; use `gameday run` for that".to_owned());
+    }
     caveats
 }
 

@@ -4,6 +4,7 @@
 
 mod gate;
 mod recorded;
+mod resilience;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

@@ -83,6 +83,17 @@ impl Balancer {
         Ok(balancer)
     }
 
+    /// The name of the balancer that picks the replica, if it is a built-in one that ignores weights.
+    pub fn ignores_weights(&self) -> Option<&'static str> {
+        match self.clone().last_tier() {
+            last @ (Balancer::RoundRobin(_)
+            | Balancer::PeakEwma(_)
+            | Balancer::CacheAware(_)
+            | Balancer::BestModel(_)) => Some(last.name()),
+            _ => None,
+        }
+    }
+
     /// The balancer that picks the replica.
     fn last_tier(&mut self) -> &mut Balancer {
         if matches!(self, Balancer::Tiers(tiers) if tiers.0.is_empty()) {

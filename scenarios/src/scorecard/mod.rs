@@ -19,8 +19,8 @@ use language::Loaded;
 use language::schema::During;
 use rayon::iter::{IndexedParallelIterator, IntoParallelIterator, ParallelIterator};
 use sim_core::figure::MetricValue;
-use sim_core::metric;
 use sim_core::results::{Check, Results, Score, Verdict};
+use sim_core::{Ratio, metric};
 
 use self::trial::{TrialFault, Trials, sites};
 use self::watch::Seen;
@@ -57,26 +57,29 @@ pub fn attach(loaded: &Loaded, results: &mut Results, scores: Vec<Score>) {
         let figure = MetricValue::new("run", "", metric::RESILIENCE_SCORE, "%", score).higher();
         results.figures.insert(position.unwrap_or(results.figures.len()), figure);
     }
-    if let Some(least) = loaded.scenario.min_resilience_score {
-        let (verdict, reason) = match score {
-            // The margin is for rounding errors in the percentage.
-            Some(score) if score + 1e-9 >= 100.0 * least.fraction() => (Verdict::Pass, ""),
-            Some(_) => (Verdict::Fail, ""),
-            None => (Verdict::Inconclusive, "the scorecard has no results"),
-        };
-        results.checks.push(Check {
-            figure: metric::RESILIENCE_SCORE.to_owned(),
-            demand: format!("at least {least}"),
-            during: During::Whole.to_string(),
-            value: score,
-            low: None,
-            high: None,
-            unit: "%".to_owned(),
-            verdict,
-            reason: reason.to_owned(),
-        });
-    }
+    results.checks.extend(loaded.scenario.min_resilience_score.map(|least| check(least, score)));
     results.scorecard = scores;
+}
+
+/// Judges an overall `score`, in percent, against a `min_resilience_score`.
+pub fn check(least: Ratio, score: Option<f64>) -> Check {
+    let (verdict, reason) = match score {
+        // The margin is for rounding errors in the percentage.
+        Some(score) if score + 1e-9 >= 100.0 * least.fraction() => (Verdict::Pass, ""),
+        Some(_) => (Verdict::Fail, ""),
+        None => (Verdict::Inconclusive, "the scorecard has no results"),
+    };
+    Check {
+        figure: metric::RESILIENCE_SCORE.to_owned(),
+        demand: format!("at least {least}"),
+        during: During::Whole.to_string(),
+        value: score,
+        low: None,
+        high: None,
+        unit: "%".to_owned(),
+        verdict,
+        reason: reason.to_owned(),
+    }
 }
 
 /// What was seen in one trial; `None` if it makes no sense here, was stopped, or held more at once than a world may.

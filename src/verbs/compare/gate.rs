@@ -88,7 +88,9 @@ impl Gate {
             }
         }
         self.disrupted = Some(calm.len() < variants.len());
-        if calm.len() == variants.len() {
+        // The scorecard injects faults of its own.
+        let is_scored = configurations.iter().any(|loaded| loaded.scenario.min_resilience_score.is_some());
+        if calm.len() == variants.len() && !is_scored {
             self.warn("nothing was disrupted (no fault, release or drain), so resilience was not compared".to_owned());
         } else if variants.first().is_some_and(|(base, _)| !calm.contains(base)) && !calm.is_empty() {
             self.warn(format!("the baseline was disrupted, but nothing was in {}", calm.join(", ")));

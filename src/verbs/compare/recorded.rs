@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::sync::Mutex;
+use std::sync::atomic::Ordering;
 
 use anyhow::bail;
 use scenarios::study::gate::{self, Observed};
@@ -16,6 +17,7 @@ use sim_core::figure::Metric;
 use sim_core::metric::{LATENCY_ALL_P99, LATENCY_P99};
 use sim_core::rng::hash_name;
 
+use super::resilience;
 use crate::args::CompareArgs;
 use crate::console::Console;
 use crate::folder::{self, Kind};
@@ -246,7 +248,16 @@ impl<'a> Recordings<'a> {
                 )
             })?)
         };
-        let observed = (0..prepared.configurations.len()).map(observe).collect();
+        let minimums = resilience::minimums(&prepared.configurations);
+        let judge = |index: usize| -> anyhow::Result<Option<Observed>> {
+            let Some(mut observed) = observe(index)? else { return Ok(None) };
+            let has_data = self.folders.get(&index).is_none_or(|recording| recording.missing_data.is_none());
+            let loaded = prepared.configurations.get(index);
+            let loaded = has_data.then_some(&*loaded);
+            session.threads.install(|| resilience::judge(&mut observed, &minimums, loaded, &reporter, session.stop));
+            Ok((!session.stop.load(Ordering::Relaxed)).then_some(observed))
+        };
+        let observed = (0..prepared.configurations.len()).map(judge).collect();
         reporter.finish();
         observed
     }

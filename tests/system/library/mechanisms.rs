@@ -128,3 +128,35 @@ fn the_resilience_score_sums_up_the_scorecard_and_gates_the_run() {
         gameday::Scenario::load("resilience-score").unwrap().set("services.shop.error_rate", "100%").run().unwrap();
     assert_eq!((Score::overall(&broken.results().scorecard), broken.passed()), (Some(0.0), false));
 }
+
+#[test]
+fn every_gate_checks_the_resilience_score_or_says_that_it_does_not() {
+    let text = std::fs::read_to_string(crate::support::folder().join("resilience-score.ron")).unwrap();
+    let scratch = Scratch::new("resilience-gates", "base.ron", &text.replace("100/s", "20/s"));
+    // Without the limit, and no worse as long as nothing fails.
+    scratch.write("pr.ron", &scratch.read("base.ron").replace("min_resilience_score: \"65%\",", ""));
+    scratch.replace("pr.ron", "or_default: true", "or_default: false");
+    scratch.replace("pr.ron", "[Bulkhead(at_once: 4), CircuitBreaker(wait: \"10s\"), Timeout(\"200ms\")]", "[]");
+    let said = scratch.expect(4, "compare base.ron pr.ron --reps 2 --fail-on-regression 5%");
+    assert!(said.contains("regression: resilience_score (at least 65%): pass"), "{said}");
+    scratch.expect(0, "run base.ron --no-report --out recorded");
+    scratch.expect(0, "compare recorded base.ron --reps 2 --fail-on-regression 5%");
+    let said = scratch.expect(0, r#"capacity base.ron --reps 2 --set expect=[(metric:"shop.utilisation",below:"1%")]"#);
+    assert!(said.contains("`min_resilience_score` was not checked"), "{said}");
+}
+
+#[test]
+fn a_run_warns_about_weights_and_sizes_that_it_does_not_model() {
+    let warns = |name: &str, overrides: &[&str], text: &str| {
+        let loaded = crate::support::load(name, overrides);
+        language::validate::caveats(&loaded.scenario, &loaded.inputs).iter().any(|one| one.message.contains(text))
+    };
+    assert!(!warns("vector-search", &[], "the size of"));
+    assert!(warns("vector-search", &["workloads.upserts.keys=None"], "vectors[0] does not grow"));
+    assert!(warns("vector-search", &["components.vectors.sharding=ByRegion"], "same number of records"));
+    let groups = ["services.api.replicas=None", "services.api.groups=[(replicas: 1, weight: 3), (replicas: 1)]"];
+    for (balancer, is_ignored) in [("RoundRobin", true), ("BestModel", true), ("PeakEwma", true), ("Random", false)] {
+        let balancer = format!("services.api.balancer={balancer}");
+        assert_eq!(warns("vector-search", &[groups[0], groups[1], &balancer], "ignores"), is_ignored, "{balancer}");
+    }
+}

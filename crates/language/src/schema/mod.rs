@@ -140,8 +140,8 @@ pub struct Scenario {
     /// their effect on requests. Default: false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub scorecard: bool,
-    /// The lowest resilience score with which `gameday run` passes. It implies `scorecard`. Other commands do not run
-    /// the scorecard, and so do not check this. Default: no limit.
+    /// The lowest resilience score with which `gameday run` passes. It implies `scorecard`, and is one of the checks
+    /// of `gameday compare`. Default: no limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub min_resilience_score: Option<Ratio>,
     /// Limits on the faults that `gameday search` generates. Default: at most 3 faults, each lasting at most 2min.

@@ -118,6 +118,10 @@ impl Proposal {
             }
         }
         review.doubts.extend(limits::doubts(base, &lineup.head));
+        let versions_scored = [base, &lineup.head].map(|one| one.scenario().and_then(|one| one.min_resilience_score));
+        if versions_scored.iter().any(Option::is_some) {
+            review.notes.push("`min_resilience_score` was not checked. Use `gameday compare` for that.".to_owned());
+        }
         for Rename { old, new, .. } in &versions.renames {
             review
                 .notes
