@@ -4,7 +4,7 @@
 #   scripts/check-install.sh archive     the release archive
 #   scripts/check-install.sh crates      the packaged crates, patched to each other
 #   scripts/check-install.sh git         cargo install --git of the current commit
-#   scripts/check-install.sh package     only type-checks the packaged crates, which is much faster
+#   scripts/check-install.sh plugin      lints and tests tests/plugin on the packaged crates, in a debug build
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
@@ -43,9 +43,16 @@ case ${1:-} in
         mkdir "$work/prefix/bin"
         cp "$target/release/gameday" "$work/prefix/bin"
         ;;
-    package)
+    plugin)
+        cargo fetch --locked --manifest-path "$root/tests/plugin/Cargo.toml"
         unpack_crates
-        cargo check --offline --target-dir "$target"
+        mkdir "$work/plugin"
+        cp -R "$root"/tests/plugin/{Cargo.toml,Cargo.lock,shop.ron,src,tests} "$work/plugin"
+        sed -i "s|path = \"../..\"|path = '$PWD'|" "$work/plugin/Cargo.toml"
+        printf '\n[lints.rust]\nwarnings = "deny"\n' >> "$work/plugin/Cargo.toml"
+        cd "$work/plugin"
+        # Clippy compiles the plugin itself, which saves checking all dependencies in a pass of their own.
+        RUSTC_WORKSPACE_WRAPPER=$(command -v clippy-driver) cargo test --offline --target-dir "$target"
         exit
         ;;
     git)
@@ -53,7 +60,7 @@ case ${1:-} in
         cargo install --locked --git "file://$root" --root "$work/prefix" gameday
         ;;
     *)
-        echo "usage: check-install.sh archive|crates|git|package" >&2
+        echo "usage: check-install.sh archive|crates|git|plugin" >&2
         exit 2
         ;;
 esac

@@ -4,7 +4,10 @@
 //! Every build compares its digests with a stored snapshot. After an intended change, update it with
 //! `INSTA_UPDATE=always cargo test --release --test system determinism`.
 
+use std::process::Command;
+
 use models::world::World;
+use rayon::prelude::*;
 use scenarios::Loaded;
 use scenarios::assemble::assemble;
 use scenarios::layout::Layout;
@@ -12,6 +15,7 @@ use scenarios::measure::Measure;
 use sim_core::results::Results;
 use sim_core::{Seed, Sim, Time};
 
+use crate::support::scratch::Scratch;
 use crate::support::{self, GLIMPSES};
 
 fn on_threads(threads: usize, name: &str, overrides: &[&str]) -> Results {
@@ -35,6 +39,32 @@ fn neither_threads_nor_repetition_nor_the_build_change_a_result() {
         digests += &format!("{name}: {:016x}\n", first.digest);
     }
     insta::assert_snapshot!("digests", digests);
+}
+
+/// Overflow checks and debug assertions must not fail. .ci/run passes the binary of tests/plugin, which has both.
+#[test]
+#[ignore = "needs the path of a debug build in GAMEDAY_DEBUG_BUILD"]
+fn a_debug_build_gives_the_same_results() {
+    let binary = std::env::var("GAMEDAY_DEBUG_BUILD").expect("GAMEDAY_DEBUG_BUILD is the path of a binary");
+    let scratch = Scratch::new("debug-build", "notes.txt", "");
+    GLIMPSES.par_iter().with_max_len(1).for_each(|&(name, overrides)| {
+        let run = |mut command: Command| {
+            command.arg("run").arg(support::folder().join(format!("{name}.ron")));
+            command.args(overrides.iter().chain(&["replications=1"]).flat_map(|set| ["--set", set]));
+            // The scorecard runs the same model many more times.
+            command.args(["--set", "scorecard=false", "--set", "min_resilience_score=None"]);
+            let output =
+                command.args(["--no-report", "--format", "json", "--out", name]).current_dir(&scratch.0).output();
+            let output = output.expect("the binary starts");
+            assert!(
+                matches!(output.status.code(), Some(0 | 99)),
+                "{name}: {}",
+                String::from_utf8_lossy(&output.stderr)
+            );
+            output.stdout
+        };
+        assert!(run(Command::new(&binary)) == run(scratch.command(&[])), "{name}");
+    });
 }
 
 #[test]

@@ -132,7 +132,9 @@ fn the_capacity_is_within_ten_percent_of_the_measured_one() {
         let system = read(root.join(name).join("system.json")).unwrap();
         let text = import("capacity", &root.join(name), &system, &system["recordings"]).text().replace("// guess", "");
         let scratch = Scratch::new("calibration-capacity", "x.ron", &text);
-        let output = scratch.run(&["capacity", "x.ron", "--reps", "2", "--set", checks, "--format", "json"]);
+        // About as long as each load was measured.
+        let options = ["--reps=2", "--set=duration=2min", "--set", checks, "--format=json"];
+        let output = scratch.run(&[&["capacity", "x.ron"], &options[..]].concat());
         let found: Value = serde_json::from_slice(&output.stdout).unwrap();
         let error = found["max_rate"].as_f64().unwrap() / system["capacity"].as_f64().unwrap() - 1.0;
         assert!(error.abs() <= 0.1 && found["bottleneck"] == bottleneck, "{name}: {found}");

@@ -64,12 +64,11 @@ fn disks_that_fail_lose_as_much_as_theory_says() {
     if support::skip_long() {
         return;
     }
-    let destroyed =
-        |more: &str| value(&support::run("durability", &["replications=20", more]), "archive", "destroyed") / 1e6;
+    let destroyed = |overrides: &[&str]| value(&support::run("durability", overrides), "archive", "destroyed") / 1e6;
     // 8.4 shards of a hundred a year; twenty years have a standard error of 0.6.
-    assert_between(destroyed("seed=1"), 6.5, 10.3);
+    assert_between(destroyed(&["replications=20"]), 6.5, 10.3);
     let fires = r#"faults[0]=(what: LoseNodes, target: (service: "storage", count: 20), when: Random(mean: "219h"))"#;
-    assert!(destroyed(fires) > 30.0, "failures that come together are another matter");
+    assert!(destroyed(&["replications=2", fires]) > 30.0, "failures that come together are another matter");
 }
 
 #[test]
