@@ -40,7 +40,7 @@ pub(crate) type Named<A, B> = (&'static str, fn(A) -> B);
 thread_local! {
     /// Rhai's values are not `Send`, so each thread has its own interpreter.
     pub(crate) static ENGINE: Engine = engine();
-    /// The interpreter of scripts that have strings, whose operators are slower.
+    /// The interpreter of scripts that could compare values of different types, whose operators are slower.
     pub(crate) static STRICT_ENGINE: Engine = strict_engine();
     /// The generator of the script that is running, if it has one.
     pub(crate) static DRAWS: Cell<Option<RequestRng>> = const { Cell::new(None) };
@@ -70,7 +70,7 @@ fn engine() -> Engine {
     engine
 }
 
-/// An interpreter that refuses to compare a number with a string, for which Rhai returns false.
+/// An interpreter that refuses to compare a number with a string or a Boolean, for which Rhai returns false.
 fn strict_engine() -> Engine {
     fn refuse(text: &str) -> Fallible<bool> {
         let hint = "write a number, with times in seconds and percentages as fractions, or pass it in `params`";
@@ -83,6 +83,13 @@ fn strict_engine() -> Engine {
         engine.register_fn(operator, |_: i64, text: ImmutableString| refuse(&text));
         engine.register_fn(operator, |text: ImmutableString, _: f64| refuse(&text));
         engine.register_fn(operator, |text: ImmutableString, _: i64| refuse(&text));
+    }
+    let refuse = || -> Fallible<bool> { Err("a number is compared with `true` or `false`".into()) };
+    for operator in ["==", "!="] {
+        engine.register_fn(operator, move |_: f64, _: bool| refuse());
+        engine.register_fn(operator, move |_: i64, _: bool| refuse());
+        engine.register_fn(operator, move |_: bool, _: f64| refuse());
+        engine.register_fn(operator, move |_: bool, _: i64| refuse());
     }
     engine
 }

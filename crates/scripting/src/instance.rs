@@ -72,7 +72,7 @@ impl Instance {
         self.evaluations += 1;
         DRAWS.set(draws.as_deref().copied());
         let variables = self.scope.len();
-        let engine = if self.script.has_strings { &STRICT_ENGINE } else { &ENGINE };
+        let engine = if self.script.needs_strict_operators { &STRICT_ENGINE } else { &ENGINE };
         let result = engine.with(|engine| {
             let result = engine.eval_ast_with_scope::<Dynamic>(&mut self.scope, &self.ast);
             self.scope.rewind(variables);

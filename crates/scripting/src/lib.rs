@@ -13,6 +13,7 @@ mod failure;
 mod instance;
 mod program;
 mod retry;
+mod survey;
 mod verdict;
 
 #[cfg(doc)]

@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use models::balance::Balance;
-use models::outcome::Outcome;
 use models::policy::Policy;
 use models::rollout::Observed;
 use models::scale::Scale;
 use models::script::{Parameter, Program, Role, SavedState, Script, ScriptedAutoscaler, ScriptedRetry};
-use rhai::{AST, ASTNode, Dynamic, Expr, ParseError, ParseErrorType, Position, Scope, Stmt};
+use rhai::{AST, Dynamic, ParseError, ParseErrorType, Position, Scope};
 
 use crate::engine::{DISABLED, ENGINE};
 use crate::instance::{COMMON, Instance, STATE, constant};
+use crate::survey::Survey;
 use crate::{autoscaler, balancer, retry, verdict};
 
 /// The most bytes of a script.
@@ -20,16 +20,13 @@ const BYTES_MAX: usize = 100_000;
 /// The most characters of a line that a message quotes.
 const QUOTED_MAX: usize = 100;
 
-/// The functions that the interpreter evaluates itself.
-const KEYWORD_FUNCTIONS: [&str; 6] = ["Fn", "call", "contains", "is_def_fn", "is_def_var", "type_of"];
-
 /// The text of a script.
 #[derive(Clone, Debug)]
 pub struct Text {
     code: String,
     /// What messages call it.
     name: String,
-    may_quote: bool,
+    pub(crate) may_quote: bool,
 }
 
 impl Text {
@@ -76,7 +73,10 @@ pub(crate) struct Checked {
     pub(crate) params: BTreeMap<String, Parameter>,
     /// The inputs that it reads.
     pub(crate) used: Vec<String>,
-    pub(crate) has_strings: bool,
+    /// The functions that it calls.
+    called: Vec<String>,
+    /// Whether it could compare a number with a string or a Boolean.
+    pub(crate) needs_strict_operators: bool,
 }
 
 /// Checks `script`, whose code is `text`.
@@ -105,7 +105,8 @@ pub fn compile(script: &Script<'_>, text: Text) -> Result<Arc<dyn Program>, Stri
         text.parse(&scope)
     };
     let ast = parse_without("").map_err(|error| syntax_error(&text, &error, &all))?;
-    check_functions(&text, &ast)?;
+    let survey = Survey::of(&ast);
+    survey.check_functions(&text, &ast)?;
     // Variables are strict, so a script does not compile without one that it reads.
     let used: Vec<String> =
         all.iter().filter(|name| parse_without(name).is_err()).map(|name| name.to_string()).collect();
@@ -114,38 +115,13 @@ pub fn compile(script: &Script<'_>, text: Text) -> Result<Arc<dyn Program>, Stri
     }
     check_assignments(&text, &used)?;
     if script.role == Role::Retry {
-        check_outcomes(&text)?;
+        survey.check_outcomes(&text)?;
     }
-    let code = || text.code.lines().filter(|line| !line.trim_start().starts_with("//"));
-    let has_strings = code().any(|line| line.contains(['"', '`']))
-        || script.params.values().any(|parameter| constant(parameter).is_string());
-    Ok(Arc::new(Compiled(Arc::new(Checked { text, params: script.params.clone(), used, has_strings }))))
-}
-
-/// Rejects a call of a function that does not exist, which would fail only once a run reaches it.
-fn check_functions(text: &Text, ast: &AST) -> Result<(), String> {
-    let mut known =
-        ENGINE.with(|engine| engine.collect_fn_metadata(None, |one| Some(one.metadata.name.to_string()), true));
-    known.extend(ast.iter_functions().map(|one| one.name.to_owned()).chain(KEYWORD_FUNCTIONS.map(str::to_owned)));
-    let (mut calls, mut fields) = (Vec::new(), Vec::new());
-    ast.walk(&mut |path: &[ASTNode<'_>]| {
-        match path.last() {
-            Some(
-                ASTNode::Expr(Expr::FnCall(call, at) | Expr::MethodCall(call, at))
-                | ASTNode::Stmt(Stmt::FnCall(call, at)),
-            ) if call.name.starts_with(char::is_alphabetic) => calls.push((call.name.to_string(), *at)),
-            // A field of a map can hold a function, which is then called as a method.
-            Some(ASTNode::Expr(Expr::Map(map, _))) => fields.extend(map.0.iter().map(|(key, _)| key.name.to_string())),
-            Some(ASTNode::Expr(Expr::Property(property, _))) => fields.push(property.2.to_string()),
-            _ => {}
-        }
-        true
-    });
-    match calls.iter().find(|(name, _)| !known.contains(name) && !fields.contains(name)) {
-        Some((name, at)) if text.may_quote => Err(text.describe(*at, &format!("unknown function `{name}`"))),
-        Some((_, at)) => Err(text.describe(*at, "unknown function")),
-        None => Ok(()),
-    }
+    survey.check_result(&text, &ast)?;
+    let needs_strict_operators =
+        survey.may_mix_types() || script.params.values().any(|parameter| constant(parameter).is_string());
+    let (params, called) = (script.params.clone(), survey.called());
+    Ok(Arc::new(Compiled(Arc::new(Checked { text, params, used, called, needs_strict_operators }))))
 }
 
 /// Rejects an assignment to an input or a parameter, which would not change the simulation.
@@ -164,23 +140,6 @@ fn check_assignments(text: &Text, used: &[String]) -> Result<(), String> {
         }
         _ => Ok(()),
     }
-}
-
-/// Rejects a comparison of `outcome` with a string that is no outcome.
-fn check_outcomes(text: &Text) -> Result<(), String> {
-    let known = Outcome::ALL.map(Outcome::label);
-    for (line, code) in (1..=u16::MAX).zip(text.code.lines()) {
-        for after in code.split("//").take(1).flat_map(|code| code.split("outcome").skip(1)) {
-            let operand = ["==", "!="].iter().find_map(|operator| after.trim_start().strip_prefix(operator));
-            let name = operand.and_then(|operand| operand.trim_start().strip_prefix('"')?.split('"').next());
-            if name.is_some_and(|name| !known.contains(&name)) {
-                return Err(
-                    text.describe(Position::new(line, 1), &format!("unknown outcome (known: {})", known.join(", ")))
-                );
-            }
-        }
-    }
-    Ok(())
 }
 
 fn syntax_error(text: &Text, error: &ParseError, variables: &[&str]) -> String {
@@ -209,7 +168,7 @@ struct Compiled(Arc<Checked>);
 
 impl Program for Compiled {
     fn uses(&self, variable: &str) -> bool {
-        self.0.used.iter().any(|name| name == variable)
+        self.0.used.iter().chain(&self.0.called).any(|name| name == variable)
     }
 
     fn autoscaler(&self, settings: &ScriptedAutoscaler) -> Box<dyn Scale> {

@@ -95,6 +95,9 @@ fn an_error_gives_its_line_and_exit_code_3() {
         ("0.0 / 0.0", "the result must be a finite number"),
         ("2.0 ** 0.5", "use pow(x, y)"),
         ("sleep(1); 3", "unknown function `sleep`"),
+        ("let m = #{ total: 1 };\nif now < 0 { total([1]) } else { m.total }", "line 2: unknown function `total`"),
+        ("let wanted = ceil(rate / 2);", "line 1: the script has no result"),
+        ("if ready == true { 3 } else { 4 }", "a number is compared with `true` or `false`"),
         ("timestamp(); 3", "unknown function `timestamp`"),
         ("if now > 1e9 {\n celi(rate) } else { 3 }", "line 2: unknown function `celi`"),
         ("fn f(all) {\n all.lenght() }\n3", "line 2: unknown function `lenght`"),
@@ -125,7 +128,7 @@ fn every_way_to_call_a_function_is_accepted() {
     let code = r#"
         fn twice(n) { 2 * n }
         let rules = #{ half: |n| n / 2 };
-        rules.next = |n| n + 1;
+        rules["next"] = |n| n + 1;
         let all = [3, 1, 2].map(|n| twice(n)).filter(|n| n in [2, 4]);
         let named = Fn("twice").call(1);
         for n in 0..2 { all.push(n); }
@@ -230,6 +233,11 @@ fn mistakes_that_rhai_would_accept_are_errors() {
     assert!(error.contains("compared with the string"), "{error}");
     let sorted = autoscaler(r#"let a = [4, 7, 1, 5]; a.sort(|x, y| y - x); if "a" < "b" && 1 < 1.5 { a[1] }"#).unwrap();
     assert_eq!(sorted.metric("web.replicas.desired.end").unwrap().value, 5.0);
-    let retry = web(&scratch).set("workloads.users.policies", r#"[RetryScript(code: "if outcome == \"eror\" { 0 }")]"#);
-    assert!(retry.run().unwrap_err().to_string().contains("unknown outcome"));
+    for code in ["if outcome == X { 0 }", r#"if outcome in ["timeout", X] { 0 }"#, "switch outcome { X => 0 }"] {
+        let run = |name: &str| {
+            let policies = format!("[RetryScript(code: {:?})]", code.replace('X', &format!("{name:?}")));
+            web(&scratch).set("workloads.users.policies", policies).run()
+        };
+        assert!(run("eror").unwrap_err().to_string().contains("unknown outcome") && run("error").is_ok(), "{code}");
+    }
 }

@@ -1,0 +1,144 @@
+//! Reads the syntax tree of a script for mistakes that a run would find late, or never.
+
+use std::collections::BTreeSet;
+
+use models::outcome::Outcome;
+use rhai::{AST, ASTNode, Dynamic, Expr, FnCallExpr, Position, Scope, Stmt};
+
+use crate::engine::ENGINE;
+use crate::program::Text;
+
+/// The functions that the interpreter evaluates itself.
+const KEYWORD_FUNCTIONS: [&str; 6] = ["Fn", "call", "contains", "is_def_fn", "is_def_var", "type_of"];
+const OUTCOME: &str = "outcome";
+
+/// What a script contains.
+#[derive(Default)]
+pub(crate) struct Survey {
+    calls: Vec<Call>,
+    /// The names of fields, and all strings. A field of a map can hold a function, which is then called as a method.
+    names: BTreeSet<String>,
+    /// The strings with which `outcome` is compared.
+    outcomes: Vec<(String, Position)>,
+    /// The hashes of the cases of each `switch outcome`.
+    cases: Vec<(u64, Position)>,
+    has_strings: bool,
+    compares_booleans: bool,
+    has_return: bool,
+}
+
+struct Call {
+    name: String,
+    is_method: bool,
+    at: Position,
+}
+
+impl Survey {
+    pub(crate) fn of(ast: &AST) -> Survey {
+        let mut survey = Survey::default();
+        ast.walk(&mut |path: &[ASTNode<'_>]| {
+            match path.last() {
+                Some(ASTNode::Expr(expression)) => survey.expression(expression),
+                Some(ASTNode::Stmt(statement)) => survey.statement(statement),
+                _ => {}
+            }
+            true
+        });
+        survey
+    }
+
+    fn statement(&mut self, statement: &Stmt) {
+        match statement {
+            Stmt::FnCall(call, at) => self.call(call, false, *at),
+            Stmt::Switch(switch, at) if is_outcome(&switch.0) => {
+                self.cases.extend(switch.1.cases.keys().map(|hash| (*hash, *at)));
+            }
+            Stmt::Return(..) => self.has_return = true,
+            _ => {}
+        }
+    }
+
+    fn expression(&mut self, expression: &Expr) {
+        match expression {
+            Expr::FnCall(call, at) => self.call(call, false, *at),
+            Expr::MethodCall(call, at) => self.call(call, true, *at),
+            Expr::Map(map, _) => self.names.extend(map.0.iter().map(|(key, _)| key.name.to_string())),
+            Expr::Property(property, _) => _ = self.names.insert(property.2.to_string()),
+            Expr::StringConstant(text, _) => {
+                self.has_strings = true;
+                self.names.insert(text.to_string());
+            }
+            Expr::InterpolatedString(..) => self.has_strings = true,
+            _ => {}
+        }
+    }
+
+    fn call(&mut self, call: &FnCallExpr, is_method: bool, at: Position) {
+        let name = call.name.as_str();
+        if name.starts_with(|first: char| first.is_alphabetic() || first == '_') {
+            self.calls.push(Call { name: name.to_owned(), is_method, at });
+        }
+        let is_equality = ["==", "!="].contains(&name);
+        self.compares_booleans |= is_equality && call.args.iter().any(|one| matches!(one, Expr::BoolConstant(..)));
+        // `outcome in [...]` is a call of `contains`.
+        if (is_equality || name == "contains") && call.args.iter().any(is_outcome) {
+            let operands = call.args.iter().flat_map(|operand| match operand {
+                Expr::Array(elements, _) => &elements[..],
+                other => std::slice::from_ref(other),
+            });
+            self.outcomes.extend(operands.filter_map(|operand| match operand {
+                Expr::StringConstant(text, at) => Some((text.to_string(), *at)),
+                _ => None,
+            }));
+        }
+    }
+
+    /// The names of the functions that it calls.
+    pub(crate) fn called(self) -> Vec<String> {
+        self.calls.into_iter().map(|call| call.name).collect()
+    }
+
+    /// Whether it has a value that it could compare with a number by mistake.
+    pub(crate) fn may_mix_types(&self) -> bool {
+        self.has_strings || self.compares_booleans
+    }
+
+    /// Rejects a call of a function that does not exist.
+    pub(crate) fn check_functions(&self, text: &Text, ast: &AST) -> Result<(), String> {
+        let mut known =
+            ENGINE.with(|engine| engine.collect_fn_metadata(None, |one| Some(one.metadata.name.to_string()), true));
+        known.extend(ast.iter_functions().map(|one| one.name.to_owned()).chain(KEYWORD_FUNCTIONS.map(str::to_owned)));
+        let exists = |call: &&Call| known.contains(&call.name) || (call.is_method && self.names.contains(&call.name));
+        let Some(Call { name, at, .. }) = self.calls.iter().find(|call| !exists(call)) else { return Ok(()) };
+        let name = if text.may_quote { format!(" `{name}`") } else { String::new() };
+        Err(text.describe(*at, &format!("unknown function{name}")))
+    }
+
+    /// Rejects a comparison of `outcome` with a string that is no outcome.
+    pub(crate) fn check_outcomes(&self, text: &Text) -> Result<(), String> {
+        let known = Outcome::ALL.map(Outcome::label);
+        // The tree has only the hashes of cases, so those of the known outcomes come from a `switch` on them all.
+        let all = format!("switch {OUTCOME} {{ {} }}", known.map(|label| format!("{label:?} => 0")).join(", "));
+        let mut scope = Scope::new();
+        scope.push_dynamic(OUTCOME, Dynamic::UNIT);
+        let all = Survey::of(&ENGINE.with(|engine| engine.compile_with_scope(&scope, all)).expect("it is valid"));
+        let compared = self.outcomes.iter().filter(|(name, _)| !known.contains(&name.as_str())).map(|(_, at)| at);
+        let cases = self.cases.iter().filter(|(hash, _)| all.cases.iter().all(|(known, _)| known != hash));
+        match compared.chain(cases.map(|(_, at)| at)).next() {
+            Some(at) => Err(text.describe(*at, &format!("unknown outcome (known: {})", known.join(", ")))),
+            None => Ok(()),
+        }
+    }
+
+    /// Rejects a script that can never have a result.
+    pub(crate) fn check_result(&self, text: &Text, ast: &AST) -> Result<(), String> {
+        if !self.has_return && matches!(ast.statements().last(), Some(Stmt::Var(..) | Stmt::Assignment(_))) {
+            return Err(text.describe(text.end(), "the script has no result; end it with the value of its decision"));
+        }
+        Ok(())
+    }
+}
+
+fn is_outcome(expression: &Expr) -> bool {
+    matches!(expression, Expr::Variable(variable, ..) if variable.1 == OUTCOME)
+}
