@@ -127,7 +127,8 @@ pub(crate) fn caveats(results: &Results) -> impl Iterator<Item = String> {
     rows.filter_map(|row| {
         // This path marks a run that stays within what calibration has validated.
         let label = if row.first()? == "calibration" { "Note" } else { "Warning" };
-        Some(format!("{label}: {}. {}.", row.get(1)?, words::capitalised(row.get(2)?)))
+        let help = row.get(2).filter(|help| !help.is_empty()).map(|help| format!(" {}.", words::capitalised(help)));
+        Some(format!("{label}: {}.{}", row.get(1)?, help.unwrap_or_default()))
     })
 }
 

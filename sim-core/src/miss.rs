@@ -14,7 +14,7 @@ pub enum Miss {
     WarmUp,
     /// No request used what it hit.
     Unused,
-    /// It still waited for the control plane at the end of the run.
+    /// It still waited for the control plane or a GitOps controller at the end of the run.
     NotApplied,
 }
 
@@ -44,7 +44,7 @@ impl Miss {
             Miss::NoTarget => "nothing matched its target when it fired",
             Miss::WarmUp => "it was over within the warm-up, which the metrics exclude",
             Miss::Unused => "no request used its target while it was in effect",
-            Miss::NotApplied => "the control plane had not applied it by the end of the run",
+            Miss::NotApplied => "it still waited for the control plane or for GitOps at the end of the run",
         }
     }
 }

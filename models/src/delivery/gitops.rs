@@ -13,7 +13,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, SimDuration, Time};
 
-use crate::ids::{FaultId, ServiceId};
+use crate::ids::{FaultId, ReleaseId, ServiceId};
 use crate::support::refuse::refuse;
 
 const BACKOFF_FIRST: SimDuration = SimDuration::from_secs(2);
@@ -126,6 +126,8 @@ pub struct Reverted {
     pub service: ServiceId,
     /// What differed from Git.
     pub drift: Drift,
+    /// The release that it deployed, if the version differed.
+    pub release: Option<ReleaseId>,
 }
 
 /// A difference between the cluster and Git.

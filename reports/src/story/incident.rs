@@ -105,6 +105,7 @@ fn impact(results: &Results, incident: &DegradedPeriod) -> String {
     let (subject, size) = (&incident.subject, incident.size() as f64);
     let count = |noun| words::plural(size, noun);
     let (was, share) = (if incident.size() == 1 { "was" } else { "were" }, percent(incident.share()));
+    let root = incident.why.chain.last().map(|cause| cause.kind.as_str());
     match incident.harm() {
         Harm::Requests => impact_on_requests(results, incident),
         Harm::Backlog => format!("the backlog of {subject} grew to {}", count("message")),
@@ -118,6 +119,8 @@ fn impact(results: &Results, incident: &DegradedPeriod) -> String {
         Harm::DegradedResponses => {
             format!("{} of workload {subject} ({share}) {was} served with a fallback or stale data", count("request"))
         }
+        Harm::BlockedDrain if root == Some("control plane") => "a drain could not proceed".to_owned(),
+        Harm::BlockedRollout if root == Some("gitops loop") => format!("the rollback of {subject} did not last"),
         Harm::BlockedDrain => format!("the drain of {} was blocked by pods of {subject}", count("node")),
         Harm::BlockedRollout => format!("the rollout of {subject} was blocked: it neither finished nor rolled back"),
         harm => format!("{} at {subject}: {} {}", harm.label(), words::count(size), harm.unit()),

@@ -1,6 +1,6 @@
 //! The health timeline: whether each part of the system was up, degraded or down in each step, with the evidence.
 //!
-//! - Each part is degraded during the [incidents](super::troubles) that concern it: the system and its workloads by
+//! - Each part is degraded during the [incidents](super::troubles()) that concern it: the system and its workloads by
 //!   their requests, a component and its consumer by their messages or data, a service by a blocked drain or rollout.
 //! - A service is also judged by the calls to it, as a workload is by its requests. From 50% bad requests, either is
 //!   down.

@@ -6,7 +6,6 @@
 use language::layout::{Caller, Layout};
 use language::schema::InjectionSpec;
 use models::chaos::{Hits, Named};
-use models::cluster::{Command, DelayedCommand};
 use models::incident::Affected;
 use models::reading::Kind;
 use models::service::ServiceId;
@@ -64,10 +63,8 @@ impl Judge<'_> {
         let actions = chaos.deeds.iter().filter(|one| usize::from(one.action.0) == index);
         let actions = actions.map(|one| Firing { begun: one.done, ended: one.ended, victims: one.victims, hit: &[] });
         let mut firings: Vec<Firing<'_>> = faults.chain(actions).collect();
-        let is_waiting = |one: &DelayedCommand| {
-            one.applied.is_none() && matches!(one.command, Command::Act { action } if usize::from(action.0) == index)
-        };
-        if firings.is_empty() && self.replication.measure.cluster.delayed.iter().any(is_waiting) {
+        let pending = &self.replication.measure.cluster.pending_actions;
+        if firings.is_empty() && pending.iter().any(|action| usize::from(action.0) == index) {
             return Some(Miss::NotApplied);
         }
         // Each test removes the firings that it explains. The reason is that of the firing that got furthest.

@@ -37,6 +37,9 @@ fn one(
     let pushes: Vec<&Push> = measure.pushes.range((of, 0)..=(of, u32::MAX)).map(|(_, push)| push).collect();
     let seconds = |from: Option<Time>, to: Option<Time>| Some(to?.since(from?).as_secs_f64());
     let deployed: Vec<&&Push> = pushes.iter().filter(|push| push.deploying.is_some()).collect();
+    // The outcome of a deployment that is still in progress is not known.
+    let last = deployed.iter().max_by_key(|push| push.deploying);
+    let concluded = deployed.len() - usize::from(last.is_some_and(|push| push.deployed.or(push.failed).is_none()));
     let failed = deployed.iter().filter(|push| push.failed.is_some()).count() as f64;
     // The first push of each change, and when it or a correction first reached production.
     let mut changes: BTreeMap<u32, (Time, Option<Time>)> =
@@ -59,7 +62,7 @@ fn one(
         figure("deployments", "deployments", deployed.len() as f64).counted().higher(),
         figure("deployments_a_day", "deployments", deployed.len() as f64 / days).higher(),
         figure(metric::LEAD_TIME, "s", leads.get(leads.len() / 2).copied().unwrap_or(f64::NAN)).lower(),
-        figure(metric::CHANGE_FAILURE_RATE, "%", 100.0 * failed / deployed.len() as f64).lower().headline(),
+        figure(metric::CHANGE_FAILURE_RATE, "%", 100.0 * failed / concluded as f64).lower().headline(),
         figure("restore", "s", mean(deployed.iter().filter_map(|push| seconds(push.deploying, push.restored)))).lower(),
         figure("harmed", "requests", harmed.map(|meter| meter.harmed as f64).sum()).lower().headline(),
         figure("reworks", "pushes", reworks as f64).counted(),

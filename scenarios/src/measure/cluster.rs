@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use models::api;
-use models::cluster::{ClusterGauge, DelayedCommand, RefusedEvictions, ReplicaSetId, Unready};
+use models::chaos::FaultId;
+use models::cluster::{ClusterGauge, DelayedCommand, RefusedEvictions, ReleaseId, ReplicaSetId, Unready};
 use models::council::{ConsensusGroupId, Status};
 use models::gitops::Reverted;
 use models::incident::{Action, Affected, Cause, Recovery};
@@ -72,6 +73,10 @@ pub(crate) struct ClusterMeter {
     pub(crate) reverted: Vec<Reverted>,
     /// The services with a change that was not reverted yet at the end of the run.
     pub(crate) pending_reverts: Vec<ServiceId>,
+    /// The releases that a suspended GitOps controller did not apply, and since when.
+    pub(crate) suspended: Vec<(ReleaseId, Time)>,
+    /// The operator actions that were not applied yet at the end of the run.
+    pub(crate) pending_actions: Vec<FaultId>,
     /// The commands that waited for the control plane.
     pub(crate) delayed: Vec<DelayedCommand>,
 }
@@ -269,6 +274,8 @@ impl ClusterMeter {
         self.reworked = world.reworked_pushes().to_vec();
         self.reverted = world.gitops_reverts().to_vec();
         self.pending_reverts = world.pending_gitops_reverts().collect();
+        self.suspended = world.suspended_releases().collect();
+        self.pending_actions = world.pending_actions().collect();
         self.delayed = world.delayed_commands(now);
         self.unready = world.unready_pods().collect();
     }

@@ -226,6 +226,42 @@ fn a_rollout_that_waits_for_a_leader_is_blocked() {
 }
 
 #[test]
+fn an_operator_s_release_or_drain_that_waits_for_a_leader_is_blocked() {
+    let [raft, fault] = without_leader("1min", "\"5min\"");
+    let release = r#"releases=[(service: "db", version: (name: "v2"))]"#;
+    for (action, harm) in [
+        (r#"do: Release("db v2")"#, Harm::BlockedRollout),
+        (r#"do: Drain, target: (service: "db", count: 1)"#, Harm::BlockedDrain),
+        ("do: Drain, target: (count: 1)", Harm::BlockedDrain),
+    ] {
+        let action = format!(r#"actions=[({action}, when: At("2min"))]"#);
+        let release = if harm == Harm::BlockedRollout { release } else { "releases=[]" };
+        let overrides = ["duration=10min", "services.db.replicas=4", release, &action, &raft, &fault];
+        let blocked = incident("blocked-drain", &overrides, harm);
+        assert!(blocked.from_s == Some(120.0) && (360.0..365.0).contains(&blocked.to_s.unwrap()), "{blocked:?}");
+        assert_root(&blocked, "db", "the control plane, which has no leader");
+    }
+}
+
+#[test]
+fn an_unrelated_wait_for_a_leader_does_not_block_a_rollout() {
+    let [raft, fault] = without_leader("20min", "\"5min\"");
+    let blocked = |version: &str, rollout: &str| {
+        let release =
+            format!(r#"releases=[(service: "db", when: At("2min"), version: (name: "v2", {version}), {rollout})]"#);
+        let delete = r#"actions=[(do: DeletePods, target: (service: "db", count: 1), when: At("21min"))]"#;
+        let overrides = ["duration=40min", "services.db.replicas=4", &release, delete, &raft, &fault];
+        let mut incidents = run("blocked-drain", &overrides).troubles;
+        incidents.retain(|one| one.harm() == Harm::BlockedRollout);
+        incidents
+    };
+    assert!(blocked("", r#"rollout: Canary(steps: [SetWeight(25), Pause("30min")])"#).is_empty());
+    let stalls = blocked(r#"startup: "5h""#, "");
+    assert!(stalls.iter().any(|one| one.from_s < Some(121.0)), "{stalls:?}");
+    assert!(stalls.iter().all(|one| one.why.chain[0].kind == "no progress"), "{stalls:?}");
+}
+
+#[test]
 fn a_drain_that_waits_for_a_leader_is_not_blamed_on_its_budget() {
     let [raft, fault] = without_leader("301s", "None");
     // The second eviction waits. With three pods, the budget then refuses the third.

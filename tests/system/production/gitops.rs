@@ -92,6 +92,34 @@ fn a_version_that_is_deployed_again_and_again_is_a_blocked_rollout() {
     let reverted = looping(&[r#"actions=[(do: Release("shop v1"), when: At("8min"), via: Commit)]"#]).unwrap();
     assert!((540.0..545.0).contains(&reverted.to_s.unwrap()), "{reverted:?}");
     assert!(looping(&["services.shop.gitops.self_heal=Never"]).is_none());
+    // Git never had a version that was released by hand.
+    let by_hand = r#"actions=[(do: Release("shop v2"), when: At("1min"))]"#;
+    let results =
+        run(&[release, rollout, "releases[0].when=None", by_hand, r#"services.shop.gitops.self_heal=Every("10min")"#]);
+    assert!(reverts(&results).is_empty() && results.troubles.iter().all(|one| one.to_s.is_some()));
+}
+
+#[test]
+fn a_release_that_the_controller_cannot_apply_is_blocked() {
+    let root = |overrides: &[&str]| {
+        let mut incidents = run(&[&[V2], overrides].concat()).troubles.into_iter();
+        incidents.find(|one| one.harm() == Harm::BlockedRollout).map(|one| (one.from_s, one.why.chain[0].kind.clone()))
+    };
+    let action =
+        |at: &str, via: &str| format!(r#"actions=[(do: Scale(service: "shop", to: 5), when: At("{at}"), via: {via})]"#);
+    assert_eq!(root(&[&action("5s", "Suspend")]), Some((Some(180.0), "gitops suspended".to_owned())));
+    assert_eq!(root(&[&action("10min", "Suspend")]), None);
+    let lost = r#"faults=[(what: LoseMembers, target: (count: 2), when: At("30s"))]"#;
+    let behind = root(&[&action("5s", "Commit"), "cluster.control_plane=Raft(members: 3)", lost]);
+    assert_eq!(behind, Some((Some(180.0), "control plane".to_owned())));
+}
+
+#[test]
+fn an_unfinished_deployment_has_no_change_failure_rate() {
+    let team = r#"pipelines.shop.teams.checkout=(pushes: At("1min"), changes: { "shop change": 1, "shop bug": 0 })"#;
+    let results = support::run("pipeline-rework", &["duration=1h", team, r#"services.shop.gitops=(poll: "2h")"#]);
+    let metric = |name| results.metric("pipeline", "shop", name).map_or(f64::NAN, |metric| metric.value);
+    assert!(metric("deployments") == 1.0 && metric("change_failure_rate").is_nan());
 }
 
 #[test]

@@ -8,23 +8,15 @@ use super::Check;
 use crate::schema::{Action, Release, Scenario, When};
 use crate::text::{Code, Problem, key};
 
-/// Returns a warning for each scheduled release that its GitOps controller does not apply, or may not.
-pub(super) fn unapplied_releases(scenario: &Scenario) -> Vec<Problem> {
+/// Returns a warning for each scheduled release that its GitOps controller has no time to apply.
+pub fn unapplied_releases(scenario: &Scenario) -> Vec<Problem> {
     let warning = |(index, release): (usize, &Release)| {
         let (gitops, When::At(at)) = (scenario.services.get(&release.service)?.gitops?, release.when?);
-        let suspends = |action: &Action| {
-            action.via == Some(ChangeRoute::Suspend)
-                && scenario.gitops_service_of(action).as_ref() == Some(&release.service)
-        };
-        let reason = if gitops.next_poll(Time::ZERO + at) >= Time::ZERO + scenario.duration {
-            "is never deployed, because the run ends before the next GitOps poll"
-        } else if scenario.actions.iter().any(suspends) {
-            "is not deployed if an action has suspended the GitOps controller by then"
-        } else {
-            return None;
-        };
-        let message = format!("{} {} {reason}", release.service, release.version.name);
-        Some(Problem::new(Code::Unmeasured, format!("releases[{index}]"), message))
+        let name = format!("{} {}", release.service, release.version.name);
+        let message = format!("{name} is never deployed, because the run ends before the next GitOps poll");
+        let is_late = gitops.next_poll(Time::ZERO + at) >= Time::ZERO + scenario.duration;
+        is_late
+            .then(|| Problem::new(Code::Unmeasured, format!("releases[{index}]"), message).help("make the run longer"))
     };
     scenario.releases.iter().enumerate().filter_map(warning).collect()
 }

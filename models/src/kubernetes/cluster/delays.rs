@@ -3,7 +3,7 @@
 use sim_core::{SimDuration, Time};
 
 use super::{Cluster, Command, ControlPlane};
-use crate::ids::ServiceId;
+use crate::ids::{FaultId, ServiceId};
 use crate::place::NodeId;
 use crate::world::World;
 
@@ -60,7 +60,18 @@ impl World {
     /// The commands that have waited at least 30 s for the control plane by `now`, including those that still wait.
     pub fn delayed_commands(&self, now: Time) -> Vec<DelayedCommand> {
         let cluster = &self.cluster;
-        let waiting = cluster.commands.iter().filter_map(|issued| cluster.delay_of(issued.command, issued.at, now));
+        let commits = cluster.gitops.waiting_releases(false).map(|(release, at)| (Command::Release { release }, at));
+        let waiting = cluster.commands.iter().map(|issued| (issued.command, issued.at)).chain(commits);
+        let waiting = waiting.filter_map(|(command, at)| cluster.delay_of(command, at, now));
         cluster.delayed.iter().copied().chain(waiting).collect()
+    }
+
+    /// The operator actions that wait for the control plane or for a GitOps controller.
+    pub fn pending_actions(&self) -> impl Iterator<Item = FaultId> {
+        let issued = self.cluster.commands.iter().filter_map(|issued| match issued.command {
+            Command::Act { action } => Some(action),
+            _ => None,
+        });
+        issued.chain(self.cluster.gitops.waiting_actions())
     }
 }

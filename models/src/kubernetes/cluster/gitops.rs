@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use sim_core::Time;
 use sim_core::sim::Cx;
 
 use super::Command;
@@ -36,8 +37,8 @@ struct Application {
     edits: Vec<(FaultId, InjectionId)>,
     /// The commits since the last poll.
     commits: Vec<Commit>,
-    /// The polled commits that are not applied yet, oldest first.
-    polled: VecDeque<Commit>,
+    /// The polled commits that are not applied yet, oldest first, each with the time of its poll.
+    polled: VecDeque<(Commit, Time)>,
     /// Whether a committed action is on its way through the control plane.
     is_applying: bool,
     backoff: Backoff,
@@ -49,6 +50,36 @@ struct Application {
 enum Commit {
     Release(ReleaseId),
     Action(FaultId),
+}
+
+impl Application {
+    fn unapplied(&self) -> impl Iterator<Item = Commit> {
+        self.polled.iter().map(|(commit, _)| *commit).chain(self.commits.iter().copied())
+    }
+
+    /// The newest release that was polled and is not applied yet, with the time of its poll.
+    fn waiting_release(&self) -> Option<(ReleaseId, Time)> {
+        self.polled.iter().rev().find_map(|(commit, at)| match commit {
+            Commit::Release(release) => Some((*release, *at)),
+            Commit::Action(_) => None,
+        })
+    }
+}
+
+impl Controllers {
+    /// The releases that wait behind a committed action, or for a suspended controller, and since when.
+    pub(super) fn waiting_releases(&self, is_suspended: bool) -> impl Iterator<Item = (ReleaseId, Time)> {
+        let applications = self.applications.values().filter(move |own| own.is_suspended == is_suspended);
+        applications.filter_map(Application::waiting_release)
+    }
+
+    /// The committed actions that have not been sent to the control plane.
+    pub(super) fn waiting_actions(&self) -> impl Iterator<Item = FaultId> {
+        self.applications.values().flat_map(Application::unapplied).filter_map(|commit| match commit {
+            Commit::Action(action) => Some(action),
+            Commit::Release(_) => None,
+        })
+    }
 }
 
 impl World {
@@ -96,6 +127,11 @@ impl World {
         applications.filter(|(_, own)| own.is_heal_scheduled && !own.is_suspended).map(|(service, _)| *service)
     }
 
+    /// The releases that a suspended GitOps controller does not apply, each with the time at which it would have.
+    pub fn suspended_releases(&self) -> impl Iterator<Item = (ReleaseId, Time)> {
+        self.cluster.gitops.waiting_releases(true)
+    }
+
     fn application(&mut self, service: ServiceId) -> &mut Application {
         self.cluster.gitops.applications.get_mut(&service).expect("the service has a GitOps controller")
     }
@@ -120,7 +156,7 @@ impl World {
     /// Whether a release is committed, but not applied yet.
     pub(crate) fn awaits_poll(&self, release: ReleaseId) -> bool {
         let application = self.cluster.gitops.applications.get(&self.service_of_release(release));
-        application.is_some_and(|own| own.commits.iter().chain(&own.polled).any(|one| *one == Commit::Release(release)))
+        application.is_some_and(|own| own.unapplied().any(|one| one == Commit::Release(release)))
     }
 
     /// Starts a release of a managed service, and records whether that is the version in Git.
@@ -189,8 +225,10 @@ impl World {
     /// Records that a rollout is returning to the previous version without a commit.
     pub(super) fn note_undo(&mut self, cx: &mut Cx<'_, World>, release: ReleaseId) {
         let service = self.service_of_release(release);
-        if let Some(application) = self.cluster.gitops.applications.get_mut(&service) {
-            application.has_other_version |= application.release == Some(release);
+        if let Some(application) = self.cluster.gitops.applications.get(&service) {
+            let returns_to = self.cluster.deployments[self.cluster[release].deployment].stable;
+            let differs = |in_git: ReleaseId| in_git == release || self.cluster[in_git].replica_set != returns_to;
+            self.application(service).has_other_version = application.release.is_some_and(differs);
             self.watch_for_drift(cx, service);
         }
     }
@@ -212,6 +250,9 @@ impl World {
     pub(crate) fn reconcile_with_git(&mut self, cx: &mut Cx<'_, World>, token: u64) {
         let service = ServiceId(token as u16);
         let application = self.application(service);
+        if token & POLL != 0 {
+            application.polled.extend(application.commits.drain(..).map(|commit| (commit, cx.now)));
+        }
         if application.is_suspended {
             return;
         }
@@ -225,7 +266,6 @@ impl World {
             return;
         }
         application.backoff = Backoff::default();
-        application.polled.extend(application.commits.drain(..));
         if !application.is_applying {
             self.apply_commits(cx, service);
         }
@@ -233,16 +273,20 @@ impl World {
 
     /// Applies the polled commits in order, and then reverts all other changes. It pauses for each committed action.
     fn apply_commits(&mut self, cx: &mut Cx<'_, World>, service: ServiceId) {
-        while let Some(commit) = self.application(service).polled.pop_front() {
+        if self.application(service).is_suspended {
+            return;
+        }
+        while let Some((commit, polled)) = self.application(service).polled.pop_front() {
             let application = self.application(service);
             match commit {
                 Commit::Action(action) => {
                     application.is_applying = true;
                     return self.command(cx, Command::Act { action });
                 }
-                Commit::Release(_) if application.polled.iter().any(|later| matches!(later, Commit::Release(_))) => {}
+                Commit::Release(_) if application.waiting_release().is_some() => {}
                 Commit::Release(release) => {
                     application.release = Some(release);
+                    self.cluster.note_delay(Command::Release { release }, polled, cx.now);
                     self.deploy_managed(cx, service, release);
                 }
             }
@@ -267,10 +311,11 @@ impl World {
 
     fn sync_with_git(&mut self, cx: &mut Cx<'_, World>, service: ServiceId) {
         for (drift, command) in self.drift(service) {
-            if let Command::Release { release } = command {
+            let release = if let Command::Release { release } = command { Some(release) } else { None };
+            if let Some(release) = release {
                 self.cluster.releases[release].allow_again();
             }
-            self.cluster.gitops.reverted.push(Reverted { at: cx.now, service, drift });
+            self.cluster.gitops.reverted.push(Reverted { at: cx.now, service, drift, release });
             self.command(cx, command);
         }
         let application = self.application(service);

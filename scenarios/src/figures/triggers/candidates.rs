@@ -235,7 +235,11 @@ impl Ranking<'_> {
                 Drift::Settings(_) => Mechanism::Other,
                 _ => continue,
             };
-            let (place, begun) = (scope.place(Part::Service(revert.service)), revert.at.as_secs_f64());
+            let place = match revert.drift {
+                Drift::Settings(action) => affected(scope, usize::from(action.0), None, revert.at).0,
+                _ => scope.place(Part::Service(revert.service)),
+            };
+            let begun = revert.at.as_secs_f64();
             let fit = mechanism.fit(scope, place, &[revert.service], begun);
             self.add(Candidate { precedence: Precedence::Action, begun, ended: Some(begun), place, fit }, &|| {
                 let service = layout.caller(Caller::Service(revert.service));

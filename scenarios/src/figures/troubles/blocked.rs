@@ -2,13 +2,16 @@
 
 mod rollouts;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use language::layout::{Caller, Layout};
-use language::schema::Service;
+use language::schema::{Action, Service};
+use models::chaos::FaultId;
+use models::chaos::people::OperatorAction;
 use models::cluster::{Command, DelayedCommand, RefusedEvictions};
 use models::incident::Cause;
 use models::place::NodeId;
+use models::service::ServiceId;
 use sim_core::dist::Recordings;
 use sim_core::harm::Harm;
 use sim_core::order::Order;
@@ -48,12 +51,13 @@ pub(in crate::figures) fn drains<'a>(
     };
     let cluster = &replication.measure.cluster;
     let mut found: Vec<_> = cluster.refusals.iter().filter_map(incident).collect();
-    let is_eviction =
-        |one: &&DelayedCommand| matches!(one.command, Command::Delete { cause: Some(Cause::Drained), .. });
-    let evictions: Vec<&DelayedCommand> = cluster.delayed.iter().filter(is_eviction).collect();
-    for service in evictions.iter().filter_map(|one| one.service).collect::<BTreeSet<_>>() {
+    let mut evictions: BTreeMap<ServiceId, Vec<&DelayedCommand>> = BTreeMap::new();
+    for one in &cluster.delayed {
+        drained_service(layout, one).into_iter().for_each(|service| evictions.entry(service).or_default().push(one));
+    }
+    for (service, delayed) in evictions {
         let name = layout.caller(Caller::Service(service));
-        for wait in long_waits(evictions.iter().copied().filter(|one| one.service == Some(service)).collect()) {
+        for wait in long_waits(delayed) {
             let (from, to) = (wait.from.as_secs_f64(), wait.until.map(Time::as_secs_f64));
             let overlaps = |known: &DegradedPeriod| {
                 known.subject == name
@@ -67,6 +71,24 @@ pub(in crate::figures) fn drains<'a>(
         }
     }
     found
+}
+
+/// The service that a command drains, if it is an eviction or the start of a drain. A drain whose target names no
+/// service has not selected its nodes yet, and is attributed to the service with the most replicas.
+fn drained_service(layout: &Layout<'_>, delayed: &DelayedCommand) -> Option<ServiceId> {
+    match delayed.command {
+        Command::Delete { cause: Some(Cause::Drained), .. } => delayed.service,
+        Command::Act { action } => {
+            let drain = operator_action(layout, action).filter(|one| matches!(one.deed, OperatorAction::Drain(_)))?;
+            let largest = layout.scenario.services.iter().rev().max_by_key(|(_, service)| service.replica_count());
+            Some(layout.service(drain.target.service.as_ref().or(largest.map(|(name, _)| name))?))
+        }
+        _ => None,
+    }
+}
+
+fn operator_action<'a>(layout: &Layout<'a>, id: FaultId) -> Option<&'a Action> {
+    layout.scenario.actions.get(usize::from(id.0).checked_sub(layout.scenario.faults.len())?)
 }
 
 /// A period in which commands wait for the control plane.

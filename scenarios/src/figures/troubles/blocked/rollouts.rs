@@ -1,15 +1,15 @@
 //! Detects rollouts that neither finish nor roll back.
 
 use language::layout::Layout;
+use models::chaos::Named;
 use models::cluster::{Command, DelayedCommand, ReleaseId, ReplicaSetId, Unready};
-use models::gitops::Drift;
 use models::rollout::{Phase, Reason};
 use models::service::ServiceId;
 use sim_core::Time;
 use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;
 
-use super::{UNRESOLVED, long_waits, startup};
+use super::{UNRESOLVED, long_waits, operator_action, startup};
 use crate::figures::Replication;
 use crate::figures::troubles::incident;
 
@@ -33,6 +33,8 @@ pub(in crate::figures) enum Obstacle {
     },
     /// The control plane does not apply its commands.
     ControlPlane,
+    /// Its GitOps controller is suspended.
+    Suspended,
     /// It rolled back, and a GitOps controller deployed it again this many times.
     Redeployed(usize),
 }
@@ -42,16 +44,22 @@ pub(in crate::figures) fn rollouts(layout: &Layout<'_>, replication: &Replicatio
     let mut found = Vec::new();
     for (release, settings) in (0..).map(ReleaseId).zip(&layout.scenario.releases) {
         let rollout = Rollout { layout, replication, release, service: layout.service(&settings.service) };
-        let mut stalls = rollout.control_plane_waits();
-        // A rollout that waits for the control plane can miss its deadline, which is the same incident.
+        let (mut stalls, mut waits) = (rollout.own_stalls(), rollout.control_plane_waits());
+        // A rollout can miss its deadline while it waits for the control plane. What began first is the incident.
+        let overlap = |own: &Stall, wait: &Stall| {
+            wait.until.is_none_or(|until| own.from < until) && own.until.is_none_or(|until| wait.from < until)
+        };
         let is_explained = |own: &Stall, wait: &Stall| {
             matches!(own.obstacle, Obstacle::Pods { .. })
-                && wait.until.is_none_or(|until| own.from < until && own.until.is_some())
-                && own.until.is_none_or(|until| wait.from < until)
+                && overlap(own, wait)
+                && wait.from.as_secs_f64() <= own.from.as_secs_f64() + rollout.patience()
+                && (own.until.is_some() || wait.until.is_none())
         };
-        let mut own = rollout.own_stalls();
-        own.retain(|own| !stalls.iter().any(|wait| is_explained(own, wait)));
-        stalls.extend(own.into_iter().chain(rollout.redeployments()));
+        stalls.retain(|own| !waits.iter().any(|wait| is_explained(own, wait)));
+        waits.retain(|wait| !stalls.iter().any(|own| own.from <= wait.from && overlap(own, wait)));
+        let suspended = replication.measure.cluster.suspended.iter().filter(|(id, _)| *id == release);
+        stalls.extend(suspended.map(|(_, since)| rollout.stall(Obstacle::Suspended, *since, None)));
+        stalls.extend(waits.into_iter().chain(rollout.redeployments()));
         for stall in stalls {
             let from = stall.from.as_secs_f64();
             let period = DegradedPeriod {
@@ -79,6 +87,12 @@ impl Rollout<'_> {
         Stall { release: self.release, obstacle, from, until }
     }
 
+    /// The seconds for which it may show no progress.
+    fn patience(&self) -> f64 {
+        let settings = &self.layout.scenario.releases[usize::from(self.release.0)];
+        UNRESOLVED + startup(&self.layout.scenario.services[&settings.service], settings.version.startup.as_ref())
+    }
+
     /// The phases that the releases of its service entered, in order.
     fn phases(&self) -> impl Iterator<Item = (Time, ReleaseId, Phase)> {
         let releases = &self.layout.scenario.releases;
@@ -102,7 +116,6 @@ impl Rollout<'_> {
         let is_new = |set: &ReplicaSetId| layout.pods[usize::from(set.0)].version == settings.version.name;
         let sets: Vec<ReplicaSetId> = layout.pods_of(service).filter(is_new).collect();
         let of_service = &layout.scenario.services[&settings.service];
-        let patience = UNRESOLVED + startup(of_service, settings.version.startup.as_ref());
         let mut found = Vec::new();
         for (index, &&(at, _, entry)) in log.iter().enumerate() {
             let until = log.get(index + 1).map(|(at, ..)| *at);
@@ -124,7 +137,7 @@ impl Rollout<'_> {
                     if unready.is_some_and(|(_, why)| why != Unready::Starting) =>
                 {
                     let from = last_progress(replication, &sets, at, replication.end);
-                    if replication.end.since(from).as_secs_f64() < patience {
+                    if replication.end.since(from).as_secs_f64() < self.patience() {
                         continue;
                     }
                     from
@@ -144,9 +157,13 @@ impl Rollout<'_> {
     fn control_plane_waits(&self) -> Vec<Stall> {
         let is_own = |delayed: &&DelayedCommand| match delayed.command {
             Command::Release { release } | Command::Route { release, .. } => release == self.release,
+            Command::Act { action } => operator_action(self.layout, action).is_some_and(|action| {
+                action.deed.names() == Named::Release(&self.layout.releases[usize::from(self.release.0)])
+            }),
             Command::Scale { .. } => false,
             _ => {
-                let is_active = |phase| !matches!(phase, Phase::Promoted | Phase::RolledBack);
+                let is_active =
+                    |phase| !matches!(phase, Phase::Paused | Phase::Analysing | Phase::Promoted | Phase::RolledBack);
                 delayed.service == Some(self.service) && self.phase_at(delayed.issued).is_some_and(is_active)
             }
         };
@@ -157,7 +174,7 @@ impl Rollout<'_> {
     /// The period from the first time that a GitOps controller deploys it again after it has rolled itself back.
     fn redeployments(&self) -> Option<Stall> {
         let cluster = &self.replication.measure.cluster;
-        let reverts = cluster.reverted.iter().filter(|one| one.service == self.service && one.drift == Drift::Version);
+        let reverts = cluster.reverted.iter().filter(|one| one.release == Some(self.release));
         let follows_rollback = |at: &Time| {
             // The new rollout can start at the time of the revert, and so can the rollback.
             let until_then = self

@@ -25,11 +25,7 @@ impl Inquiry<'_> {
         let Some((_, refused)) = found else { return Chain::default() };
         let Some(refused) = refused else {
             let at = Part::Service(self.layout.service(&incident.subject));
-            return self.waits_for_control_plane(
-                at,
-                &format!("the eviction of pods of {}", incident.subject),
-                incident,
-            );
+            return self.waits_for_control_plane(at, "the drain", incident);
         };
         let setting = match self.layout.scenario.services[&incident.subject].budget {
             Some(DisruptionBudget::MinAvailable(amount)) => format!("MinAvailable({amount})"),
@@ -88,6 +84,10 @@ impl Inquiry<'_> {
                 self.found("no progress", at, claim).with(deadline).with(ordered).because(pods.unwrap_or_default())
             }
             Obstacle::ControlPlane => self.waits_for_control_plane(at, &format!("the rollout of {release}"), incident),
+            Obstacle::Suspended => {
+                let claim = format!("{release} is in Git, but an operator has suspended the GitOps controller");
+                self.found("gitops suspended", at, claim).root()
+            }
             Obstacle::Redeployed(times) => {
                 let claim = format!("{release} rolls itself back, but Git still has it, so GitOps deploys it again");
                 self.found("gitops loop", at, claim).noting(format!("times that it was deployed again: {times}")).root()
@@ -104,7 +104,11 @@ impl Inquiry<'_> {
             matches!(group, ConsensusGroupId::ControlPlane | ConsensusGroupId::RegionalControlPlane(_))
                 && gaps.any(|(index, (time, _))| time.as_secs_f64() < to && end(index) > from)
         });
-        let why = if is_leaderless { "which has no leader" } else { "whose API server is overloaded" };
+        let why = match (is_leaderless, self.layout.scenario.api()) {
+            (true, _) => "which has no leader",
+            (false, Some(_)) => "whose API server is overloaded",
+            (false, None) => "which is slow to commit changes",
+        };
         self.found("control plane", at, format!("{what} waits for the control plane, {why}")).root()
     }
 
