@@ -204,6 +204,15 @@ fn a_search_tries_each_candidate_once() {
     assert!(said.0 == 0 && said.1.contains("replications): 3 × 2;"), "{}", said.1);
 }
 
+#[test]
+fn a_best_value_near_zero_is_not_tied_with_much_worse_ones() {
+    let set = "--set=services.web.queue=0 --set=duration=4s --cap=20";
+    let mut arguments = vec!["tune", "queue.ron", "--vary=services.web.replicas=1,2,30", "--goal=min error_rate"];
+    arguments.extend(set.split(' '));
+    let (code, said) = with_queue("tune-zero").say(&arguments);
+    assert!(code == 0 && said.contains("replicas=30") && !said.contains("tied with"), "{said}");
+}
+
 /// The same arguments with another limit.
 fn text_of<'a>(arguments: &[&'a str], limit: &'a str) -> Vec<&'a str> {
     arguments.iter().map(|argument| if argument.starts_with("p99 <") { limit } else { argument }).collect()

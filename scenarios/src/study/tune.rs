@@ -10,7 +10,7 @@
 use std::io;
 
 use sim_core::order::Order;
-use sim_core::stats::Selection;
+use sim_core::stats::{Interval, Selection};
 use sim_core::study::StudyResults;
 
 use super::analyse::{self, analyse};
@@ -105,7 +105,10 @@ pub fn tune_on(work: &Work<'_>, configurations: &Configurations, search: &Search
     candidates.retain(|&point| race.violation(point) == 0.0);
     candidates.order_by(Ord::cmp);
     let selected = if candidates.is_empty() { Some((None, Vec::new())) } else { race.select(&candidates, search)? };
-    let Some((best, rivals)) = selected else { return Ok(None) };
+    let Some((best, mut rivals)) = selected else { return Ok(None) };
+    // The indifference zone is relative to the best value. Near zero, it is too narrow for the selection to drop any.
+    let level = 1.0 - (1.0 - search.probability) / rivals.len().max(1) as f64;
+    rivals.retain(|rival| best.is_some_and(|best| !race.is_clearly_better(best, *rival, level)));
     let runs = race.samples.iter().map(|samples| samples.len() as u64).sum();
     let results = race.results(best, &candidates);
     Ok(Some(Tuned { results, best, rivals, rounds, runs }))
@@ -129,6 +132,11 @@ impl Race<'_> {
         let goal = self.work.plan.goal.as_ref().expect("a search has a goal");
         let metric = self.work.plan.index_of(&goal.metric);
         self.samples[point].iter().map(|sample| goal.worth(sample.values[metric])).collect()
+    }
+
+    fn is_clearly_better(&self, point: usize, other: usize, level: f64) -> bool {
+        let (own, others): (Vec<f64>, Vec<f64>) = self.worths(point).into_iter().zip(self.worths(other)).unzip();
+        Interval::paired(&own, &others, level).is_some_and(|interval| interval.low > 0.0)
     }
 
     pub(super) fn mean(&self, point: usize, metric: usize) -> f64 {
