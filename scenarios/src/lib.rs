@@ -109,6 +109,9 @@ fn warnings_of(Loaded { scenario, inputs, .. }: &Loaded, source: &Source) -> Dia
     found.extend(validate::undeclared_egress(scenario));
     found.extend(validate::ineffective_faults(scenario));
     found.extend(validate::assumed_holds(scenario));
+    found.extend(validate::ignored_weights(scenario));
+    found.extend(validate::unreliable_sizes(scenario));
+    found.extend(validate::unapplied_releases(scenario));
     found.extend(validate::not_modelled(scenario));
     found.extend(validate::failed_calibration(scenario));
     found.extend(source.guessed());

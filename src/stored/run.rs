@@ -12,7 +12,7 @@ use scenarios::text::{Diagnostics, Source};
 use scenarios::{Loaded, derived};
 use sim_core::figure::{Attention, Metric};
 use sim_core::harm::Harm;
-use sim_core::metric::{INCIDENTS, INCIDENTS_UNRECOVERED};
+use sim_core::metric::{INCIDENTS, INCIDENTS_UNRECOVERED, RESILIENCE_SCORE};
 use sim_core::results::{Check, Verdict};
 
 use super::Simulator;
@@ -86,6 +86,13 @@ impl RecordedRun {
             return self.cells.iter().any(|cell| !cell.value(metric).is_nan());
         }
         !self.is_format1 || derived::is_derived(metric) || reports::format1::has_metric(&metric.kind, &metric.name)
+    }
+
+    /// The resilience score in `summary.csv`, if the run had a scorecard.
+    pub(crate) fn resilience_score(&self) -> anyhow::Result<Option<f64>> {
+        let path = self.folder.join("summary.csv");
+        let rows = summary_rows(&path).with_context(|| format!("cannot read {}", path.display()))?;
+        Ok(rows.get(&["run", "", RESILIENCE_SCORE].map(str::to_owned)).map(|(score, _)| *score))
     }
 
     /// The recorded results of the checks, from `summary.json`.

@@ -83,13 +83,14 @@ impl Balancer {
         Ok(balancer)
     }
 
-    /// The name of the balancer that picks the replica, if it is a built-in one that ignores weights.
+    /// The name of the balancer that picks the replica, if it is known to ignore weights.
     pub fn ignores_weights(&self) -> Option<&'static str> {
         match self.clone().last_tier() {
             last @ (Balancer::RoundRobin(_)
             | Balancer::PeakEwma(_)
             | Balancer::CacheAware(_)
             | Balancer::BestModel(_)) => Some(last.name()),
+            Balancer::Script(_) if !self.scripts().iter().any(|script| script.uses("weight")) => Some("Script"),
             _ => None,
         }
     }

@@ -24,7 +24,7 @@ use crate::support::refuse::refuse;
 
 /// A script that has been compiled. It builds the strategy of its [`Role`].
 pub trait Program: Send + Sync + RefUnwindSafe {
-    /// Whether the script reads this variable.
+    /// Whether the script reads this variable, or calls a function of this name.
     fn uses(&self, variable: &str) -> bool;
 
     /// The autoscaler with these settings.
@@ -115,7 +115,7 @@ impl<'a> Script<'a> {
         Some(&**self.slot.0.get()?.as_ref().ok()?)
     }
 
-    fn uses(&self, variable: &str) -> bool {
+    pub(crate) fn uses(&self, variable: &str) -> bool {
         self.compiled().is_some_and(|program| program.uses(variable))
     }
 

@@ -230,6 +230,13 @@ pub fn checks(baseline: &Observed, other: &Observed) -> Vec<CheckChange> {
         let verdict = |side: &Option<Check>| side.as_ref().map(|check| check.verdict).or(absent);
         let value = |side: &Option<Check>| side.as_ref().and_then(|check| check.value);
         let change = match (verdict(&baseline), verdict(&other)) {
+            // Any fall of a score that is too low is a regression. The margin is for its rounding in a results folder.
+            (Some(Verdict::Fail), Some(Verdict::Fail))
+                if check.figure == metric::RESILIENCE_SCORE
+                    && value(&other).map(|score| score + 0.01) < value(&baseline) =>
+            {
+                Change::Regression
+            }
             (before, after) if before == after => Change::Unchanged,
             // An earlier release may have judged the same value differently.
             (Some(Verdict::Inconclusive), _) if value(&baseline).is_some() && value(&baseline) == value(&other) => {

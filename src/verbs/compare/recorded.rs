@@ -251,10 +251,20 @@ impl<'a> Recordings<'a> {
         let minimums = resilience::minimums(&prepared.configurations);
         let judge = |index: usize| -> anyhow::Result<Option<Observed>> {
             let Some(mut observed) = observe(index)? else { return Ok(None) };
-            let has_data = self.folders.get(&index).is_none_or(|recording| recording.missing_data.is_none());
-            let loaded = prepared.configurations.get(index);
-            let loaded = has_data.then_some(&*loaded);
-            session.threads.install(|| resilience::judge(&mut observed, &minimums, loaded, &reporter, session.stop));
+            if minimums.is_empty() {
+                return Ok(Some(observed));
+            }
+            let recording = self.folders.get(&index);
+            let mut score = recording.map(|recording| recording.run.resilience_score()).transpose()?.flatten();
+            if score.is_none() && recording.is_none_or(|recording| recording.missing_data.is_none()) {
+                if recording.is_some() {
+                    let file = &self.args.files[index];
+                    self.console.warning(&format!("simulating {file} for a resilience score, which it did not record"));
+                }
+                let loaded = &*prepared.configurations.get(index);
+                score = session.threads.install(|| resilience::score(loaded, &reporter, session.stop));
+            }
+            resilience::judge(&mut observed, &minimums, score);
             Ok((!session.stop.load(Ordering::Relaxed)).then_some(observed))
         };
         let observed = (0..prepared.configurations.len()).map(judge).collect();

@@ -2,6 +2,7 @@
 
 use std::sync::atomic::AtomicBool;
 
+use scenarios::schema::Scenario;
 use scenarios::study::gate::Observed;
 use scenarios::study::{Configurations, Progress};
 use scenarios::{Loaded, run, scorecard};
@@ -20,24 +21,16 @@ pub(super) fn minimums(configurations: &Configurations) -> Vec<Ratio> {
     all
 }
 
-/// Gives `observed` a check for each of `minimums`. The score is the recorded one, or else that of `loaded`, which is
-/// `None` if the scenario cannot be simulated.
-pub(super) fn judge(
-    observed: &mut Observed,
-    minimums: &[Ratio],
-    loaded: Option<&Loaded>,
-    progress: &dyn Progress,
-    stop: &AtomicBool,
-) {
-    if minimums.is_empty() {
-        return;
-    }
-    let recorded = observed.checks.extract_if(.., |check| check.figure == RESILIENCE_SCORE).last();
-    let simulate = || {
-        let loaded = loaded?;
-        let run = run::run(&loaded.scenario, &loaded.inputs, &(), stop);
-        Score::overall(&scorecard::score(loaded, &run.results, progress, stop)?)
-    };
-    let score = recorded.and_then(|check| check.value).or_else(simulate);
+/// Runs the scorecard of a scenario. `None` if it has no results.
+pub(super) fn score(loaded: &Loaded, progress: &dyn Progress, stop: &AtomicBool) -> Option<f64> {
+    // The scorecard reads only whether the run injected faults and had checks.
+    let scenario = Scenario { replications: 1, ..loaded.scenario.clone() };
+    let run = run::run(&scenario, &loaded.inputs, &(), stop);
+    Score::overall(&scorecard::score(loaded, &run.results, progress, stop)?)
+}
+
+/// Gives `observed` a check of `score` for each of `minimums`, in place of any recorded one.
+pub(super) fn judge(observed: &mut Observed, minimums: &[Ratio], score: Option<f64>) {
+    observed.checks.retain(|check| check.figure != RESILIENCE_SCORE);
     observed.checks.extend(minimums.iter().map(|least| scorecard::check(*least, score)));
 }

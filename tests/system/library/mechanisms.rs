@@ -141,6 +141,14 @@ fn every_gate_checks_the_resilience_score_or_says_that_it_does_not() {
     assert!(said.contains("regression: resilience_score (at least 65%): pass"), "{said}");
     scratch.expect(0, "run base.ron --no-report --out recorded");
     scratch.expect(0, "compare recorded base.ron --reps 2 --fail-on-regression 5%");
+    let said =
+        scratch.expect(4, "compare recorded pr.ron --set min_resilience_score=99% --reps 2 --fail-on-regression 5%");
+    assert!(
+        said.contains("regression: resilience_score (at least 99%): fail") && !said.contains("for a resilience"),
+        "{said}"
+    );
+    scratch.write("slower.ron", &scratch.read("base.ron").replace("65%", "60%"));
+    assert!(scratch.say(&["review", "base.ron", "slower.ron"]).1.contains("`min_resilience_score` was not checked"));
     let said = scratch.expect(0, r#"capacity base.ron --reps 2 --set expect=[(metric:"shop.utilisation",below:"1%")]"#);
     assert!(said.contains("`min_resilience_score` was not checked"), "{said}");
 }
@@ -149,13 +157,27 @@ fn every_gate_checks_the_resilience_score_or_says_that_it_does_not() {
 fn a_run_warns_about_weights_and_sizes_that_it_does_not_model() {
     let warns = |name: &str, overrides: &[&str], text: &str| {
         let loaded = crate::support::load(name, overrides);
-        language::validate::caveats(&loaded.scenario, &loaded.inputs).iter().any(|one| one.message.contains(text))
+        let caveats = language::validate::caveats(&loaded.scenario, &loaded.inputs);
+        let checked = scenarios::warnings(name, &Vec::from_iter(overrides.iter().map(|one| one.to_string()))).unwrap();
+        let is_found = caveats.iter().any(|one| one.message.contains(text));
+        assert_eq!(checked.render(false).contains(text), is_found, "`check` and `run` differ for {overrides:?}");
+        is_found
     };
     assert!(!warns("vector-search", &[], "the size of"));
     assert!(warns("vector-search", &["workloads.upserts.keys=None"], "vectors[0] does not grow"));
     assert!(warns("vector-search", &["components.vectors.sharding=ByRegion"], "same number of records"));
+    let reads = ["workloads.upserts.keys=None", "workloads.searches.keys=New(keys: 12000000)"];
+    assert!(warns("vector-search", &reads, "does not grow"));
+    assert!(warns("vector-search", &["workloads.upserts.keys=New(keys: 1)"], "start at 1 instead of 12000000"));
     let groups = ["services.api.replicas=None", "services.api.groups=[(replicas: 1, weight: 3), (replicas: 1)]"];
-    for (balancer, is_ignored) in [("RoundRobin", true), ("BestModel", true), ("PeakEwma", true), ("Random", false)] {
+    for (balancer, is_ignored) in [
+        ("RoundRobin", true),
+        ("BestModel", true),
+        ("PeakEwma", true),
+        ("Random", false),
+        (r#"Script(code: "sample()")"#, true),
+        (r#"Script(code: "let a = sample(); if weight(a) > 1 { a } else { sample() }")"#, false),
+    ] {
         let balancer = format!("services.api.balancer={balancer}");
         assert_eq!(warns("vector-search", &[groups[0], groups[1], &balancer], "ignores"), is_ignored, "{balancer}");
     }

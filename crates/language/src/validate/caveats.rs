@@ -2,12 +2,10 @@
 
 use models::chaos::Disruption;
 use models::component::Component;
-use models::component::database::shards::Sharding;
-use sim_core::Keys;
 
 use super::{calibration_caveats, connection_hazards, held_releases, ineffective_faults, overloads, undeclared_egress};
 use crate::inputs::Inputs;
-use crate::schema::{Expect, Fault, Group, Scenario, Service};
+use crate::schema::{Fault, Group, Scenario, Service};
 use crate::text::{Code, Problem, key};
 
 /// The number of injections of which a run keeps a record. Later ones are only counted.
@@ -29,7 +27,7 @@ pub fn caveats(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     found.extend(held_releases(scenario));
     found.extend(super::gitops::unapplied_releases(scenario));
     found.extend(ignored_weights(scenario));
-    found.extend(unreliable_sizes(scenario));
+    found.extend(super::unreliable_sizes(scenario));
     found.extend(undeclared_egress(scenario));
     found.extend(spared_by_zone_loss(scenario));
     found.extend(unrecorded_injections(scenario));
@@ -50,7 +48,7 @@ pub fn assumed_holds(scenario: &Scenario) -> Vec<Problem> {
 }
 
 /// Returns a warning for each service whose groups have different weights, which its balancer ignores.
-fn ignored_weights(scenario: &Scenario) -> Vec<Problem> {
+pub fn ignored_weights(scenario: &Scenario) -> Vec<Problem> {
     let warning = |(name, service): (&String, &Service)| {
         let has_weights = service.groups.windows(2).any(|pair| pair[0].weight != pair[1].weight);
         let balancer = has_weights.then(|| service.balancer.ignores_weights())??;
@@ -59,31 +57,6 @@ fn ignored_weights(scenario: &Scenario) -> Vec<Problem> {
         Some(problem.help("use `SmoothWeightedRoundRobin`, `LeastConnections` or `Random`, or remove the weights"))
     };
     scenario.services.iter().filter_map(warning).collect()
-}
-
-/// Returns a warning for each check of a shard's size that the run cannot fail for the reason that a real system would.
-fn unreliable_sizes(scenario: &Scenario) -> Vec<Problem> {
-    let warning = |(index, check): (usize, &Expect)| {
-        let shard = check.metric.as_deref()?.strip_suffix(".size.max")?;
-        let name = shard.rsplit_once('[').map_or(shard, |(name, _)| name);
-        let Some(Component::Database(database)) = scenario.components.get(name) else { return None };
-        let has_new_keys = scenario.workloads.values().any(|one| matches!(one.keys, Some(Keys::New { .. })));
-        let (message, help) = if matches!(database.sharding, Sharding::ByRegion(_)) {
-            (
-                format!("the size of {shard} assumes that every region has the same number of records"),
-                "to check the largest region, give it a database of its own",
-            )
-        } else if !has_new_keys {
-            (
-                format!("the size of {shard} does not grow, because no workload writes new keys"),
-                "give the workload that inserts records `keys: New(keys: ...)`",
-            )
-        } else {
-            return None;
-        };
-        Some(Problem::new(Code::Unmeasured, format!("expect[{index}].metric"), message).help(help))
-    };
-    scenario.expect.iter().enumerate().filter_map(warning).collect()
 }
 
 /// Returns a warning if a lost zone has no replica of some service only because replicas fill the zones in order.
