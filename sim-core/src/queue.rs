@@ -121,7 +121,7 @@ impl<E: Copy> Queue<E> {
         self.halted = true;
     }
 
-    /// [Prefetches](prefetch) a pending event that will probably be cancelled soon.
+    /// [Prefetches](prefetch()) a pending event that will probably be cancelled soon.
     #[inline]
     pub fn prefetch(&self, handle: EventHandle) {
         self.slots.get(slot_of(handle.0.get())).into_iter().for_each(prefetch);

@@ -97,7 +97,7 @@ impl Cell {
         Cell::parse(&sealed(body.lines().map(without_unit).collect::<Option<String>>()? + end))
     }
 
-    /// The value of a stored or [derived](crate::derived) metric. NaN if it is undefined in this replication.
+    /// The value of a stored or [derived] metric. NaN if it is undefined in this replication.
     pub fn value(&self, metric: &Metric) -> f64 {
         derived::value(metric, &self.figures)
     }

@@ -3,8 +3,8 @@
 //! - [`Histogram`], [`Welford`] and [`TimeWeighted`] summarise one run.
 //! - [`mean`], [`median_low`], [`median_high`], [`interpolated_quantile`] and [`observed_quantile`] summarise a list.
 //! - [`Interval`] gives confidence intervals over replications and paired comparisons.
-//! - [`holm`] corrects for multiple comparisons, and [`Selection`] selects the best of several alternatives.
-//! - [`mser`] detects the end of the warm-up.
+//! - [`holm()`] corrects for multiple comparisons, and [`Selection`] selects the best of several alternatives.
+//! - [`mser()`] detects the end of the warm-up.
 //! - [`redundancy`] computes the theoretical durability and availability of replicated data.
 //! - [`answers`] computes the accuracy of model ensembles and routers.
 //! - [`experiment`] analyses A/B tests.

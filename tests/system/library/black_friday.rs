@@ -11,13 +11,18 @@ const SIZE: f64 = if OPTIMISED { 1.0 } else { 0.1 };
 const FIXED: &str = "services.shop.autoscaler=None";
 
 fn black_friday(experiment: &[&str]) -> Results {
+    if OPTIMISED { support::run("black-friday", experiment) } else { a_tenth(experiment) }
+}
+
+/// A tenth of the shop and of its crowd.
+fn a_tenth(experiment: &[&str]) -> Results {
     let tenth = [
         r#"workloads.crowd.rate=Ramp([("5min", "25/s"), ("305s", "170/s"), ("6min", "170/s"), ("8min", "350/s"), ("20min", "350/s"), ("25min", "25/s")])"#,
         "services.shop.replicas=10",
         "services.shop.autoscaler.min=10",
         "services.shop.autoscaler.max=100",
     ];
-    support::run("black-friday", &[if OPTIMISED { &[] } else { &tenth[..] }, experiment].concat())
+    support::run("black-friday", &[&tenth[..], experiment].concat())
 }
 
 fn assert_nothing_happens_behind_the_shop(results: &Results) {
@@ -82,10 +87,7 @@ fn black_friday_drowns_a_fixed_fleet_and_spares_what_is_behind_it() {
 
 #[test]
 fn longer_queues_sell_less_and_reloading_sells_nothing() {
-    if support::skip_long() {
-        return;
-    }
-    let ok = |experiment| value(&black_friday(&[FIXED, experiment]), "crowd", "ok");
+    let ok = |experiment| value(&a_tenth(&[FIXED, experiment]), "crowd", "ok");
     let sold = ok("seed=1");
     assert!(ok("services.shop.queue=100") < 0.3 * sold);
     assert_between(ok(r#"workloads.crowd.policies=[Timeout("5s")]"#) / sold, 0.98, 1.02);
@@ -97,7 +99,7 @@ fn a_thousand_servers_are_seventy_percent_busy_at_the_peak() {
         return;
     }
     let fleet = if OPTIMISED { "services.shop.replicas=1000" } else { "services.shop.replicas=100" };
-    let results = black_friday(&[FIXED, fleet]);
+    let results = black_friday(&[FIXED, fleet, "duration=20min"]);
     let cpu = points(&results, "utilisation", "shop", "cpu");
     assert_between(mean_between(&cpu, 620.0, 1_200.0), 69.0, 71.0);
     assert_between(value(&results, "crowd", "ok_share"), 99.99, 100.0);
@@ -105,13 +107,9 @@ fn a_thousand_servers_are_seventy_percent_busy_at_the_peak() {
 
 #[test]
 fn an_autoscaler_is_as_good_as_what_it_looks_at() {
-    if support::skip_long() {
-        return;
-    }
-    let (min, max) = (100.0 * SIZE, 1_000.0 * SIZE);
     let ok_share = |autoscaler: &str, more: &str| {
-        let autoscaler = format!("services.shop.autoscaler={autoscaler}(min: {min}, max: {max}{more})");
-        value(&black_friday(&[&autoscaler]), "crowd", "ok_share")
+        let autoscaler = format!("services.shop.autoscaler={autoscaler}(min: 10, max: 100{more})");
+        value(&a_tenth(&[&autoscaler]), "crowd", "ok_share")
     };
     // CPU alone never reads above 100 %, and a fifth more each minute is too little.
     assert_between(ok_share("Hpa", r#", cpu: "70%""#), 92.0, 97.0);

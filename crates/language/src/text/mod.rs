@@ -1,6 +1,6 @@
 //! Reads, overrides and parses RON text, and reports errors in it.
 //!
-//! [`Source`] holds the text and [`Source::set`] overrides a value. [`parse`] deserializes a typed value. [`Outline`]
+//! [`Source`] holds the text and [`Source::set`] overrides a value. [`parse()`] deserializes a typed value. [`Outline`]
 //! locates each value, so that a [`Diagnostic`] can show the line, a caret and a suggested fix. Parsing is generic over
 //! the target type.
 

@@ -1,4 +1,4 @@
-//! Serialises typed values to RON, with all defaults resolved, in the form that [`parse`](super::parse) reads.
+//! Serialises typed values to RON, with all defaults resolved, in the form that [`parse`](super::parse()) reads.
 
 use ron::Options;
 use ron::extensions::Extensions;
@@ -10,7 +10,7 @@ use super::outline::{Body, Kind, Node, Outline};
 use super::path::{Path, Segment};
 use super::source::Source;
 
-/// The text of `value`, a struct called `name`, with all its defaults, for [`parse`](super::parse) to read.
+/// The text of `value`, a struct called `name`, with all its defaults, for [`parse`](super::parse()) to read.
 ///
 /// # Panics
 ///

@@ -2,7 +2,7 @@
 //!
 //! Each candidate is screened alone, and successive halving drops the worse half until a few remain. The best are then
 //! tested with larger steps and in combination. Ranking and selection picks the winner, as in
-//! [tuning](crate::study::tune).
+//! [tuning](mod@crate::study::tune).
 
 use std::io;
 
