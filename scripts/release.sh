@@ -15,9 +15,7 @@ host=$(rustc --print host-tuple)
 # The unoptimised crates have many identical functions. LLD, which is Rust's linker on this target, can merge them.
 link=()
 [ "$host" != x86_64-unknown-linux-gnu ] || link=(-C "link-arg=-Wl,--icf=all")
-# The profile leaves this package unoptimised, because its tests would take minutes longer to compile.
-small='profile.release.package.gameday.opt-level="s"'
-cargo rustc --locked --release --config "$small" --features full --bin gameday -- "${link[@]}"
+cargo rustc --locked --release --features full --bin gameday -- "${link[@]}"
 gameday=${CARGO_TARGET_DIR:-target}/release/gameday
 name=$("$gameday" --version | tr ' ' -)-$host
 stage=$work/$name

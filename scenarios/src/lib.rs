@@ -33,7 +33,7 @@
 //! ```
 
 // This crate is fully optimised because it contains the event loop. Set-up and presentation code in `play`, `scorecard`
-// and `study` is marked `#[inline]`, which moves its code generation to the caller: the unoptimised command line.
+// and `study` is marked `#[inline]`, which moves its code generation to the caller: the less optimised command line.
 
 use std::io::Read;
 use std::path::Path;
