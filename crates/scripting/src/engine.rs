@@ -70,7 +70,7 @@ fn engine() -> Engine {
     engine
 }
 
-/// An interpreter that refuses to compare a number with a string or a Boolean, for which Rhai returns false.
+/// An interpreter that refuses to compare a number with a string, a Boolean or `()`, for which Rhai returns false.
 fn strict_engine() -> Engine {
     fn refuse(text: &str) -> Fallible<bool> {
         let hint = "write a number, with times in seconds and percentages as fractions, or pass it in `params`";
@@ -90,6 +90,15 @@ fn strict_engine() -> Engine {
         engine.register_fn(operator, move |_: i64, _: bool| refuse());
         engine.register_fn(operator, move |_: bool, _: f64| refuse());
         engine.register_fn(operator, move |_: bool, _: i64| refuse());
+    }
+    let refuse = || -> Fallible<bool> {
+        Err("a number is compared with `()`, as from an `if` without `else` or an empty array".into())
+    };
+    for operator in ["<", "<=", ">", ">="] {
+        engine.register_fn(operator, move |_: f64, (): ()| refuse());
+        engine.register_fn(operator, move |_: i64, (): ()| refuse());
+        engine.register_fn(operator, move |(): (), _: f64| refuse());
+        engine.register_fn(operator, move |(): (), _: i64| refuse());
     }
     engine
 }

@@ -75,7 +75,7 @@ pub(crate) struct Checked {
     pub(crate) used: Vec<String>,
     /// The functions that it calls.
     called: Vec<String>,
-    /// Whether it could compare a number with a string or a Boolean.
+    /// Whether it could compare a number with a string, a Boolean or `()`.
     pub(crate) needs_strict_operators: bool,
 }
 

@@ -10,6 +10,9 @@ use crate::program::Text;
 
 /// The functions that the interpreter evaluates itself.
 const KEYWORD_FUNCTIONS: [&str; 6] = ["Fn", "call", "contains", "is_def_fn", "is_def_var", "type_of"];
+/// The functions of arrays, maps and function pointers that can return `()`.
+const OPTIONAL_RESULTS: [&str; 9] =
+    ["call", "find", "find_map", "get", "pop", "reduce", "reduce_rev", "remove", "shift"];
 const OUTCOME: &str = "outcome";
 
 /// What a script contains.
@@ -24,18 +27,22 @@ pub(crate) struct Survey {
     cases: Vec<(u64, Position)>,
     has_strings: bool,
     compares_booleans: bool,
+    /// Whether an expression could be `()`.
+    may_lack_value: bool,
     has_return: bool,
 }
 
 struct Call {
     name: String,
     is_method: bool,
+    /// Without the receiver of a method.
+    arguments: usize,
     at: Position,
 }
 
 impl Survey {
     pub(crate) fn of(ast: &AST) -> Survey {
-        let mut survey = Survey::default();
+        let mut survey = Survey { may_lack_value: ast.has_functions(), ..Survey::default() };
         ast.walk(&mut |path: &[ASTNode<'_>]| {
             match path.last() {
                 Some(ASTNode::Expr(expression)) => survey.expression(expression),
@@ -69,6 +76,7 @@ impl Survey {
                 self.names.insert(text.to_string());
             }
             Expr::InterpolatedString(..) => self.has_strings = true,
+            Expr::Unit(_) | Expr::Stmt(_) => self.may_lack_value = true,
             _ => {}
         }
     }
@@ -76,8 +84,9 @@ impl Survey {
     fn call(&mut self, call: &FnCallExpr, is_method: bool, at: Position) {
         let name = call.name.as_str();
         if name.starts_with(|first: char| first.is_alphabetic() || first == '_') {
-            self.calls.push(Call { name: name.to_owned(), is_method, at });
+            self.calls.push(Call { name: name.to_owned(), is_method, arguments: call.args.len(), at });
         }
+        self.may_lack_value |= OPTIONAL_RESULTS.contains(&name);
         let is_equality = ["==", "!="].contains(&name);
         self.compares_booleans |= is_equality && call.args.iter().any(|one| matches!(one, Expr::BoolConstant(..)));
         // `outcome in [...]` is a call of `contains`.
@@ -100,18 +109,36 @@ impl Survey {
 
     /// Whether it has a value that it could compare with a number by mistake.
     pub(crate) fn may_mix_types(&self) -> bool {
-        self.has_strings || self.compares_booleans
+        self.has_strings || self.compares_booleans || self.may_lack_value
     }
 
-    /// Rejects a call of a function that does not exist.
+    /// Rejects a call of a function that does not exist, or that takes another number of arguments.
     pub(crate) fn check_functions(&self, text: &Text, ast: &AST) -> Result<(), String> {
-        let mut known =
-            ENGINE.with(|engine| engine.collect_fn_metadata(None, |one| Some(one.metadata.name.to_string()), true));
-        known.extend(ast.iter_functions().map(|one| one.name.to_owned()).chain(KEYWORD_FUNCTIONS.map(str::to_owned)));
-        let exists = |call: &&Call| known.contains(&call.name) || (call.is_method && self.names.contains(&call.name));
-        let Some(Call { name, at, .. }) = self.calls.iter().find(|call| !exists(call)) else { return Ok(()) };
-        let name = if text.may_quote { format!(" `{name}`") } else { String::new() };
-        Err(text.describe(*at, &format!("unknown function{name}")))
+        let built_in = ENGINE.with(|engine| {
+            engine.collect_fn_metadata(None, |one| Some((one.metadata.name.clone(), one.metadata.num_params)), true)
+        });
+        for Call { name, is_method, arguments, at } in &self.calls {
+            if KEYWORD_FUNCTIONS.contains(&name.as_str()) || (*is_method && self.names.contains(name)) {
+                continue;
+            }
+            // The receiver is the first argument of a built-in method, but `this` in a function of the script.
+            let built_in = built_in.iter().filter(|(known, _)| known == name);
+            let built_in = built_in.filter_map(|(_, count)| count.checked_sub(usize::from(*is_method)));
+            let own = ast.iter_functions().filter(|one| one.name == name).map(|one| one.params.len());
+            let counts: BTreeSet<usize> = built_in.chain(own).collect();
+            if counts.contains(arguments) {
+                continue;
+            }
+            let name = if text.may_quote { format!(" `{name}`") } else { String::new() };
+            let counts = counts.iter().map(usize::to_string).collect::<Vec<_>>().join(" or ");
+            let message = match counts.as_str() {
+                "" => format!("unknown function{name}"),
+                "1" => format!("the function{name} takes 1 argument, found {arguments}"),
+                _ => format!("the function{name} takes {counts} arguments, found {arguments}"),
+            };
+            return Err(text.describe(*at, &message));
+        }
+        Ok(())
     }
 
     /// Rejects a comparison of `outcome` with a string that is no outcome.

@@ -101,6 +101,9 @@ fn an_error_gives_its_line_and_exit_code_3() {
         ("timestamp(); 3", "unknown function `timestamp`"),
         ("if now > 1e9 {\n celi(rate) } else { 3 }", "line 2: unknown function `celi`"),
         ("fn f(all) {\n all.lenght() }\n3", "line 2: unknown function `lenght`"),
+        ("if now < 0 { max(1, 2, 3) } else { 3 }", "the function `max` takes 2 arguments, found 3"),
+        ("fn f(n) { n }\nif now < 0 { f() } else { 3 }", "line 2: the function `f` takes 1 argument, found 0"),
+        ("if now < 0 { [1].len(2) } else { 3 }", "the function `len` takes 0 arguments, found 1"),
         ("import \"other\" as other; 3", "line 1: "),
         ("sample()", "only the script of a balancer"),
     ] {
@@ -127,10 +130,11 @@ fn every_way_to_call_a_function_is_accepted() {
     let scratch = scratch();
     let code = r#"
         fn twice(n) { 2 * n }
+        fn plus(n) { this + n }
         let rules = #{ half: |n| n / 2 };
         rules["next"] = |n| n + 1;
         let all = [3, 1, 2].map(|n| twice(n)).filter(|n| n in [2, 4]);
-        let named = Fn("twice").call(1);
+        let named = Fn("twice").call(1.plus(0));
         for n in 0..2 { all.push(n); }
         if type_of(named) == "i64" && !all.is_empty() { rules.next(rules.half(max(all.len(), 1))) } else { 1 }
     "#;
@@ -221,6 +225,10 @@ fn mistakes_that_rhai_would_accept_are_errors() {
     for (code, expected) in [
         (r#"if cpu > "70%" { 9 } else { 1 }"#, "compared with the string"),
         (r#"if "3" == replicas { 9 } else { 1 }"#, "compared with the string"),
+        ("let limit; if cpu > limit { 9 } else { 1 }", "compared with `()`"),
+        ("let limit = if first { 0.7 }; if limit <= cpu { 9 } else { 1 }", "compared with `()`"),
+        ("fn limit() { let x = 1; } if ready > limit() { 9 } else { 1 }", "compared with `()`"),
+        ("if [].pop() < 3 { 9 } else { 1 }", "compared with `()`"),
         ("if cpu > 0.7 { replicas = replicas + 1; }", "read-only"),
         ("fn by(x, y) { typo(x) } let a = [2, 1]; a.sort(by); a[0]", "typo"),
         (r#"let f = Fn("f"); f.curry(f); 1"#, "curry"),
@@ -233,6 +241,8 @@ fn mistakes_that_rhai_would_accept_are_errors() {
     assert!(error.contains("compared with the string"), "{error}");
     let sorted = autoscaler(r#"let a = [4, 7, 1, 5]; a.sort(|x, y| y - x); if "a" < "b" && 1 < 1.5 { a[1] }"#).unwrap();
     assert_eq!(sorted.metric("web.replicas.desired.end").unwrap().value, 5.0);
+    let tested = autoscaler("let last = [].pop(); if last == () && ready != () { 6 } else { 1 }").unwrap();
+    assert_eq!(tested.metric("web.replicas.desired.end").unwrap().value, 6.0);
     for code in ["if outcome == X { 0 }", r#"if outcome in ["timeout", X] { 0 }"#, "switch outcome { X => 0 }"] {
         let run = |name: &str| {
             let policies = format!("[RetryScript(code: {:?})]", code.replace('X', &format!("{name:?}")));
