@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use models::api;
 use models::chaos::FaultId;
-use models::cluster::{ClusterGauge, DelayedCommand, RefusedEvictions, ReleaseId, ReplicaSetId, Unready};
+use models::cluster::{ClusterGauge, Command, DelayedCommand, RefusedEvictions, ReplicaSetId, Unready};
 use models::council::{ConsensusGroupId, Status};
 use models::gitops::Reverted;
 use models::incident::{Action, Affected, Cause, Recovery};
@@ -73,8 +73,8 @@ pub(crate) struct ClusterMeter {
     pub(crate) reverted: Vec<Reverted>,
     /// The services with a change that was not reverted yet at the end of the run.
     pub(crate) pending_reverts: Vec<ServiceId>,
-    /// The releases that a suspended GitOps controller did not apply, and since when.
-    pub(crate) suspended: Vec<(ReleaseId, Time)>,
+    /// The commits that a suspended GitOps controller did not apply, and since when.
+    pub(crate) suspended: Vec<(Command, Time)>,
     /// The operator actions that were not applied yet at the end of the run.
     pub(crate) pending_actions: Vec<FaultId>,
     /// The commands that waited for the control plane.
@@ -274,7 +274,7 @@ impl ClusterMeter {
         self.reworked = world.reworked_pushes().to_vec();
         self.reverted = world.gitops_reverts().to_vec();
         self.pending_reverts = world.pending_gitops_reverts().collect();
-        self.suspended = world.suspended_releases().collect();
+        self.suspended = world.suspended_commits().collect();
         self.pending_actions = world.pending_actions().collect();
         self.delayed = world.delayed_commands(now);
         self.unready = world.unready_pods().collect();

@@ -112,6 +112,23 @@ fn a_release_that_the_controller_cannot_apply_is_blocked() {
     let lost = r#"faults=[(what: LoseMembers, target: (count: 2), when: At("30s"))]"#;
     let behind = root(&[&action("5s", "Commit"), "cluster.control_plane=Raft(members: 3)", lost]);
     assert_eq!(behind, Some((Some(180.0), "control plane".to_owned())));
+
+    // An operator's commit waits in the same way.
+    let by_operator = |via: &str| {
+        let commit = r#", (do: Release("shop v2"), when: At("2min"), via: Commit)]"#;
+        action("5s", via).replace(']', commit)
+    };
+    let (unscheduled, raft) = ("releases[0].when=None", "cluster.control_plane=Raft(members: 3)");
+    assert_eq!(root(&[unscheduled, &by_operator("Suspend")]), Some((Some(180.0), "gitops suspended".to_owned())));
+    assert_eq!(root(&[unscheduled, &by_operator("Commit"), raft, lost]), behind);
+
+    // A later commit does not hide the wait, whether or not a leader returns.
+    let two = r#"releases=[(service: "shop", when: At("2min"), version: (name: "v2")),
+        (service: "shop", when: At("890s"), version: (name: "v3"))]"#;
+    let returns = lost.replace(")]", r#", lasts: "875s")]"#);
+    for (fault, duration) in [(lost, "duration=910s"), (&returns, "duration=20min")] {
+        assert_eq!(root(&[two, &action("5s", "Commit"), raft, fault, duration]), behind, "{fault}");
+    }
 }
 
 #[test]

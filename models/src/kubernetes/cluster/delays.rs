@@ -60,7 +60,7 @@ impl World {
     /// The commands that have waited at least 30 s for the control plane by `now`, including those that still wait.
     pub fn delayed_commands(&self, now: Time) -> Vec<DelayedCommand> {
         let cluster = &self.cluster;
-        let commits = cluster.gitops.waiting_releases(false).map(|(release, at)| (Command::Release { release }, at));
+        let commits = cluster.gitops.waiting_commits(false);
         let waiting = cluster.commands.iter().map(|issued| (issued.command, issued.at)).chain(commits);
         let waiting = waiting.filter_map(|(command, at)| cluster.delay_of(command, at, now));
         cluster.delayed.iter().copied().chain(waiting).collect()

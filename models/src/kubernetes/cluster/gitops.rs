@@ -52,25 +52,31 @@ enum Commit {
     Action(FaultId),
 }
 
+impl Commit {
+    fn command(self) -> Command {
+        match self {
+            Commit::Release(release) => Command::Release { release },
+            Commit::Action(action) => Command::Act { action },
+        }
+    }
+}
+
 impl Application {
     fn unapplied(&self) -> impl Iterator<Item = Commit> {
         self.polled.iter().map(|(commit, _)| *commit).chain(self.commits.iter().copied())
     }
 
-    /// The newest release that was polled and is not applied yet, with the time of its poll.
-    fn waiting_release(&self) -> Option<(ReleaseId, Time)> {
-        self.polled.iter().rev().find_map(|(commit, at)| match commit {
-            Commit::Release(release) => Some((*release, *at)),
-            Commit::Action(_) => None,
-        })
+    /// Whether a release was polled and is not applied yet.
+    fn has_waiting_release(&self) -> bool {
+        self.polled.iter().any(|(commit, _)| matches!(commit, Commit::Release(_)))
     }
 }
 
 impl Controllers {
-    /// The releases that wait behind a committed action, or for a suspended controller, and since when.
-    pub(super) fn waiting_releases(&self, is_suspended: bool) -> impl Iterator<Item = (ReleaseId, Time)> {
+    /// The commits that wait behind a committed action, or for a suspended controller, and since when.
+    pub(super) fn waiting_commits(&self, is_suspended: bool) -> impl Iterator<Item = (Command, Time)> {
         let applications = self.applications.values().filter(move |own| own.is_suspended == is_suspended);
-        applications.filter_map(Application::waiting_release)
+        applications.flat_map(|own| &own.polled).map(|(commit, at)| (commit.command(), *at))
     }
 
     /// The committed actions that have not been sent to the control plane.
@@ -127,9 +133,9 @@ impl World {
         applications.filter(|(_, own)| own.is_heal_scheduled && !own.is_suspended).map(|(service, _)| *service)
     }
 
-    /// The releases that a suspended GitOps controller does not apply, each with the time at which it would have.
-    pub fn suspended_releases(&self) -> impl Iterator<Item = (ReleaseId, Time)> {
-        self.cluster.gitops.waiting_releases(true)
+    /// The commits that a suspended GitOps controller does not apply, each with the time at which it would have.
+    pub fn suspended_commits(&self) -> impl Iterator<Item = (Command, Time)> {
+        self.cluster.gitops.waiting_commits(true)
     }
 
     fn application(&mut self, service: ServiceId) -> &mut Application {
@@ -277,16 +283,16 @@ impl World {
             return;
         }
         while let Some((commit, polled)) = self.application(service).polled.pop_front() {
+            self.cluster.note_delay(commit.command(), polled, cx.now);
             let application = self.application(service);
             match commit {
                 Commit::Action(action) => {
                     application.is_applying = true;
                     return self.command(cx, Command::Act { action });
                 }
-                Commit::Release(_) if application.waiting_release().is_some() => {}
+                Commit::Release(_) if application.has_waiting_release() => {}
                 Commit::Release(release) => {
                     application.release = Some(release);
-                    self.cluster.note_delay(Command::Release { release }, polled, cx.now);
                     self.deploy_managed(cx, service, release);
                 }
             }

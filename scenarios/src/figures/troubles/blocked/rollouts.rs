@@ -57,7 +57,7 @@ pub(in crate::figures) fn rollouts(layout: &Layout<'_>, replication: &Replicatio
         };
         stalls.retain(|own| !waits.iter().any(|wait| is_explained(own, wait)));
         waits.retain(|wait| !stalls.iter().any(|own| own.from <= wait.from && overlap(own, wait)));
-        let suspended = replication.measure.cluster.suspended.iter().filter(|(id, _)| *id == release);
+        let suspended = replication.measure.cluster.suspended.iter().find(|(command, _)| rollout.starts_with(*command));
         stalls.extend(suspended.map(|(_, since)| rollout.stall(Obstacle::Suspended, *since, None)));
         stalls.extend(waits.into_iter().chain(rollout.redeployments()));
         for stall in stalls {
@@ -153,13 +153,22 @@ impl Rollout<'_> {
         found
     }
 
-    /// The periods in which its commands wait for the control plane.
-    fn control_plane_waits(&self) -> Vec<Stall> {
-        let is_own = |delayed: &&DelayedCommand| match delayed.command {
-            Command::Release { release } | Command::Route { release, .. } => release == self.release,
+    /// Whether `command` starts it.
+    fn starts_with(&self, command: Command) -> bool {
+        match command {
+            Command::Release { release } => release == self.release,
             Command::Act { action } => operator_action(self.layout, action).is_some_and(|action| {
                 action.deed.names() == Named::Release(&self.layout.releases[usize::from(self.release.0)])
             }),
+            _ => false,
+        }
+    }
+
+    /// The periods in which its commands wait for the control plane.
+    fn control_plane_waits(&self) -> Vec<Stall> {
+        let is_own = |delayed: &&DelayedCommand| match delayed.command {
+            Command::Release { .. } | Command::Act { .. } => self.starts_with(delayed.command),
+            Command::Route { release, .. } => release == self.release,
             Command::Scale { .. } => false,
             _ => {
                 let is_active =
