@@ -230,6 +230,7 @@ pub fn checks(baseline: &Observed, other: &Observed) -> Vec<CheckChange> {
         let verdict = |side: &Option<Check>| side.as_ref().map(|check| check.verdict).or(absent);
         let value = |side: &Option<Check>| side.as_ref().and_then(|check| check.value);
         let change = match (verdict(&baseline), verdict(&other)) {
+            (_, Some(_)) if check.figure == metric::RESILIENCE_SCORE && value(&other).is_none() => Change::Inconclusive,
             // Any fall of a score that is too low is a regression. The margin is for its rounding in a results folder.
             (Some(Verdict::Fail), Some(Verdict::Fail))
                 if check.figure == metric::RESILIENCE_SCORE

@@ -130,6 +130,15 @@ fn the_resilience_score_sums_up_the_scorecard_and_gates_the_run() {
 }
 
 #[test]
+fn a_variant_without_a_resilience_score_is_inconclusive() {
+    use scenarios::study::gate::{self, Change, Observed};
+    let side = |score| Observed::new(vec![scenarios::scorecard::check("65%".parse().unwrap(), score)], Vec::new());
+    for baseline in [Some(90.0), Some(10.0), None] {
+        assert_eq!(gate::checks(&side(baseline), &side(None))[0].change, Change::Inconclusive, "{baseline:?}");
+    }
+}
+
+#[test]
 fn every_gate_checks_the_resilience_score_or_says_that_it_does_not() {
     let text = std::fs::read_to_string(crate::support::folder().join("resilience-score.ron")).unwrap();
     let scratch = Scratch::new("resilience-gates", "base.ron", &text.replace("100/s", "20/s"));
