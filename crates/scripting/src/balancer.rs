@@ -85,6 +85,13 @@ pub(crate) fn add_functions(engine: &mut Engine) {
     }
 }
 
+/// The names of the functions that only a balancer has.
+pub(crate) fn function_names() -> Vec<String> {
+    let mut engine = Engine::new_raw();
+    add_functions(&mut engine);
+    engine.collect_fn_metadata(None, |one| Some(one.metadata.name.to_string()), true)
+}
+
 #[derive(Clone)]
 pub(crate) struct Balancing {
     script: Instance,

@@ -8,7 +8,7 @@ use rhai::packages::{
     ArithmeticPackage, BasicArrayPackage, BasicFnPackage, BasicIteratorPackage, BasicMapPackage, BasicStringPackage,
     LogicPackage, Package,
 };
-use rhai::{Array, Dynamic, Engine, EvalAltResult, FnPtr, ImmutableString, NativeCallContext};
+use rhai::{Array, Dynamic, Engine, EvalAltResult, FnPtr, NativeCallContext};
 use sim_core::{Draw, RequestRng};
 
 /// The most operations of one evaluation.
@@ -40,8 +40,8 @@ pub(crate) type Named<A, B> = (&'static str, fn(A) -> B);
 thread_local! {
     /// Rhai's values are not `Send`, so each thread has its own interpreter.
     pub(crate) static ENGINE: Engine = engine();
-    /// The interpreter of scripts that could compare values of different types, whose operators are slower.
-    pub(crate) static STRICT_ENGINE: Engine = strict_engine();
+    /// The interpreter whose comparisons are [strict](crate::operators), and slower.
+    pub(crate) static STRICT_ENGINE: Engine = crate::operators::strict(engine());
     /// The generator of the script that is running, if it has one.
     pub(crate) static DRAWS: Cell<Option<RequestRng>> = const { Cell::new(None) };
 }
@@ -67,39 +67,6 @@ fn engine() -> Engine {
     add_sorting(&mut engine);
     engine.register_fn("random", || draw(|draws| draws.unit()));
     crate::balancer::add_functions(&mut engine);
-    engine
-}
-
-/// An interpreter that refuses to compare a number with a string, a Boolean or `()`, for which Rhai returns false.
-fn strict_engine() -> Engine {
-    fn refuse(text: &str) -> Fallible<bool> {
-        let hint = "write a number, with times in seconds and percentages as fractions, or pass it in `params`";
-        Err(format!("a number is compared with the string {text:?}; {hint}").into())
-    }
-    let mut engine = engine();
-    engine.set_fast_operators(false);
-    for operator in ["==", "!=", "<", "<=", ">", ">="] {
-        engine.register_fn(operator, |_: f64, text: ImmutableString| refuse(&text));
-        engine.register_fn(operator, |_: i64, text: ImmutableString| refuse(&text));
-        engine.register_fn(operator, |text: ImmutableString, _: f64| refuse(&text));
-        engine.register_fn(operator, |text: ImmutableString, _: i64| refuse(&text));
-    }
-    let refuse = || -> Fallible<bool> { Err("a number is compared with `true` or `false`".into()) };
-    for operator in ["==", "!="] {
-        engine.register_fn(operator, move |_: f64, _: bool| refuse());
-        engine.register_fn(operator, move |_: i64, _: bool| refuse());
-        engine.register_fn(operator, move |_: bool, _: f64| refuse());
-        engine.register_fn(operator, move |_: bool, _: i64| refuse());
-    }
-    let refuse = || -> Fallible<bool> {
-        Err("a number is compared with `()`, as from an `if` without `else` or an empty array".into())
-    };
-    for operator in ["<", "<=", ">", ">="] {
-        engine.register_fn(operator, move |_: f64, (): ()| refuse());
-        engine.register_fn(operator, move |_: i64, (): ()| refuse());
-        engine.register_fn(operator, move |(): (), _: f64| refuse());
-        engine.register_fn(operator, move |(): (), _: i64| refuse());
-    }
     engine
 }
 

@@ -14,7 +14,7 @@ use crate::program::{Checked, lower_first};
 /// The variables of every script.
 pub(crate) const COMMON: [&str; 2] = [STATE, FIRST];
 pub(crate) const STATE: &str = "state";
-const FIRST: &str = "first";
+pub(crate) const FIRST: &str = "first";
 /// The number of evaluations between checks of the total size of `state`. The first evaluations are all checked. Rhai
 /// itself limits only single values.
 const MEASURED_EVERY: u64 = 32;

@@ -12,6 +12,7 @@ use rhai::{AST, Dynamic, ParseError, ParseErrorType, Position, Scope};
 
 use crate::engine::{DISABLED, ENGINE};
 use crate::instance::{COMMON, Instance, STATE, constant};
+use crate::result::check_result;
 use crate::survey::Survey;
 use crate::{autoscaler, balancer, retry, verdict};
 
@@ -75,7 +76,7 @@ pub(crate) struct Checked {
     pub(crate) used: Vec<String>,
     /// The functions that it calls.
     called: Vec<String>,
-    /// Whether it could compare a number with a string, a Boolean or `()`.
+    /// Whether it runs with [strict comparisons](crate::operators).
     pub(crate) needs_strict_operators: bool,
 }
 
@@ -106,7 +107,7 @@ pub fn compile(script: &Script<'_>, text: Text) -> Result<Arc<dyn Program>, Stri
     };
     let ast = parse_without("").map_err(|error| syntax_error(&text, &error, &all))?;
     let survey = Survey::of(&ast);
-    survey.check_functions(&text, &ast)?;
+    survey.check_functions(&text, &ast, script.role)?;
     // Variables are strict, so a script does not compile without one that it reads.
     let used: Vec<String> =
         all.iter().filter(|name| parse_without(name).is_err()).map(|name| name.to_string()).collect();
@@ -117,9 +118,11 @@ pub fn compile(script: &Script<'_>, text: Text) -> Result<Arc<dyn Program>, Stri
     if script.role == Role::Retry {
         survey.check_outcomes(&text)?;
     }
-    survey.check_result(&text, &ast)?;
-    let needs_strict_operators =
-        survey.may_mix_types() || script.params.values().any(|parameter| constant(parameter).is_string());
+    check_result(&text, &ast)?;
+    // Only a balancer runs often enough for the speed of its operators to matter.
+    let needs_strict_operators = script.role != Role::Balancer
+        || survey.needs_strict_operators()
+        || script.params.values().any(|parameter| !constant(parameter).is_float());
     let (params, called) = (script.params.clone(), survey.called());
     Ok(Arc::new(Compiled(Arc::new(Checked { text, params, used, called, needs_strict_operators }))))
 }

@@ -39,14 +39,12 @@ impl Retrying {
             return Settle::Deliver(outcome);
         }
         let status = if let Some(ErrorDetail::Status(status)) = detail { status } else { 0 };
-        let counts = [
-            ("attempt", call.memo.count.into()),
-            ("status", status.into()),
-            ("priority", call.priority.into()),
-            ("calls", self.calls),
-            ("retries", self.retries),
-        ];
-        counts.into_iter().for_each(|(name, count)| self.script.set(name, count as i64));
+        self.script.set("attempt", i64::from(call.memo.count));
+        self.script.set("status", i64::from(status));
+        self.script.set("priority", i64::from(call.priority));
+        // These are floats, so that `retries / calls` is not rounded down to 0.
+        self.script.set("calls", self.calls as f64);
+        self.script.set("retries", self.retries as f64);
         self.script.set("outcome", outcome.label());
         self.script.set("elapsed", now.since(Time::ZERO + call.memo.span).as_secs_f64());
         self.script.set_time(now);

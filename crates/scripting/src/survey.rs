@@ -3,9 +3,13 @@
 use std::collections::BTreeSet;
 
 use models::outcome::Outcome;
+use models::script::Role;
 use rhai::{AST, ASTNode, Dynamic, Expr, FnCallExpr, Position, Scope, Stmt};
 
+use crate::balancer;
 use crate::engine::ENGINE;
+use crate::instance::FIRST;
+use crate::operators::COMPARISONS;
 use crate::program::Text;
 
 /// The functions that the interpreter evaluates itself.
@@ -13,6 +17,8 @@ const KEYWORD_FUNCTIONS: [&str; 6] = ["Fn", "call", "contains", "is_def_fn", "is
 /// The functions of arrays, maps and function pointers that can return `()`.
 const OPTIONAL_RESULTS: [&str; 9] =
     ["call", "find", "find_map", "get", "pop", "reduce", "reduce_rev", "remove", "shift"];
+/// The operators and functions that can return infinity.
+const UNBOUNDED: [&str; 4] = ["/", "exp", "ln", "pow"];
 const OUTCOME: &str = "outcome";
 
 /// What a script contains.
@@ -29,7 +35,7 @@ pub(crate) struct Survey {
     compares_booleans: bool,
     /// Whether an expression could be `()`.
     may_lack_value: bool,
-    has_return: bool,
+    may_be_infinite: bool,
 }
 
 struct Call {
@@ -57,10 +63,10 @@ impl Survey {
     fn statement(&mut self, statement: &Stmt) {
         match statement {
             Stmt::FnCall(call, at) => self.call(call, false, *at),
+            Stmt::Assignment(assignment) => self.may_be_infinite |= assignment.0.is_op_assignment(),
             Stmt::Switch(switch, at) if is_outcome(&switch.0) => {
                 self.cases.extend(switch.1.cases.keys().map(|hash| (*hash, *at)));
             }
-            Stmt::Return(..) => self.has_return = true,
             _ => {}
         }
     }
@@ -69,6 +75,14 @@ impl Survey {
         match expression {
             Expr::FnCall(call, at) => self.call(call, false, *at),
             Expr::MethodCall(call, at) => self.call(call, true, *at),
+            Expr::Dot(dot, ..) => {
+                if let Expr::MethodCall(call, _) = &dot.rhs
+                    && call.name == "contains"
+                    && call.args.iter().any(is_outcome)
+                {
+                    self.compare_with_outcome(&dot.lhs);
+                }
+            }
             Expr::Map(map, _) => self.names.extend(map.0.iter().map(|(key, _)| key.name.to_string())),
             Expr::Property(property, _) => _ = self.names.insert(property.2.to_string()),
             Expr::StringConstant(text, _) => {
@@ -76,6 +90,7 @@ impl Survey {
                 self.names.insert(text.to_string());
             }
             Expr::InterpolatedString(..) => self.has_strings = true,
+            Expr::FloatConstant(value, _) => self.may_be_infinite |= value.is_infinite(),
             Expr::Unit(_) | Expr::Stmt(_) => self.may_lack_value = true,
             _ => {}
         }
@@ -86,19 +101,21 @@ impl Survey {
         if name.starts_with(|first: char| first.is_alphabetic() || first == '_') {
             self.calls.push(Call { name: name.to_owned(), is_method, arguments: call.args.len(), at });
         }
+        self.may_be_infinite |= UNBOUNDED.contains(&name);
         self.may_lack_value |= OPTIONAL_RESULTS.contains(&name);
         let is_equality = ["==", "!="].contains(&name);
-        self.compares_booleans |= is_equality && call.args.iter().any(|one| matches!(one, Expr::BoolConstant(..)));
+        self.compares_booleans |= COMPARISONS.contains(&name) && call.args.iter().any(is_boolean);
         // `outcome in [...]` is a call of `contains`.
         if (is_equality || name == "contains") && call.args.iter().any(is_outcome) {
-            let operands = call.args.iter().flat_map(|operand| match operand {
-                Expr::Array(elements, _) => &elements[..],
-                other => std::slice::from_ref(other),
-            });
-            self.outcomes.extend(operands.filter_map(|operand| match operand {
-                Expr::StringConstant(text, at) => Some((text.to_string(), *at)),
-                _ => None,
-            }));
+            call.args.iter().for_each(|operand| self.compare_with_outcome(operand));
+        }
+    }
+
+    fn compare_with_outcome(&mut self, operand: &Expr) {
+        match operand {
+            Expr::Array(elements, _) => elements.iter().for_each(|element| self.compare_with_outcome(element)),
+            Expr::StringConstant(text, at) => self.outcomes.push((text.to_string(), *at)),
+            _ => {}
         }
     }
 
@@ -107,22 +124,24 @@ impl Survey {
         self.calls.into_iter().map(|call| call.name).collect()
     }
 
-    /// Whether it has a value that it could compare with a number by mistake.
-    pub(crate) fn may_mix_types(&self) -> bool {
-        self.has_strings || self.compares_booleans || self.may_lack_value
+    /// Whether it could have a value that Rhai does not compare correctly with a number.
+    pub(crate) fn needs_strict_operators(&self) -> bool {
+        self.has_strings || self.compares_booleans || self.may_lack_value || self.may_be_infinite
     }
 
     /// Rejects a call of a function that does not exist, or that takes another number of arguments.
-    pub(crate) fn check_functions(&self, text: &Text, ast: &AST) -> Result<(), String> {
+    pub(crate) fn check_functions(&self, text: &Text, ast: &AST, role: Role) -> Result<(), String> {
         let built_in = ENGINE.with(|engine| {
             engine.collect_fn_metadata(None, |one| Some((one.metadata.name.clone(), one.metadata.num_params)), true)
         });
+        let foreign = if role == Role::Balancer { Vec::new() } else { balancer::function_names() };
         for Call { name, is_method, arguments, at } in &self.calls {
             if KEYWORD_FUNCTIONS.contains(&name.as_str()) || (*is_method && self.names.contains(name)) {
                 continue;
             }
+            let is_foreign = foreign.contains(name);
             // The receiver is the first argument of a built-in method, but `this` in a function of the script.
-            let built_in = built_in.iter().filter(|(known, _)| known == name);
+            let built_in = built_in.iter().filter(|(known, _)| known == name && !is_foreign);
             let built_in = built_in.filter_map(|(_, count)| count.checked_sub(usize::from(*is_method)));
             let own = ast.iter_functions().filter(|one| one.name == name).map(|one| one.params.len());
             let counts: BTreeSet<usize> = built_in.chain(own).collect();
@@ -132,6 +151,7 @@ impl Survey {
             let name = if text.may_quote { format!(" `{name}`") } else { String::new() };
             let counts = counts.iter().map(usize::to_string).collect::<Vec<_>>().join(" or ");
             let message = match counts.as_str() {
+                "" if is_foreign => format!("only the script of a balancer has the function{name}"),
                 "" => format!("unknown function{name}"),
                 "1" => format!("the function{name} takes 1 argument, found {arguments}"),
                 _ => format!("the function{name} takes {counts} arguments, found {arguments}"),
@@ -156,13 +176,14 @@ impl Survey {
             None => Ok(()),
         }
     }
+}
 
-    /// Rejects a script that can never have a result.
-    pub(crate) fn check_result(&self, text: &Text, ast: &AST) -> Result<(), String> {
-        if !self.has_return && matches!(ast.statements().last(), Some(Stmt::Var(..) | Stmt::Assignment(_))) {
-            return Err(text.describe(text.end(), "the script has no result; end it with the value of its decision"));
-        }
-        Ok(())
+fn is_boolean(expression: &Expr) -> bool {
+    match expression {
+        Expr::BoolConstant(..) | Expr::And(..) | Expr::Or(..) => true,
+        Expr::Variable(variable, ..) => variable.1 == FIRST,
+        Expr::FnCall(call, _) => COMPARISONS.iter().chain(&["!", "is_local"]).any(|name| call.name == *name),
+        _ => false,
     }
 }
 

@@ -37,16 +37,17 @@ pub(crate) fn judge(mut script: Instance, [stable, canary]: &[Observed; 2], stat
 /// Without a successful request, the latency is infinite, so that no limit on it is met.
 fn metrics(seen: &Observed) -> Map {
     let latency = |rank| if seen.latency.is_empty() { f64::INFINITY } else { seen.latency.quantile(rank) as f64 / 1e9 };
-    let counts = [("requests", seen.requests), ("errors", seen.errors)];
     let amounts = [
+        // These are floats, so that `errors / requests` is not rounded down to 0.
+        ("requests", seen.requests as f64),
+        ("errors", seen.errors as f64),
         ("error_rate", seen.error_rate().unwrap_or(0.0)),
         ("accuracy", seen.accuracy().unwrap_or(0.0)),
         ("p50", latency(0.5)),
         ("p95", latency(0.95)),
         ("p99", latency(0.99)),
     ];
-    let counts = counts.into_iter().map(|(name, count)| (name.into(), Dynamic::from_int(count as i64)));
-    counts.chain(amounts.into_iter().map(|(name, amount)| (name.into(), amount.into()))).collect()
+    amounts.into_iter().map(|(name, amount)| (name.into(), amount.into())).collect()
 }
 
 #[derive(Debug)]

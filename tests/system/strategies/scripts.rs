@@ -97,6 +97,15 @@ fn an_error_gives_its_line_and_exit_code_3() {
         ("sleep(1); 3", "unknown function `sleep`"),
         ("let m = #{ total: 1 };\nif now < 0 { total([1]) } else { m.total }", "line 2: unknown function `total`"),
         ("let wanted = ceil(rate / 2);", "line 1: the script has no result"),
+        ("if ready > 1 {\n 8 }\n2", "line 2: this value is not used"),
+        ("for i in 0..2 { if i > 0 { ready + 1; } } 2", "this value is not used"),
+        ("fn decide() { 8 }", "the script has no result"),
+        ("fn f() { return 8; } let n = f();", "the script has no result"),
+        ("if replicas < 0 { throw 1 } let n = 8;", "the script has no result"),
+        ("let n = 4; if replicas > 0 { n = 8; }", "the script has no result"),
+        ("let n = 4; for i in 0..2 { n += i; }", "the script has no result"),
+        ("if 1 < replicas < 100 { 8 } else { 2 }", "a number is compared with `true` or `false`"),
+        ("let hot = ready > 1; if hot == 1 { 8 } else { 2 }", "a number is compared with `true` or `false`"),
         ("if ready == true { 3 } else { 4 }", "a number is compared with `true` or `false`"),
         ("timestamp(); 3", "unknown function `timestamp`"),
         ("if now > 1e9 {\n celi(rate) } else { 3 }", "line 2: unknown function `celi`"),
@@ -105,7 +114,7 @@ fn an_error_gives_its_line_and_exit_code_3() {
         ("fn f(n) { n }\nif now < 0 { f() } else { 3 }", "line 2: the function `f` takes 1 argument, found 0"),
         ("if now < 0 { [1].len(2) } else { 3 }", "the function `len` takes 0 arguments, found 1"),
         ("import \"other\" as other; 3", "line 1: "),
-        ("sample()", "only the script of a balancer"),
+        ("if now < 0 { in_flight(1) } else { 4 }", "only the script of a balancer"),
     ] {
         scratch.write("rule.rhai", code);
         let (exit, said) = scratch.say(&["run", "web.ron", "--set", set]);
@@ -202,6 +211,38 @@ fn a_scripted_verdict_keeps_state_and_rolls_back() {
 }
 
 #[test]
+fn a_verdict_sees_infinite_latency_and_fractions_of_counts() {
+    let scratch = scratch();
+    let rolls_back = |code: &str, error_rate: &str| {
+        let analysis = format!(r#"Analysis(checks: [Script(code: "{code}")], interval: "10s")"#);
+        let release =
+            format!(r#"[(service: "web", when: At("30s"), version: (name: "v2", error_rate: "{error_rate}"))]"#);
+        let scenario = web(&scratch).set("services.web.rollout", format!("Canary(steps: [SetWeight(30), {analysis}])"));
+        scenario.set("releases", release).run().unwrap().to_string().contains("rolled back")
+    };
+    for (code, error_rate) in [
+        ("!(canary.p99 > 50)", "100%"),
+        ("!(canary.error_rate / stable.error_rate > 2.0)", "20%"),
+        ("canary.errors / canary.requests < 0.1", "20%"),
+    ] {
+        assert!(rolls_back(code, error_rate) && !rolls_back(code, "0%"), "{code}");
+    }
+}
+
+#[test]
+fn a_balancer_can_start_its_search_at_infinity() {
+    let scratch = scratch();
+    let run = |start: &str| {
+        let code = format!(
+            "let least = {start}; let best = sample(); \
+             for id in candidates() {{ if in_flight(id) < least {{ least = in_flight(id); best = id; }} }} best"
+        );
+        web(&scratch).set("services.web.balancer", format!("Script(code: {code:?})")).run().unwrap().snapshot()
+    };
+    assert_eq!(run("1.0 / 0.0"), run("1e9"));
+}
+
+#[test]
 fn the_built_in_script_meets_the_slo_that_the_hpa_misses() {
     let scenario = Scenario::load("scripted-autoscaler").unwrap();
     assert!(scenario.run().unwrap().passed());
@@ -241,9 +282,22 @@ fn mistakes_that_rhai_would_accept_are_errors() {
     assert!(error.contains("compared with the string"), "{error}");
     let sorted = autoscaler(r#"let a = [4, 7, 1, 5]; a.sort(|x, y| y - x); if "a" < "b" && 1 < 1.5 { a[1] }"#).unwrap();
     assert_eq!(sorted.metric("web.replicas.desired.end").unwrap().value, 5.0);
+    for code in ["if ready >= 0 { return 6; } let n = 1;", "fn weight(n) { n } for n in 6..9 { break weight(n); }"] {
+        assert_eq!(autoscaler(code).unwrap().metric("web.replicas.desired.end").unwrap().value, 6.0, "{code}");
+    }
+    for test in ["0 < in_flight(a) < 9", "is_local(a) == 1", "[].pop() > a"] {
+        let balancer = format!(r#"Script(code: "let a = sample(); if {test} {{ a }} else {{ sample() }}")"#);
+        let error = web(&scratch).set("services.web.balancer", balancer).run().unwrap_err().to_string();
+        assert!(error.contains("a number is compared with"), "{test}: {error}");
+    }
     let tested = autoscaler("let last = [].pop(); if last == () && ready != () { 6 } else { 1 }").unwrap();
     assert_eq!(tested.metric("web.replicas.desired.end").unwrap().value, 6.0);
-    for code in ["if outcome == X { 0 }", r#"if outcome in ["timeout", X] { 0 }"#, "switch outcome { X => 0 }"] {
+    for code in [
+        "if outcome == X { 0 }",
+        r#"if outcome in ["timeout", X] { 0 }"#,
+        "switch outcome { X => 0 }",
+        "if [X].contains(outcome) { 0 }",
+    ] {
         let run = |name: &str| {
             let policies = format!("[RetryScript(code: {:?})]", code.replace('X', &format!("{name:?}")));
             web(&scratch).set("workloads.users.policies", policies).run()

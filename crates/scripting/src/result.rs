@@ -1,0 +1,65 @@
+//! Checks that the decision of a script becomes its result.
+
+use rhai::{AST, ASTFlags, ASTNode, Expr, Position, Stmt};
+
+use crate::program::Text;
+
+/// Rejects a script that can never have a result, or that discards a value which looks like one.
+pub(crate) fn check_result(text: &Text, ast: &AST) -> Result<(), String> {
+    if let Some(at) = discarded(ast.statements(), true) {
+        return Err(text.describe(at, "this value is not used; add `return` before it, or `else` after its block"));
+    }
+    // `throw` is a `Return` with the flag `BREAK`.
+    let returns = |one: &Stmt| matches!(one, Stmt::Return(Some(_), flags, _) if !flags.contains(ASTFlags::BREAK));
+    if ends_in_value(ast.statements()) || ast.statements().iter().any(|one| has_statement(one, returns)) {
+        return Ok(());
+    }
+    Err(text.describe(text.end(), "the script has no result; end it with the value of its decision"))
+}
+
+/// Whether the last of `statements` can have a value.
+fn ends_in_value(statements: &[Stmt]) -> bool {
+    match statements.last() {
+        None | Some(Stmt::Var(..) | Stmt::Assignment(_) | Stmt::Noop(_)) => false,
+        Some(Stmt::If(flow, _)) => ends_in_value(flow.body.statements()) || ends_in_value(flow.branch.statements()),
+        Some(Stmt::Block(block)) => ends_in_value(block.statements()),
+        Some(last @ Stmt::For(..)) => has_statement(last, |one| matches!(one, Stmt::BreakLoop(Some(_), ..))),
+        Some(_) => true,
+    }
+}
+
+/// Whether `outer` is or contains a statement for which `is_wanted` holds.
+fn has_statement(outer: &Stmt, is_wanted: fn(&Stmt) -> bool) -> bool {
+    !outer.walk(
+        &mut Vec::new(),
+        &mut |path: &[ASTNode<'_>]| !matches!(path.last(), Some(ASTNode::Stmt(one)) if is_wanted(one)),
+    )
+}
+
+/// The first statement that only computes a value, which nothing uses. `is_used` applies to the last statement.
+fn discarded(statements: &[Stmt], is_used: bool) -> Option<Position> {
+    statements.iter().enumerate().find_map(|(index, statement)| {
+        let is_used = is_used && index + 1 == statements.len();
+        match statement {
+            Stmt::If(flow, _) => {
+                discarded(flow.body.statements(), is_used).or_else(|| discarded(flow.branch.statements(), is_used))
+            }
+            Stmt::Block(block) => discarded(block.statements(), is_used),
+            Stmt::For(each, _) => discarded(each.2.body.statements(), false),
+            Stmt::While(flow, _) | Stmt::Do(flow, ..) => discarded(flow.body.statements(), false),
+            _ => (!is_used && has_no_effect(statement)).then(|| statement.position()),
+        }
+    })
+}
+
+fn has_no_effect(statement: &Stmt) -> bool {
+    match statement {
+        Stmt::FnCall(call, _) => call.is_operator_call(),
+        Stmt::Expr(expression) => match &**expression {
+            Expr::FnCall(call, _) => call.is_operator_call(),
+            Expr::BoolConstant(..) | Expr::IntegerConstant(..) | Expr::FloatConstant(..) | Expr::Variable(..) => true,
+            _ => false,
+        },
+        _ => false,
+    }
+}
