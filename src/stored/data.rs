@@ -4,8 +4,9 @@ use std::fs;
 use std::io::{ErrorKind, Read};
 use std::path::{Component, Path, PathBuf};
 
-use anyhow::{Context, bail};
-use scenarios::{Loaded, built_in, inputs};
+use anyhow::{Context, anyhow, bail};
+use monitoring::{alertmanager, rules};
+use scenarios::{Loaded, built_in};
 
 /// A file that a scenario names.
 pub(crate) struct DataFile {
@@ -22,16 +23,29 @@ pub(crate) fn read(path: &str, loaded: &Loaded) -> anyhow::Result<Vec<DataFile>>
         let mut content = Vec::new();
         let read = source.open(name).and_then(|mut file| file.read_to_end(&mut content));
         read.with_context(|| format!("cannot read {}", source.path(name).display()))?;
-        if loaded.scenario.monitoring.as_ref().is_some_and(|monitoring| monitoring.rules.contains(name))
-            && let Some(rules) = inputs::rules_only(&content)
-        {
-            content = rules.into_bytes();
-        }
+        let content = without_credentials(name, content, loaded).with_context(|| format!("cannot copy {name}"))?;
         let notice = built_in::notice(&content);
         files.push(DataFile { name: name.clone(), content });
         files.extend(notice.map(|(name, text)| DataFile { name: name.to_owned(), content: text.into() }));
     }
     Ok(files)
+}
+
+/// Reduces a configuration file to what the simulation reads. Results folders are shared, and the rest of such a file
+/// can contain credentials: in a receiver, a comment, or a Secret beside the rules.
+fn without_credentials(name: &str, content: Vec<u8>, loaded: &Loaded) -> anyhow::Result<Vec<u8>> {
+    match &loaded.scenario.monitoring {
+        Some(monitoring) if monitoring.alertmanager.as_deref() == Some(name) => {
+            // The parser's message could quote a credential.
+            let routing = alertmanager::extract(&sim_core::text::decode(content)?)
+                .map_err(|problem| anyhow!("invalid YAML in line {}", problem.line))?;
+            Ok(routing.into_bytes())
+        }
+        Some(monitoring) if monitoring.rules.iter().any(|file| file == name) => {
+            Ok(rules::extract(&sim_core::text::decode(content)?).into_bytes())
+        }
+        _ => Ok(content),
+    }
 }
 
 /// Stores `files` with `store`, and returns the scenario `text` with the paths of the copies.

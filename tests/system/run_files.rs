@@ -160,3 +160,29 @@ fn an_interrupted_run_has_its_report_and_counts_the_images_that_it_lacks() {
         missing => assert!(notes.contains(&format!("has {missing} of the charts only as SVG")), "{notes}"),
     }
 }
+
+#[test]
+fn credentials_in_monitoring_files_do_not_reach_the_results() {
+    let scenario = r#"Scenario(
+        name: "Shop", duration: "3min",
+        services: { "web": (replicas: 1, endpoints: { "get": [Work("20ms")] }) },
+        workloads: { "users": (to: "web/get", rate: "5/s") },
+        monitoring: (rules: ["rules.yaml"], alertmanager: "am.yaml"),
+    )"#;
+    let scratch = Scratch::new("credentials", "shop.ron", scenario);
+    scratch.write("rules.yaml", "# hunter2\ngroups: [{ name: shop, rules: [{ alert: Up, expr: up == 1 }] }]");
+    scratch.write(
+        "am.yaml",
+        "global: { smtp_auth_password: hunter2 }\nroute: { receiver: pager, group_wait: 7s }\n\
+         receivers: [{ name: pager, pagerduty_configs: [{ routing_key: hunter2 }] }]",
+    );
+    scratch.expect(0, "run shop.ron --no-report --out results/run");
+    scratch.expect(99, "search shop.ron --runs 20 --expect run.ok_share>99% --out results/search");
+    let files = scratch.files("results");
+    assert_eq!(files.iter().filter(|(path, _)| path.ends_with("am.yaml")).count(), 2);
+    for (path, content) in files {
+        assert!(!String::from_utf8_lossy(&content).contains("hunter2"), "{}", path.display());
+    }
+    scratch.expect(0, "run results/run/scenario.ron --no-report --out again");
+    assert_eq!(scratch.read("again/summary.json"), scratch.read("results/run/summary.json"));
+}

@@ -72,8 +72,8 @@ pub fn rule_files(folder: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// The rules of a file that also contains other Kubernetes objects, as a plain rule file. Those objects can be Secrets,
-/// so this is what a results folder stores. `None` for any other file.
+/// The rules of a file that also contains other Kubernetes objects, as a plain rule file. Those objects can be Secrets.
+/// Returns `None` for any other file.
 pub fn rules_only(content: &[u8]) -> Option<String> {
     let text = sim_core::text::decode(content.to_vec()).ok()?;
     rules::has_other_objects(&text).then(|| rules::extract(&text))

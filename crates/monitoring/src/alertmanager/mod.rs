@@ -13,6 +13,7 @@
 
 mod config;
 mod doubts;
+mod extract;
 mod matchers;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,6 +21,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use sim_core::{SimDuration, Time};
 
 pub use config::Config;
+#[doc(hidden)]
+pub use extract::extract;
 pub use matchers::Matchers;
 
 /// The labels of an alert and their values.

@@ -16,7 +16,7 @@ pub(crate) mod history;
 mod read;
 mod record;
 mod writers;
-mod yaml;
+pub(crate) mod yaml;
 
 use std::collections::BTreeMap;
 use std::fmt;

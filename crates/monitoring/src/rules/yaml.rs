@@ -9,14 +9,14 @@ use super::Problem;
 
 /// A value and its position in the file.
 #[derive(Clone, Debug)]
-pub(super) struct Node {
+pub(crate) struct Node {
     pub(super) line: usize,
     pub(super) column: usize,
-    pub(super) value: Value,
+    pub(crate) value: Value,
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum Value {
+pub(crate) enum Value {
     Null,
     Text(String),
     /// A number or a boolean, as the parser has normalised it. [`parse`] replaces it by its text.
@@ -49,7 +49,7 @@ pub(super) fn documents(stream: &str) -> Vec<(usize, &str)> {
 }
 
 /// Parses one document, which follows `lines_before` lines of its file.
-pub(super) fn parse(document: &str, lines_before: usize) -> Result<Node, Problem> {
+pub(crate) fn parse(document: &str, lines_before: usize) -> Result<Node, Problem> {
     // One anchor for the labels of hundreds of rules is normal. The limits on the expanded size remain.
     let mut budget = Budget::default();
     budget.enforce_alias_anchor_ratio = false;
@@ -122,7 +122,7 @@ impl Node {
     }
 
     /// The entries of a map; none for null.
-    pub(super) fn entries(&self) -> Result<&[(String, Node)], Problem> {
+    pub(crate) fn entries(&self) -> Result<&[(String, Node)], Problem> {
         match &self.value {
             Value::Null => Ok(&[]),
             Value::Map(entries) => Ok(entries),
@@ -139,7 +139,7 @@ impl Node {
     }
 
     /// Appends the value in block style, after a key or a dash that is indented by `indent`.
-    pub(super) fn write(&self, text: &mut String, indent: usize) {
+    pub(crate) fn write(&self, text: &mut String, indent: usize) {
         // Writing to a String cannot fail.
         let _ = match &self.value {
             Value::Null => writeln!(text),
