@@ -1,0 +1,17 @@
+#!/usr/bin/env bash
+# Records the public API of a release as a program that later versions must compile.
+#
+#   scripts/record-api.sh COMMIT tests/fixtures/format-N/api
+set -euo pipefail
+
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+out=$(realpath -m "${2:?usage: record-api.sh COMMIT FOLDER}")
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+git -C "$root" archive "$1" | tar -xm -C "$work"
+cd "$work"
+
+# JSON output is an unstable feature of rustdoc. Hidden items are included, because aliases of old names are hidden.
+RUSTC_BOOTSTRAP=1 RUSTDOCFLAGS="-Z unstable-options --output-format=json --document-hidden-items" \
+    cargo doc --locked --no-deps --lib --workspace --features full --target-dir target
+python3 -B "$root/scripts/api_test/generate.py" "$out" target/doc/*.json
