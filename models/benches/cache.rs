@@ -13,7 +13,7 @@ const KEYS: Keys = Keys::Zipf { keys: 3_000_000, exponent: 1.0 };
 const REQUESTS: usize = 10_000_000;
 const RUNS: usize = 5;
 
-/// What this thread has run on a processor, as the kernel counts it, in seconds.
+/// The CPU time that this thread has used, in seconds.
 fn cpu() -> f64 {
     let counted = std::fs::read_to_string("/proc/thread-self/schedstat").expect("the kernel counts CPU time");
     counted.split(' ').next().and_then(|ns| ns.parse::<f64>().ok()).expect("nanoseconds come first") / 1e9

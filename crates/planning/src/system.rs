@@ -1,4 +1,4 @@
-//! Tests a scenario at a load and with some settings, under the worst of the losses that it must survive.
+//! Tests a scenario at a given load and with given overrides, under the worst of the losses that it must survive.
 //!
 //! A search uses only the losses that have proved to matter, and [tests the others](System::add_worst_loss) at its result.
 
@@ -14,14 +14,14 @@ use crate::loss::{self, Loss};
 use crate::question::Question;
 use crate::trial::Trial;
 
-/// The replications of a first look.
+/// The number of replications in the first trial of a point.
 pub(crate) const FEW: u32 = 2;
-/// The replications of one trial are in memory together. This bounds their number times the services and workloads.
+/// The limit on replications × (services + workloads), because all replications of a trial are in memory together.
 const SIZE_MAX: usize = 2_000;
 /// The number of requests beyond which a trial gets no more replications.
 const REQUESTS_MAX: f64 = 3e6;
 
-/// A multiple of today's load, and overrides.
+/// A configuration to test: a multiple of the current load, and overrides of the scenario's settings.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Point {
     pub(crate) factor: f64,
@@ -65,7 +65,7 @@ impl<'a> System<'a> {
             && self.load.held(1.0, None).is_some()
     }
 
-    /// The replications that a trial like `trial` can have at most.
+    /// The maximum number of replications for a trial of the same size as `trial`.
     pub(crate) fn replications_max(&self, trial: &Trial) -> u32 {
         let Scenario { services, workloads, replications, .. } = self.scenario();
         let by_size = (SIZE_MAX / (services.len() + workloads.len())) as u32;

@@ -15,7 +15,7 @@ pub(crate) struct Item {
     pub(crate) line: usize,
     /// The key as it is written.
     key: String,
-    /// The comments above it, and that at the end of its last line.
+    /// The comment lines above the item. `mark` is the comment at the end of its last line.
     comments: Vec<String>,
     mark: String,
     /// Whether it or a value around it is marked as a guess.
@@ -55,7 +55,7 @@ impl<'a> Lines<'a> {
         let group = text.ends_with([')', ']', '}']).then(|| Outline::parse(text).ok()?.members()).flatten();
         let Some((open, members)) = group else { return item };
         text[..=open].clone_into(&mut item.opening);
-        // A mark after the bracket is for the whole, unless the last member ends on that line too.
+        // A comment after the closing bracket marks the whole value, unless the last member ends on that line too.
         let ends_alone = members.last().is_none_or(|one| self.at(span.start + one.value.end - 1) < last);
         item.is_guess = is_in_guess || is_guess && (ends_alone || first == last);
         let mut gap = open;
@@ -88,7 +88,7 @@ fn comment(line: &str) -> &str {
 }
 
 impl Item {
-    /// The whole of a file.
+    /// Parses a whole file.
     pub(crate) fn parse(source: &Source) -> Result<Item, Diagnostics> {
         let whole = Outline::parse(source.text()).map_err(|problem| Diagnostics::locate(&[problem], source))?.whole();
         let comments = source.text()[..whole.start].lines().map(str::to_owned).collect();
@@ -235,7 +235,7 @@ impl Item {
         }
     }
 
-    /// Shows `visit` this value and each one inside it.
+    /// Calls `visit` on this value and on every nested value.
     pub(crate) fn walk<'a>(&'a self, visit: &mut dyn FnMut(&'a Item)) {
         visit(self);
         self.members.iter().for_each(|member| member.walk(visit));
@@ -250,7 +250,7 @@ impl Item {
         format!("{}{}{}", self.opening, members.join(", "), self.closing())
     }
 
-    /// The file that has this value.
+    /// Renders this value as the text of a file.
     pub(crate) fn file(&self) -> String {
         let mut text: String = self.comments.iter().map(|line| format!("{line}\n")).collect();
         self.write(0, &mut text);

@@ -1,4 +1,4 @@
-//! A trial: what is kept of the replications of one variant of a scenario.
+//! A trial: the checks and metrics that are kept from the replications of one variant of a scenario.
 
 use scenarios::run::Run;
 use scenarios::schema::{Bound, During, Expect, Scenario};
@@ -17,11 +17,11 @@ const KEPT: [(&str, &[&str]); 4] = [
     ("service", &["rate", "attempts", "utilisation", "cpu", "replicas.mean"]),
     ("cluster", &["nodes", "node_hours", "cost", "pods.pending"]),
 ];
-/// A backlog can be growing if a service is this busy, in percent, or if the last quarter of the run has this many times
-/// the requests in flight of the second.
+/// A run is checked for a growing backlog if a service's utilisation reaches `SATURATED` percent, or if the last
+/// quarter of the run has over `GROWTH` times as many requests in flight as the second quarter.
 const SATURATED: f64 = 90.0;
 const GROWTH: f64 = 1.5;
-/// The number of parts of a run, of which the busiest sets the peak CPU use.
+/// The number of intervals into which a run is split. The busiest interval gives the peak CPU use.
 const PARTS: usize = 10;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -154,7 +154,8 @@ fn judge(check: &Check, expect: Option<&Expect>) -> CheckValue {
     }
 }
 
-/// The unused part of the limit. For a lower limit on a percentage, it is that of the budget up to 100%.
+/// The unused fraction of the limit. For a lower limit on a percentage, this is the unused fraction of the error
+/// budget.
 fn margin(expect: &Expect, unit: &str, value: f64) -> Option<f64> {
     let limit = |bound: &Option<Bound>| bound.as_ref()?.in_unit(unit).ok();
     let share = |room: f64, of: f64| (room / of.abs().max(1e-9)).clamp(-1e9, 1e9);

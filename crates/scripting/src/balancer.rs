@@ -16,7 +16,7 @@ use crate::instance::Instance;
 
 pub(crate) const INPUTS: [&str; 2] = ["now", "key"];
 
-/// What a script can ask about the call and the backends.
+/// The state of the call and the backends that a script can query.
 #[derive(Clone, Default)]
 struct View {
     backends: Vec<Backend>,
@@ -99,7 +99,7 @@ pub(crate) struct Balancing {
     view: Option<Box<View>>,
 }
 
-/// Takes the view back, also if the script fails.
+/// Moves the view from `VIEW` back to its balancer when dropped, even if the script fails.
 struct Lent<'a>(&'a mut Option<Box<View>>);
 
 impl Drop for Lent<'_> {

@@ -1,6 +1,6 @@
 //! The interpreter, with its limits and the functions that every script has.
 //!
-//! Rhai's own mathematics uses that of the platform, and its core package can sleep, so neither is loaded.
+//! Rhai's maths package depends on the platform, and its core package can sleep, so neither is loaded.
 
 use std::cell::Cell;
 
@@ -11,11 +11,11 @@ use rhai::packages::{
 use rhai::{Array, Dynamic, Engine, EvalAltResult, FnPtr, NativeCallContext};
 use sim_core::{Draw, RequestRng};
 
-/// The most operations of one evaluation.
+/// The maximum number of operations in one evaluation.
 pub(crate) const OPERATIONS_MAX: u64 = 100_000;
-/// The most elements of an array or a map, including nested ones.
+/// The maximum number of elements in an array or a map, including nested ones.
 pub(crate) const ELEMENTS_MAX: usize = 10_000;
-/// The most bytes of the strings in a value.
+/// The maximum total size of the strings in a value, in bytes.
 const STRING_MAX: usize = 10_000;
 /// The deepest nesting of function calls.
 pub(crate) const CALLS_MAX: usize = 16;
@@ -42,7 +42,7 @@ thread_local! {
     pub(crate) static ENGINE: Engine = engine();
     /// The interpreter whose comparisons are [strict](crate::operators), and slower.
     pub(crate) static STRICT_ENGINE: Engine = crate::operators::strict(engine());
-    /// The generator of the script that is running, if it has one.
+    /// The random number generator of the running script, if it has one.
     pub(crate) static DRAWS: Cell<Option<RequestRng>> = const { Cell::new(None) };
 }
 

@@ -18,7 +18,7 @@ impl Failure {
             .map_err(|payload| payload.downcast().map_or_else(|other| panic::resume_unwind(other), |failure| *failure))
     }
 
-    /// Ends the run. This is no panic, so nothing is printed.
+    /// Ends the run by unwinding. The panic hook is not called, so nothing is printed.
     pub(crate) fn raise(self) -> ! {
         panic::resume_unwind(Box::new(self))
     }

@@ -54,7 +54,7 @@ impl Instance {
         self.scope.get_mut(name)
     }
 
-    /// Gives the script an input, if it uses that.
+    /// Sets an input variable, if the script uses it.
     pub(crate) fn set(&mut self, name: &str, value: impl Into<Dynamic>) {
         if let Some(variable) = self.variable(name) {
             *variable = value.into();

@@ -16,16 +16,16 @@ use crate::result::check_result;
 use crate::survey::Survey;
 use crate::{autoscaler, balancer, retry, verdict};
 
-/// The most bytes of a script.
+/// The maximum size of a script in bytes.
 const BYTES_MAX: usize = 100_000;
-/// The most characters of a line that a message quotes.
+/// The maximum number of characters of a line that an error message quotes.
 const QUOTED_MAX: usize = 100;
 
 /// The text of a script.
 #[derive(Clone, Debug)]
 pub struct Text {
     code: String,
-    /// What messages call it.
+    /// The name of the script in error messages.
     name: String,
     pub(crate) may_quote: bool,
 }
@@ -42,7 +42,7 @@ impl Text {
         Text { code: code.to_owned(), name: format!("the {owner} script"), may_quote: true }
     }
 
-    /// The script in `file`. Unless messages `may_quote` it, they give only its line.
+    /// A script that was read from `file`. If `may_quote` is false, error messages give line numbers but no code.
     pub fn of_file(code: String, file: &str, may_quote: bool) -> Text {
         Text { code, name: file.to_owned(), may_quote }
     }

@@ -21,7 +21,7 @@ const OPTIONAL_RESULTS: [&str; 9] =
 const UNBOUNDED: [&str; 4] = ["/", "exp", "ln", "pow"];
 const OUTCOME: &str = "outcome";
 
-/// What a script contains.
+/// The calls, names and kinds of value found in a script's syntax tree.
 #[derive(Default)]
 pub(crate) struct Survey {
     calls: Vec<Call>,
@@ -41,7 +41,7 @@ pub(crate) struct Survey {
 struct Call {
     name: String,
     is_method: bool,
-    /// Without the receiver of a method.
+    /// The number of arguments, excluding the receiver of a method.
     arguments: usize,
     at: Position,
 }

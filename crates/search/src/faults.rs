@@ -18,7 +18,7 @@ use crate::targets::Validator;
 /// Round values and durations, which shrinking prefers.
 const ROUND: [u64; 14] = [1, 2, 3, 5, 10, 20, 30, 50, 100, 200, 500, 1_000, 2_000, 5_000];
 const ROUND_SECONDS: [u64; 9] = [1, 5, 10, 20, 30, 60, 120, 300, 600];
-/// The most pods of a stateful service that are targeted by number. It matters which of them is the leader.
+/// The maximum number of pods of a stateful service that are targeted by ordinal. It matters which pod is the leader.
 const NUMBERED_MAX: u32 = 6;
 
 /// All schedules that may be tried.

@@ -92,7 +92,7 @@ impl Measured {
     }
 }
 
-/// What a reading counts, if it is something that must never happen.
+/// The forbidden side effect that a metric counts, if any.
 pub(crate) fn counted(reading: &Reading) -> Option<SideEffect> {
     match (reading.kind, reading.name, reading.better) {
         (reading::Kind::Loss(_), ..) => Some(SideEffect::Lost),

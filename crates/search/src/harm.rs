@@ -68,7 +68,7 @@ impl HarmGoal {
         Harm::ALL.iter().filter(|harm| harm.is_permanent()).map(|harm| HarmGoal::new(*harm, None))
     }
 
-    /// A goal for each other kind.
+    /// A recovery goal for each kind of harm that is not permanent.
     pub(crate) fn recovery(within: SimDuration) -> impl Iterator<Item = HarmGoal> {
         Harm::ALL.iter().filter(|harm| !harm.is_permanent()).map(move |harm| HarmGoal::new(*harm, Some(within)))
     }

@@ -24,22 +24,24 @@ use crate::states::magnitude;
 use crate::subject::{Case, Edits, Subject};
 use crate::trial::{Run, Trial};
 
-/// The least and the most schedules per round. Rounds start small, so that an easy finding is confirmed early.
+/// The minimum and maximum number of schedules per round. Rounds start small, so that an easy finding is confirmed
+/// early.
 const ROUND: (u64, u64) = (2, 16);
-/// The most obvious schedules per round. In a large system, a single round would leave no runs for a confirmation.
+/// The maximum number of schedules from `Faults::obvious` per round. In a large system, trying them all in one round
+/// would leave no runs for a confirmation.
 const OBVIOUS_MAX: usize = 32;
 /// The space counts as exhausted if this many proposals contain no new schedule.
 const PROPOSALS_MAX: usize = 2_000;
 
 /// When a search ends, and where it reports progress.
 pub struct Limits<'a> {
-    /// The most runs, including those that confirm and shrink a finding.
+    /// The maximum number of runs, including those that confirm and shrink a finding.
     pub runs: u64,
     /// Ends the search when set.
     pub stop: &'a AtomicBool,
     /// Stores runs, if other processes share them.
     pub store: &'a dyn Store,
-    /// Is told of each run.
+    /// Receives a progress update after each run.
     pub progress: &'a dyn Progress,
     /// Is called with the violated goal before a finding is shrunk.
     pub found: &'a (dyn Fn(&Goal) + Sync),
@@ -65,7 +67,7 @@ struct Hunt<'a> {
     strategy: Strategy,
     explorer: Explorer<Vec<ScheduledFault>>,
     states: BTreeSet<u64>,
-    /// By the hash of the overrides, and the replication. Coverage is not kept.
+    /// The finished trials, keyed by the hash of the overrides and the replication. Their coverage is not kept.
     trials: BTreeMap<(u64, u32), Trial>,
     /// The first replication without faults.
     baseline: Run,

@@ -1,7 +1,7 @@
 //! Fault search: tries fault schedules on a scenario until one violates a goal, then shrinks that schedule.
 //!
 //! ```text
-//! goal, faults ──▶ subject ──▶ hunt ──▶ witness
+//! goal, faults ──▶ subject ──▶ explore ──▶ counterexample
 //! ```
 //!
 //! Each run depends only on overrides of the scenario and a replication number. A finding is saved as the text with its
@@ -10,9 +10,9 @@
 //! # Entry points
 //!
 //! - [`Subject::read`] loads a scenario and its goals.
-//! - [`explore`] searches within [`Limits`], and returns an [`Outcome`] and the [`Scope`] of what was tested.
+//! - [`explore()`] searches within [`Limits`], and returns an [`Outcome`] and the [`Scope`] of what was tested.
 //!   [`hunt()`] is its short form.
-//! - [`testimony`] traces the first request that a [`Finding`] affected.
+//! - [`trace_counterexample`] traces the first request that a [`Finding`] affected.
 //!
 //! # Example
 //!

@@ -69,13 +69,14 @@ pub struct Outcome {
     pub missed: Vec<Missed>,
     /// The number of schedules that were tried, by their number of faults.
     pub tried: BTreeMap<usize, u64>,
-    /// How many of them came from earlier searches.
+    /// The number of tried schedules that came from earlier searches.
     pub known: u64,
-    /// How many violated a goal, confirmed or not.
+    /// The number of schedules that violated a goal, whether or not the violation was confirmed.
     pub doubtful: u64,
     /// How many violations remain undecided: no run was left to confirm them, or they lasted on one seed only.
     pub open: u64,
-    /// How many could not be evaluated: the run exceeded the size limit, or a goal's metric had no data.
+    /// The number of schedules that could not be evaluated: the run exceeded the size limit, or a goal's metric had no
+    /// data.
     pub unjudged: u64,
     /// The schedule that used most of a goal's error budget.
     pub closest: Option<(Vec<ScheduledFault>, Goal, Measured)>,

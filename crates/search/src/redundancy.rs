@@ -21,11 +21,12 @@ pub(crate) struct Redundancy {
     pub(crate) single_points: Vec<String>,
     /// The remote components that some client requests always use.
     pub(crate) used_components: Vec<String>,
-    /// Whether the [`UNCONFINED`] faults may take them down nevertheless.
+    /// Whether the [`UNCONFINED`] faults may take down these services and components nevertheless.
     pub(crate) allows_unconfined: bool,
-    /// The single points of failure again, for look-ups.
+    /// `single_points` as a set, for look-ups.
     is_single: BTreeSet<String>,
-    /// One of each group of single points of failure that lose the same to a fault that does not name them.
+    /// One representative of each group of single points of failure with the same replica count, regions and use of a
+    /// disruption budget. A fault that does not name them, such as a zone loss, affects all in a group equally.
     typical: Vec<String>,
 }
 

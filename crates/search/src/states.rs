@@ -15,10 +15,10 @@ use sim_core::figure::Better;
 use sim_core::search::Coverage;
 use sim_core::{Observer, Time};
 
-/// Of the changes of one step so many are paired.
+/// The maximum number of other changes in the same step with which a change is paired.
 const PAIRED_MAX: usize = 12;
 
-/// What of a part is meant.
+/// The property of a service or component that a state describes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Aspect {
     Failures,
@@ -32,25 +32,26 @@ enum Aspect {
     Reading,
 }
 
-/// An aspect, whose it is, and which of several.
+/// The key of a state: its aspect, the ID of its owner (such as a service), and an index if the owner has several.
 type Part = (Aspect, u16, u8);
 
-/// Watches one replication.
+/// Records the abstract states that one replication reaches.
 #[derive(Default)]
 pub(crate) struct States {
-    /// By component.
+    /// The metrics that each component reports.
     readings: Vec<Vec<&'static Reading>>,
-    /// What holds until it is told otherwise, and what holds for this step only.
+    /// `persistent` states hold until they are overwritten. `transient` states hold for the current step only.
     lasting: BTreeMap<Part, u64>,
     passing: BTreeMap<Part, u64>,
-    /// In this step: how many of how many, and the lowest and highest term.
+    /// For the current step: the numerator and denominator of each ratio, and each Raft group's lowest and highest
+    /// term.
     shares: BTreeMap<Part, (u64, u64)>,
     terms: BTreeMap<u16, (u64, u64)>,
     before: BTreeMap<Part, u64>,
     pub(crate) coverage: Coverage,
 }
 
-/// 0, then one more for each factor of four.
+/// The order of magnitude in base 4: 0 for 0, 1 for 1 to 3, 2 for 4 to 15, and so on.
 pub(crate) fn magnitude(value: u64) -> u64 {
     value.checked_ilog(4).map_or(0, |power| u64::from(power) + 1)
 }
@@ -121,7 +122,7 @@ impl Observer<World> for States {
             }
             Fact::Asked { of, status, .. } => {
                 let of = if let ConsensusGroupId::Component(component) = of { component.0 } else { u16::MAX };
-                // How many have each role, whoever they are.
+                // Counts the members in each role, one byte per role, regardless of which members they are.
                 *self.passing.entry((Aspect::Roles, of, 0)).or_default() +=
                     status.role.map_or(0, |role| 1 << (8 * role as u64));
                 let (low, high) = self.terms.entry(of).or_insert((status.term, status.term));

@@ -48,7 +48,7 @@ pub(crate) type Edits = Vec<String>;
 pub(crate) struct Case {
     pub(crate) schedule: Vec<ScheduledFault>,
     pub(crate) duration: SimDuration,
-    /// Fewer replicas, nodes and members than the file has, by their paths.
+    /// The reduced numbers of replicas, nodes and members, by setting path.
     pub(crate) sizes: BTreeMap<String, u32>,
 }
 
@@ -214,7 +214,7 @@ impl Subject {
         SimDuration::from_secs(end + seconds(self.goals.iter().map(needed).max().unwrap_or(SimDuration::ZERO)))
     }
 
-    /// These faults in the system as it is.
+    /// The case with these faults, at the original system size and duration.
     pub(crate) fn case(&self, schedule: Vec<ScheduledFault>) -> Case {
         Case { schedule, duration: self.duration, sizes: BTreeMap::new() }
     }

@@ -23,7 +23,7 @@ pub(crate) struct Vitals {
     pub(crate) without_victims: Vec<usize>,
 }
 
-/// Collects the [`Vitals`] of a run.
+/// Collects the [`RunSummary`] of a run.
 #[derive(Default)]
 pub(crate) struct VitalsMeter {
     /// The latency threshold of each workload.
@@ -32,7 +32,7 @@ pub(crate) struct VitalsMeter {
     started: u64,
     ended: u64,
     good: u64,
-    /// By replica set.
+    /// The number of desired pods that are not ready, by replica set.
     unready: BTreeMap<u16, u32>,
 }
 

@@ -22,10 +22,10 @@ use sim_core::{harm, metric};
 use crate::goal::counted;
 use crate::{Finding, Subject};
 
-/// One request's way.
+/// The trace of one request that violated a goal.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CounterexampleTrace {
-    /// When, how many calls deep, and what.
+    /// The time, call depth and description of each step.
     pub steps: Vec<(Time, usize, String)>,
 }
 
@@ -78,7 +78,7 @@ impl Harm {
     }
 }
 
-/// Who hears of effects as of facts.
+/// An observer that receives the side effects of components as well as facts.
 trait Witness: Observer<World> {
     fn effect(&mut self, now: Time, effect: Effect);
 }
@@ -99,7 +99,7 @@ impl<W: Witness> Observer<World> for Listening<'_, W> {
     }
 
     fn fact(&mut self, now: Time, fact: &Fact) {
-        // Of one instant, work takes effect after it is taken up and before it is answered.
+        // Within one instant, a side effect comes after the start of its task and before the response.
         if let Fact::Returned { .. } = fact {
             self.hear();
         }
@@ -120,9 +120,9 @@ fn watch<W: Witness>(loaded: &Loaded, mut witness: W, stop: &AtomicBool) -> Opti
 struct Victims {
     harm: Harm,
     window: (SimDuration, SimDuration),
-    /// Requests by the tasks that wrote for them.
+    /// The request of each task that made a write.
     writers: BTreeMap<u64, u64>,
-    /// Who has no answer yet, and when that is too late.
+    /// The requests that have no response yet, with the time after which a response is too slow.
     open: BTreeMap<u64, Time>,
     found: Vec<u64>,
 }
@@ -134,7 +134,7 @@ impl Victims {
         }
     }
 
-    /// In their order; last those who are never answered.
+    /// The harmed requests in time order, followed by those that never got a response.
     fn all(mut self) -> Vec<u64> {
         let open: BTreeSet<(Time, u64)> = self.open.iter().map(|(request, due)| (*due, *request)).collect();
         open.into_iter().for_each(|(due, request)| self.note(due, request));
@@ -173,16 +173,16 @@ impl Witness for Victims {
     }
 }
 
-/// Follows one request.
+/// Records the trace of one request.
 struct Follower<'a> {
     scenario: &'a Scenario,
     request: u64,
-    /// By call site: who calls what, inside which policies.
+    /// The caller, the target and the policies of each call site.
     sites: Vec<(String, String, Vec<CallPolicy>)>,
-    /// Its calls: their sites, depths and attempts.
+    /// The call site, depth and number of attempts of each of the request's calls.
     calls: BTreeMap<CallId, (usize, usize, u32)>,
     ended: BTreeSet<CallId>,
-    /// How deep the work is that each replica has taken up, and the tasks whose work took effect.
+    /// `depths` has the call depth of each replica's work on the request. `tasks` has the tasks that had side effects.
     depths: BTreeMap<u32, usize>,
     tasks: BTreeSet<u64>,
     testimony: CounterexampleTrace,
@@ -206,7 +206,7 @@ impl Follower<'_> {
         Follower { scenario, request, sites, calls, ended, depths, tasks, testimony }
     }
 
-    /// Notes what is said of a call's target, if the call is one of the request's.
+    /// Adds a step if the call belongs to the traced request. `describe` receives the name of the call's target.
     fn note(&mut self, now: Time, call: CallId, said: impl FnOnce(&str) -> String) {
         if let Some(&(site, depth, _)) = self.calls.get(&call) {
             self.testimony.steps.push((now, depth, said(&self.sites[site].1)));

@@ -28,7 +28,7 @@ pub struct Telemetry {
     pub metrics: metrics::Metrics,
 }
 
-/// What the user states about files that do not say it themselves.
+/// User-supplied details of a log's format that cannot be detected from the file.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct ReadOptions {
@@ -52,7 +52,7 @@ pub struct FileReport {
     pub what: &'static str,
     /// The number of lines or records that could not be parsed.
     pub broken: u64,
-    /// The line of the first, from 1.
+    /// The line number of the first record that could not be parsed, starting at 1.
     pub first_broken: u64,
 }
 

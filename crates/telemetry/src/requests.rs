@@ -10,7 +10,7 @@ pub struct RequestStats {
     pub method: String,
     /// The route as [`route::template`](crate::route::template) writes it, or an RPC method; empty for all routes.
     pub route: String,
-    /// Where they were measured.
+    /// Where the requests were measured.
     pub vantage: Vantage,
     /// The arrivals in order of time. Empty if the source has no rate, such as a single scrape or only quantiles.
     pub arrivals: Vec<Interval>,
@@ -19,13 +19,13 @@ pub struct RequestStats {
     /// The number that failed; `None` if the source does not show failures. Client errors (4xx but 429 and 499) are not
     /// failures.
     pub failed: Option<f64>,
-    /// The most frequent HTTP status of those that failed.
+    /// The most frequent HTTP status of the failed requests.
     pub failure_status: Option<u16>,
     /// The latency of the successful requests, or of all if the source does not tell them apart.
     pub latency: Option<Latency>,
-    /// The latency of those that failed, if the source has it.
+    /// The latency of the failed requests, if the source has it.
     pub failure_latency: Option<Latency>,
-    /// Whether they are all that a proxy received, so that the services behind it can count them too.
+    /// Whether these are all the requests that a proxy received. The services behind it may count them too.
     pub is_frontend: bool,
     /// Whether their counter often falls without a restart, as when several processes answer one scrape target.
     pub is_erratic: bool,
@@ -69,7 +69,7 @@ pub struct Interval {
 pub struct Latency {
     /// At most 2,000 equally likely values in seconds, in ascending order.
     pub samples: Vec<f64>,
-    /// The number of measurements behind them; 0 if it is unknown.
+    /// The number of measurements from which the samples were derived; 0 if it is unknown.
     pub count: f64,
     /// The mean in seconds. It can be exact even if the samples are interpolated.
     pub mean: f64,

@@ -108,7 +108,7 @@ fn is_random(word: &str) -> bool {
     digits >= 4 || is_hash || is_code || (bytes.len() >= 8 && changes >= 4)
 }
 
-/// Starts of the user agents of probes and scrapers, in lower case.
+/// Prefixes of the user agents of probes and scrapers, in lower case.
 const MONITORS: [&str; 22] = [
     "kube-probe/",
     "elb-healthchecker",

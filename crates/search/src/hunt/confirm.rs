@@ -6,9 +6,10 @@ use super::Hunt;
 use crate::goal::Measured;
 use crate::subject::{Case, Edits};
 
-/// The most replications that a finding may need to fail its check.
+/// The maximum number of replications that a finding may need to fail its check.
 const REPLICATIONS_MAX: u32 = 4;
-/// The most other seeds on which a lasting violation is looked for. It may depend on a race or on a random victim.
+/// The maximum number of other seeds on which to look for a lasting violation. It may depend on a race or on a randomly
+/// chosen target.
 const SEEDS_MAX: u32 = 12;
 /// The confidence level of a check.
 const LEVEL: f64 = 0.95;

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 /// The deepest nesting of arrays and objects.
 pub(super) const MAX_DEPTH: usize = 100;
-/// The most keys and values in one record, which bounds the size of its index.
+/// The maximum number of keys and values in one record, which bounds the size of its index.
 const MAX_TOKENS: usize = 1_000_000;
 
 /// The position of a key or value.
@@ -24,7 +24,7 @@ pub(super) struct Token {
 /// Why a value cannot be parsed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Problem {
-    /// The input ends within it.
+    /// The input ends in the middle of the value.
     CutOff,
     TooLarge,
     TooDeep,

@@ -12,7 +12,7 @@ pub(super) struct Records<'a> {
     pub(super) report: FileReport,
     /// An error that ends the reading, with the file name.
     pub(super) error: Option<String>,
-    /// What the file has instead of records. It is the file's error if there are none.
+    /// A message about unsupported content. It becomes the file's error if the file has no records.
     pub(super) unsupported: Option<String>,
     /// Whether the file has a valid reply of Prometheus, which may be empty.
     pub(super) has_reply: bool,

@@ -13,7 +13,7 @@ pub(super) const MAX_SKIPPED: usize = 64 << 20;
 /// The least number of bytes that are read at once.
 const CHUNK: usize = 128 << 10;
 
-/// A problem, and its distance in bytes from the position of the stream.
+/// A JSON parse error, with its offset in bytes from the current position of the stream.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Fault {
     pub(super) problem: Problem,

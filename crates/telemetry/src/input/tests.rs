@@ -1,4 +1,4 @@
-//! Tests of file forms, faults and limits.
+//! Tests of file layouts, syntax errors and size limits.
 
 use std::io::{Read, Write, repeat};
 

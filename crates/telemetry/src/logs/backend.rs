@@ -1,4 +1,4 @@
-//! Finds the service behind the names that a line has for its backend.
+//! Resolves the backend names in a log line to a service.
 
 use crate::{Resolver, ServiceName};
 
@@ -23,13 +23,13 @@ pub(super) enum Candidate {
 const KINDS: [Candidate; 6] =
     [Candidate::Name, Candidate::Ingress, Candidate::Compound, Candidate::Host, Candidate::Hint, Candidate::Container];
 
-/// Words that say what a name is, not which service it stands for.
+/// Generic prefixes and suffixes of backend names, which do not identify a service.
 const AFFIXES: [&str; 12] =
     ["be", "bk", "backend", "back", "cluster", "service", "svc", "servers", "pool", "upstream", "tg", "k8s"];
 
-/// Appends a candidate to a list of them, which has one on each line, after a digit for its kind.
+/// Appends a candidate to `list`. Each line of the list is a digit for the kind, followed by the name.
 pub(super) fn append(list: &mut String, kind: Candidate, name: &str) {
-    // The addresses of pods would multiply the lists.
+    // Pod IP addresses are skipped, because each would create another distinct list.
     let is_address = kind == Candidate::Hint && name.starts_with(|c: char| c.is_ascii_digit());
     if !matches!(name, "" | "-" | "_") && name.len() <= 200 && !is_address && !name.contains('\n') {
         list.push(char::from(b'0' + kind as u8));

@@ -9,9 +9,9 @@ use super::record::Format;
 use super::store::Entry;
 use crate::ServiceName;
 
-/// The number of entries with the same line or ID that one is compared with.
+/// The maximum number of entries with the same line or ID with which an entry is compared.
 const NEIGHBOURS: usize = 32;
-/// The most that the times of one request in two logs can differ by, in seconds.
+/// The maximum difference between the timestamps of one request in two logs, in seconds.
 const TOLERANCE: f64 = 1.5;
 
 /// Why an entry is not counted.
@@ -100,12 +100,12 @@ pub(super) struct Hops<'a> {
     pub(super) services: &'a [Option<ServiceName>],
     /// The collapsed route of each route.
     pub(super) routes: &'a [u16],
-    /// The share of the requests that `entries` has.
+    /// The fraction of all requests that was sampled into `entries`.
     pub(super) share: f64,
 }
 
 impl Hops<'_> {
-    /// Marks the requests that a better log has too.
+    /// Marks as duplicates the requests that also appear in a log of better `rank`.
     pub(super) fn mark(&self, marks: &mut Marks) {
         let mut settled = self.mark_ids(marks);
         // A proxy's line can lack the field that shows its format, so formats that share a log are one proxy.

@@ -13,7 +13,7 @@ struct Piece {
     literal: String,
 }
 
-/// A compiled log format. Its first piece has no variable.
+/// A compiled log format. Its first segment has no variable.
 #[derive(Debug)]
 pub(super) struct Layout(Vec<Piece>);
 

@@ -142,7 +142,7 @@ impl Logs {
         let range = period.range();
         let is_uneven = |streams: &&BTreeSet<u32>| {
             let files: BTreeSet<&str> = streams.iter().map(|stream| self.file_of(*stream)).collect();
-            // One time can fall between two rotated files, so it takes two of the nine.
+            // One sample time can fall between two rotated files, so at least two of the nine must lack coverage.
             let open = Vec::from_iter((1..10).map(|tenth| {
                 let time = range.start + (range.end - range.start) * f64::from(tenth) / 10.0;
                 files.iter().filter(|file| (spans[**file].0..spans[**file].1 + 1.0).contains(&time)).count()

@@ -16,7 +16,7 @@ use crate::{ReadOptions, route};
 /// The number of requests from which the duration's field and unit are decided.
 const EVIDENCE: usize = 10_000;
 const MAX_BACKENDS: u16 = 5_000;
-/// The most containers of a file whose formats are decided separately.
+/// The maximum number of containers in a file whose formats are detected separately.
 const MAX_CONTAINERS: usize = 1_000;
 /// The length in bytes after which a route is cut.
 const MAX_ROUTE_LENGTH: usize = 160;
@@ -53,7 +53,7 @@ pub(crate) fn is_line(text: &str) -> bool {
 }
 
 impl Logs {
-    /// Starts a file. The error is about `options`.
+    /// Starts a file. Fails if `options` are invalid.
     pub(crate) fn start_file(&mut self, file: &str, options: &ReadOptions) -> Result<(), String> {
         self.decide();
         if options.duration_unit.is_some_and(|unit| !(unit > 0.0 && unit.is_finite())) {

@@ -89,7 +89,7 @@ pub(super) const COLUMNS: usize = 16;
 pub(super) struct Timing {
     pub(super) total: Option<Duration>,
     pub(super) upstream: Option<Duration>,
-    /// The first is the size of the response.
+    /// The unnamed fields after the status. The first is the size of the response.
     pub(super) columns: [Column; COLUMNS],
     /// Whether the line's time is that of the request's start, not of its end.
     pub(super) is_start: bool,

@@ -8,7 +8,7 @@ use super::store::{Entry, Table};
 
 /// A segment with more values than this is a parameter.
 const MAX_VALUES: usize = 25;
-/// The segments of a route after which it is cut.
+/// The number of path segments after which a route is truncated.
 const MAX_DEPTH: usize = 8;
 
 /// The result of [`collapse`].

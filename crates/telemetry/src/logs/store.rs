@@ -9,9 +9,9 @@ use serde_json::Value;
 
 use super::routes;
 
-/// The most requests that are kept. Tests use fewer, to reach the limit quickly.
+/// The maximum number of requests that are kept. Tests use fewer, to reach the limit quickly.
 pub(super) const CAPACITY: usize = if cfg!(test) { 20_000 } else { 300_000 };
-/// The most periods whose requests are counted. Beyond that, the periods are doubled.
+/// The maximum number of time buckets in which requests are counted. Beyond that, the bucket width is doubled.
 const MAX_TICKS: usize = 200_000;
 /// The number of routes at which they are collapsed while reading.
 const MAX_ROUTES: usize = 20_000;
@@ -80,11 +80,11 @@ impl Table {
 /// The requests of all files.
 #[derive(Debug, Default)]
 pub(super) struct Store {
-    /// In the order of the lines of each stream.
+    /// The sampled requests, in the order of the lines of each stream.
     pub(super) entries: Vec<Entry>,
     pub(super) routes: Table,
     pub(super) backends: Table,
-    /// One in 2 to the power of this is kept.
+    /// The sampling level: one request in 2^`level` is kept.
     pub(super) level: u32,
     /// The number of requests in each period of 2 to the power of `tick_level` seconds.
     ticks: BTreeMap<i64, u32>,

@@ -11,10 +11,10 @@ use super::store::{Entry, METHODS};
 use super::{Logs, backend};
 use crate::{Interval, Latency, RequestStats, Resolver, ServiceName, Vantage};
 
-/// The most routes that are told apart.
+/// The maximum number of distinct routes.
 pub(super) const MAX_ROUTES: usize = 300;
 const MAX_SAMPLES: usize = 2_000;
-/// The most intervals of one route, and of all routes together.
+/// The maximum number of intervals for one route, and for all routes together.
 const MAX_INTERVALS: (usize, usize) = (3_600, 300_000);
 
 /// The results that depend on neither the window nor the resolver.

@@ -66,7 +66,7 @@ impl Labels {
         self.raw(&format!("exported_{name}")).or_else(|| self.raw(name))
     }
 
-    /// The values of those labels in a list, separated by spaces, that are set.
+    /// The values of the labels in `names`, a space-separated list. Missing labels are skipped.
     pub(super) fn all(&self, names: &str) -> Vec<&str> {
         names.split(' ').filter_map(|name| self.get(name)).collect()
     }
@@ -75,7 +75,7 @@ impl Labels {
         names.split(' ').find_map(|name| self.get(name))
     }
 
-    /// `None` if no label shows it.
+    /// The outcome of the requests, or `None` if no label shows it.
     pub(super) fn outcome(&self) -> Option<Outcome> {
         let http = self.all(HTTP_STATUS).into_iter().find_map(http_outcome);
         let rpc = self.first(GRPC_STATUS).map(|code| code.parse().map_or_else(|_| is_failure(code), is_grpc_failure));
@@ -161,7 +161,7 @@ fn is_grpc_failure(code: usize) -> bool {
     GRPC_FAILURES.contains(&code)
 }
 
-/// Whether an outcome in words is a failure. Unknown words are.
+/// Whether a named outcome is a failure. Unknown names count as failures.
 fn is_failure(outcome: &str) -> bool {
     let word = outcome.replace(['_', ' ', '-'], "").to_ascii_lowercase();
     GRPC_CODES.split(' ').position(|code| code == word).map_or_else(|| !is_in(SERVED, &word), is_grpc_failure)

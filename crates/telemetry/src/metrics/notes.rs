@@ -11,7 +11,7 @@ use super::store::Family;
 use super::{Metrics, cpu, latency};
 use crate::{Resolver, ServiceName};
 
-/// The least share of throttled CFS periods that is reported.
+/// The minimum fraction of throttled CFS periods that is reported.
 const THROTTLED_SHARE: f64 = 0.01;
 /// The default length of a CFS period in seconds.
 const CFS_PERIOD: f64 = 0.1;

@@ -20,7 +20,7 @@ pub(super) struct Choice<'a> {
     latency: Option<usize>,
 }
 
-/// How much a family says about a distribution, the most first.
+/// How much detail a metric family gives about a distribution, from most to least.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Detail {
     Buckets,
@@ -33,7 +33,7 @@ impl<'a> Choice<'a> {
         self.groups.get(self.rate?)
     }
 
-    /// The family that counts failures, if that of the rate does not.
+    /// The family that counts failures, if the family chosen for the rate does not.
     pub(super) fn errors(&self) -> Option<&Group<'a>> {
         self.groups.get(self.errors?)
     }
@@ -93,7 +93,7 @@ fn is_minor(group: &Group<'_>, all: &[Group<'_>]) -> bool {
     group.total > 0.0 && group.rate().is_some_and(|rate| rate < busiest / 2.0)
 }
 
-/// A duration with an unknown name is that of the counted requests only if it measures about as many.
+/// Whether `latency` can describe the `counted` requests. A metric with an unknown name must have a similar count.
 fn is_plausible(latency: &Group<'_>, counted: &Group<'_>) -> bool {
     let ratio = match (latency.rate(), counted.rate()) {
         _ if latency.family.kind.origin != Origin::Guessed || latency.total == 0.0 => return true,

@@ -9,7 +9,7 @@ use sim_core::order::Order;
 const STALE_AFTER: f64 = 300.0;
 /// The seconds for which a rate with a single sample is taken to hold.
 const INSTANT_LENGTH: f64 = 60.0;
-/// The most intervals in a timeline. Prometheus returns at most 11,000 samples per series.
+/// The maximum number of intervals in a timeline. Prometheus returns at most 11,000 samples per series.
 const MAX_CELLS: f64 = 20_000.0;
 
 /// How the values of a series accumulate.
@@ -78,7 +78,7 @@ impl Series {
         self.points.windows(2).map(|pair| pair[1].1 - pair[0].1).fold(0.0, f64::max)
     }
 
-    /// Whether it falls too often to be a counter.
+    /// Whether the series decreases too often to be a counter.
     pub(super) fn falls_often(&self) -> bool {
         let falls = self.points.windows(2).filter(|pair| pair[1].1 < pair[0].1).count();
         falls > 1 && falls * 4 >= self.points.len()
@@ -90,7 +90,7 @@ impl Series {
         self.has_erratic_file || !self.is_interleaved && (self.wavers() || self.falls_often())
     }
 
-    /// Whether it often falls to a value that is too high for a restart.
+    /// Whether the series often drops to a value that is too high to be explained by a counter reset.
     fn wavers(&self) -> bool {
         let falls = self.points.windows(2).filter(|pair| (0.5 * pair[0].1..pair[0].1).contains(&pair[1].1)).count();
         falls >= 3 && falls * 10 >= self.points.len()
@@ -149,7 +149,7 @@ impl Series {
     }
 }
 
-/// Joins the overlapping ones of ranges that are sorted by their start.
+/// Merges overlapping ranges. They must be sorted by their start.
 fn join(ranges: Vec<Range<f64>>) -> Vec<Range<f64>> {
     let mut joined: Vec<Range<f64>> = Vec::new();
     for range in ranges {

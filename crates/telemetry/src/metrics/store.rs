@@ -14,7 +14,7 @@ const LARGEST: f64 = 1e30;
 #[derive(Debug, Default)]
 pub(super) struct Parts {
     pub(super) series: BTreeMap<Part, Series>,
-    /// The number of the first file that had them.
+    /// The index of the first file that contained these series.
     pub(super) file: usize,
 }
 
@@ -24,7 +24,7 @@ impl Parts {
         self.series.get(&Part::Count).or_else(|| self.series.get(&Part::Bucket(f64::INFINITY.to_bits())))
     }
 
-    /// The series that shows when they were sampled.
+    /// The series whose timestamps represent all parts: the count if there is one, or else the first.
     pub(super) fn main(&self) -> Option<&Series> {
         self.count().or_else(|| self.series.values().next())
     }

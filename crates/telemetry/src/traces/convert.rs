@@ -20,8 +20,8 @@ const MAX_CLOCK_STEP: u64 = 1_000_000_000;
 
 const METHODS: [&str; 7] = ["GET", "POST", "PUT", "PATCH", "DELETE", "HEAD", "OPTIONS"];
 
-/// Starts of the names of spans that are no requests, although they can be roots: .NET's for new connections, and
-/// Sidekiq's for its own loops.
+/// Name prefixes of spans that are not requests, although they can be roots: .NET's connection set-up and Sidekiq's
+/// internal loops.
 const HOUSEKEEPING: [&str; 9] = [
     "HTTP connection_setup",
     "DNS lookup",

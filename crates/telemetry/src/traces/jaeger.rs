@@ -10,7 +10,7 @@ use super::store::PENDING;
 use super::{Kind, Tally, Traces, ids};
 use crate::input::{Fault, Node, Stream};
 
-/// The most processes of one trace.
+/// The maximum number of processes in one trace.
 const MAX_PROCESSES: usize = 100_000;
 
 /// A trace whose spans and processes are being read, in either order.

@@ -10,9 +10,9 @@ use super::SamplingRatio;
 use super::attributes::Attributes;
 use super::convert::RawSpan;
 
-/// The most trace IDs that are kept.
+/// The maximum number of trace IDs that are kept.
 const MAX_IDS: usize = 4_096;
-/// The fewest trace IDs that give a ratio.
+/// The minimum number of trace IDs needed to infer a ratio.
 const MIN_IDS: usize = 30;
 /// The lowest ratio that is inferred. IDs in a narrower range come from a counter.
 const MIN_RATIO: f64 = 1e-5;
@@ -152,7 +152,7 @@ fn upper_bound(mut fractions: Vec<f64>) -> Option<f64> {
     if distances.fold(0.0, f64::max) > 2.2 / count.sqrt() {
         return None;
     }
-    // People configure round ratios. The bound is within this limit with a probability of 99.9%.
+    // Configured ratios are usually round. The true bound is within this limit with a probability of 99.9%.
     let limit = largest * (1.0 + 7.0 / count);
     let mut rounded =
         (1..10).map(|digits| libm::pow(10.0, digits.into())).map(|scale| (largest * scale).ceil() / scale);
@@ -167,7 +167,7 @@ fn threshold(state: &str) -> Option<f64> {
     Some((scale - u64::from_str_radix(digits, 16).ok()?) as f64 / scale as f64)
 }
 
-/// A rate above 1 means one trace in so many, as in Honeycomb.
+/// Reads a sample rate attribute. A rate N above 1 means one trace in N, as in Honeycomb.
 fn rate_attribute(attributes: &Attributes<'_>) -> Option<SamplingRatio> {
     let rate = attributes.get(&RATE_KEYS).float()?;
     Some(SamplingRatio { ratio: if rate > 1.0 { 1.0 / rate } else { rate }, evidence: "the sample rate attribute" })

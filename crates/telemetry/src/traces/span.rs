@@ -73,9 +73,9 @@ pub struct Process {
     pub service: String,
     /// The other names of its workload, best first, such as `k8s.deployment.name` and `k8s.container.name`.
     pub other_names: Vec<String>,
-    /// What tells its replica from the others: the pod, the container or the host.
+    /// The identity of the replica: its pod, container or host.
     pub replica: String,
-    /// What tells it from the other processes of its service, such as `service.instance.id`, or host and PID.
+    /// The identity of the process within its service, such as `service.instance.id`, or host and PID.
     pub instance: String,
     /// `telemetry.sdk.language`, such as "python" or "nodejs".
     pub language: String,
@@ -157,7 +157,7 @@ pub enum Protocol {
         system: String,
         /// The queue or topic.
         destination: String,
-        /// What is done.
+        /// What the span does with the messages.
         action: MessageAction,
     },
 }

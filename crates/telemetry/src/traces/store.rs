@@ -8,9 +8,9 @@ use super::Span;
 
 /// Marks the index of a process or operation as provisional, because the file names it after its spans.
 pub(super) const PENDING: u32 = 1 << 31;
-/// The most spans that are kept.
+/// The maximum number of spans that are kept.
 const MAX_SPANS: usize = 500_000;
-/// The most spans of one trace. A larger trace would displace too many others.
+/// The maximum number of spans in one trace. A larger trace would displace too many others.
 pub(super) const MAX_TRACE_SPANS: usize = 100_000;
 
 #[derive(Clone, Debug)]

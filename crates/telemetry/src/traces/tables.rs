@@ -5,11 +5,12 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use super::{Operation, Process, Protocol};
 
-/// The most entries of a table before new ones lose their details.
+/// The table size from which new entries lose their details.
 const MAX_DETAILED: usize = 10_000;
-/// The most entries of a table before new ones lose all their texts.
+/// The table size from which new entries lose all their strings.
 const MAX_ENTRIES: usize = 12_000;
-/// The most operations of one kind, scope and callee, so that one source of unique names cannot fill the table.
+/// The maximum number of operations per kind, scope and callee, so that one source of unique names cannot fill the
+/// table.
 const MAX_PER_GROUP: u32 = 2_000;
 
 fn hash(value: &impl Hash) -> u64 {
